@@ -7,6 +7,7 @@
 mod codegen;
 mod docs;
 mod fix;
+mod interop;
 mod laws;
 mod layers;
 mod properties;
@@ -45,6 +46,14 @@ enum Task {
     Codegen,
     /// Generate the pages of docs/reference that are made from the sources
     Docs,
+    /// Test against real third-party programs, with production settings
+    Interop {
+        /// Suites to run, by their folder in interop/ (default: all)
+        suites: Vec<String>,
+        /// Test this binary instead of building one
+        #[arg(long, value_name = "FILE")]
+        binary: Option<PathBuf>,
+    },
     /// Sweep the simulation over many seeds, each in a process of its own
     Sim {
         /// Number of seeds
@@ -96,6 +105,7 @@ fn run(task: Task) -> Result<()> {
             Ok(())
         }
         Task::Docs => docs::write(&root),
+        Task::Interop { suites, binary } => interop::run(&root, &suites, binary),
         Task::Sim { seeds, first, jobs, twice_every, release, binary } => {
             let binary = binary.map_or_else(|| sim::build(&root, release), Ok)?;
             sim::run(&binary, sim::Sweep { first, seeds, jobs, twice_every })

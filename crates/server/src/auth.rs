@@ -28,6 +28,8 @@ use crate::refusal::{AdminCallError, Unauthenticated};
 pub enum Needs {
     /// Nobody has to say who they are.
     Nothing,
+    /// A valid token of any role.
+    AnyRole,
     /// This role.
     Role(Role),
 }
@@ -156,8 +158,9 @@ const SERVICES: &[(&str, &[(&str, Needs)])] = &[
             ("Follow", READ),
             ("Report", READ),
             ("Relay", READ),
-            ("FetchPieceList", READ),
-            ("FetchPiece", READ),
+            // Edges and backups both fetch files.
+            ("FetchPieceList", Needs::AnyRole),
+            ("FetchPiece", Needs::AnyRole),
         ],
     ),
     ("grpc.reflection.v1.ServerReflection", &[("ServerReflectionInfo", READ)]),
@@ -236,13 +239,14 @@ impl Shared {
     fn admit<B>(&self, request: &HttpRequest<B>) -> Result<Option<Caller>, AdminCallError> {
         let needs = match self.table.get(request.uri().path()) {
             Some(Needs::Nothing) => return Ok(None),
-            Some(Needs::Role(role)) => *role,
+            Some(Needs::AnyRole) => None,
+            Some(Needs::Role(role)) => Some(*role),
             // Not a call of ours: the router says so, but only to those who may look.
-            None => Role::Read,
+            None => Some(Role::Read),
         };
         let authorization = request.headers().get(http::header::AUTHORIZATION).map(|value| value.as_bytes());
         let caller = Caller::identify(&self.context.snapshots.peek().state, authorization)?;
-        caller.need(needs)?;
+        needs.map_or(Ok(()), |role| caller.need(role))?;
         Ok(Some(caller))
     }
 }
@@ -384,6 +388,7 @@ mod tests {
                 let answer = call(&error, &path, Some(&format!("Bearer {name}"))).await;
                 let expected = match needs {
                     Needs::Nothing => Ok("-".to_owned()),
+                    Needs::AnyRole => Ok(name.to_owned()),
                     Needs::Role(needed) if role.includes(needed) => Ok(name.to_owned()),
                     Needs::Role(_) => Err(Code::PermissionDenied),
                 };

@@ -1,7 +1,7 @@
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 tests:
-  - name: nothing is told of a healthy cluster
+  - name: a healthy cluster raises no alert
     interval: 1m
     input_series:
       - {series: 'up{job="tidegate", instance="node-1"}', values: 1x10}
@@ -17,6 +17,28 @@ tests:
       - {eval_time: 9m, alertname: TidegateMemberAway}
       - {eval_time: 9m, alertname: TidegateBackupOld}
       - {eval_time: 9m, alertname: TidegateCertificateExpires}
+  - name: the nodes stop one after the other
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tidegate", instance="node-1"}', values: 1 0x10}
+      - {series: 'up{job="tidegate", instance="node-2"}', values: 1x4 0x6}
+      - {series: 'tidegate_is_leader{instance="node-2"}', values: 0x4 stale}
+    alert_rule_test: &all-down-after-4m
+      - {eval_time: 4m, alertname: TidegateAllNodesDown}
+      - eval_time: 6m
+        alertname: TidegateAllNodesDown
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: All nodes are down or cannot be scraped
+              action: start the stopped nodes; tidegate explain nodes-down
+  - name: all nodes leave service discovery, and only an edge is up
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tidegate", instance="edge-1"}', values: 1x10}
+      - {series: 'up{job="tidegate", instance="node-1"}', values: 1x4 stale}
+      - {series: 'tidegate_is_leader{instance="node-1"}', values: 1x4 stale}
+    alert_rule_test: *all-down-after-4m
   - name: a node is lost
     interval: 1m
     input_series:
@@ -28,12 +50,12 @@ tests:
         alertname: TidegateNodeDown
         exp_alerts:
           - exp_labels: {severity: warning, job: tidegate, instance: node-2}
-            exp_annotations: {summary: node-2 does not answer Prometheus, action: tidegate explain node-lost}
+            exp_annotations: {summary: node-2 is down or cannot be scraped, action: start the stopped nodes; tidegate explain nodes-down}
       - eval_time: 5m
         alertname: TidegateMemberAway
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: 1 members do not answer the leader, action: tidegate explain node-lost}
+            exp_annotations: {summary: 1 members are unreachable from the leader, action: start the stopped nodes; tidegate explain nodes-down}
   - name: a gate has failed, and every node says so
     interval: 1m
     input_series:
@@ -69,4 +91,4 @@ tests:
           - exp_labels: {severity: warning, instance: node-1, listener: peer}
             exp_annotations:
               summary: The peer certificate of node-1 expires within three weeks
-              action: put a new one in its place; it is read within a second
+              action: replace the certificate files; they are reloaded within a second

@@ -1,15 +1,23 @@
-# Alerts for Prometheus. `promtool check rules alerts.yaml` reads them, `promtool test rules alerts.test.yaml` plays them.
-# The runbook has a page for each: `tidegate explain PAGE`.
+# Alerts for Prometheus. `promtool check rules alerts.yaml` validates them, `promtool test rules alerts.test.yaml` tests them.
+# The `action` annotation gives the first step. `tidegate explain PAGE` prints a page of the runbook.
 groups:
   - name: tidegate
     rules:
+      # The other critical alerts need a metric from a running node. `absent` also covers targets that left service discovery.
+      - alert: TidegateAllNodesDown
+        expr: max(up{job="tidegate"}) == 0 or absent(tidegate_is_leader)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "All nodes are down or cannot be scraped"
+          action: "start the stopped nodes; tidegate explain nodes-down"
       - alert: TidegateNodeDown
         expr: up{job="tidegate"} == 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer Prometheus"
-          action: "tidegate explain node-lost"
+          summary: "{{ $labels.instance }} is down or cannot be scraped"
+          action: "start the stopped nodes; tidegate explain nodes-down"
       - alert: TidegateAnswersNoChecks
         expr: tidegate_ready == 0
         for: 1m
@@ -22,20 +30,20 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} members do not answer the leader"
-          action: "tidegate explain node-lost"
+          summary: "{{ $value }} members are unreachable from the leader"
+          action: "start the stopped nodes; tidegate explain nodes-down"
       - alert: TidegateNoLeader
         expr: sum(tidegate_is_leader) < 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No node leads: writes are refused, and soon every device hears no update"
-          action: "tidegate explain quorum-lost"
+          summary: "The cluster has no leader: writes fail, and no updates are offered"
+          action: "start the stopped nodes; tidegate explain nodes-down"
       - alert: TidegateDiverged
         expr: tidegate_diverged == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has other data than the others and serves nothing"
+          summary: "{{ $labels.instance }} has diverged from the other nodes and serves nothing"
           action: "tidegate explain divergence-alarm"
       - alert: TidegateDiskLow
         expr: tidegate_disk_low == 1
@@ -63,7 +71,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.listener }} certificate of {{ $labels.instance }} expires within three weeks"
-          action: "put a new one in its place; it is read within a second"
+          action: "replace the certificate files; they are reloaded within a second"
       - alert: TidegateGateFailed
         expr: max by (product, cohort, release) (tidegate_rollout_gate_failed) == 1
         labels: {severity: warning}
@@ -75,7 +83,7 @@ groups:
         for: 1d
         labels: {severity: info}
         annotations:
-          summary: "The rollout of {{ $labels.release }} has waited for somebody for a day"
+          summary: "The rollout of {{ $labels.release }} has been waiting for an operator for a day"
           action: "tidegate rollout status {{ $labels.release }}"
       - alert: TidegateEdgeStale
         expr: tidegate_edge_ready == 0

@@ -75,6 +75,8 @@ node.data_dir = "$work/data-$n"
 listen.device = "127.0.0.$n:7400"
 listen.admin = "127.0.0.$n:7500"
 listen.peer = "127.0.0.$n:7600"
+listen.status = "127.0.0.$n:7700"
+tls.status = {$identity}
 tls.device = {$identity}
 tls.admin = {$identity}
 tls.peer = {$identity, ca = "$work/ca.pem"}

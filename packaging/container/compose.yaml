@@ -1,5 +1,5 @@
 # Three nodes on one machine, to try a cluster in containers: `podman compose up`, or `docker compose up`.
-# They trust the network between them (TIDEGATE_INSECURE). Where others are in it they need certificates: docs/guide/production.md.
+# They use neither TLS nor tokens, so their ports are published on loopback only. For anything else see docs/guide/production.md.
 x-node: &node
   image: tidegate
   restart: on-failure
@@ -20,7 +20,7 @@ services:
       TIDEGATE_ADVERTISE_DEVICE: node-1:7400
       TIDEGATE_ADVERTISE_ADMIN: node-1:7500
       TIDEGATE_ADVERTISE_PEER: node-1:7600
-    ports: ["7401:7400", "7501:7500"]
+    ports: ["127.0.0.1:7401:7400", "127.0.0.1:7501:7500"]
     volumes: ["data-1:/data"]
   node-2:
     <<: *node
@@ -30,7 +30,7 @@ services:
       TIDEGATE_ADVERTISE_DEVICE: node-2:7400
       TIDEGATE_ADVERTISE_ADMIN: node-2:7500
       TIDEGATE_ADVERTISE_PEER: node-2:7600
-    ports: ["7402:7400", "7502:7500"]
+    ports: ["127.0.0.1:7402:7400", "127.0.0.1:7502:7500"]
     volumes: ["data-2:/data"]
   node-3:
     <<: *node
@@ -40,6 +40,6 @@ services:
       TIDEGATE_ADVERTISE_DEVICE: node-3:7400
       TIDEGATE_ADVERTISE_ADMIN: node-3:7500
       TIDEGATE_ADVERTISE_PEER: node-3:7600
-    ports: ["7403:7400", "7503:7500"]
+    ports: ["127.0.0.1:7403:7400", "127.0.0.1:7503:7500"]
     volumes: ["data-3:/data"]
 volumes: {data-1: {}, data-2: {}, data-3: {}}

@@ -1,8 +1,8 @@
-# What Prometheus needs to know of a cluster. Without TLS: scheme http, and no tls_config.
+# Scrapes `listen.status` of each node; a node without it has its metrics on the device port. Without TLS: scheme http, and no tls_config.
 rule_files: [alerts.yaml]
 scrape_configs:
   - job_name: tidegate
     scheme: https
     tls_config: {ca_file: /etc/prometheus/tidegate-ca.pem}
     static_configs:
-      - targets: [node-1.example:7400, node-2.example:7400, node-3.example:7400]
+      - targets: [node-1.example:7700, node-2.example:7700, node-3.example:7700]

@@ -44,14 +44,9 @@ async fn every_metric_of_alerts_and_dashboard_is_there() {
     stop(&mut child).await;
 }
 
-/// Prometheus' own tool plays the alerts, where it is installed.
+/// `cargo xtask interop promtool` tests when they fire.
 #[test]
-fn alerts_come_when_they_should() {
-    match Command::new("promtool").args(["test", "rules", "alerts.test.yaml"]).current_dir(FOLDER).output() {
-        Ok(output) => assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout)),
-        Err(error) => eprintln!("promtool: {error}"),
-    }
-    // What can be said without it: each alert has a test or needs none beyond its threshold, and says what to do.
+fn every_alert_names_an_action() {
     let alerts = read("alerts.yaml");
     assert_eq!(alerts.matches("- alert: ").count(), alerts.matches("action: ").count());
 }
@@ -71,6 +66,9 @@ fn containers_are_started_with_settings_that_hold() {
     let nodes: Vec<&str> = services.split("\n  node-").map(|node| node.trim_start_matches("  node-")).collect();
     assert_eq!(nodes.len(), 3);
     for node in nodes {
+        let ports = node.lines().find_map(|line| line.trim().strip_prefix("ports: ")).expect("a node publishes ports");
+        let ports: Vec<String> = serde_json::from_str(ports).expect("they are a list");
+        assert!(ports.iter().all(|port| port.starts_with("127.0.0.1:")), "ports without tokens stay on loopback: {ports:?}");
         let own = node.lines().filter_map(variable);
         let mut check = Command::new(tidegate_harness::binary::path());
         check.args(["config", "check"]).envs(shared.clone()).envs(own).env("TIDEGATE_NODE_DATA_DIR", folder.path().join("data"));

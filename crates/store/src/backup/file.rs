@@ -40,6 +40,12 @@ impl BackupFile {
         self.written
     }
 
+    /// Where the bytes are until [`BackupFile::finish`].
+    #[must_use]
+    pub fn partial_path(&self) -> &Path {
+        &self.temporary
+    }
+
     /// Adds the next bytes. `Full` if the disk is.
     pub fn write(&mut self, bytes: &[u8]) -> Result<(), Fault> {
         self.file.write_at(self.written, bytes).map_err(|e| Fault::io("writing", &self.temporary, e))?;

@@ -9,6 +9,7 @@
 //! A piece is written beside the others and renamed, so that each name stands for whole bytes. A list is written after everything that
 //! it names has become durable: whoever writes lists of whole files only finds, after any crash, whole files where there is a list.
 
+mod copy;
 mod list;
 
 use std::collections::BTreeSet;

@@ -1,23 +1,16 @@
 //! Files that the cluster keeps: pushed once, served by every node and edge, and there again after a disk was lost.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full};
-use hyper::body::Incoming;
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper::{Method, Request, Response};
-use hyper_util::rt::TokioIo;
 use serde_json::{Value, json};
 use tidegate_client::admin::v1::deployment_service_client::DeploymentServiceClient;
 use tidegate_client::admin::v1::{ReportRunningVersionRequest, RequestDeployPayloadToTargetsRequest, UploadNewPayloadsRequest};
 use tidegate_harness::cluster::Cluster;
 use tidegate_harness::content::noise;
 use tidegate_harness::edge::Edge;
+use tidegate_harness::object_store::ObjectStore;
 use tidegate_harness::{http, wait};
 
 use crate::ONE_AT_A_TIME;
@@ -99,58 +92,6 @@ async fn a_file_that_was_pushed_is_served_everywhere_and_outlives_a_disk() {
     }
 }
 
-/// The objects of a small store like S3, by their paths: enough of it to keep and to fetch.
-async fn object_store() -> std::net::SocketAddr {
-    type Objects = Arc<Mutex<BTreeMap<String, Bytes>>>;
-    async fn answer(objects: Objects, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, hyper::Error> {
-        let (head, body) = request.into_parts();
-        let path = head.uri.path().to_owned();
-        assert!(head.headers.contains_key("authorization"), "requests are signed");
-        let answer = |status: u16, body: Bytes| {
-            let answer = Response::builder()
-                .status(status)
-                .header("etag", "\"1\"")
-                .header("last-modified", "Thu, 24 Dec 2099 00:00:00 GMT");
-            Ok(answer.header("content-length", body.len()).body(Full::new(body)).expect("it is an answer"))
-        };
-        if head.method == Method::PUT {
-            let body = body.collect().await?.to_bytes();
-            objects.lock().expect("no panic under this lock").insert(path, body);
-            return answer(200, Bytes::new());
-        }
-        if let Some(query) = head.uri.query().filter(|query| query.contains("list-type=2")) {
-            let prefix = query.split('&').find_map(|word| word.strip_prefix("prefix=")).unwrap_or_default().replace("%2F", "/");
-            let keys = objects.lock().expect("no panic under this lock").keys().cloned().collect::<Vec<_>>();
-            let keys = keys.iter().filter_map(|path| path.strip_prefix("/files/").filter(|key| key.starts_with(&prefix)));
-            let time = "2099-12-24T00:00:00.000Z";
-            let entry = |key| format!("<Contents><Key>{key}</Key><LastModified>{time}</LastModified><Size>1</Size></Contents>");
-            let entries: String = keys.map(entry).collect();
-            return answer(200, format!("<ListBucketResult>{entries}</ListBucketResult>").into());
-        }
-        let Some(object) = objects.lock().expect("no panic under this lock").get(&path).cloned() else {
-            return answer(404, Bytes::new());
-        };
-        let range = head.headers.get("range").map(|range| range.to_str().expect("it is text")["bytes=".len()..].to_owned());
-        let Some((first, last)) = range.as_ref().and_then(|range| range.split_once('-')) else { return answer(200, object) };
-        let (first, last): (usize, usize) = (first.parse().expect("a number"), last.parse().expect("a number"));
-        let mut part = answer(206, object.slice(first..=last.min(object.len() - 1)))?;
-        let range = format!("bytes {first}-{}/{}", last.min(object.len() - 1), object.len());
-        part.headers_mut().insert("content-range", range.parse().expect("it is text"));
-        Ok(part)
-    }
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("there is a free port");
-    let address = listener.local_addr().expect("it is bound");
-    let objects = Objects::default();
-    tokio::spawn(async move {
-        while let Ok((stream, _)) = listener.accept().await {
-            let objects = Arc::clone(&objects);
-            let service = service_fn(move |request| answer(Arc::clone(&objects), request));
-            tokio::spawn(async move { drop(http1::Builder::new().serve_connection(TokioIo::new(stream), service).await) });
-        }
-    });
-    address
-}
-
 /// A cluster that has kept files itself puts them into a bucket, and devices notice nothing of it.
 #[tokio::test(flavor = "multi_thread")]
 async fn files_can_move_to_an_object_store() {
@@ -167,10 +108,7 @@ async fn files_can_move_to_an_object_store() {
     push(&cluster, &versions[0]).await;
     everywhere(&cluster).await;
 
-    let endpoint = format!("AWS_ENDPOINT=http://{}", object_store().await);
-    let credentials = ["AWS_ALLOW_HTTP=true", "AWS_ACCESS_KEY_ID=key", "AWS_SECRET_ACCESS_KEY=secret", "AWS_REGION=here"];
-    let words = ["env", &endpoint, "TIDEGATE_PAYLOADS_BUCKET=s3://files/of/tidegate"].into_iter().chain(credentials);
-    let launcher: Vec<String> = words.map(str::to_owned).collect();
+    let launcher = ObjectStore::start().await.launcher();
     for node in 0..3 {
         assert_eq!(cluster.nodes[node].stop(), Some(0));
         cluster.nodes[node].set_launcher(launcher.clone());

@@ -14,6 +14,7 @@ pub mod folder;
 pub mod http;
 pub mod link;
 pub mod load;
+pub mod object_store;
 pub mod ports;
 pub mod process;
 pub mod report;

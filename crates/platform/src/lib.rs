@@ -8,6 +8,7 @@ pub mod access;
 pub mod causes;
 pub mod clock;
 pub mod connection_workers;
+pub mod escape;
 pub mod freshness;
 pub mod limits;
 pub mod net;

@@ -68,7 +68,7 @@ fn main() -> ExitCode {
 }
 
 fn fail(failure: &Failure) -> ExitCode {
-    eprintln!("error: {failure}");
+    format!("error: {failure}").lines().for_each(output::note);
     if let Some(code) = commands::explain::explained(failure) {
         eprintln!("  what to do: tidegate explain {code}");
     }

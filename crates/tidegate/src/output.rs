@@ -1,16 +1,19 @@
 //! Prints data: tables for people, JSON and YAML for programs. Data goes to standard output, everything else to
 //! standard error.
+//!
+//! Any value may contain device text, so this module escapes what it prints and commands do not. [`print_text`] is the only exception.
 #![allow(clippy::print_stdout, reason = "printing is what this module is for")]
 
 use comfy_table::{Attribute, Cell, Color, ContentArrangement, Table, presets};
 use tidegate_manifest::print::Value;
+use tidegate_platform::escape::{terminal_document, terminal_line};
 
 use crate::cli::Output;
 
 /// Prints one value, or rows of a table of the `columns` picked from it.
 pub fn print(output: Output, value: &Value, columns: &[(&str, &str)]) {
     match output {
-        Output::Json => println!("{}", value.to_json()),
+        Output::Json => println!("{}", terminal_document(&value.to_json())),
         Output::Yaml => print!("{}", yaml(value)),
         Output::Table => println!("{}", table(rows_of(value), columns)),
     }
@@ -26,14 +29,28 @@ pub fn print_documents(output: Output, values: Vec<Value>, columns: &[(&str, &st
     }
 }
 
-/// Prints text that has a format of its own.
+/// Prints one item of an endless stream: a JSON line, a YAML document, or a row without a table around it.
+pub fn print_item(output: Output, value: &Value, columns: &[(&str, &str)]) {
+    match output {
+        Output::Json => print(output, value, columns),
+        Output::Yaml => print!("---\n{}", yaml(value)),
+        Output::Table => print_line(columns.iter().map(|(_, path)| cell(find(value, path))).collect::<Vec<_>>().join("  ")),
+    }
+}
+
+/// Prints exactly one line; newlines and other control characters in it are escaped.
+pub fn print_line(line: impl std::fmt::Display) {
+    println!("{}", terminal_line(&line.to_string()));
+}
+
+/// Prints a document verbatim, such as a help page or a feed. Never use it for device text.
 pub fn print_text(text: &str) {
     print!("{text}");
 }
 
-/// A line for the person at the terminal.
+/// Like [`print_line`], on standard error.
 pub fn note(text: impl std::fmt::Display) {
-    eprintln!("{text}");
+    eprintln!("{}", terminal_line(&text.to_string()));
 }
 
 /// A map, its entries in the order given.
@@ -57,7 +74,7 @@ pub fn text(text: impl AsRef<str>) -> Value {
 }
 
 fn yaml(value: &Value) -> String {
-    value.to_yaml()
+    terminal_document(&value.to_yaml())
 }
 
 fn rows_of(value: &Value) -> Vec<&Value> {
@@ -96,11 +113,6 @@ fn colour(cell: &str) -> Option<Color> {
     }
 }
 
-/// One row without a table around it, for data that has no end.
-pub fn line(value: &Value, columns: &[(&str, &str)]) -> String {
-    columns.iter().map(|(_, path)| cell(find(value, path))).collect::<Vec<_>>().join("  ")
-}
-
 /// The value at a dotted path.
 fn find<'v>(value: &'v Value, path: &str) -> Option<&'v Value> {
     path.split('.').try_fold(value, |value, name| match value {
@@ -113,16 +125,10 @@ fn cell(value: Option<&Value>) -> String {
     match value {
         None | Some(Value::Null) => "-".to_owned(),
         Some(Value::Bool(flag)) => (if *flag { "yes" } else { "no" }).to_owned(),
-        Some(Value::Number(text) | Value::Text(text)) => printable(text),
+        Some(Value::Number(text) | Value::Text(text)) => terminal_line(text),
         Some(Value::List(items)) => items.iter().map(|item| cell(Some(item))).collect::<Vec<_>>().join(","),
-        Some(map @ Value::Map(_)) => map.to_json(),
+        Some(map @ Value::Map(_)) => terminal_document(&map.to_json()),
     }
-}
-
-/// A text as one line that does nothing to a terminal: control characters as their escapes.
-fn printable(text: &str) -> String {
-    let one = |c: char| if c.is_control() { c.escape_default().to_string() } else { c.to_string() };
-    if text.contains(char::is_control) { text.chars().map(one).collect() } else { text.to_owned() }
 }
 
 #[cfg(test)]

@@ -10,8 +10,8 @@ use crate::drawing::stacked;
 const WIDTH: usize = 30;
 
 /// A bar for each stage; empty if nothing is known of them.
-pub fn drawn(status: &RolloutStatus) -> String {
-    let (Object::Release(stored), Some(progress)) = (&status.release, &status.progress) else { return String::new() };
+pub fn drawn(status: &RolloutStatus) -> Vec<String> {
+    let (Object::Release(stored), Some(progress)) = (&status.release, &status.progress) else { return Vec::new() };
     let rollout = &stored.body.rollout;
     let current = match (rollout.state, rollout.stage_state) {
         (RolloutState::Draft, _) => 0,
@@ -20,7 +20,7 @@ pub fn drawn(status: &RolloutStatus) -> String {
         _ => usize::try_from(rollout.stage_index).unwrap_or(usize::MAX),
     };
     let width = progress.stages.iter().map(|stage| stage.name.chars().count()).max().unwrap_or_default();
-    let mut out = String::new();
+    let mut out = Vec::new();
     for (number, stage) in progress.stages.iter().enumerate() {
         let place = number.cmp(&current);
         let bar = bar(stage, place.is_eq().then_some(progress));
@@ -31,8 +31,7 @@ pub fn drawn(status: &RolloutStatus) -> String {
             std::cmp::Ordering::Greater => String::new(),
         };
         let line = format!("{:>3} {:<width$} {bar:<WIDTH$} {words}", number + 1, stage.name);
-        out.push_str(line.trim_end());
-        out.push('\n');
+        out.push(line.trim_end().to_owned());
     }
     out
 }

@@ -2,6 +2,7 @@
 
 use tidegate_check::json_writer as json;
 use tidegate_model::{Release, Timestamp};
+use tidegate_platform::escape;
 
 use crate::file::{DEVICE_EVENTS, Format, Webhook};
 use crate::news::RolloutNews;
@@ -53,7 +54,7 @@ impl Message {
         last_failure: Option<&LastFailure>,
     ) -> Self {
         let id = format!("{}-{config_version}-{}", source.epoch, release.id);
-        let words = words(news, release, stage, last_failure);
+        let words = escape::chat_line(&words(news, release, stage, last_failure));
         let body = match webhook.format {
             Format::Text => text(&words),
             Format::CloudEvent => event(source, &id, news.as_str(), release.id.as_str(), at, |out| {

@@ -9,7 +9,7 @@ use tidegate_proto::device::v1 as device;
 use crate::cli::{Check, Output};
 use crate::exit::{Failure, Outcome};
 use crate::names;
-use crate::output::{map, note, number, print, print_text, text};
+use crate::output::{map, note, number, print, print_line, text};
 use crate::time::{instant, parse_instant};
 
 /// Asks a node and prints its decision.
@@ -55,7 +55,7 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
     if output == Output::Table && !decision.trace.is_empty() {
         let steps = Value::List(decision.trace.iter().map(step).collect());
         print(output, &steps, &[("step", "step"), ("subject", "subject"), ("code", "code"), ("detail", "detail")]);
-        in_words(decision).iter().for_each(|sentence| print_text(&format!("{sentence}\n")));
+        in_words(decision).iter().for_each(print_line);
     }
     Ok(())
 }

@@ -14,7 +14,7 @@ use crate::cli_device::{Condition, Device};
 use crate::drawing::{bar, curve};
 use crate::exit::{Failure, Outcome};
 use crate::names;
-use crate::output::{map, note, number, print, print_documents, print_text, text};
+use crate::output::{map, note, number, print, print_documents, print_line, text};
 use crate::time::instant;
 
 /// Most devices that are printed at once.
@@ -123,7 +123,7 @@ async fn versions(client: &Client, output: Output, product: Option<&str>, by: Op
         print(output, &as_data(&counted), &[]);
         return Ok(());
     }
-    print_text(&drawn(&counted, by, since));
+    drawn(&counted, by, since).iter().for_each(print_line);
     Ok(())
 }
 
@@ -142,7 +142,7 @@ fn as_data(counted: &CountVersionsResponse) -> Value {
 }
 
 /// A bar for each count; a curve for each release of the past.
-fn drawn(counted: &CountVersionsResponse, by: Option<&str>, since: Option<Timestamp>) -> String {
+fn drawn(counted: &CountVersionsResponse, by: Option<&str>, since: Option<Timestamp>) -> Vec<String> {
     let total: u64 = counted.now.iter().map(|count| count.devices).sum();
     let name = |release: &str| if release.is_empty() { "(not told)".to_owned() } else { release.to_owned() };
     let label = |count: &VersionCount| match by {
@@ -153,22 +153,21 @@ fn drawn(counted: &CountVersionsResponse, by: Option<&str>, since: Option<Timest
     let labels: Vec<String> = counted.now.iter().map(label).collect();
     let past_names = counted.past.iter().map(|change| name(&change.release));
     let width = labels.iter().cloned().chain(past_names).map(|label| label.chars().count()).max().unwrap_or_default();
-    let mut out = String::new();
+    let mut out = Vec::new();
     for (label, count) in labels.iter().zip(&counted.now) {
         let percent = 100.0 * count.devices as f64 / total.max(1) as f64;
         let line = format!("{label:<width$} {:>10} {percent:>5.1} %  {}", count.devices, bar('█', count.devices, total, WIDTH));
-        out.push_str(line.trim_end());
-        out.push('\n');
+        out.push(line.trim_end().to_owned());
     }
-    out.push_str(&format!("{total} devices\n"));
+    out.push(format!("{total} devices"));
     let Some(since) = since else { return out };
-    out.push_str(&format!("\nsince {since}\n"));
+    out.extend([String::new(), format!("since {since}")]);
     let most = counted.past.iter().map(|change| change.devices).max().unwrap_or_default();
     for changes in counted.past.chunk_by(|a, b| a.release == b.release) {
         let steps: Vec<(i64, u64)> = changes.iter().map(|change| (change.at_ms, change.devices)).collect();
         let drawn = curve(&steps, (since.as_millis(), counted.as_of_ms), most, WIDTH);
         let last = changes.last().map_or(0, |change| change.devices);
-        out.push_str(&format!("{:<width$} {last:>10}          {drawn}\n", name(&changes[0].release)));
+        out.push(format!("{:<width$} {last:>10}          {drawn}", name(&changes[0].release)));
     }
     out
 }
@@ -238,6 +237,6 @@ mod tests {
             " ".repeat(19),
             "▆".repeat(21)
         );
-        assert_eq!(drawn(&counted, None, Some(since)), expected);
+        assert_eq!(drawn(&counted, None, Some(since)), expected.lines().collect::<Vec<_>>());
     }
 }

@@ -10,7 +10,7 @@ use super::export_events;
 use crate::cli::Output;
 use crate::cli_events::{self, Events};
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, number, print_documents, text};
+use crate::output::{map, number, print_documents, print_item, text};
 use crate::stdio;
 use crate::time::instant;
 
@@ -117,11 +117,7 @@ fn show(output: Output, more_will_come: bool, events: Vec<RecordedEvent>) {
         return print_documents(output, values, COLUMNS);
     }
     for value in values {
-        match output {
-            Output::Json => println!("{}", value.to_json()),
-            Output::Yaml => print!("---\n{}", value.to_yaml()),
-            Output::Table => println!("{}", crate::output::line(&value, COLUMNS)),
-        }
+        print_item(output, &value, COLUMNS);
     }
 }
 

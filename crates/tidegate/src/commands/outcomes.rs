@@ -7,7 +7,7 @@ use tidegate_model::ReleaseId;
 
 use crate::cli::Output;
 use crate::exit::Outcome;
-use crate::output::{map, note, number, print, print_documents, print_text, text};
+use crate::output::{map, note, number, print, print_documents, print_line, text};
 
 /// Runs `rollout outcomes`.
 pub async fn outcomes(client: &Client, output: Output, release: &ReleaseId, by: Option<&str>) -> Outcome {
@@ -35,7 +35,7 @@ pub async fn outcomes(client: &Client, output: Output, release: &ReleaseId, by: 
         ("silent", "silent"),
     ]);
     print_documents(output, outcomes.iter().map(row).collect(), &columns);
-    print_text(&codes.iter().map(sentence).collect::<String>());
+    codes.iter().map(sentence).for_each(print_line);
     Ok(())
 }
 
@@ -60,5 +60,5 @@ fn code(counted: &CodeCount) -> Value {
 
 fn sentence(counted: &CodeCount) -> String {
     let new = if counted.is_new { ", which no other release has shown before" } else { "" };
-    format!("failure {}: {}{new}\n", counted.code, counted.count)
+    format!("failure {}: {}{new}", counted.code, counted.count)
 }

@@ -13,7 +13,7 @@ use super::events::kind_name;
 use super::simulate::policy_of;
 use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, print_text, text};
+use crate::output::{map, note, number, print, print_line, text};
 use crate::time::instant;
 
 /// Most devices whose attributes are looked at.
@@ -110,11 +110,14 @@ fn show(output: Output, replayed: &Replay, published_at: Timestamp) {
         );
     }
     let whole = format!("{attempted} devices tried it, {failed} failed");
-    print_text(&match stop {
-        None => format!("not stopped: {whole}\n"),
-        Some(Stop { at, stage, reason, attempted, failed }) => format!(
-            "stopped {} after the publication, in stage {stage} ({reason}): {attempted} devices had tried it, {failed} had failed\nin fact, {whole}\n",
-            at.since(published_at)
-        ),
-    });
+    match stop {
+        None => print_line(format!("not stopped: {whole}")),
+        Some(Stop { at, stage, reason, attempted, failed }) => {
+            print_line(format!(
+                "stopped {} after the publication, in stage {stage} ({reason}): {attempted} devices had tried it, {failed} had failed",
+                at.since(published_at)
+            ));
+            print_line(format!("in fact, {whole}"));
+        }
+    }
 }

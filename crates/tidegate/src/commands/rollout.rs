@@ -21,7 +21,7 @@ use super::rollout_wait::wait;
 use crate::cli::{self, On, Output, Rollout};
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print, print_text, text};
+use crate::output::{map, note, number, print, print_line, print_text, text};
 use crate::reach::{self, Reach};
 use crate::time::{instant, print_instant};
 use crate::{confirm, flags, stages, stdio};
@@ -331,13 +331,13 @@ fn counts(counts: &RolloutCounts) -> Value {
 fn print_sentences(status: &RolloutStatus) {
     let is_active = matches!(&status.release, Object::Release(stored) if stored.body.rollout.state == RolloutState::Active);
     if let Some(reach) = Reach::of(status).filter(|_| is_active) {
-        print_text(&format!("{}\n", reach.words));
+        print_line(reach.words);
     }
-    print_text(&stages::drawn(status));
-    print_text(&match &status.progress {
-        Some(progress) => sentences(progress),
-        None => "how devices are getting on is not known: no leader could be asked\n".to_owned(),
-    });
+    stages::drawn(status).iter().for_each(print_line);
+    match &status.progress {
+        Some(progress) => sentences(progress).iter().for_each(print_line),
+        None => print_line("how devices are getting on is not known: no leader could be asked"),
+    }
 }
 
 /// Draws the rollout anew every second on a terminal, until it has come to its end or is interrupted.
@@ -363,7 +363,8 @@ async fn draw(client: &Client, release: &ReleaseId) -> Outcome {
         let rollout = &stored.body.rollout;
         let words = [rollout.state.as_str(), status.sub_status.as_deref().unwrap_or_default(), rollout.reason.as_str()];
         let words: Vec<&str> = words.into_iter().filter(|word| !word.is_empty()).collect();
-        print_text(&format!("{CLEAR}{release}  {}  {}\n", words.join("  "), print_instant(status.as_of)));
+        print_text(CLEAR);
+        print_line(format!("{release}  {}  {}", words.join("  "), print_instant(status.as_of)));
         print_sentences(&status);
         if matches!(rollout.state, RolloutState::Completed | RolloutState::RolledBack) {
             return Ok(());
@@ -372,29 +373,27 @@ async fn draw(client: &Client, release: &ReleaseId) -> Outcome {
 }
 
 /// The same for humans.
-fn sentences(progress: &RolloutProgress) -> String {
+fn sentences(progress: &RolloutProgress) -> Vec<String> {
     let line = |name: &str, counts: &Option<RolloutCounts>, verdict: &str| {
         let counts = counts.unwrap_or_default();
         let verdict = if verdict.is_empty() { String::new() } else { format!("; gate: {verdict}") };
         format!(
-            "{name}: {} tried, {} succeeded, {} failed ({} rolled back), {} under way, {} silent{verdict}\n",
+            "{name}: {} tried, {} succeeded, {} failed ({} rolled back), {} under way, {} silent{verdict}",
             counts.attempted, counts.succeeded, counts.failed, counts.rolled_back, counts.running, counts.silent
         )
     };
-    let mut out = line("devices", &progress.counts, &progress.verdict);
+    let mut out = vec![line("devices", &progress.counts, &progress.verdict)];
     for cell in &progress.cells {
-        out.push_str(&line(&format!("cell {} {}", cell.domain, cell.state), &cell.counts, &cell.verdict));
+        out.push(line(&format!("cell {} {}", cell.domain, cell.state), &cell.counts, &cell.verdict));
     }
     for (code, count) in &progress.new_codes {
-        out.push_str(&format!("new failure {code}: {count}\n"));
+        out.push(format!("new failure {code}: {count}"));
     }
     let RolloutProgress { crashes, restarts, run_minutes, .. } = progress;
     if crashes + restarts + run_minutes > 0 {
-        out.push_str(&format!("{crashes} crashes and {restarts} unplanned restarts in {} hours\n", run_minutes / 60));
+        out.push(format!("{crashes} crashes and {restarts} unplanned restarts in {} hours", run_minutes / 60));
     }
-    for wait in &progress.waits {
-        out.push_str(&format!("{wait}\n"));
-    }
+    out.extend(progress.waits.iter().cloned());
     out
 }
 
@@ -427,7 +426,6 @@ async fn watch(client: &Client, output: Output, release: &ReleaseId) -> Outcome 
     }
 }
 
-#[allow(clippy::print_stdout, reason = "the data of a watch")]
 fn print_change(output: Output, config_version: u64, object: Option<&Object>) {
     if output != Output::Table {
         let value = object.map_or(Value::Null, view);
@@ -437,7 +435,7 @@ fn print_change(output: Output, config_version: u64, object: Option<&Object>) {
         Some(Object::Release(stored)) => {
             let rollout = &stored.body.rollout;
             let since = rollout.stage_opened_at.map_or(String::new(), |at| format!(", stage open since {}", print_instant(at)));
-            println!(
+            print_line(format!(
                 "{config_version}  {} rev {}  {}{}  stage {}{since}  {}",
                 stored.body.id,
                 stored.version,
@@ -445,8 +443,8 @@ fn print_change(output: Output, config_version: u64, object: Option<&Object>) {
                 if stored.body.disabled { " (disabled)" } else { "" },
                 rollout.stage_index + 1,
                 rollout.reason
-            );
+            ));
         }
-        _ => println!("{config_version}  gone"),
+        _ => print_line(format!("{config_version}  gone")),
     }
 }

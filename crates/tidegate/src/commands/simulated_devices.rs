@@ -240,7 +240,7 @@ fn show(output: Output, devices: &[Device], release: Option<&ReleaseId>, state: 
     devices.iter().for_each(|device| *runs.entry(device.runs.as_deref().unwrap_or_default()).or_default() += 1);
     if output == Output::Table {
         let rollout = release.zip(state).map(|(release, state)| format!("{release} is {}: ", state.as_str())).unwrap_or_default();
-        return crate::output::print_text(&format!("{rollout}{}\n", sentence(devices, release)));
+        return crate::output::print_line(format!("{rollout}{}", sentence(devices, release)));
     }
     let runs = runs.into_iter().map(|(release, count)| map([("release", text(release)), ("devices", number(Some(count)))]));
     let failed = devices.iter().filter(|device| device.has_failed).count() as u64;

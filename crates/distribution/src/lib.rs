@@ -39,7 +39,7 @@ pub use reporter::{ReportError, Reporter};
 pub use roots::Roots;
 pub use scope::Scope;
 pub use serve::Snapshots;
-pub use shutdown::ShutdownLayer;
+pub use shutdown::{ShutdownLayer, end_stream_when};
 pub use status_stream::{StatusSender, StatusStream, status_stream};
 pub use stops::{Stop, StopCode, Subject};
 pub use upstream::{Authorization, StreamError, Upstreams};

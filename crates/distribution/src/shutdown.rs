@@ -63,33 +63,37 @@ where
             let closed = async move {
                 // An error means that the sender is gone, which asks for the end as well.
                 let _is_closing = closing.wait_for(|is_closing| *is_closing).await.is_ok();
+                status()
             };
-            answer.await.map(|answer| answer.map(|body| Body::new(ShutdownBody { body, closed: Some(Box::pin(closed)), status })))
+            answer.await.map(|answer| end_stream_when(answer, closed))
         })
     }
 }
 
-/// A body that is cut off, between two messages and with a status, when its listener stops.
-struct ShutdownBody {
-    body: Body,
-    /// Resolves when it is to end; absent once it has.
-    closed: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
-    status: fn() -> Status,
+/// Ends a gRPC response stream between two messages, with the status that `end` resolves to.
+pub fn end_stream_when(response: Response<Body>, end: impl Future<Output = Status> + Send + 'static) -> Response<Body> {
+    response.map(|body| Body::new(InterruptibleBody { body, closed: Some(Box::pin(end)) }))
 }
 
-impl http_body::Body for ShutdownBody {
+struct InterruptibleBody {
+    body: Body,
+    /// Resolves when the stream must end; absent once it has.
+    closed: Option<Pin<Box<dyn Future<Output = Status> + Send>>>,
+}
+
+impl http_body::Body for InterruptibleBody {
     type Data = Bytes;
     type Error = Status;
 
     fn poll_frame(mut self: Pin<&mut Self>, context: &mut TaskContext<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let Some(closed) = &mut self.closed else { return Poll::Ready(None) };
         // First: a stream that always has something to say would otherwise never end.
-        if closed.as_mut().poll(context).is_pending() {
+        let Poll::Ready(status) = closed.as_mut().poll(context) else {
             return Pin::new(&mut self.body).poll_frame(context);
-        }
+        };
         self.closed = None;
         let mut trailers = HeaderMap::new();
-        let told = (self.status)().add_header(&mut trailers);
+        let told = status.add_header(&mut trailers);
         Poll::Ready(Some(told.map(|()| Frame::trailers(trailers))))
     }
 

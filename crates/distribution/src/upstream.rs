@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use arc_swap::ArcSwapOption;
 use hyper_util::rt::TokioIo;
 use tidegate_platform::{Network, causes};
 use tidegate_proto::edge::v1::snapshot_service_client::SnapshotServiceClient;
+use tokio::sync::watch;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
@@ -26,18 +26,28 @@ pub struct Upstreams {
 
 /// What is shown as `authorization`, if anything. Clones show the same, also once it is changed.
 #[derive(Clone, Default)]
-pub struct Authorization(Arc<ArcSwapOption<MetadataValue<Ascii>>>);
+pub struct Authorization(watch::Sender<Option<Arc<MetadataValue<Ascii>>>>);
 
 impl Authorization {
     /// Shows `value` from the next call on; nothing, if it is absent.
     pub fn set(&self, value: Option<MetadataValue<Ascii>>) {
-        self.0.store(value.map(Arc::new));
+        let value = value.map(Arc::new);
+        self.0.send_if_modified(|current| std::mem::replace(current, value) != *current);
+    }
+
+    /// Resolves when a different value is set after this call. Streams that were opened with the old one must end then.
+    pub fn replaced(&self) -> impl Future<Output = ()> + Send + use<> {
+        let mut values = self.0.subscribe();
+        async move {
+            // Without a sender the process is stopping, which ends its streams too.
+            let _is_replaced = values.changed().await.is_ok();
+        }
     }
 
     /// What is shown now.
     #[must_use]
     pub fn get(&self) -> Option<Arc<MetadataValue<Ascii>>> {
-        self.0.load_full()
+        self.0.borrow().clone()
     }
 }
 
@@ -56,6 +66,9 @@ pub enum StreamError {
     /// The upstream ended it without a reason, as one that stops does.
     #[error("the upstream ended the stream")]
     StreamEnd,
+    /// The follower has a new token, and reconnects with it.
+    #[error("the token was replaced")]
+    TokenReplaced,
     /// Nothing came although it was asked.
     #[error("nothing was heard for {SILENCE_MAX:?}")]
     Silent,

@@ -10,7 +10,7 @@ use std::task::{Context as TaskContext, Poll};
 use http::{Request, Response};
 use subtle::ConstantTimeEq as _;
 use tidegate_distribution::incoming::{AdminCalls, Protocols};
-use tidegate_distribution::{Authorization, ShutdownLayer, Snapshots, incoming};
+use tidegate_distribution::{Authorization, ShutdownLayer, Snapshots, end_stream_when, incoming};
 use tidegate_platform::Listener;
 use tidegate_proto::edge::v1::snapshot_service_server::SnapshotServiceServer;
 use tokio::sync::watch;
@@ -80,7 +80,7 @@ impl<S> AuthService<S> {
     fn admits<B>(&self, request: &Request<B>) -> bool {
         let Some(wanted) = self.wanted.get() else { return true };
         let compiled = request.headers().get(http::header::AUTHORIZATION).map(http::HeaderValue::as_bytes).unwrap_or_default();
-        request.uri().path().starts_with(HEALTH) || bool::from(compiled.ct_eq(wanted.as_encoded_bytes()))
+        bool::from(compiled.ct_eq(wanted.as_encoded_bytes()))
     }
 }
 
@@ -98,10 +98,21 @@ where
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        if self.admits(&request) {
+        if request.uri().path().starts_with(HEALTH) {
             return Box::pin(self.inner.call(request));
         }
-        Box::pin(async { Ok(Status::unauthenticated("the token that this edge shows upstream is needed").into_http()) })
+        let refusal = || Status::unauthenticated("the token that this edge shows upstream is needed");
+        // Subscribed before the check, so that no replacement is missed.
+        let replaced = self.wanted.replaced();
+        if !self.admits(&request) {
+            return Box::pin(async move { Ok(refusal().into_http()) });
+        }
+        let response = self.inner.call(request);
+        let end = async move {
+            replaced.await;
+            refusal()
+        };
+        Box::pin(async move { Ok(end_stream_when(response.await?, end)) })
     }
 }
 

@@ -160,7 +160,7 @@ impl Edge {
         self.networks.reload(|_| (None, None));
     }
 
-    /// Shows another `authorization` upstream from the next stream on, and asks those below for it. Text that no header can hold
+    /// Reconnects upstream with another `authorization`, and requires it from followers. Text that no header can hold
     /// changes nothing.
     pub fn set_authorization(&self, authorization: &str) {
         if let Ok(value) = authorization.parse() {

@@ -3,7 +3,9 @@
 //! Which role a call needs is one closed table by path; a call that is not in it is refused, so that a new one cannot be
 //! forgotten. The layer puts the [`Caller`] into the request; services take it from there with [`caller`].
 
-use std::collections::BTreeMap;
+mod streams;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::task::{Context as TaskContext, Poll};
 use std::time::Instant;
@@ -14,6 +16,7 @@ use tokio::sync::Semaphore;
 use tonic::{Request, Status};
 use tower::{Layer, Service};
 
+use self::streams::StreamGuard;
 use crate::caller::Caller;
 use crate::context::Context;
 use crate::event_page;
@@ -202,6 +205,7 @@ pub fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
 struct Shared {
     context: Arc<Context>,
     table: BTreeMap<String, Needs>,
+    streaming_paths: BTreeSet<String>,
     slots: Arc<Semaphore>,
     metrics: Metrics,
 }
@@ -215,7 +219,7 @@ impl AuthLayer {
     #[must_use]
     pub fn new(context: Arc<Context>, metrics: Metrics) -> Self {
         let slots = Arc::new(Semaphore::new(context.config.limits.admin_in_flight));
-        Self(Arc::new(Shared { context, table: table(), slots, metrics }))
+        Self(Arc::new(Shared { context, table: table(), streaming_paths: streams::paths(), slots, metrics }))
     }
 }
 
@@ -248,6 +252,14 @@ impl Shared {
         let caller = Caller::identify(&self.context.snapshots.peek().state, authorization)?;
         needs.map_or(Ok(()), |role| caller.need(role))?;
         Ok(Some(caller))
+    }
+
+    /// The guard for a streaming call that needs a role; `None` for all other calls.
+    fn stream_guard<B>(&self, request: &HttpRequest<B>) -> Option<StreamGuard> {
+        let path = self.streaming_paths.get(request.uri().path())?;
+        let Needs::Role(role) = *self.table.get(path)? else { return None };
+        let authorization = request.headers().get(http::header::AUTHORIZATION).cloned();
+        Some(StreamGuard { snapshots: Arc::clone(&self.context.snapshots), authorization, role })
     }
 }
 
@@ -285,7 +297,10 @@ where
                 }
             }
             let began = Instant::now();
-            let response = inner.call(request).await;
+            let response = match shared.stream_guard(&request) {
+                Some(guard) => guard.run(inner.call(request)).await,
+                None => inner.call(request).await,
+            };
             shared.metrics.admin_answered(began.elapsed());
             drop(slot);
             response

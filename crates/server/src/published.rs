@@ -61,6 +61,8 @@ pub struct SnapshotStore {
     wanted: AtomicUsize,
     /// Epoch and config version of `current`; wakes watchers.
     version: watch::Sender<(u64, u64)>,
+    /// Generation of the tokens of `current`. Token changes do not move the config version.
+    auth_epoch: watch::Sender<u64>,
     /// Set when an entry could not be understood: from then on nothing here may be served.
     poison: OnceLock<String>,
     poisoned: Notify,
@@ -74,6 +76,7 @@ impl SnapshotStore {
         let roots = Roots::of(state.catalog());
         Self {
             version: watch::Sender::new((state.epoch(), state.config_version())),
+            auth_epoch: watch::Sender::new(state.auth_epoch()),
             answers: Mutex::new(Some((state.applied_index(), state.requests().clone()))),
             lent: Notify::new(),
             wanted: AtomicUsize::new(0),
@@ -104,7 +107,7 @@ impl SnapshotStore {
             self.recent.lock().expect("no panic happens under this lock").extend(batches);
         }
         self.note_digest(version.1, published.snapshot.digest());
-        self.current.store(Arc::new(published));
+        self.store(published);
         self.version.send_if_modified(|current| std::mem::replace(current, version) != version);
     }
 
@@ -116,8 +119,20 @@ impl SnapshotStore {
             *recent = Recent::from(version.1);
         }
         self.note_digest(version.1, published.snapshot.digest());
-        self.current.store(Arc::new(published));
+        self.store(published);
         self.version.send_replace(version);
+    }
+
+    fn store(&self, published: Published) {
+        let auth_epoch = published.state.auth_epoch();
+        self.current.store(Arc::new(published));
+        self.auth_epoch.send_if_modified(|current| std::mem::replace(current, auth_epoch) != auth_epoch);
+    }
+
+    /// Changes whenever a token is created, replaced or revoked.
+    #[must_use]
+    pub fn auth_epochs(&self) -> watch::Receiver<u64> {
+        self.auth_epoch.subscribe()
     }
 
     /// Puts the answers beside the state that was published, until [`take_back`](Self::take_back).

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use tidegate_model::{Catalog, CatalogChange, Digest, Entry, ProductId};
 
-use crate::audit::{self, AuditRecord};
+use crate::audit::{AuditRecord, AuditResult, Description};
 use crate::commands;
 use crate::edit::Edit;
 use crate::limits;
@@ -143,23 +143,26 @@ fn write_audit(
     changes: &[CatalogChange],
     replayed: bool,
 ) -> AuditRecord {
+    let objects: Vec<_> = changes.iter().map(CatalogChange::reference).collect();
+    let Description { action, reason } = Description::of(entry, &objects, state.settings.cluster_version);
     let mut record = AuditRecord {
         number: state.audit.count + 1,
         index: state.applied_index,
         at: state.log_time,
         principal: entry.principal.clone(),
         request_id: entry.request_id.clone(),
-        action: audit::action_of(&entry.command),
-        reason: audit::reason_of(&entry.command),
+        action,
+        reason,
         command,
-        result: result.as_ref().map(|outcome| outcome.config_version).map_err(|rejection| rejection.code),
+        result: match result {
+            Ok(outcome) => AuditResult::Done(outcome.config_version),
+            Err(rejection) => AuditResult::Refused(rejection.code.as_str().to_owned()),
+        },
         replayed,
-        objects: changes.iter().map(CatalogChange::reference).collect(),
+        objects,
         head: state.audit.head,
     };
-    record.head = record.chain(state.audit.head);
-    state.audit.count = record.number;
-    state.audit.head = record.head;
+    state.audit.append(&mut record);
     record
 }
 

@@ -1,9 +1,11 @@
 //! One record per entry, also for refused ones, chained by hashes so that none can be taken out unseen.
 
-use tidegate_model::{Command, Digest, ObjectRef, Principal, RequestId, Timestamp};
+mod description;
 
-use crate::lifecycle::Action;
-use crate::rejection::Code;
+use tidegate_model::{Digest, ObjectRef, Operation, OperationStatus, Principal, RequestId, Timestamp};
+
+pub(crate) use self::description::Description;
+use crate::state::State;
 
 /// What one entry did, for the shell to store.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,20 +20,31 @@ pub struct AuditRecord {
     pub principal: Principal,
     /// Under which id.
     pub request_id: RequestId,
-    /// What was asked, in a few words: `apply 3`, `pause r1`, `batch 2`.
+    /// Verbs and objects, such as `pause r1` or `recall bundle b1`.
     pub action: String,
     /// The reason that the caller gave.
     pub reason: Option<String>,
     /// Digest of the command.
     pub command: Digest,
     /// The config version after the entry, or why it was refused.
-    pub result: Result<u64, Code>,
+    pub result: AuditResult,
     /// Whether it was a retry that was answered from memory.
     pub replayed: bool,
     /// The objects that changed.
     pub objects: Vec<ObjectRef>,
     /// Hash over the previous record's head and this record.
     pub head: Digest,
+}
+
+/// The result in an audit record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AuditResult {
+    /// An operation has started; a later record has its result.
+    Started,
+    /// It succeeded; the config version afterwards.
+    Done(u64),
+    /// It was refused with this error code.
+    Refused(String),
 }
 
 /// How many records there are, and the hash of the last one.
@@ -49,6 +62,12 @@ impl AuditHead {
     pub fn empty() -> Self {
         Self { count: 0, head: Digest::of("audit", &[]) }
     }
+
+    /// Adds `record` to the chain.
+    pub(crate) fn append(&mut self, record: &mut AuditRecord) {
+        record.head = record.chain(self.head);
+        *self = Self { count: record.number, head: record.head };
+    }
 }
 
 impl AuditRecord {
@@ -64,9 +83,10 @@ impl AuditRecord {
         text(self.request_id.as_str());
         text(&self.action);
         text(self.reason.as_deref().unwrap_or_default());
-        text(&match self.result {
-            Ok(config_version) => config_version.to_string(),
-            Err(code) => code.as_str().to_owned(),
+        text(&match &self.result {
+            AuditResult::Started => String::new(),
+            AuditResult::Done(config_version) => config_version.to_string(),
+            AuditResult::Refused(code) => code.clone(),
         });
         self.objects.iter().for_each(|object| text(&object.to_string()));
         out.extend(self.number.to_be_bytes());
@@ -78,29 +98,28 @@ impl AuditRecord {
     }
 }
 
-/// What is asked, in a few words.
-pub(crate) fn action_of(command: &Command) -> String {
-    match command {
-        Command::Apply(documents) => format!("apply {}", documents.len()),
-        Command::Transition(transition) => format!("{} {}", Action::of(&transition.verb).as_str(), transition.release),
-        Command::Delete(delete) => format!("delete {}", delete.object),
-        Command::Batch(commands) => format!("batch {}", commands.len()),
-        Command::Settings(_) => "settings".to_owned(),
-        Command::Token(change) if change.grant.is_none() => format!("revoke token {}", change.name),
-        Command::Token(change) => format!("grant token {}", change.name),
-        Command::ControllerStep(steer) => format!("{} {}", steer.step.as_str(), steer.release),
-    }
-}
-
-/// The reason that the caller gave, shortened: audit rows are small.
-pub(crate) fn reason_of(command: &Command) -> Option<String> {
-    match command {
-        Command::Transition(transition) => transition.reason.as_ref().map(|reason| reason.chars().take(256).collect()),
-        Command::ControllerStep(_)
-        | Command::Apply(_)
-        | Command::Delete(_)
-        | Command::Batch(_)
-        | Command::Settings(_)
-        | Command::Token(_) => None,
-    }
+/// Applies the operation at `index`. Only the audit chain, the log time and the applied index change.
+pub fn record_operation(state: &mut State, index: u64, operation: Operation) -> AuditRecord {
+    state.applied_index = index;
+    state.log_time = state.log_time.max(operation.proposed_at);
+    let mut record = AuditRecord {
+        number: state.audit.count + 1,
+        index,
+        at: state.log_time,
+        principal: operation.principal,
+        request_id: operation.request_id,
+        command: Digest::of("operation", operation.action.as_bytes()),
+        action: operation.action,
+        reason: None,
+        result: match operation.status {
+            OperationStatus::Started => AuditResult::Started,
+            OperationStatus::Done => AuditResult::Done(state.config_version),
+            OperationStatus::Failed(code) => AuditResult::Refused(code),
+        },
+        replayed: false,
+        objects: Vec::new(),
+        head: state.audit.head,
+    };
+    state.audit.append(&mut record);
+    record
 }

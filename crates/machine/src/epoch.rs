@@ -7,7 +7,7 @@
 use thiserror::Error;
 use tidegate_model::{Digest, Principal, RequestId, Timestamp};
 
-use crate::audit::AuditRecord;
+use crate::audit::{AuditRecord, AuditResult};
 use crate::changes::ChangeTable;
 use crate::limits::{CONFIG_VERSION_MAX, VERSION_LEAP};
 use crate::state::State;
@@ -94,13 +94,11 @@ pub fn begin_epoch(state: &State, new: &NewEpoch) -> Result<(State, AuditRecord)
         action: format!("{action} as epoch {}", new.epoch),
         reason: Some(new.reason.clone()),
         command: Digest::of("epoch", &new.epoch.to_be_bytes()),
-        result: Ok(config_version),
+        result: AuditResult::Done(config_version),
         replayed: false,
         objects: Vec::new(),
         head: state.audit.head,
     };
-    record.head = record.chain(state.audit.head);
-    next.audit.count = record.number;
-    next.audit.head = record.head;
+    next.audit.append(&mut record);
     Ok((next, record))
 }

@@ -33,7 +33,7 @@ mod state;
 pub mod state_parts;
 
 pub use apply::{Applied, Replaced, apply, skip};
-pub use audit::{AuditHead, AuditRecord};
+pub use audit::{AuditHead, AuditRecord, AuditResult, record_operation};
 pub use changes::{ChangeTable, Compacted};
 pub use epoch::{EpochError, NewEpoch, Origin, begin_epoch};
 pub use outcome::{Effect, ObjectOutcome, Outcome, Warning, WarningCode};

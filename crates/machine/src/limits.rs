@@ -43,3 +43,7 @@ pub const APPROVALS_MAX: usize = tidegate_model::limits::APPROVALS_MAX;
 pub const HISTORY_VERSIONS_MAX: u32 = 100_000;
 /// Largest number of records that the audit may be told to keep.
 pub const AUDIT_RECORDS_MAX: u64 = 100_000_000;
+/// Most objects that an audit action names per verb; the rest are counted. The record's `objects` lists every changed one.
+pub const AUDIT_NAMES_MAX: usize = 8;
+/// Most characters of free text in an audit record; the rest is cut off.
+pub const AUDIT_REASON_CHARS_MAX: usize = 256;

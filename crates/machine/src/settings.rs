@@ -3,7 +3,7 @@
 use tidegate_model::{Command, Digest, Principal, Role};
 
 /// Newest cluster version that this build knows.
-pub const CLUSTER_VERSION_MAX: u32 = 5;
+pub const CLUSTER_VERSION_MAX: u32 = 6;
 /// The cluster version from which a new product says that a version identifies a release.
 pub const IDENTIFYING_VERSIONS: u32 = 2;
 /// The cluster version from which manifests may write versions in other forms than their scheme's.
@@ -20,6 +20,8 @@ pub const PROTOCOLS: u32 = 5;
 pub const BACKUP_TOKENS: u32 = 5;
 /// The cluster version from which what devices report is kept in a replicated log.
 pub const EVENT_LOG: u32 = 3;
+/// The cluster version from which audit records name every verb and object, and cover operations that are not commands.
+pub const DETAILED_AUDIT: u32 = 6;
 
 /// Cluster-wide settings. Per-process ones live in each node's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -26,6 +26,7 @@ pub mod invalid;
 pub mod kind;
 pub mod limits;
 pub mod object;
+pub mod operation;
 pub mod overrides;
 pub mod policy;
 pub mod position;
@@ -62,6 +63,7 @@ pub use ids::{
 pub use invalid::Invalid;
 pub use kind::{ObjectBody, ObjectSpec};
 pub use object::{Created, Object, Spec, Stored, StoredBody};
+pub use operation::{Operation, OperationStatus};
 pub use overrides::{Override, OverrideSpec, OverrideTarget};
 pub use policy::{DomainOrder, Domains, OnGateFail, Policy, Stage, Trigger};
 pub use position::{Position, Ppm, Salt};

@@ -7,15 +7,24 @@
 use prost::Message as _;
 use prost::bytes::Bytes;
 use thiserror::Error;
-use tidegate_model::{Entry, Principal, RequestId, Seed, Timestamp};
+use tidegate_model::{Entry, Operation, OperationStatus, Principal, RequestId, Seed, Timestamp};
 
 use crate::convert::{array, inner, must, text};
 use crate::error::Malformed;
 use crate::limits;
-use crate::storage::v1::EntryEnvelope;
+use crate::storage::v1::{self as storage, EntryEnvelope};
 
 /// The format that this build writes, and the newest that it reads.
 pub const FORMAT: u32 = 1;
+
+/// The content of a log entry.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LogEntry {
+    /// A command for the state machine.
+    Command(Entry),
+    /// An audit record of an action that is not a command.
+    Operation(Operation),
+}
 
 /// Bytes that are no entry which this build can apply.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -68,6 +77,29 @@ pub fn encode_entry(group: u32, entry: &Entry) -> Vec<u8> {
         request_id: request_id.to_string(),
         seed: Bytes::copy_from_slice(&seed.0),
         command: Some(command.into()),
+        operation: None,
+    };
+    envelope.encode_to_vec()
+}
+
+/// Writes an operation as an entry of consensus group `group`.
+#[must_use]
+pub fn encode_operation(group: u32, operation: &Operation) -> Vec<u8> {
+    let Operation { proposed_at, principal, request_id, action, status } = operation;
+    let error_code = match status {
+        OperationStatus::Started => None,
+        OperationStatus::Done => Some(String::new()),
+        OperationStatus::Failed(code) => Some(code.clone()),
+    };
+    let envelope = EntryEnvelope {
+        format: FORMAT,
+        min_reader: FORMAT,
+        group,
+        proposed_at_ms: proposed_at.as_millis(),
+        principal: principal.to_string(),
+        request_id: request_id.to_string(),
+        operation: Some(storage::Operation { action: action.clone(), error_code }),
+        ..EntryEnvelope::default()
     };
     envelope.encode_to_vec()
 }
@@ -76,7 +108,33 @@ pub fn encode_entry(group: u32, entry: &Entry) -> Vec<u8> {
 ///
 /// # Errors
 /// [`EntryError`]. A committed entry that cannot be read means that this build must stop.
+pub fn decode_log_entry(group: u32, bytes: &[u8]) -> Result<LogEntry, EntryError> {
+    let mut envelope = decode_envelope(group, bytes)?;
+    let Some(storage::Operation { action, error_code }) = envelope.operation.take() else {
+        return command_entry(envelope).map(LogEntry::Command);
+    };
+    Ok(LogEntry::Operation(Operation {
+        proposed_at: Timestamp::from_millis(envelope.proposed_at_ms),
+        principal: text("principal", &envelope.principal, Principal::new)?,
+        request_id: text("request_id", &envelope.request_id, RequestId::new)?,
+        action,
+        status: match error_code {
+            None => OperationStatus::Started,
+            Some(code) if code.is_empty() => OperationStatus::Done,
+            Some(code) => OperationStatus::Failed(code),
+        },
+    }))
+}
+
+/// Reads an entry that must hold a command: the inverse of [`encode_entry`].
+///
+/// # Errors
+/// [`EntryError`].
 pub fn decode_entry(group: u32, bytes: &[u8]) -> Result<Entry, EntryError> {
+    command_entry(decode_envelope(group, bytes)?)
+}
+
+fn decode_envelope(group: u32, bytes: &[u8]) -> Result<EntryEnvelope, EntryError> {
     if bytes.len() > limits::ENTRY_BYTES_MAX {
         return Err(EntryError::TooLong { bytes: bytes.len(), max: limits::ENTRY_BYTES_MAX });
     }
@@ -88,6 +146,10 @@ pub fn decode_entry(group: u32, bytes: &[u8]) -> Result<Entry, EntryError> {
     if envelope.group != group {
         return Err(EntryError::OtherGroup { group: envelope.group, expected: group });
     }
+    Ok(envelope)
+}
+
+fn command_entry(envelope: EntryEnvelope) -> Result<Entry, EntryError> {
     Ok(Entry {
         proposed_at: Timestamp::from_millis(envelope.proposed_at_ms),
         principal: text("principal", &envelope.principal, Principal::new)?,

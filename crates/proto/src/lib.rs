@@ -12,7 +12,7 @@ mod error;
 pub mod limits;
 mod record;
 
-pub use entry::{EntryError, FORMAT, decode_entry, encode_entry};
+pub use entry::{EntryError, FORMAT, LogEntry, decode_entry, decode_log_entry, encode_entry, encode_operation};
 pub use error::{Malformed, Problem};
 pub use record::{RecordError, RecordReader, write_record};
 

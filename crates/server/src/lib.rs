@@ -34,6 +34,7 @@ mod networks;
 pub mod new_epoch;
 pub mod node;
 mod open_api;
+mod operation_audit;
 pub mod pages;
 mod payloads;
 pub mod peer_requests;

@@ -52,10 +52,14 @@ impl Context {
     /// # Errors
     /// Why not; after a time-out the node may have stayed a learner.
     pub async fn join(&self, caller: &Caller, peer_addr: &str) -> Result<u64, Refusal> {
+        self.audited(caller, &format!("join node at {peer_addr}"), self.add_and_promote(caller, peer_addr)).await
+    }
+
+    async fn add_and_promote(&self, caller: &Caller, peer_addr: &str) -> Result<u64, Refusal> {
         let deadline = Instant::now() + MEMBERSHIP_WAIT_MAX;
-        let node = self.change(caller, change::Kind::AddLearner(peer_addr.to_owned())).await?;
+        let node = self.change_on_leader(caller, change::Kind::AddLearner(peer_addr.to_owned())).await?;
         loop {
-            match self.change(caller, change::Kind::Promote(node)).await {
+            match self.change_on_leader(caller, change::Kind::Promote(node)).await {
                 Err(refusal) if refusal.code() == "NOT_CAUGHT_UP" && Instant::now() < deadline => {
                     tokio::time::sleep(CATCH_UP_PAUSE).await;
                 }
@@ -69,6 +73,17 @@ impl Context {
     /// # Errors
     /// Why not, or that the outcome is unknown.
     pub async fn change(&self, caller: &Caller, kind: change::Kind) -> Result<u64, Refusal> {
+        let action = match &kind {
+            change::Kind::AddLearner(peer_addr) => format!("add learner at {peer_addr}"),
+            change::Kind::Promote(node) => format!("promote node {node}"),
+            change::Kind::Remove(node) => format!("remove node {node}"),
+            change::Kind::Transfer(0) => "transfer leadership".to_owned(),
+            change::Kind::Transfer(node) => format!("transfer leadership to node {node}"),
+        };
+        self.audited(caller, &action, self.change_on_leader(caller, kind)).await
+    }
+
+    async fn change_on_leader(&self, caller: &Caller, kind: change::Kind) -> Result<u64, Refusal> {
         let handle = self.handle()?;
         let deadline = Instant::now() + MEMBERSHIP_WAIT_MAX;
         if handle.leadership().borrow().is_here {

@@ -64,6 +64,7 @@ async fn answer_to(context: Option<Arc<Context>>, request: Bytes) -> Result<Byte
     let kind = match question.kind {
         Some(question::Kind::Write(write)) => context.write_forwarded(write).await?,
         Some(question::Kind::Change(change)) => context.change_forwarded(change).await?,
+        Some(question::Kind::Operation(entry)) => context.operation_forwarded(&entry).await?,
         Some(question::Kind::Digest(question)) => answer::Kind::Digest(digest(&context, question)),
         Some(question::Kind::Rows(question)) => {
             let journal = context.journal.clone();

@@ -15,6 +15,7 @@ use tidegate_eligibility::{Snapshot, Stamp};
 use tidegate_machine::settings::EVENT_LOG;
 use tidegate_machine::{Genesis, State};
 use tidegate_model::{CatalogChange, Command, Object, ObjectRef, ProductId, Transition, Verb};
+use tidegate_proto::LogEntry;
 use tidegate_proto::types::v1 as types;
 
 use crate::codec::{self, FrozenState};
@@ -170,14 +171,18 @@ impl Application for ReplicatedState {
             return Bytes::new();
         }
         match codec::decode_entry(payload) {
-            Ok(entry) if !self.command_versions.understands(&entry.command) => {
+            Ok(LogEntry::Operation(operation)) => {
+                self.journal.write(Rows::audit_only(tidegate_machine::record_operation(&mut self.state, index, operation)));
+                Bytes::new()
+            }
+            Ok(LogEntry::Command(entry)) if !self.command_versions.understands(&entry.command) => {
                 let supported = self.command_versions.supported();
                 self.snapshots.poison(format!(
                     "log entry {index} cannot be carried out by this build: its command came after cluster version {supported}"
                 ));
                 Bytes::new()
             }
-            Ok(mut entry) => {
+            Ok(LogEntry::Command(mut entry)) => {
                 self.breakage.spoil(&mut self.state, &mut entry);
                 let result = self.carry_out(index, &entry);
                 if let Some(reason) = self.reason_beyond(&self.state) {

@@ -2,7 +2,7 @@
 /// A question to another server.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Question {
-    #[prost(oneof = "question::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "question::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 20")]
     pub kind: ::core::option::Option<question::Kind>,
 }
 /// Nested message and enum types in `Question`.
@@ -39,6 +39,9 @@ pub mod question {
         /// Do you have a whole file? To any node, on the way of the event log.
         #[prost(message, tag = "10")]
         Payload(super::PayloadQuestion),
+        /// Record an operation in the audit log: an encoded EntryEnvelope. To the leader, which answers with an empty result.
+        #[prost(bytes, tag = "20")]
+        Operation(::prost::bytes::Bytes),
     }
 }
 /// A write on behalf of a caller that the asking node has let in.

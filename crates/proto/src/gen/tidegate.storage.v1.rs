@@ -53,11 +53,13 @@ pub struct AuditRow {
     /// Hash over the previous record's head and this record, 32 bytes.
     #[prost(bytes = "bytes", tag = "13")]
     pub head: ::prost::bytes::Bytes,
+    /// Absent: an operation has started. Its result is a later record with the same request id.
     #[prost(oneof = "audit_row::Result", tags = "9, 10")]
     pub result: ::core::option::Option<audit_row::Result>,
 }
 /// Nested message and enum types in `AuditRow`.
 pub mod audit_row {
+    /// Absent: an operation has started. Its result is a later record with the same request id.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Result {
         /// Carried out: the config version afterwards.
@@ -612,6 +614,19 @@ pub struct EntryEnvelope {
     pub seed: ::prost::bytes::Bytes,
     #[prost(message, optional, tag = "9")]
     pub command: ::core::option::Option<super::super::types::v1::Command>,
+    /// Instead of a command, from cluster version 6.
+    #[prost(message, optional, tag = "10")]
+    pub operation: ::core::option::Option<Operation>,
+}
+/// An operator action that is not a command, such as a membership change. It only adds an audit record.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Operation {
+    /// Verb and objects, such as "remove node 3".
+    #[prost(string, tag = "1")]
+    pub action: ::prost::alloc::string::String,
+    /// Absent: the action has started. Empty: it succeeded. Otherwise the code that it failed with.
+    #[prost(string, optional, tag = "2")]
+    pub error_code: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// Register `ddi/PRODUCT/DEVICE`: how far a device has come that speaks hawkBit's protocol.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use tidegate_check::whole_ms;
 use tidegate_consensus::{AskError, Member, MemberKind, MemberStatus, NotDelivered, Presence, Role, Target};
 use tidegate_distribution::StatusStream;
-use tidegate_model::{Command, Digest, Principal, SettingsChange, TokenChange};
+use tidegate_model::{Command, Digest, OperationStatus, Principal, SettingsChange, TokenChange};
 use tidegate_platform::access;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::convert;
@@ -29,7 +29,10 @@ pub struct Clusters(pub AdminApi);
 #[tonic::async_trait]
 impl admin::cluster_service_server::ClusterService for Clusters {
     async fn init(&self, request: Request<admin::InitRequest>) -> Result<Response<admin::InitResponse>, Status> {
+        let caller = caller(&request)?;
         let members = self.0.0.initialize(&request.into_inner().peer_addrs).await?;
+        let nodes: Vec<String> = members.iter().map(|member| member.id.to_string()).collect();
+        self.0.0.audit(&caller, &format!("init cluster with nodes {}", nodes.join(", ")), OperationStatus::Done).await;
         let members = members.iter().map(|member| member_out(member, admin::MemberKind::Voter)).collect();
         Ok(Response::new(admin::InitResponse { members }))
     }
@@ -226,11 +229,13 @@ impl admin::cluster_service_server::ClusterService for Clusters {
 
     type BackupStream = StatusStream<admin::BackupResponse>;
 
-    async fn backup(&self, _request: Request<admin::BackupRequest>) -> Result<Response<Self::BackupStream>, Status> {
+    async fn backup(&self, request: Request<admin::BackupRequest>) -> Result<Response<Self::BackupStream>, Status> {
         let context = &self.0.0;
         let slot = context.backup_slot()?;
         context.read_linearizable().await?;
         let whole = context.whole().await?;
+        let action = format!("backup config version {} from node {}", whole.state.config_version(), context.config.node);
+        context.audit(&caller(&request)?, &action, OperationStatus::Started).await;
         Ok(Response::new(backup::send(context, whole.state, slot)))
     }
 }

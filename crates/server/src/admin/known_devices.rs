@@ -11,6 +11,7 @@ use tonic::{Request, Response, Status};
 
 use super::apply::page_size;
 use super::{AdminApi, id};
+use crate::auth::caller;
 use crate::codec;
 use crate::limits::{DEVICES_SCANNED_MAX, PAGE_BYTES_MAX};
 use crate::published::Published;
@@ -113,8 +114,10 @@ impl admin::fleet_service_server::FleetService for Fleets {
         &self,
         request: Request<admin::SetRebootSlotsRequest>,
     ) -> Result<Response<admin::SetRebootSlotsResponse>, Status> {
-        let request = request.into_inner();
-        self.0.0.set_reboot_slots(&request.group, request.slots).await?;
+        let caller = caller(&request)?;
+        let admin::SetRebootSlotsRequest { group, slots } = request.into_inner();
+        let action = format!("set reboot slots of group {group} to {slots}");
+        self.0.0.audited(&caller, &action, self.0.0.set_reboot_slots(&group, slots)).await?;
         Ok(Response::new(admin::SetRebootSlotsResponse {}))
     }
 
@@ -122,8 +125,10 @@ impl admin::fleet_service_server::FleetService for Fleets {
         &self,
         request: Request<admin::ReleaseRebootRequest>,
     ) -> Result<Response<admin::ReleaseRebootResponse>, Status> {
-        let request = request.into_inner();
-        self.0.0.release_reboot(&request.group, &request.id).await?;
+        let caller = caller(&request)?;
+        let admin::ReleaseRebootRequest { group, id } = request.into_inner();
+        let action = format!("release reboot slot of {id} in group {group}");
+        self.0.0.audited(&caller, &action, self.0.0.release_reboot(&group, &id)).await?;
         Ok(Response::new(admin::ReleaseRebootResponse {}))
     }
 }

@@ -13,9 +13,9 @@ pub(crate) use state::{role_out, settings_out};
 
 use bytes::Bytes;
 use prost::Message;
-use tidegate_model::{Command, Document, Entry, Object, ObjectRef};
+use tidegate_model::{Command, Document, Entry, Object, ObjectRef, Operation};
 use tidegate_proto::types::v1 as types;
-use tidegate_proto::{EntryError, Malformed};
+use tidegate_proto::{EntryError, LogEntry, Malformed};
 
 use crate::limits::GROUP;
 use crate::refusal::{AdminCallError, Refusal};
@@ -31,8 +31,14 @@ pub fn encode_entry(entry: &Entry) -> Bytes {
 ///
 /// # Errors
 /// The bytes mean nothing to this build: the node has to stop.
-pub fn decode_entry(payload: &[u8]) -> Result<Entry, EntryError> {
-    tidegate_proto::decode_entry(GROUP, payload)
+pub fn decode_entry(payload: &[u8]) -> Result<LogEntry, EntryError> {
+    tidegate_proto::decode_log_entry(GROUP, payload)
+}
+
+/// The bytes of an operation's log entry.
+#[must_use]
+pub fn encode_operation(operation: &Operation) -> Bytes {
+    tidegate_proto::encode_operation(GROUP, operation).into()
 }
 
 /// Reads what the application answered to a proposal.

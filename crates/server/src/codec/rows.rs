@@ -1,7 +1,7 @@
 //! Rows of the journal: what the state machine reports about an entry, as stored bytes.
 
 use bytes::Bytes;
-use tidegate_machine::AuditRecord;
+use tidegate_machine::{AuditRecord, AuditResult};
 use tidegate_model::CatalogChange;
 use tidegate_proto::storage::v1 as storage;
 
@@ -23,8 +23,9 @@ pub fn history_row(record: &AuditRecord, config_version: u64, change: &CatalogCh
 #[must_use]
 pub fn audit_row(record: &AuditRecord) -> storage::AuditRow {
     let result = match &record.result {
-        Ok(config_version) => storage::audit_row::Result::ConfigVersion(*config_version),
-        Err(code) => storage::audit_row::Result::Refused(code.as_str().to_owned()),
+        AuditResult::Started => None,
+        AuditResult::Done(config_version) => Some(storage::audit_row::Result::ConfigVersion(*config_version)),
+        AuditResult::Refused(code) => Some(storage::audit_row::Result::Refused(code.clone())),
     };
     storage::AuditRow {
         index: record.index,
@@ -38,6 +39,6 @@ pub fn audit_row(record: &AuditRecord) -> storage::AuditRow {
         replayed: record.replayed,
         objects: record.objects.iter().map(Into::into).collect(),
         head: Bytes::copy_from_slice(&record.head.0),
-        result: Some(result),
+        result,
     }
 }

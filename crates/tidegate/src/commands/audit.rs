@@ -1,7 +1,9 @@
 //! `audit tail`.
 
 use tidegate_client::Client;
+use tidegate_machine::limits::AUDIT_NAMES_MAX;
 use tidegate_manifest::print::Value;
+use tidegate_model::ObjectRef;
 use tidegate_proto::storage::v1::audit_row;
 
 use crate::cli::{Audit, Output};
@@ -17,15 +19,19 @@ pub async fn audit(client: &Client, output: Output, arguments: &Audit) -> Outcom
     let values = rows
         .into_iter()
         .map(|row| {
+            let objects = row.objects.into_iter().filter_map(|object| ObjectRef::try_from(object).ok());
+            let objects: Vec<String> = objects.map(|object| object.to_string()).collect();
+            let action = if output == Output::Table { with_objects(row.action, &objects) } else { row.action };
             map([
                 ("index", number(Some(row.index))),
                 ("at", instant(row.at_ms)),
                 ("by", text(row.principal)),
-                ("action", text(row.action)),
+                ("action", text(action)),
                 ("reason", text(row.reason.unwrap_or_default())),
                 ("result", text(verdict(row.result))),
                 ("request_id", text(row.request_id)),
                 ("replayed", Value::Bool(row.replayed)),
+                ("objects", Value::List(objects.iter().map(text).collect())),
             ])
         })
         .collect();
@@ -35,10 +41,20 @@ pub async fn audit(client: &Client, output: Output, arguments: &Audit) -> Outcom
     Ok(())
 }
 
+/// Adds the changed objects to an action that only counts them, as those written below cluster version 6 do.
+fn with_objects(action: String, objects: &[String]) -> String {
+    let is_count = matches!(action.split_once(' '), Some(("apply" | "batch", count)) if count.parse::<u32>().is_ok());
+    if !is_count || objects.is_empty() {
+        return action;
+    }
+    let (named, rest) = objects.split_at(objects.len().min(AUDIT_NAMES_MAX));
+    format!("{action}: {}{}", named.join(", "), if rest.is_empty() { "" } else { ", ..." })
+}
+
 fn verdict(result: Option<audit_row::Result>) -> String {
     match result {
         Some(audit_row::Result::ConfigVersion(config_version)) => format!("done at {config_version}"),
         Some(audit_row::Result::Refused(code)) => code,
-        None => String::new(),
+        None => "started".to_owned(),
     }
 }

@@ -1,0 +1,152 @@
+//! The wording of audit records. It is hashed into the audit chain, so any change to it needs a new cluster version.
+
+use std::collections::BTreeSet;
+
+use tidegate_model::{
+    BundleState, Command, DeviceState, Document, Entry, HoldKind, HoldScope, ObjectRef, Principal, Role, SettingsChange, Spec,
+    TokenChange, Transition, Verb,
+};
+
+use crate::lifecycle::Action;
+use crate::limits::{AUDIT_NAMES_MAX, AUDIT_REASON_CHARS_MAX};
+use crate::settings::DETAILED_AUDIT;
+
+/// What an audit record says about a command.
+pub(crate) struct Description {
+    pub(crate) action: String,
+    pub(crate) reason: Option<String>,
+}
+
+impl Description {
+    /// Describes an entry that changed the objects in `changed`.
+    pub(crate) fn of(entry: &Entry, changed: &[ObjectRef], cluster_version: u32) -> Self {
+        let command = &entry.command;
+        if cluster_version < DETAILED_AUDIT {
+            return Self { action: brief(command), reason: reason(command) };
+        }
+        let commands = if let Command::Batch(commands) = command { commands } else { std::slice::from_ref(command) };
+        let mut summary = Summary { author: &entry.principal, changed: changed.iter().collect(), verbs: Vec::new() };
+        commands.iter().for_each(|command| summary.add_command(command));
+        let action = if summary.verbs.is_empty() { brief(command) } else { summary.text() };
+        Self { action, reason: commands.iter().find_map(reason) }
+    }
+}
+
+/// Objects grouped by verb, so that one recall stays visible among a thousand other documents.
+struct Summary<'a> {
+    author: &'a Principal,
+    changed: BTreeSet<&'a ObjectRef>,
+    verbs: Vec<(&'static str, Vec<String>)>,
+}
+
+impl Summary<'_> {
+    fn add_command(&mut self, command: &Command) {
+        match command {
+            Command::Apply(documents) => documents.iter().for_each(|document| self.add_document(document)),
+            Command::Transition(transition) => self.add(Action::of(&transition.verb).as_str(), target(transition)),
+            Command::Delete(delete) => self.add("delete", delete.object.to_string()),
+            Command::Settings(change) => settings(change).for_each(|setting| self.add("settings", setting)),
+            Command::Token(TokenChange { name, grant: None }) => self.add("revoke token", name.to_string()),
+            Command::Token(TokenChange { name, grant: Some((_, role)) }) => {
+                self.add("grant token", format!("{name} (role {})", role_name(*role)));
+            }
+            Command::ControllerStep(step) => self.add(step.step.as_str(), step.release.to_string()),
+            // Nested batches are refused.
+            Command::Batch(_) => {}
+        }
+    }
+
+    /// Unchanged documents are left out, unless the entry changed nothing: then the record says what was attempted.
+    fn add_document(&mut self, document: &Document) {
+        let object = document.spec.reference(self.author);
+        if !self.changed.is_empty() && !self.changed.contains(&object) {
+            return;
+        }
+        match &document.spec {
+            Spec::Bundle(bundle) if bundle.state == BundleState::Recalled => self.add("recall", object.to_string()),
+            Spec::Device(device) if device.state == DeviceState::Decommissioned => self.add("decommission", object.to_string()),
+            Spec::Hold(hold) if hold.kind == HoldKind::Freeze => {
+                let product = &hold.product;
+                let scope = match &hold.scope {
+                    HoldScope::Product => format!("product {product}"),
+                    HoldScope::Cohort(cohort) => format!("cohort {product}/{cohort}"),
+                    HoldScope::Device(device) => format!("device {product}/{device}"),
+                    HoldScope::Selector(_) => format!("selected devices of {product}"),
+                };
+                let release = hold.release.iter().map(|release| format!("release {release} for "));
+                let limit: String = release.chain(hold.bundle.iter().map(|bundle| format!("bundle {bundle} for "))).collect();
+                self.add("freeze", format!("{limit}{scope} ({object})"));
+            }
+            // No other document has a verb of its own.
+            _ => self.add("apply", object.to_string()),
+        }
+    }
+
+    fn add(&mut self, verb: &'static str, object: String) {
+        match self.verbs.iter_mut().find(|(known, _)| *known == verb) {
+            Some((_, objects)) => objects.push(object),
+            None => self.verbs.push((verb, vec![object])),
+        }
+    }
+
+    fn text(&self) -> String {
+        let clauses = self.verbs.iter().map(|(verb, objects)| {
+            let (named, rest) = objects.split_at(objects.len().min(AUDIT_NAMES_MAX));
+            let more = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
+            format!("{verb} {}{more}", named.join(", "))
+        });
+        clauses.collect::<Vec<_>>().join("; ")
+    }
+}
+
+fn target(Transition { release, verb, .. }: &Transition) -> String {
+    match verb {
+        Verb::Approve { device: Some(device), .. } | Verb::Clear { device } => format!("{release} for device {device}"),
+        Verb::Advance { domain: Some(domain) } => format!("{release} in domain {}", shortened(domain)),
+        Verb::Promote { to, .. } => format!("{release} to cohort {to}"),
+        // The other verbs act on the release alone.
+        _ => release.to_string(),
+    }
+}
+
+fn settings(change: &SettingsChange) -> impl Iterator<Item = String> {
+    let SettingsChange { expected_version: _, history_versions_max, audit_records_max, cluster_version } = *change;
+    let values = [
+        ("history_versions_max", history_versions_max.map(u64::from)),
+        ("audit_records_max", audit_records_max),
+        ("cluster_version", cluster_version.map(u64::from)),
+    ];
+    values.into_iter().filter_map(|(name, value)| Some(format!("{name}={}", value?)))
+}
+
+fn role_name(role: Role) -> &'static str {
+    match role {
+        Role::Backup => "backup",
+        Role::Read => "read",
+        Role::Operate => "operate",
+        Role::Admin => "admin",
+    }
+}
+
+/// The wording below [`DETAILED_AUDIT`].
+fn brief(command: &Command) -> String {
+    match command {
+        Command::Apply(documents) => format!("apply {}", documents.len()),
+        Command::Transition(transition) => format!("{} {}", Action::of(&transition.verb).as_str(), transition.release),
+        Command::Delete(delete) => format!("delete {}", delete.object),
+        Command::Batch(commands) => format!("batch {}", commands.len()),
+        Command::Settings(_) => "settings".to_owned(),
+        Command::Token(change) if change.grant.is_none() => format!("revoke token {}", change.name),
+        Command::Token(change) => format!("grant token {}", change.name),
+        Command::ControllerStep(step) => format!("{} {}", step.step.as_str(), step.release),
+    }
+}
+
+fn reason(command: &Command) -> Option<String> {
+    let Command::Transition(transition) = command else { return None };
+    transition.reason.as_deref().map(shortened)
+}
+
+fn shortened(text: &str) -> String {
+    text.chars().take(AUDIT_REASON_CHARS_MAX).collect()
+}

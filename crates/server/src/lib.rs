@@ -12,6 +12,7 @@ extern crate self as tidegate_server;
 
 mod admin;
 pub mod auth;
+mod authorship;
 pub mod backup;
 mod beginning;
 pub mod caller;

@@ -20,7 +20,7 @@ use crate::codec;
 use crate::context::Context;
 use crate::limits::{LEADER_WAIT_MAX, OWN_WRITE_WAIT_MAX, WRITE_ATTEMPTS_MAX, WRITE_RETRY_PAUSE};
 use crate::refusal::{AdminCallError, Refusal};
-use crate::{selectors, windows, wire};
+use crate::{authorship, selectors, windows, wire};
 
 /// A write of a caller that was let in.
 #[derive(Clone, Debug)]
@@ -44,7 +44,8 @@ impl Context {
         let request_id = self.request_id(request_id)?;
         readable(&command)?;
         self.clear_evidence(caller, &request_id, &command).await?;
-        let write = Write { principal: caller.principal.clone(), auth_epoch: caller.auth_epoch, request_id, command };
+        let write =
+            self.authored(Write { principal: caller.principal.clone(), auth_epoch: caller.auth_epoch, request_id, command });
         let deadline = Instant::now() + self.config.limits.write_timeout;
         let result = tokio::select! {
             biased;
@@ -74,8 +75,8 @@ impl Context {
         self.read_linearizable().await?;
         let (handle, published) = (self.handle()?, self.published()?);
         self.command_versions.gate(&command, &published, || handle.status())?;
-        let mut entry =
-            self.entry(Write { principal: caller.principal.clone(), auth_epoch: caller.auth_epoch, request_id, command });
+        let write = Write { principal: caller.principal.clone(), auth_epoch: caller.auth_epoch, request_id, command };
+        let mut entry = self.entry(self.authored(write));
         encode(&entry)?;
         // What was answered under the same id is no answer to this question.
         entry.request_id = self.draw_request_id();
@@ -89,6 +90,12 @@ impl Context {
         let mut outcome = outcome(codec::result_out(&applied.result))?;
         outcome.config_version = config_version;
         Ok(outcome)
+    }
+
+    /// The write with its caller as the author of its approvals and attestations.
+    fn authored(&self, mut write: Write) -> Write {
+        authorship::bind(&mut write.command, &write.principal, self.snapshots.peek().state.catalog());
+        write
     }
 
     fn request_id(&self, text: &str) -> Result<RequestId, AdminCallError> {
@@ -238,6 +245,8 @@ impl Context {
         if write.principal.as_str() == CONTROLLER {
             return Err(invalid("the controller proposes on the leader itself".to_owned()));
         }
+        // The forwarding node may run an older build.
+        let write = self.authored(write);
         let handle = self.handle().map_err(|_| AskRefused::NotLeader { leader: None })?;
         let attempt = tokio::select! {
             biased;

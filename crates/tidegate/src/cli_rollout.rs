@@ -76,7 +76,7 @@ pub enum Rollout {
     Approve {
         #[command(flatten)]
         on: On,
-        /// Who approves, if not the caller
+        /// Name of the approver. With tokens it is only a note in the audit log: each token counts once
         #[arg(long)]
         by: Option<String>,
         /// Consent for this device instead

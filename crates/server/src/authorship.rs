@@ -1,0 +1,66 @@
+//! Attributes approvals and attestations to the authenticated caller. A different name in `by` is kept as a note.
+//!
+//! The command is rewritten before it is proposed, not when it is applied. Old logs therefore replay to the same state, and the rule
+//! holds at every cluster version.
+
+use std::collections::BTreeMap;
+
+use tidegate_machine::settings::ANONYMOUS;
+use tidegate_model::{Catalog, Command, Document, ObjectRef, Principal, Spec, Transition, Verb};
+
+/// Makes `caller` the author of every approval and new attestation in `command`. Idempotent. Without tokens nobody is authenticated,
+/// and `by` counts as given.
+pub(crate) fn bind(command: &mut Command, caller: &Principal, catalog: &Catalog) {
+    if caller.as_str() == ANONYMOUS {
+        return;
+    }
+    match command {
+        Command::Transition(Transition { verb: Verb::Approve { by, .. }, reason, .. }) => {
+            if let Some(name) = by.take_if(|name| name != caller) {
+                *reason = Some(with_note(&name, reason.as_deref().unwrap_or_default()));
+            }
+        }
+        Command::Apply(documents) => bind_attestations(documents, caller, catalog),
+        Command::Batch(commands) => commands.iter_mut().for_each(|command| bind(command, caller, catalog)),
+        Command::Transition(_) | Command::Delete(_) | Command::Settings(_) | Command::Token(_) | Command::ControllerStep(_) => {}
+    }
+}
+
+fn bind_attestations(documents: &mut Vec<Document>, caller: &Principal, catalog: &Catalog) {
+    let mut has_renamed = false;
+    for Document { spec, expected_version } in documents.iter_mut() {
+        let Spec::Attestation(attestation) = spec else { continue };
+        let Some(name) = attestation.by.clone().filter(|name| name != caller) else { continue };
+        let reference = ObjectRef::Attestation(attestation.bundle.clone(), attestation.kind.clone(), name.clone());
+        if let Some(stored) = catalog.get(&reference).filter(|_| *expected_version != Some(0)) {
+            // Applying an export again stays a no-op. The version ensures that the document cannot recreate a deleted attestation.
+            expected_version.get_or_insert(stored.version());
+        } else {
+            attestation.by = Some(caller.clone());
+            attestation.evidence = with_note(&name, &attestation.evidence);
+            has_renamed = true;
+        }
+    }
+    if has_renamed {
+        merge_attestations(documents, caller);
+    }
+}
+
+/// Merges attestations that now have the same bundle, type and author, keeping the evidence of all.
+fn merge_attestations(documents: &mut Vec<Document>, caller: &Principal) {
+    let mut positions = BTreeMap::new();
+    for document in std::mem::take(documents) {
+        if let Spec::Attestation(next) = &document.spec {
+            let position = *positions.entry(document.spec.reference(caller)).or_insert(documents.len());
+            if let Some(Document { spec: Spec::Attestation(first), .. }) = documents.get_mut(position) {
+                first.evidence = format!("{}; {}", first.evidence, next.evidence);
+                continue;
+            }
+        }
+        documents.push(document);
+    }
+}
+
+fn with_note(name: &Principal, text: &str) -> String {
+    if text.is_empty() { format!("on behalf of {name}") } else { format!("on behalf of {name}: {text}") }
+}

@@ -3,11 +3,14 @@
 //! This file holds the order of the steps. Each step that is more than a line has a file: [`context`] what is known of
 //! the device (3), [`overriding`] (5), [`position`] where it is (7, 8), [`candidate_search`] the search (9, 11), [`check`] one
 //! candidate, [`phase`] its stages, domains and exposure, [`revert`] the way back (10a), [`holds`] what holds it back.
+//! [`any_version`] and [`feed`] apply the same checks for clients that report no version, or no device.
 
+mod any_version;
 mod bypasses;
 mod candidate_search;
 mod check;
 mod context;
+pub(crate) mod feed;
 mod holds;
 mod overriding;
 mod path;
@@ -28,15 +31,23 @@ use crate::decide::path::Path;
 use crate::decide::verdict::Failure;
 use crate::decision::{Decision, InstallMode, Source, Target, Urgency};
 use crate::limits;
+use crate::query::Query;
 use crate::reason::Reason;
 use crate::request::Request;
 use crate::snapshot::Snapshot;
+use crate::table::KeyHash;
 use crate::trace::{Entry, TraceSink, Trail};
 
 /// Decides what the device of `request` hears at `now`. Pure and total; allocates nothing.
 #[must_use]
 pub fn decide<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp) -> Decision<'s> {
-    answer(snapshot, request, now, &mut Trail(None))
+    answer(snapshot, request, &Query::Update, now, &mut Trail(None))
+}
+
+/// As [`decide`], for any [`Query`]. For a device without a position, time and memory grow with the releases of its cohort.
+#[must_use]
+pub fn decide_query<'s>(snapshot: &'s Snapshot, request: &Request<'_>, query: Query<'_>, now: Timestamp) -> Decision<'s> {
+    answer(snapshot, request, &query, now, &mut Trail(None))
 }
 
 /// As [`decide`], for a request whose texts are known to stand as they are compared ([`crate::spelling::plain`]), each tag of a
@@ -44,7 +55,7 @@ pub fn decide<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp)
 #[must_use]
 pub fn decide_plain<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp) -> Decision<'s> {
     debug_assert!(!request.is_well_formed() || request.is_finished(), "{request:?}");
-    answer_tidy(snapshot, request, request.is_well_formed(), now, &mut Trail(None))
+    answer_tidy(snapshot, request, &Query::Update, request.is_well_formed(), now, &mut Trail(None))
 }
 
 /// As [`decide`], and tells `trace` what led there, naming every candidate. Costs time and memory in proportion to the
@@ -55,7 +66,7 @@ pub fn decide_traced<'s>(
     now: Timestamp,
     trace: &mut dyn TraceSink<'s>,
 ) -> Decision<'s> {
-    answer(snapshot, request, now, &mut Trail(Some(trace)))
+    answer(snapshot, request, &Query::Update, now, &mut Trail(Some(trace)))
 }
 
 /// What the steps come to; [`Decision`] adds what is the same for every answer.
@@ -104,15 +115,21 @@ impl<'s> Answer<'s> {
 }
 
 /// The answer to a request as its texts are compared. Nearly all come like that; only others cost memory.
-fn answer<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp, trail: &mut Trail<'_, 's>) -> Decision<'s> {
+fn answer<'s>(
+    snapshot: &'s Snapshot,
+    request: &Request<'_>,
+    query: &Query<'_>,
+    now: Timestamp,
+    trail: &mut Trail<'_, 's>,
+) -> Decision<'s> {
     if !request.is_well_formed() {
-        return answer_tidy(snapshot, request, false, now, trail);
+        return answer_tidy(snapshot, request, query, false, now, trail);
     }
     if request.is_tidy() {
-        return answer_tidy(snapshot, request, true, now, trail);
+        return answer_tidy(snapshot, request, query, true, now, trail);
     }
     let tidied = request.tidied();
-    tidied.with(request, |request| answer_tidy(snapshot, request, tidied.is_sound(), now, trail))
+    tidied.with(request, |request| answer_tidy(snapshot, request, query, tidied.is_sound(), now, trail))
 }
 
 /// Steps 1 and 2, and what every answer carries. A node that is behind says so before it says that it does not know the
@@ -120,6 +137,7 @@ fn answer<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp, tra
 fn answer_tidy<'s>(
     snapshot: &'s Snapshot,
     request: &Request<'_>,
+    query: &Query<'_>,
     is_valid: bool,
     now: Timestamp,
     trail: &mut Trail<'_, 's>,
@@ -131,7 +149,7 @@ fn answer_tidy<'s>(
     } else if request.min_config_version.is_some_and(|min| min > config_version) {
         Reason::ReplicaBehind.into()
     } else {
-        found.map_or(Reason::UnknownProduct.into(), |(view, product)| in_product(view, product, request, now, trail))
+        found.map_or(Reason::UnknownProduct.into(), |(view, product)| in_product(view, product, request, query, now, trail))
     };
     trail.record(Entry::Decided { reason: answer.reason });
     let product = found.map(|(_, product)| product);
@@ -153,6 +171,7 @@ fn in_product<'s>(
     view: &'s ProductView,
     product: &'s Product,
     request: &Request<'_>,
+    query: &Query<'_>,
     now: Timestamp,
     trail: &mut Trail<'_, 's>,
 ) -> Answer<'s> {
@@ -181,8 +200,22 @@ fn in_product<'s>(
     match context.cohort {
         None => Reason::NoCohort.into(),
         Some(cohort) if cohort.graph.is_empty() => Reason::NoReleases.into(),
-        Some(_) => in_graph(&context, &active, trail),
+        Some(_) => match *query {
+            Query::UpdateFromAnyVersion { required, can_install } if any_version::applies(&context) => {
+                any_version::decide(&context, &active, required, can_install)
+            }
+            Query::Update | Query::UpdateFromAnyVersion { .. } => in_graph(&context, &active, trail),
+            Query::Release(id) => one_release(&context, &active, id),
+        },
     }
+}
+
+/// Steps 9, 11 and 12 for a single candidate.
+#[inline(never)]
+fn one_release<'s>(context: &Context<'s, '_>, active: &Active, id: &str) -> Answer<'s> {
+    let Some(node) = context.graph().by_release(KeyHash::of(id), id) else { return Reason::NotPublished.into() };
+    check::with_soft_holds(context, active, context.node(node))
+        .map_or_else(Answer::from, |as_critical| offer(context, node, as_critical))
 }
 
 /// Steps 7 to 12.

@@ -23,6 +23,7 @@ pub mod limits;
 mod membership;
 #[cfg(any(test, feature = "testing"))]
 pub mod naive;
+mod query;
 mod reason;
 mod request;
 mod scope;
@@ -41,12 +42,15 @@ mod window;
 
 pub use compile::compile;
 pub use copies::{copies, copies_of_paused};
-pub use decide::{decide, decide_plain, decide_traced};
+pub use decide::feed::{FeedCandidate, FeedKind, Phasing, decide_feed};
+pub use decide::{decide, decide_plain, decide_query, decide_traced};
 pub use decision::{Decision, InstallMode, Source, Target, Urgency};
 pub use explain::explain;
 pub use membership::Membership;
+pub use query::{Query, RequiredReleases};
 pub use reason::Reason;
 pub use request::{Mode, Request};
 pub use snapshot::{Snapshot, Stamp};
 pub use trace::{Entry, Field, PositionedBy, TraceSink};
+pub use version::is_newer;
 pub use window::{window_fault, window_is_readable};

@@ -12,6 +12,7 @@ mod patching;
 mod properties_exposure;
 mod properties_holds;
 mod properties_resolution;
+mod queries;
 mod reasons;
 mod spelling;
 mod twin;

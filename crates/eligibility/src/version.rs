@@ -24,6 +24,14 @@ pub(crate) enum VersionRef<'a> {
     Integer(u64),
 }
 
+/// Whether the version that a device reports is above `other`. Both are read as in a decision; false if one is unreadable.
+#[must_use]
+pub fn is_newer(scheme: VersionScheme, reported: &str, other: &str) -> bool {
+    let cells = (OnceCell::new(), OnceCell::new());
+    let read = |text, cell| VersionRef::read(scheme, told(Some(crate::spelling::trimmed(text)))?, cell);
+    read(other, &cells.0).zip(read(reported, &cells.1)).is_some_and(|(other, reported)| other.is_below(&reported))
+}
+
 impl<'a> VersionRef<'a> {
     /// Reads a text that [`told`] has laid bare under `scheme`; `None` if it is no version, or could be several. The numbers of
     /// a dotted one are kept in `dotted`, which must be empty, so that what is handed about stays small.

@@ -84,6 +84,17 @@ impl Graph {
         &self.nodes[node]
     }
 
+    /// All releases, in no particular order.
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = &Node> {
+        (0..self.nodes.len()).map(|node| &self.nodes[node])
+    }
+
+    /// The earliest created release that no other one leads to.
+    pub(crate) fn first_release(&self) -> Option<usize> {
+        let starts = self.nodes().enumerate().filter(|(_, node)| node.place == 0 && node.leads_somewhere());
+        starts.min_by_key(|(_, node)| creation(node)).map(|(index, _)| index)
+    }
+
     /// Where a walk from `node` stops: the first release that nobody may pass, else the last one; absent if the graph runs in
     /// a circle from here.
     pub(crate) fn stop(&self, node: usize) -> Option<usize> {

@@ -35,6 +35,12 @@ pub(super) fn check(context: &Context<'_, '_>, node: &Node) -> Verdict {
     Ok(past_holds || past_phase)
 }
 
+/// All checks, and then the soft holds (step 11).
+pub(super) fn with_soft_holds(context: &Context<'_, '_>, active: &Active, node: &Node) -> Verdict {
+    let past_checks = check(context, node)?;
+    Ok(passage(context, active, &node.view)? || past_checks)
+}
+
 /// Checks 1 to 6. Only the latest release can wait for its trigger.
 pub(super) fn before_compatibility(context: &Context<'_, '_>, node: &Node) -> Result<(), Failure> {
     let view = &node.view;

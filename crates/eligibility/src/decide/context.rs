@@ -97,6 +97,30 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         Self { view, product, cohort, facts, now, bundle, reported_version, version, has_unclear_version, epoch, place, kind }
     }
 
+    /// The context of a feed: only the cohort is known.
+    pub(super) fn without_device(
+        view: &'s ProductView,
+        product: &'s Product,
+        cohort: &'s CohortView,
+        request: &'a Request<'a>,
+        now: Timestamp,
+    ) -> Self {
+        Self {
+            view,
+            product,
+            cohort: Some(cohort),
+            facts: Facts { request, device: None, key: None, cohort: Some((&cohort.stored.body.id, cohort.hash)) },
+            now,
+            bundle: None,
+            reported_version: None,
+            version: None,
+            has_unclear_version: false,
+            epoch: 0,
+            place: GraphPosition::default(),
+            kind: DeviceKind::Served,
+        }
+    }
+
     /// The cohort's graph; only asked for after a position in it was found.
     #[inline]
     pub(super) fn graph(&self) -> &'s Graph {

@@ -19,7 +19,17 @@ use crate::trace::{Entry, Trail};
 
 /// The offer of the release to go back to, or the soft hold on it; absent if there is none to go back to.
 pub(super) fn decide<'s>(context: &Context<'s, '_>, active: &Active, trail: &mut Trail<'_, 's>) -> Option<Answer<'s>> {
-    let current = context.node(context.place.current?);
+    from(context, active, context.node(context.place.current?), trail)
+}
+
+/// As [`decide`], for a device that runs, or may run, `current`.
+#[inline]
+pub(super) fn from<'s>(
+    context: &Context<'s, '_>,
+    active: &Active,
+    current: &'s Node,
+    trail: &mut Trail<'_, 's>,
+) -> Option<Answer<'s>> {
     let to = way_back(context, current)?;
     let graph = &context.cohort?.graph;
     let node = graph.by_release(KeyHash::of(to.as_str()), to.as_str()).map(|node| context.node(node))?;

@@ -10,7 +10,8 @@ fuzz_target!(|bytes: &[u8]| {
         let _address = ddi::address(path);
         let _token = ddi::token(path);
     }
-    let wanted = action::Wanted { release: "r", bundle: "b", needs_consent: false, has_failed: true, is_retried: false };
+    let offer = tidegate_check::Offer::sample(&[]);
+    let wanted = action::Wanted { offer: &offer, needs_consent: false, has_failed: true, is_retried: false };
     let mut device = DdiDevice::default();
     for part in bytes.split(|byte| *byte == 0) {
         action::decide(&mut device, Some(&wanted).filter(|_| part.len() % 2 == 0));

@@ -15,7 +15,7 @@ fuzz_target!(|text: &str| {
     {
         assert!((1..=128).contains(&check.product.len()));
     }
-    if let Some(Some(Ok(check))) = segments(text).map(|parts| electron::ask(parts, None)) {
+    if let Some(Some(Ok(check))) = segments(text).map(|parts| electron::ask(parts, None, None)) {
         assert!((1..=128).contains(&check.product.len()));
     }
     let _context = openfeature::subject(text.as_bytes()).is_ok();

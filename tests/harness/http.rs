@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::HeaderValue;
-use hyper::{Request, Response, StatusCode};
+use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
@@ -49,8 +49,21 @@ impl Device {
         body: &serde_json::Value,
         patience: Duration,
     ) -> anyhow::Result<Answer> {
-        let request = headers.iter().fold(Request::post(path), |request, (name, value)| request.header(*name, *value));
-        self.call(path, request.body(Full::new(body.to_string().into()))?, patience).await
+        self.send(Method::POST, path, headers, body.to_string(), patience).await
+    }
+
+    /// Any request.
+    pub async fn send(
+        &mut self,
+        method: Method,
+        path: &str,
+        headers: &[(&str, &str)],
+        body: String,
+        patience: Duration,
+    ) -> anyhow::Result<Answer> {
+        let request = Request::builder().method(method).uri(path);
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        self.call(path, request.body(Full::new(body.into()))?, patience).await
     }
 
     /// `GET path`.

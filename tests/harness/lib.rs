@@ -1,7 +1,7 @@
 //! Harness for tests against the real binary: clusters of real processes on loopback, with a proxy of ours on every
 //! directed link between two nodes, so that a test can cut one without privileges.
 //!
-//! It must not know the product's insides beyond its public client and configuration file. Start with
+//! It must not know the product's insides beyond its public client, route table and configuration file. Start with
 //! [`cluster::Cluster`].
 
 pub mod binary;
@@ -19,4 +19,5 @@ pub mod ports;
 pub mod process;
 pub mod report;
 pub mod small_disk;
+pub mod updaters;
 pub mod wait;

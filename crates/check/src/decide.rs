@@ -6,11 +6,12 @@
 
 use std::time::Duration;
 
-use tidegate_eligibility::{Decision, Entry, InstallMode, Reason, Request, Snapshot, Source, Stamp, Urgency};
+use tidegate_eligibility::{Decision, Entry, InstallMode, Query, Reason, Request, Snapshot, Source, Stamp, Urgency};
 use tidegate_model::{ReleaseId, Span, Timestamp, VersionText};
 
 use crate::answer::CheckAnswer;
 use crate::limits::RETRY_SOON_MS;
+use crate::offer::Offer;
 use crate::trace::{Trace, TraceLine};
 
 /// A snapshot that is held for one check, with what the process around it knows.
@@ -63,6 +64,17 @@ pub struct Decided<'s> {
     pub max_staleness: Option<Duration>,
 }
 
+/// The final result of [`decide_query`].
+#[derive(Clone, Debug)]
+pub struct Verdict<'s> {
+    /// The reason code, as the device may see it.
+    pub reason: Reason,
+    /// What the device may install.
+    pub offer: Option<Offer<'s>>,
+    /// When the device should check again, without jitter.
+    pub retry_after: Span,
+}
+
 /// Decides one check at `now`.
 pub fn decide<'s>(held: &'s (impl Held + ?Sized), request: &Request<'_>, now: Timestamp, explain: bool) -> Decided<'s> {
     let snapshot = held.snapshot();
@@ -73,13 +85,42 @@ pub fn decide<'s>(held: &'s (impl Held + ?Sized), request: &Request<'_>, now: Ti
         // Whoever reads a request finishes it, and leaves its texts so.
         tidegate_eligibility::decide_plain(snapshot, request, now)
     };
+    conclude(held, request.product, decision, trace.entries, now)
+}
+
+/// Decides a query of another updater's protocol at `now`. This is the only source of an [`Offer`].
+pub fn decide_query<'s>(held: &'s (impl Held + ?Sized), request: &Request<'_>, query: Query<'_>, now: Timestamp) -> Verdict<'s> {
+    let decision = tidegate_eligibility::decide_query(held.snapshot(), request, query, now);
+    let decided = conclude(held, request.product, decision, Vec::new(), now);
+    let decision = decided.stale_refusal().unwrap_or(decided.decision).public();
+    Verdict { reason: decision.reason, offer: Offer::of(&decision, held.snapshot().catalog()), retry_after: decision.retry_after }
+}
+
+/// Applies the stop list, and then reads the snapshot's age.
+fn conclude<'s>(
+    held: &(impl Held + ?Sized),
+    product: &str,
+    decision: Decision<'s>,
+    trace: Vec<Entry<'s>>,
+    now: Timestamp,
+) -> Decided<'s> {
     let decision = apply_stops(held, decision);
-    let product_bound = snapshot.product(request.product).and_then(|product| product.max_staleness);
-    let product_bound = product_bound.map_or(Duration::MAX, |bound| Duration::from_millis(bound.as_millis()));
-    let max_staleness = held.max_staleness().map(|bound| bound.min(product_bound));
+    let max_staleness = staleness_bound(held, product);
     // Nothing may move below this line: the clock is read once the decision is there.
     let staleness = held.staleness();
-    Decided { decision, trace: trace.entries, stamp: snapshot.stamp(), now, staleness, max_staleness }
+    Decided { decision, trace, stamp: held.snapshot().stamp(), now, staleness, max_staleness }
+}
+
+/// The tighter of the process's and the product's staleness bounds.
+pub(crate) fn staleness_bound(held: &(impl Held + ?Sized), product: &str) -> Option<Duration> {
+    let product_bound = held.snapshot().product(product).and_then(|product| product.max_staleness);
+    let product_bound = product_bound.map_or(Duration::MAX, |bound| Duration::from_millis(bound.as_millis()));
+    held.max_staleness().map(|bound| bound.min(product_bound))
+}
+
+/// Whether a snapshot is too old. An unknown age exceeds every bound.
+pub(crate) fn exceeds(staleness: Option<Duration>, bound: Option<Duration>) -> bool {
+    bound.is_some_and(|bound| staleness.is_none_or(|age| age > bound))
 }
 
 /// Applies the stop list, which can only deny.
@@ -92,11 +133,17 @@ fn apply_stops<'s>(held: &(impl Held + ?Sized), decision: Decision<'s>) -> Decis
     }
 }
 
-impl Decided<'_> {
+impl<'s> Decided<'s> {
     /// Whether the snapshot was too old for an answer.
     #[must_use]
     pub fn is_stale(&self) -> bool {
-        self.max_staleness.is_some_and(|bound| self.staleness.is_none_or(|age| age > bound))
+        exceeds(self.staleness, self.max_staleness)
+    }
+
+    /// What replaces the decision if the snapshot was too old.
+    fn stale_refusal(&self) -> Option<Decision<'s>> {
+        (self.is_stale() && self.decision.reason != Reason::InvalidRequest)
+            .then(|| Decision { retry_after: Span::from_millis(RETRY_SOON_MS), ..denied(self.decision, Reason::SnapshotStale) })
     }
 
     /// The answer as the device may hear it. `retry_after_s` makes seconds of the time after which it is to ask again. An offer holds
@@ -110,13 +157,8 @@ impl Decided<'_> {
         nonce: Option<&'a str>,
         retry_after_s: impl FnOnce(Span) -> u64,
     ) -> Result<CheckAnswer<'a>, NoDecision> {
-        let (decision, trace) = if self.is_stale() && self.decision.reason != Reason::InvalidRequest {
-            let soon = Span::from_millis(RETRY_SOON_MS);
-            // What led to an answer that is not given would only mislead.
-            (Decision { retry_after: soon, ..denied(self.decision, Reason::SnapshotStale) }, [].as_slice())
-        } else {
-            (self.decision, self.trace.as_slice())
-        };
+        // The trace of a decision that is withheld would only mislead.
+        let (decision, trace) = self.stale_refusal().map_or((self.decision, self.trace.as_slice()), |refusal| (refusal, &[]));
         let decision = told(decision)?;
         let target = decision.target.as_ref();
         Ok(CheckAnswer {

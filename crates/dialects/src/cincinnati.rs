@@ -6,8 +6,9 @@ use tidegate_check::json_writer::text;
 use tidegate_check::{BadRequest, CheckRequest};
 use tidegate_model::Protocol;
 
-use crate::offer::Offer;
+use crate::Offer;
 use crate::path::parameter;
+use crate::select_artifact;
 
 const FCOS: &str = "org.fedoraproject.coreos.";
 
@@ -91,13 +92,13 @@ impl Asked {
         self.node(&mut nodes, version, &self.payload, "0", dead_end);
         let Some(offer) = offer else { return self.graph(&nodes, "") };
         let arch = self.attributes.iter().find(|(name, _)| name == "arch").map_or("", |(_, arch)| arch);
-        let payload = match offer.artifact_for(Protocol::Cincinnati, "", arch) {
+        let payload = match select_artifact(offer.artifacts(), Protocol::Cincinnati, "", arch) {
             Some(artifact) if self.is_oci || self.form == Form::OpenShift => artifact.url.as_deref().unwrap_or(&artifact.sha256),
             Some(artifact) => &artifact.sha256,
-            None => offer.release,
+            None => offer.release().unwrap_or_default(),
         };
         nodes.push(',');
-        self.node(&mut nodes, offer.version, payload, "1", None);
+        self.node(&mut nodes, offer.version(), payload, "1", None);
         self.graph(&nodes, "[0,1]")
     }
 
@@ -133,7 +134,7 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::offer::testing::{artifact, offer};
+    use crate::artifact::testing::{artifact, offer};
 
     const ZINCATI: &str = "basearch=x86_64&stream=stable&node_uuid=0123456789abcdef0123456789abcdef&os_version=41.1.0&os_checksum=c0ffee\
                            &group=default&platform=qemu&rollout_wariness=0.500000";

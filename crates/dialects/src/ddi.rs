@@ -5,14 +5,18 @@
 //! ([`DdiDevice`]); [`action`] says how that changes.
 
 pub mod action;
+mod deployment;
 mod feedback;
+mod request;
 mod write;
 
 use percent_encoding::percent_decode_str;
 
 pub use tidegate_proto::storage::v1::{DdiAction, DdiActionState, DdiAutoConfirm, DdiDevice};
 
+pub use self::deployment::Deployment;
 pub use self::feedback::{ConfigData, Confirmation, Feedback, Mode, message_of, read_json};
+pub use self::request::check_request;
 pub use self::write::{Links, action_body, artifacts, auto_confirm, cancel, error, poll};
 
 /// What a request is about.

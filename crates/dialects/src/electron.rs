@@ -1,18 +1,28 @@
-//! electron-updater: a file in YAML that names the newest version. The client compares versions itself and says only which staging
-//! group it is in, so it is told the newest version that it may have, whatever it runs.
+//! electron-updater: a YAML file that names one version. The client does not report its own version unless the app adds a header,
+//! and an app that sets `channel` or `allowDowngrade` installs any version that differs from its own.
 
 use serde_json::Value;
 use tidegate_check::{BadRequest, CheckRequest};
 use tidegate_model::{Artifact, Protocol};
 
-use crate::offer::{Offer, base64_of_hex};
+use crate::Offer;
+use crate::artifact::base64_of_hex;
+use crate::select_artifact;
+
+/// The client reports 404 and an empty body as errors. It tests the staging percentage before it compares versions, so this file
+/// raises `update-not-available` even if downgrades are allowed.
+const NO_UPDATE: &str = "version: \"0.0.0\"\nfiles: []\nstagingPercentage: 0\n";
 
 /// Reads `{product}/{cohort}/latest.yml`, `latest-linux.yml`, `latest-linux-arm64.yml`, `latest-mac.yml` or the same of another
-/// channel; `None` if the last part is no such file. What the device runs is not said.
+/// channel; `None` if the last part is no such file.
 ///
 /// # Errors
 /// A part is over its limit.
-pub fn ask([product, cohort, file]: [String; 3], device: Option<&str>) -> Option<Result<CheckRequest, BadRequest>> {
+pub fn ask(
+    [product, cohort, file]: [String; 3],
+    device: Option<&str>,
+    version: Option<&str>,
+) -> Option<Result<CheckRequest, BadRequest>> {
     let name = file.strip_suffix(".yml").or_else(|| file.strip_suffix(".yaml")).filter(|name| !name.is_empty())?;
     let (platform, arch) = if let Some((_, arch)) = name.split_once("-linux") {
         ("linux", arch.trim_start_matches('-'))
@@ -23,20 +33,29 @@ pub fn ask([product, cohort, file]: [String; 3], device: Option<&str>) -> Option
     };
     let mut attributes = vec![("cohort".to_owned(), cohort), ("platform".to_owned(), platform.to_owned())];
     attributes.extend((!arch.is_empty()).then(|| ("arch".to_owned(), arch.to_owned())));
-    Some(CheckRequest { product, device: device.map(str::to_owned), attributes, ..Default::default() }.finish())
+    Some(
+        CheckRequest {
+            product,
+            device: device.map(str::to_owned),
+            version: version.map(str::to_owned),
+            attributes,
+            ..Default::default()
+        }
+        .finish(),
+    )
 }
 
-/// The file for the newest version that the device may have. Clients take a version without a file as long as they have it already.
+/// The channel file for an offer, or one that means "no update".
 #[must_use]
-pub fn answer(asked: &CheckRequest, offer: &Offer<'_>) -> String {
-    // JSON texts are YAML texts, and a version in quotes is no number.
-    let text = |text: &str| Value::from(text).to_string();
-    let date = offer.published_at.map(|at| format!("releaseDate: {}\n", text(&at.to_string()))).unwrap_or_default();
-    let notes = if offer.notes.is_empty() { String::new() } else { format!("releaseNotes: {}\n", text(offer.notes)) };
-    let version = text(offer.version);
-    let Some(artifact) = artifact(asked, offer) else {
-        return format!("version: {version}\nfiles: []\npath: \"\"\nsha512: \"\"\n{date}{notes}");
+pub fn answer(request: &CheckRequest, offer: Option<&Offer<'_>>) -> String {
+    let Some((offer, artifact)) = offer.and_then(|offer| Some((offer, artifact(request, offer.artifacts())?))) else {
+        return NO_UPDATE.to_owned();
     };
+    // A JSON string is a YAML string, and a quoted version is not read as a number.
+    let text = |text: &str| Value::from(text).to_string();
+    let date = offer.published_at().map(|at| format!("releaseDate: {}\n", text(&at.to_string()))).unwrap_or_default();
+    let notes = if offer.notes().is_empty() { String::new() } else { format!("releaseNotes: {}\n", text(offer.notes())) };
+    let version = text(offer.version());
     let url = text(artifact.url.as_deref().unwrap_or_default());
     let sha512 = text(&base64_of_hex(artifact.digests.sha512.as_deref().unwrap_or_default()));
     let size = artifact.size;
@@ -47,16 +66,16 @@ pub fn answer(asked: &CheckRequest, offer: &Offer<'_>) -> String {
 
 /// The file that this client can take.
 #[must_use]
-pub fn artifact<'a>(asked: &CheckRequest, offer: &Offer<'a>) -> Option<&'a Artifact> {
+pub fn artifact<'a>(asked: &CheckRequest, artifacts: &'a [Artifact]) -> Option<&'a Artifact> {
     let asked_for = |name: &str| asked.attribute(name).unwrap_or_default();
-    offer.artifact_for(Protocol::Electron, asked_for("platform"), asked_for("arch"))
+    select_artifact(artifacts, Protocol::Electron, asked_for("platform"), asked_for("arch"))
 }
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
-    use crate::offer::testing::{self, offer};
+    use crate::artifact::testing::{self, offer};
     use crate::segments;
 
     #[test]
@@ -67,11 +86,11 @@ mod tests {
             ("latest-linux-arm64.yml", "linux", Some("arm64")),
             ("latest-mac.yml", "mac", None),
         ] {
-            let asked = ask(segments(&format!("app/stable/{file}")).unwrap(), None).unwrap().unwrap();
+            let asked = ask(segments(&format!("app/stable/{file}")).unwrap(), None, None).unwrap().unwrap();
             assert_eq!((asked.attribute("platform"), asked.attribute("arch")), (Some(platform), arch), "{file}");
             assert_eq!(asked.attribute("cohort"), Some("stable"));
         }
-        assert!(ask(segments("app/stable/app.exe").unwrap(), None).is_none());
+        assert!(ask(segments("app/stable/app.exe").unwrap(), None, None).is_none());
     }
 
     #[test]
@@ -82,8 +101,7 @@ mod tests {
              path: \"https://dl.example/2.0.0/app.AppImage\"\nsha512: \"{sha512}\"\nreleaseDate: \"2026-01-01T00:00:00Z\"\n\
              releaseNotes: \"Better.\\n\\\"Faster\\\"\"\n"
         );
-        assert_eq!(answer(&CheckRequest::default(), &offer(&[testing::artifact()])), expected);
-        let bare = answer(&CheckRequest::default(), &offer(&[]));
-        assert!(bare.starts_with("version: \"2.0.0\"\nfiles: []\n"), "{bare}");
+        assert_eq!(answer(&CheckRequest::default(), Some(&offer(&[testing::artifact()]))), expected);
+        assert_eq!(answer(&CheckRequest::default(), Some(&offer(&[]))), NO_UPDATE, "there is no file to download");
     }
 }

@@ -13,7 +13,7 @@ use tidegate_check::{BadRequest, CheckRequest};
 pub use cup::{CupKey, CupQuery};
 pub use events::{Happened, Reported};
 
-use crate::offer::Offer;
+use crate::Offer;
 
 /// Everything that one request says.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub enum AppAnswer<'a> {
     /// An update.
     Update {
         /// What it is.
-        offer: Offer<'a>,
+        offer: &'a Offer<'a>,
         /// After so many seconds the client may ask again.
         retry_after_s: u64,
     },

@@ -1,7 +1,7 @@
 //! OpenFeature's remote evaluation (OFREP): "may this one have release R" as a flag that is on or off.
 
 use serde_json::{Map, Value, json};
-use tidegate_check::{BadRequest, CheckRequest};
+use tidegate_check::{BadRequest, CheckRequest, Offer};
 
 /// Who is asked about.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,7 +88,8 @@ impl Subject {
 
 /// One flag as both calls answer it; `reason` is the product's own.
 #[must_use]
-pub fn flag(release: &str, is_on: bool, reason: &str) -> Value {
+pub fn flag(release: &str, offer: Option<&Offer<'_>>, reason: &str) -> Value {
+    let is_on = offer.and_then(Offer::release) == Some(release);
     json!({
         "key": release,
         "reason": "TARGETING_MATCH",

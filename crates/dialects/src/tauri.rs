@@ -4,7 +4,8 @@ use serde_json::json;
 use tidegate_check::{BadRequest, CheckRequest};
 use tidegate_model::Protocol;
 
-use crate::offer::Offer;
+use crate::Offer;
+use crate::select_artifact;
 
 /// Reads `{product}/{target}/{arch}/{current_version}`. Clients can be told to send the key of their device.
 ///
@@ -19,11 +20,11 @@ pub fn ask([product, target, arch, version]: [String; 4], device: Option<&str>) 
 #[must_use]
 pub fn answer(asked: &CheckRequest, offer: &Offer<'_>) -> Option<String> {
     let asked_for = |name: &str| asked.attribute(name).unwrap_or_default();
-    let artifact = offer.artifact_for(Protocol::Tauri, asked_for("platform"), asked_for("arch"))?;
+    let artifact = select_artifact(offer.artifacts(), Protocol::Tauri, asked_for("platform"), asked_for("arch"))?;
     let answer = json!({
-        "version": offer.version,
-        "notes": offer.notes,
-        "pub_date": offer.published_at.map(|at| at.to_string()),
+        "version": offer.version(),
+        "notes": offer.notes(),
+        "pub_date": offer.published_at().map(|at| at.to_string()),
         "url": artifact.url,
         "signature": artifact.signature,
         // cargo-packager wants to know what it has fetched; Tauri does not mind.
@@ -50,7 +51,7 @@ fn format(url: &str) -> &'static str {
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
-    use crate::offer::testing::{artifact, offer};
+    use crate::artifact::testing::{artifact, offer};
     use crate::segments;
 
     #[test]

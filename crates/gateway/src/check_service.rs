@@ -1,22 +1,22 @@
 //! Update checks on the snapshots of this process, for every transport. How one is decided, and in which order, is in `tidegate-check`.
 
 use std::future::{Ready, ready};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Either};
 use tidegate_check::limits::RETRY_SOON_MS;
 use tidegate_check::{BorrowedRequest, CheckAnswer, CheckRequest, Decided, NoDecision};
-use tidegate_eligibility::{Reason, Request, Stamp};
-use tidegate_model::{BundleId, Catalog, Digest, ReleaseId, Span, Timestamp};
+use tidegate_eligibility::{Request, Stamp};
+use tidegate_model::{Digest, Span};
 use tidegate_platform::{BootTime, Clock, Platform};
 
-use crate::check_counters::Transport;
 use crate::jitter::Jitter;
 use crate::metrics::Metrics;
 use crate::problem::Refusal;
-use crate::protocols::decided::{Answered, Look, Target};
-use crate::source::{HeldSnapshot, SnapshotSource};
+use crate::request_origin::RequestOrigin;
+use crate::snapshot_view::SnapshotView;
+use crate::source::SnapshotSource;
 
 /// A check that is decided, or waits for a younger snapshot. Hardly any waits, so all that it needs for that lies apart: an answer on
 /// its way is moved about several times.
@@ -96,8 +96,7 @@ impl CheckService {
         borrowed: &Request<'_>,
         write: impl FnOnce(&CheckAnswer<'_>) -> T,
     ) -> Result<T, Refusal> {
-        let retry_after_s = |after: Span| self.jitter.retry_after_s(after.as_millis());
-        let answer = decided.answer(self.source.node(), request.nonce.as_deref(), retry_after_s);
+        let answer = decided.answer(self.source.node(), request.nonce.as_deref(), |after| self.retry_after_s(after));
         let answer = answer.map_err(|none| match none {
             NoDecision::InvalidRequest => {
                 Refusal::InvalidRequest { field: None, rule: "a field of the request is over its limit".to_owned() }
@@ -112,7 +111,11 @@ impl CheckService {
 
     /// Has `work` done on one snapshot, for protocols whose one answer takes several decisions. If it is too old, the shared probe gets
     /// one chance; what is decided on one that still is, is a refusal.
-    pub(crate) async fn look<T: Send>(&self, work: impl Fn(&dyn Look) -> T + Send + Sync) -> Result<T, Refusal> {
+    pub(crate) async fn with_snapshot<T: Send>(
+        &self,
+        origin: RequestOrigin<'_>,
+        work: impl Fn(&SnapshotView<'_>) -> T + Send + Sync,
+    ) -> Result<T, Refusal> {
         let begun = self.clock.boot();
         let bound = self.source.max_staleness();
         let is_old = self.source.current().is_some_and(|held| held.staleness().is_none_or(|age| age > bound));
@@ -121,13 +124,16 @@ impl CheckService {
             self.source.ensure_fresh(bound).await;
         }
         let held = self.source.current().ok_or_else(|| self.not_ready())?;
-        Ok(work(&OneSnapshot { checks: self, held, now: self.source.decision_now(), begun }))
+        Ok(work(&SnapshotView::new(self, held, origin, begun)))
     }
 
-    /// The time that is decided at, and the config version of the snapshot.
-    pub(crate) fn moment(&self) -> Result<(Timestamp, u64), Refusal> {
-        let held = self.source.current().ok_or_else(|| self.not_ready())?;
-        Ok((self.source.decision_now(), held.snapshot().stamp().config_version))
+    pub(crate) fn elapsed_since(&self, begun: BootTime) -> Duration {
+        self.clock.boot().since(begun)
+    }
+
+    /// Seconds until a device checks again, with jitter.
+    pub(crate) fn retry_after_s(&self, interval: Span) -> u64 {
+        self.jitter.retry_after_s(interval.as_millis())
     }
 
     pub(crate) fn not_ready(&self) -> Refusal {
@@ -151,63 +157,5 @@ impl CheckService {
             max_staleness,
             is_ready: self.source.is_ready() && staleness.is_some_and(|age| age <= max_staleness),
         })
-    }
-}
-
-/// A snapshot that is held for one request.
-struct OneSnapshot<'a> {
-    checks: &'a CheckService,
-    held: HeldSnapshot<'a>,
-    now: Timestamp,
-    begun: BootTime,
-}
-
-impl OneSnapshot<'_> {
-    fn decided(&self, request: &Request<'_>) -> Answered {
-        let decided = tidegate_check::decide(&*self.held, request, self.now, false);
-        let retry_after_s = |after: Span| self.checks.jitter.retry_after_s(after.as_millis());
-        let answer = match decided.answer(self.checks.source.node(), None, retry_after_s) {
-            Ok(answer) => answer,
-            Err(none) => {
-                let reason = match none {
-                    NoDecision::InvalidRequest => Reason::InvalidRequest,
-                    NoDecision::UnknownProduct => Reason::UnknownProduct,
-                    NoDecision::NotReady => Reason::NotReady,
-                };
-                return Answered { reason, target: None, retry_after_s: self.checks.retry_soon_s() };
-            }
-        };
-        let is_to_install = answer.eligible && answer.install_mode != Some("info");
-        let target = answer.target_bundle.filter(|_| is_to_install).and_then(|bundle| {
-            let release = answer.target_release.and_then(|release| ReleaseId::new(release).ok());
-            let version = answer.version.unwrap_or_default().to_owned();
-            Some(Target {
-                release,
-                bundle: BundleId::new(bundle).ok()?,
-                version,
-                is_critical: answer.urgency == Some("critical"),
-                artifacts: OnceLock::new(),
-            })
-        });
-        Answered { reason: answer.reason, target, retry_after_s: answer.retry_after_s }
-    }
-}
-
-impl Look for OneSnapshot<'_> {
-    fn catalog(&self) -> &Catalog {
-        self.held.snapshot().catalog()
-    }
-
-    fn decide(&self, request: &CheckRequest) -> Answered {
-        self.decided(&BorrowedRequest::from(request).as_request())
-    }
-
-    fn ask(&self, request: &CheckRequest) -> Answered {
-        let borrowed = BorrowedRequest::from(request);
-        let answered = self.decided(&borrowed.as_request());
-        let offered = answered.target.as_ref().and_then(|target| target.release.as_ref());
-        self.checks.source.seen(&borrowed.as_request(), offered.map(ReleaseId::as_str));
-        self.checks.metrics.check_decided(Transport::Http, answered.reason, self.checks.clock.boot().since(self.begun));
-        answered
     }
 }

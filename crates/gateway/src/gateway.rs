@@ -14,6 +14,7 @@ use http::uri::Authority;
 use http::{HeaderMap, Method, Request, Response};
 use http_body::Body as HttpBody;
 use prometheus_client::registry::Registry;
+use tidegate_dialects::Route;
 use tidegate_model::PAYLOADS;
 use tidegate_platform::limits::TOLD_INTERVAL;
 use tidegate_platform::{Clock, Platform, RateLimit};
@@ -32,10 +33,10 @@ use crate::memory::Relayed;
 use crate::metrics::Metrics;
 use crate::overview::Overviews;
 use crate::problem::Refusal;
-use crate::protocols::{Asked, CupKeys, Feeds, Speaker, relay};
+use crate::protocols::{AppcastCache, CupKeys, ProtocolHandler, ProtocolRequest, relay};
 use crate::request_origin::RequestOrigin;
 use crate::source::SnapshotSource;
-use crate::{exposition, install_events, limits, pages, protocols};
+use crate::{exposition, install_events, limits, pages};
 
 /// Bounds that a deployment may set; see [`limits`] for what happens at them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,7 +82,7 @@ pub struct Gateway {
     /// The same for events: they may be larger.
     grpc_events: DeviceServiceServer<DeviceApi>,
     overviews: Overviews,
-    feeds: Feeds,
+    appcasts: AppcastCache,
     downloads: Arc<Downloads>,
     cup_keys: Arc<CupKeys>,
     registry: Arc<Registry>,
@@ -126,7 +127,7 @@ impl Gateway {
             grpc,
             grpc_events,
             overviews: Overviews::default(),
-            feeds: Feeds::default(),
+            appcasts: AppcastCache::default(),
             downloads: Arc::default(),
             cup_keys: Arc::default(),
             registry,
@@ -170,7 +171,7 @@ impl Gateway {
             grpc: self.grpc.clone(),
             grpc_events: self.grpc_events.clone(),
             overviews: Overviews::default(),
-            feeds: Feeds::default(),
+            appcasts: AppcastCache::default(),
             downloads: Arc::clone(&self.downloads),
             cup_keys: Arc::clone(&self.cup_keys),
             registry: Arc::clone(&self.registry),
@@ -219,7 +220,7 @@ impl Gateway {
                     let sent = self.downloads.answer(&self.check_service, sha256, request.method(), request.headers());
                     Box::pin(sent).await.unwrap_or_else(|refusal| refusal.to_http())
                 }
-                path if self.scope != Scope::Status && protocols::is_ours(path) => {
+                path if self.scope != Scope::Status && Route::of(path).is_some() => {
                     Box::pin(self.speak(&mut request)).await.unwrap_or_else(|refusal| refusal.to_http())
                 }
                 path => self.page(path, request.method(), request.headers()).unwrap_or_else(|refusal| refusal.to_http()),
@@ -277,15 +278,15 @@ impl Gateway {
         let max = limits::BODY_BYTES_MAX;
         let body = http_check::read_body(request.body_mut(), max).await?;
         let body = coding.decoded(body, max)?;
-        let speaker = Speaker {
+        let handler = ProtocolHandler {
             checks: &self.check_service,
             events: &self.event_service,
-            feeds: &self.feeds,
+            appcasts: &self.appcasts,
             cup: &self.cup_keys,
             speaks_all: self.bounds.speaks_all,
             has_tls: self.bounds.has_tls,
         };
-        let asked = Asked {
+        let http = ProtocolRequest {
             method: request.method(),
             authority: request.uri().authority().map(Authority::as_str),
             path: request.uri().path(),
@@ -293,9 +294,9 @@ impl Gateway {
             headers: request.headers(),
             body: &body,
         };
-        match self.admitted(pin!(speaker.answer(&asked))).await.unwrap_or_else(Err) {
+        match self.admitted(pin!(handler.answer(&http))).await.unwrap_or_else(Err) {
             Ok(response) => Ok(response),
-            Err(refusal) => Ok(speaker.refuse(&asked, &refusal).await),
+            Err(refusal) => Ok(handler.refuse(&http, &refusal).await),
         }
     }
 

@@ -36,6 +36,7 @@ mod problem;
 mod protocols;
 mod request_origin;
 mod sightings;
+mod snapshot_view;
 mod times;
 
 pub use body::Body;

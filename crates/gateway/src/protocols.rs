@@ -1,19 +1,20 @@
-//! Protocols of other updaters, for products that speak them: what comes in one of them is decided like every check, and said in its
-//! words. How each is read and written is in `tidegate-dialects`.
+//! Adapters for the protocols of other updaters. An adapter reads a request, has `tidegate-check` decide it through a
+//! [`SnapshotView`], and writes the result with `tidegate-dialects`. It can drop an offer, but cannot create one.
 
 mod ddi;
-pub(crate) mod decided;
-mod feeds;
+mod desktop;
 mod flags;
 mod fleet_lock;
 mod graph;
 mod omaha;
 pub(crate) mod relay;
+mod sparkle;
 
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH};
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode};
 use siphasher::sip128::{Hasher128, SipHasher13};
-use tidegate_dialects::{BadRequest, CheckRequest};
+use tidegate_dialects::omaha::Form;
+use tidegate_dialects::{BadRequest, CheckRequest, Route};
 use tidegate_model::{Catalog, Product, Protocol};
 
 use crate::body::Body;
@@ -22,12 +23,13 @@ use crate::event_service::EventService;
 use crate::http_check;
 use crate::problem::Refusal;
 use crate::request_origin::RequestOrigin;
+use crate::snapshot_view::SnapshotView;
 
-pub(crate) use self::feeds::Feeds;
 pub use self::omaha::CupKeys;
+pub(crate) use self::sparkle::AppcastCache;
 
 /// A request in one of the protocols.
-pub(crate) struct Asked<'r> {
+pub(crate) struct ProtocolRequest<'r> {
     pub(crate) method: &'r Method,
     /// Of the address, as HTTP/2 has it.
     pub(crate) authority: Option<&'r str>,
@@ -38,10 +40,10 @@ pub(crate) struct Asked<'r> {
 }
 
 /// What the protocols need of a gateway.
-pub(crate) struct Speaker<'g> {
+pub(crate) struct ProtocolHandler<'g> {
     pub(crate) checks: &'g CheckService,
     pub(crate) events: &'g EventService,
-    pub(crate) feeds: &'g Feeds,
+    pub(crate) appcasts: &'g AppcastCache,
     pub(crate) cup: &'g CupKeys,
     /// Products that name no protocol speak all of them.
     pub(crate) speaks_all: bool,
@@ -49,95 +51,56 @@ pub(crate) struct Speaker<'g> {
     pub(crate) has_tls: bool,
 }
 
-/// Beginnings of the addresses that belong to a protocol.
-const PATHS: [&str; 9] = [
-    "/v1/update",
-    "/service/update2/json",
-    "/v1/graph",
-    "/v1/appcast/",
-    "/v1/tauri/",
-    "/v1/electron/",
-    "/ofrep/v1/evaluate/flags",
-    "/v1/pre-reboot",
-    "/v1/steady-state",
-];
-
-/// Whether an address belongs to one of the protocols.
-pub(crate) fn is_ours(path: &str) -> bool {
-    PATHS.iter().any(|start| path.starts_with(start)) || tidegate_dialects::ddi::is_ours(path)
-}
-
-/// Whether an address takes more than the catalog: what devices did before, or who reboots.
-pub(crate) fn takes_memory(path: &str) -> bool {
-    matches!(path, "/v1/pre-reboot" | "/v1/steady-state") || tidegate_dialects::ddi::is_ours(path)
-}
-
-impl Asked<'_> {
+impl ProtocolRequest<'_> {
     /// How the device has come here.
-    fn origin(&self, speaker: &Speaker<'_>) -> RequestOrigin<'_> {
-        RequestOrigin { has_tls: speaker.has_tls, authority: self.authority, headers: self.headers }
+    fn origin(&self, handler: &ProtocolHandler<'_>) -> RequestOrigin<'_> {
+        RequestOrigin { has_tls: handler.has_tls, authority: self.authority, headers: self.headers }
     }
 }
 
-impl Speaker<'_> {
-    pub(crate) async fn answer(&self, asked: &Asked<'_>) -> Result<Response<Body>, Refusal> {
-        let wants =
-            |method: &Method, allow| if asked.method == method { Ok(()) } else { Err(Refusal::MethodNotAllowed { allow }) };
-        let rest = |start: &str| asked.path.strip_prefix(start).unwrap_or_default();
-        match asked.path {
-            // Some configure a secret behind the address; it is no part of the protocol.
-            path if path == "/v1/update" || path.starts_with("/v1/update/") => {
-                wants(&Method::POST, "POST")?;
-                omaha::answer(self, tidegate_dialects::omaha::Form::Xml, asked).await
-            }
-            "/service/update2/json" => {
-                wants(&Method::POST, "POST")?;
-                omaha::answer(self, tidegate_dialects::omaha::Form::Json, asked).await
-            }
-            "/v1/graph" => {
-                wants(&Method::GET, "GET")?;
-                graph::answer(self, asked).await
-            }
-            "/v1/pre-reboot" => {
-                wants(&Method::POST, "POST")?;
-                self.reboot(fleet_lock::Wish::Reboot, asked).await
-            }
-            "/v1/steady-state" => {
-                wants(&Method::POST, "POST")?;
-                self.reboot(fleet_lock::Wish::Steady, asked).await
-            }
-            path if tidegate_dialects::ddi::is_ours(path) => match relay::relayed(self, asked).await {
-                None => ddi::answer(self, asked).await,
-                Some(answer) => Ok(answer.unwrap_or_else(|()| ddi::cut_off(self, asked))),
+impl ProtocolHandler<'_> {
+    pub(crate) async fn answer(&self, http: &ProtocolRequest<'_>) -> Result<Response<Body>, Refusal> {
+        let (route, rest) = Route::of(http.path).ok_or(Refusal::NotFound)?;
+        if let Some(allow) = route.method().filter(|allow| http.method != *allow) {
+            return Err(Refusal::MethodNotAllowed { allow });
+        }
+        match route {
+            Route::OmahaXml => omaha::answer(self, Form::Xml, http).await,
+            Route::OmahaJson => omaha::answer(self, Form::Json, http).await,
+            Route::Cincinnati => graph::answer(self, http).await,
+            Route::RebootLock => self.reboot(fleet_lock::Wish::Reboot, http).await,
+            Route::RebootUnlock => self.reboot(fleet_lock::Wish::Steady, http).await,
+            Route::Ddi => match relay::relayed(self, http).await {
+                None => ddi::answer(self, http).await,
+                Some(answer) => Ok(answer.unwrap_or_else(|()| ddi::cut_off(self, http))),
             },
-            path if path.starts_with("/ofrep/") => {
-                wants(&Method::POST, "POST")?;
-                flags::answer(self, rest("/ofrep/v1/evaluate/flags").trim_matches('/'), asked).await
-            }
-            path if path.starts_with("/v1/tauri/") => {
-                wants(&Method::GET, "GET")?;
-                feeds::tauri(self, rest("/v1/tauri/"), asked).await
-            }
-            path if path.starts_with("/v1/electron/") => {
-                wants(&Method::GET, "GET")?;
-                feeds::electron(self, rest("/v1/electron/"), asked).await
-            }
-            path if path.starts_with("/v1/appcast/") => {
-                wants(&Method::GET, "GET")?;
-                feeds::appcast(self, rest("/v1/appcast/"), asked).await
-            }
-            _ => Err(Refusal::NotFound),
+            Route::Openfeature => flags::answer(self, rest, http).await,
+            Route::Tauri => desktop::tauri(self, rest, http).await,
+            Route::Electron => desktop::electron(self, rest, http).await,
+            Route::Sparkle => sparkle::answer(self, rest, http).await,
         }
     }
 
-    /// What is answered in place of a decision.
-    pub(crate) async fn refuse(&self, asked: &Asked<'_>, refusal: &Refusal) -> Response<Body> {
-        if asked.path == "/service/update2/json" { omaha::refused(self, asked, refusal).await } else { refusal.to_http() }
+    async fn with_snapshot<T: Send>(
+        &self,
+        http: &ProtocolRequest<'_>,
+        work: impl Fn(&SnapshotView<'_>) -> T + Send + Sync,
+    ) -> Result<T, Refusal> {
+        self.checks.with_snapshot(http.origin(self), work).await
     }
 
-    async fn reboot(&self, wish: fleet_lock::Wish, asked: &Asked<'_>) -> Result<Response<Body>, Refusal> {
-        match relay::relayed(self, asked).await {
-            None => fleet_lock::answer(self, wish, asked).await,
+    /// What is answered in place of a decision.
+    pub(crate) async fn refuse(&self, http: &ProtocolRequest<'_>, refusal: &Refusal) -> Response<Body> {
+        if matches!(Route::of(http.path), Some((Route::OmahaJson, _))) {
+            omaha::refused(self, http, refusal).await
+        } else {
+            refusal.to_http()
+        }
+    }
+
+    async fn reboot(&self, wish: fleet_lock::Wish, http: &ProtocolRequest<'_>) -> Result<Response<Body>, Refusal> {
+        match relay::relayed(self, http).await {
+            None => fleet_lock::answer(self, wish, http).await,
             Some(answer) => Ok(answer.unwrap_or_else(|()| fleet_lock::cut_off())),
         }
     }
@@ -170,7 +133,7 @@ fn event_id(protocol: &str, parts: &[&str]) -> String {
 }
 
 /// An answer that nobody keeps: the next one may differ.
-fn said(status: StatusCode, media_type: &'static str, body: String) -> Response<Body> {
+fn respond(status: StatusCode, media_type: &'static str, body: String) -> Response<Body> {
     let mut response = Response::new(Body::whole(body));
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
@@ -185,8 +148,11 @@ fn tagged(headers: &HeaderMap, media_type: &'static str, body: String) -> Respon
     let tag = format!("\"{:032x}\"", hasher.finish128().as_u128());
     let known = headers.get_all(IF_NONE_MATCH).iter().filter_map(|value| value.to_str().ok());
     let is_known = known.flat_map(|value| value.split(',')).any(|value| value.trim().trim_start_matches("W/") == tag);
-    let mut response =
-        if is_known { said(StatusCode::NOT_MODIFIED, media_type, String::new()) } else { said(StatusCode::OK, media_type, body) };
+    let mut response = if is_known {
+        respond(StatusCode::NOT_MODIFIED, media_type, String::new())
+    } else {
+        respond(StatusCode::OK, media_type, body)
+    };
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
     response.headers_mut().insert(ETAG, HeaderValue::from_str(&tag).expect("a tag is plain ASCII"));
     response

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use http::header::HOST;
 use http::uri::Authority;
 use http::{HeaderMap, Request};
-use tidegate_model::{Artifact, PAYLOADS};
+use tidegate_model::Artifact;
 
 /// What a request says of its way here.
 #[derive(Clone, Copy, Debug)]
@@ -33,18 +33,6 @@ impl<'r> RequestOrigin<'r> {
 
     /// The artifacts with whole addresses: files that the cluster keeps are fetched from wherever the device asks.
     pub(crate) fn absolute<'a>(&self, artifacts: &'a [Artifact]) -> Cow<'a, [Artifact]> {
-        let is_relative = |artifact: &Artifact| artifact.url.as_deref().is_some_and(|url| url.starts_with(PAYLOADS));
-        if !artifacts.iter().any(is_relative) {
-            return Cow::Borrowed(artifacts);
-        }
-        let base_url = self.base_url();
-        let whole = |artifact: &Artifact| {
-            let mut artifact = artifact.clone();
-            if let Some(url) = artifact.url.as_mut().filter(|url| url.starts_with(PAYLOADS)) {
-                url.insert_str(0, &base_url);
-            }
-            artifact
-        };
-        Cow::Owned(artifacts.iter().map(whole).collect())
+        tidegate_check::absolute_urls(artifacts, || self.base_url())
     }
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tidegate_gateway::gateway::Bounds;
 use tidegate_gateway::{Gateway, Relayed};
 use tidegate_model::RolloutState;
-use tidegate_proto::device::v1::InstallEventKind::{Deferred, Downloading, Failed, Succeeded};
+use tidegate_proto::device::v1::InstallEventKind::{Deferred, Failed, Installing, Succeeded};
 
 use crate::support::{Answer, Fake, gateway_within, plain, send, send_with, snapshot_of};
 
@@ -31,6 +31,17 @@ async fn link(gateway: &Gateway) -> Option<(String, String)> {
     Some((found.to_owned(), href.strip_prefix("http://updates.example:7401").unwrap().to_owned()))
 }
 
+/// The path of the action of a new device that sends no `configData`.
+async fn first_action(gateway: &Gateway) -> String {
+    assert_eq!(link(gateway).await, None, "the first poll only asks for configData");
+    link(gateway).await.expect("the second poll is decided").1
+}
+
+async fn report_version(gateway: &Gateway, version: &str) {
+    let body = json!({"data": {"version": version}}).to_string();
+    assert_eq!(send(gateway, Method::PUT, &format!("{DEVICE}/configData"), body).await.status, 200);
+}
+
 async fn tell(gateway: &Gateway, path: &str, execution: &str, finished: &str) -> u16 {
     let body =
         json!({"id": "0", "status": {"execution": execution, "result": {"finished": finished}, "details": ["x"], "code": 9}});
@@ -49,7 +60,7 @@ async fn an_update_goes_from_the_poll_to_its_end() {
     let fake = Fake::new();
     let gateway = speaking(&fake);
     let first = get(&gateway, DEVICE).await.json();
-    assert_eq!(first["config"]["polling"]["sleep"], "00:05:00");
+    assert_eq!(first["config"]["polling"]["sleep"], "00:00:30", "an update is waiting");
     assert_eq!(first["_links"]["configData"]["href"], "http://updates.example:7401/os/controller/v1/d1/configData");
     let path = format!("{DEVICE}/configData");
     let told = send(&gateway, Method::PUT, &path, r#"{"mode":"merge","data":{"hw":"2","version":"1.0.0"}}"#).await;
@@ -72,7 +83,7 @@ async fn an_update_goes_from_the_poll_to_its_end() {
     let script = fake.script.lock().unwrap();
     let told: Vec<_> =
         script.recorded.iter().map(|event| (event.kind(), event.release.as_deref(), event.message.as_str())).collect();
-    assert_eq!(told, [(Downloading, Some("os-r1"), "x"), (Succeeded, Some("os-r1"), "x")]);
+    assert_eq!(told, [(Installing, Some("os-r1"), "x"), (Succeeded, Some("os-r1"), "x")]);
     let ids: std::collections::BTreeSet<&str> = script.recorded.iter().map(|event| event.event_id.as_str()).collect();
     assert_eq!(ids.len(), 2);
 }
@@ -81,7 +92,7 @@ async fn an_update_goes_from_the_poll_to_its_end() {
 async fn a_pause_takes_an_update_away_that_was_not_installed_yet() {
     let fake = Fake::new();
     let gateway = speaking(&fake);
-    let (_, path) = link(&gateway).await.unwrap();
+    let path = first_action(&gateway).await;
     get(&gateway, &path).await;
     tell(&gateway, &path, "download", "none").await;
     pause(&fake);
@@ -94,10 +105,66 @@ async fn a_pause_takes_an_update_away_that_was_not_installed_yet() {
 }
 
 #[tokio::test]
+async fn every_resource_of_an_action_is_decided_again_when_it_is_fetched() {
+    for resource in ["deploymentBase/1", "softwaremodules/1/artifacts"] {
+        for is_paused in [true, false] {
+            let fake = Fake::new();
+            let (gateway, path) = (speaking(&fake), format!("{DEVICE}/{resource}"));
+            first_action(&gateway).await;
+            assert_eq!(get(&gateway, &path).await.status, 200);
+            if is_paused {
+                pause(&fake)
+            } else {
+                report_version(&gateway, "3.0.0").await
+            }
+            for _ in 0..2 {
+                assert_eq!(get(&gateway, &path).await.status, 404, "{resource}, paused: {is_paused}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_stale_node_neither_serves_nor_cancels_an_action() {
+    let fake = Fake::new();
+    let gateway = speaking(&fake);
+    let path = first_action(&gateway).await;
+    let fresh = fake.script.lock().unwrap().staleness.take();
+    assert_eq!((link(&gateway).await, get(&gateway, &path).await.status.as_u16()), (None, 429));
+    fake.set(|script| script.staleness = fresh);
+    assert_eq!(get(&gateway, &path).await.status, 200);
+}
+
+#[tokio::test]
+async fn a_device_that_installed_before_a_pause_can_report_its_outcome() {
+    let fake = Fake::new();
+    let gateway = speaking(&fake);
+    let path = first_action(&gateway).await;
+    tell(&gateway, &path, "proceeding", "none").await;
+    pause(&fake);
+    assert_eq!(link(&gateway).await, Some(("deploymentBase".to_owned(), path.clone())));
+    assert_eq!(get(&gateway, &path).await.json()["id"], "1");
+    assert_eq!(tell(&gateway, &path, "closed", "failure").await, 200);
+    assert_eq!(fake.script.lock().unwrap().recorded.last().map(|event| event.kind()), Some(Failed));
+    assert_eq!(get(&gateway, &path).await.status, 404, "a failed action cannot be fetched again");
+}
+
+#[tokio::test]
+async fn a_reported_version_above_the_installed_release_prevents_a_downgrade() {
+    for (reported, is_offered) in [("0.1.0", true), ("v3.0", false)] {
+        let gateway = speaking(&Fake::new());
+        let installed = json!({"name": "os-r0", "version": "1.0.0"}).to_string();
+        assert_eq!(send(&gateway, Method::PUT, &format!("{DEVICE}/installedBase"), installed).await.status, 200);
+        report_version(&gateway, reported).await;
+        assert_eq!(link(&gateway).await.is_some(), is_offered, "{reported}");
+    }
+}
+
+#[tokio::test]
 async fn a_failure_keeps_its_code_and_is_not_repeated() {
     let fake = Fake::new();
     let gateway = speaking(&fake);
-    let (_, path) = link(&gateway).await.unwrap();
+    let path = first_action(&gateway).await;
     assert_eq!(tell(&gateway, &path, "closed", "failure").await, 200);
     assert_eq!(link(&gateway).await, None);
     let last = fake.script.lock().unwrap().recorded.last().map(|event| (event.kind(), event.code.clone()));
@@ -108,7 +175,7 @@ async fn a_failure_keeps_its_code_and_is_not_repeated() {
 async fn a_node_that_does_not_know_offers_nothing_and_forgets_nothing() {
     let fake = Fake::new();
     let gateway = speaking(&fake);
-    let (_, path) = link(&gateway).await.unwrap();
+    let path = first_action(&gateway).await;
     let kept = fake.script.lock().unwrap().registers.take();
     let quiet = get(&gateway, DEVICE).await;
     assert_eq!((quiet.status.as_u16(), quiet.json()), (200, json!({"config": {"polling": {"sleep": "00:05:00"}}})));

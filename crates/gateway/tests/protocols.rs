@@ -106,7 +106,8 @@ async fn desktop_apps_hear_an_update_or_that_there_is_none() {
     assert_eq!(get("/v1/tauri/nobody/linux/x86_64/1.0.0").await.status, 404);
     assert!(text(&get("/v1/electron/os/stable/latest-linux.yml").await).starts_with("version: \"2.0.0\"\n"));
     let held = get("/v1/electron/held/stable/latest.yml").await;
-    assert!(text(&held).starts_with("version: \"1.0.0\"\n"), "who may have nothing new is told what he may have");
+    assert_eq!(text(&held), "version: \"0.0.0\"\nfiles: []\nstagingPercentage: 0\n", "1.0.0 could be a downgrade");
+    assert_eq!(get("/v1/electron/os/stabel/latest.yml").await.status, 404);
     let again = [("if-none-match", held.header("etag"))];
     assert_eq!(send_with(&gateway, Method::GET, "/v1/electron/held/stable/latest.yml", &again, "").await.status, 304);
     let feed = get("/v1/appcast/os/stable.xml").await;

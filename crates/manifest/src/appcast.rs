@@ -38,7 +38,7 @@ mod xml;
 
 use tidegate_model::{CohortId, Object, ProductId, Timestamp};
 
-pub use export::{Exported, export};
+pub use export::{Exported, channels, export, render};
 
 use crate::Source;
 use crate::error::ManifestError;

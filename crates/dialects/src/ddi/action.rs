@@ -3,19 +3,18 @@
 use tidegate_proto::device::v1::InstallEventKind;
 
 use super::{DdiAction, DdiActionState as State, DdiDevice, Feedback};
+use crate::Offer;
 
 /// Messages of an action that are kept.
 const MESSAGES_MAX: usize = 10;
 /// Bytes of a message that are kept.
 const MESSAGE_BYTES_MAX: usize = 512;
 
-/// What the device is to install by the decision that was just made.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The current offer to a device, with what decides whether it becomes an action.
+#[derive(Clone, Copy, Debug)]
 pub struct Wanted<'a> {
-    /// The release; empty for an override.
-    pub release: &'a str,
-    /// The bundle.
-    pub bundle: &'a str,
+    /// The offer.
+    pub offer: &'a Offer<'a>,
     /// Somebody has to agree first.
     pub needs_consent: bool,
     /// The device has failed with it, and nobody has forgiven that.
@@ -50,26 +49,35 @@ pub fn open(device: &DdiDevice) -> Option<&DdiAction> {
     device.action.as_ref().filter(|action| is_open(action))
 }
 
-/// The action of this number that the device may still look at.
+/// The newest action, if its installation may have begun and its outcome is still to come.
 #[must_use]
-pub fn find(device: &DdiDevice, id: u32) -> Option<&DdiAction> {
-    device.action.iter().chain(&device.installed).find(|action| action.id == id)
+pub fn installing(device: &DdiDevice) -> Option<&DdiAction> {
+    device.action.as_ref().filter(|action| action.state() == State::Installing)
 }
 
-/// Brings the device to what was decided: a new action, the present one, or its end. One that has begun to install is not taken away.
+/// Whether an action still depends on an offer.
+#[must_use]
+pub fn is_cancelable(action: &DdiAction) -> bool {
+    is_open(action) && !matches!(action.state(), State::Installing | State::Canceling)
+}
+
+/// Whether an action installs what is offered.
+pub(super) fn is_for(action: &DdiAction, offer: &Offer<'_>) -> bool {
+    action.release == offer.release().unwrap_or_default() && action.bundle == offer.bundle()
+}
+
+/// Applies a decision: creates an action, keeps it, or cancels it. An action whose installation may have begun is kept.
 pub fn decide(device: &mut DdiDevice, wanted: Option<&Wanted<'_>>) {
-    let is_confirmed = device.auto_confirm.is_some();
-    let is_wanted = |action: &DdiAction| {
-        wanted.is_some_and(|wanted| (action.release.as_str(), action.bundle.as_str()) == (wanted.release, wanted.bundle))
-    };
+    let needs_confirmation = device.auto_confirm.is_none() && wanted.is_some_and(|wanted| wanted.needs_consent);
+    let is_wanted = |action: &DdiAction| wanted.is_some_and(|wanted| is_for(action, wanted.offer));
     if let Some(action) = device.action.as_mut().filter(|action| is_open(action)) {
+        let is_unconfirmed = needs_confirmation && !action.is_confirmed;
         let state = match action.state() {
-            State::Unconfirmed if is_wanted(action) && (is_confirmed || wanted.is_some_and(|wanted| !wanted.needs_consent)) => {
-                State::Offered
-            }
-            // Nobody knows of it yet.
+            // The device has not fetched it, so there is nothing for it to cancel.
             State::Offered | State::Unconfirmed if !is_wanted(action) => State::Canceled,
-            State::Retrieved | State::Downloading | State::Downloaded if !is_wanted(action) => State::Canceling,
+            State::Offered | State::Unconfirmed if is_unconfirmed => State::Unconfirmed,
+            State::Unconfirmed => State::Offered,
+            State::Retrieved | State::Downloading | State::Downloaded if !is_wanted(action) || is_unconfirmed => State::Canceling,
             state => state,
         };
         action.set_state(state);
@@ -83,11 +91,11 @@ pub fn decide(device: &mut DdiDevice, wanted: Option<&Wanted<'_>>) {
     if has_failed && wanted.has_failed && !wanted.is_retried {
         return;
     }
-    let state = if wanted.needs_consent && !is_confirmed { State::Unconfirmed } else { State::Offered };
+    let state = if needs_confirmation { State::Unconfirmed } else { State::Offered };
     // Clients read it into an `int`.
     let id = last.map_or(0, |last| last.id) % 0x7fff_ffff + 1;
-    let (release, bundle) = (wanted.release.to_owned(), wanted.bundle.to_owned());
-    device.action = Some(DdiAction { id, release, bundle, state: state.into(), messages: Vec::new() });
+    let (release, bundle) = (wanted.offer.release().unwrap_or_default().to_owned(), wanted.offer.bundle().to_owned());
+    device.action = Some(DdiAction { id, release, bundle, state: state.into(), ..DdiAction::default() });
 }
 
 /// The device has read what it is to install.
@@ -115,20 +123,15 @@ pub fn hear(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> Heard {
         ("closed", "failure") => (State::Failed, InstallEventKind::Failed),
         ("closed", _) => (State::Finished, InstallEventKind::Succeeded),
         ("canceled", _) => (State::Canceled, InstallEventKind::Deferred),
+        // SWUpdate installs while it downloads, and RAUC's updater first reports after the download. Neither sends `downloaded`, so
+        // this is the only sign that installation may have begun. It also overtakes a cancellation.
+        ("proceeding", _) => (State::Installing, InstallEventKind::Installing),
+        _ if !is_cancelable(action) => (before, InstallEventKind::Unspecified),
         ("downloaded", _) => (State::Downloaded, InstallEventKind::Downloading),
-        // What goes on after the download is the installation.
-        ("proceeding" | "scheduled" | "resumed", _) if matches!(before, State::Downloaded | State::Installing) => {
-            (State::Installing, InstallEventKind::Installing)
-        }
-        ("download" | "proceeding" | "scheduled" | "resumed", _) => (State::Downloading, InstallEventKind::Downloading),
-        // It goes on all the same.
+        ("scheduled" | "resumed", _) if before == State::Downloaded => (State::Installing, InstallEventKind::Installing),
+        ("download" | "scheduled" | "resumed", _) => (State::Downloading, InstallEventKind::Downloading),
+        // Other reports change nothing.
         _ => (before, InstallEventKind::Unspecified),
-    };
-    // Whoever is asked to leave it says first that he goes on, and then what he did.
-    let state = if before == State::Canceling && !matches!(state, State::Failed | State::Finished | State::Canceled) {
-        before
-    } else {
-        state
     };
     note(action, &feedback.details);
     action.set_state(state);
@@ -162,6 +165,7 @@ pub fn confirm(device: &mut DdiDevice, id: u32, is_confirmed: bool, details: &[S
     }
     note(action, details);
     if is_confirmed {
+        action.is_confirmed = true;
         action.set_state(State::Offered);
     }
     Heard::Taken { event: None }
@@ -187,7 +191,10 @@ fn note(action: &mut DdiAction, details: &[String]) {
 mod tests {
     use super::*;
 
-    const R2: Wanted<'_> = Wanted { release: "r2", bundle: "b2", needs_consent: false, has_failed: false, is_retried: false };
+    fn r2() -> Wanted<'static> {
+        static OFFER: std::sync::LazyLock<Offer<'static>> = std::sync::LazyLock::new(|| Offer::sample(&[]));
+        Wanted { offer: &OFFER, needs_consent: false, has_failed: false, is_retried: false }
+    }
 
     fn said(execution: &str, finished: &str) -> Feedback {
         Feedback { execution: execution.to_owned(), finished: finished.to_owned(), ..Feedback::default() }
@@ -199,7 +206,7 @@ mod tests {
 
     fn at(state: State) -> DdiDevice {
         let mut device = DdiDevice::default();
-        decide(&mut device, Some(&R2));
+        decide(&mut device, Some(&r2()));
         if let Some(action) = &mut device.action {
             action.set_state(state);
         }
@@ -211,7 +218,7 @@ mod tests {
         let mut device = at(State::Offered);
         retrieve(&mut device, 1);
         use InstallEventKind::{Downloading, Installing, Succeeded};
-        assert_eq!(hear(&mut device, 1, &said("proceeding", "none")), Heard::Taken { event: Some(Downloading) });
+        assert_eq!(hear(&mut device, 1, &said("download", "none")), Heard::Taken { event: Some(Downloading) });
         assert_eq!(hear(&mut device, 1, &said("download", "none")), Heard::Taken { event: None });
         assert_eq!(hear(&mut device, 1, &said("downloaded", "none")), Heard::Taken { event: Some(Downloading) });
         assert_eq!(hear(&mut device, 1, &said("proceeding", "none")), Heard::Taken { event: Some(Installing) });
@@ -241,8 +248,29 @@ mod tests {
         );
         decide(&mut device, None);
         assert_eq!(state(&device), Some((1, State::Canceled)));
-        decide(&mut device, Some(&R2));
+        decide(&mut device, Some(&r2()));
         assert_eq!(state(&device), Some((2, State::Offered)), "resumed, it is offered as another action");
+    }
+
+    #[test]
+    fn an_action_is_never_canceled_after_the_device_reports_progress() {
+        for before in [State::Retrieved, State::Downloading, State::Canceling] {
+            let mut device = at(before);
+            for execution in ["proceeding", "download", "downloaded", "scheduled"] {
+                hear(&mut device, 1, &said(execution, "none"));
+                decide(&mut device, None);
+                assert_eq!(state(&device), Some((1, State::Installing)), "{before:?}, {execution}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_consent_hold_stops_an_action_that_was_offered_without_it() {
+        for (before, after) in [(State::Offered, State::Unconfirmed), (State::Retrieved, State::Canceling)] {
+            let mut device = at(before);
+            decide(&mut device, Some(&Wanted { needs_consent: true, ..r2() }));
+            assert_eq!(state(&device), Some((1, after)));
+        }
     }
 
     #[test]
@@ -257,27 +285,29 @@ mod tests {
     fn a_failed_update_is_offered_again_once_that_is_forgiven() {
         let mut device = at(State::Downloading);
         hear(&mut device, 1, &said("closed", "failure"));
-        decide(&mut device, Some(&Wanted { has_failed: true, ..R2 }));
+        decide(&mut device, Some(&Wanted { has_failed: true, ..r2() }));
         assert_eq!(state(&device), Some((1, State::Failed)));
-        decide(&mut device, Some(&R2));
+        decide(&mut device, Some(&r2()));
         assert_eq!(state(&device), Some((2, State::Offered)));
         hear(&mut device, 2, &said("closed", "failure"));
-        decide(&mut device, Some(&Wanted { has_failed: true, is_retried: true, ..R2 }));
+        decide(&mut device, Some(&Wanted { has_failed: true, is_retried: true, ..r2() }));
         assert_eq!(state(&device), Some((3, State::Offered)));
     }
 
     #[test]
     fn what_needs_consent_waits_for_it() {
-        let asks = Wanted { needs_consent: true, ..R2 };
+        let asks = Wanted { needs_consent: true, ..r2() };
         let mut device = DdiDevice::default();
         decide(&mut device, Some(&asks));
         assert_eq!(hear(&mut device, 1, &said("proceeding", "none")), Heard::Unknown);
         confirm(&mut device, 1, false, &["not now".to_owned()]);
         assert_eq!(state(&device), Some((1, State::Unconfirmed)));
         confirm(&mut device, 1, true, &[]);
+        decide(&mut device, Some(&asks));
         assert_eq!((state(&device), confirm(&mut device, 1, true, &[])), (Some((1, State::Offered)), Heard::Gone));
         device.auto_confirm = Some(super::super::DdiAutoConfirm::default());
-        decide(&mut device, Some(&Wanted { release: "r3", ..asks }));
+        decide(&mut device, None);
+        decide(&mut device, Some(&asks));
         assert_eq!(state(&device), Some((2, State::Offered)));
     }
 }

@@ -7,8 +7,7 @@ use serde_json::{Value, json};
 use tidegate_model::{Artifact, Protocol};
 
 use super::action::open;
-use super::{DdiAction, DdiActionState as State, DdiDevice};
-use crate::offer::Offer;
+use super::{DdiAction, DdiActionState as State, DdiDevice, Deployment};
 
 /// What a name in an address may have as it is.
 const NAME: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -64,10 +63,11 @@ pub fn poll(device: &DdiDevice, links: Links<'_>, sleep_s: u64) -> String {
 
 /// What an action is, under the name that this resource gives it. `messages`: how many of the device's own are wanted.
 #[must_use]
-pub fn action_body(action: &DdiAction, offer: &Offer<'_>, links: Links<'_>, messages: usize) -> String {
-    let name = if offer.release.is_empty() { &action.bundle } else { offer.release };
+pub fn action_body(deployment: &Deployment, links: Links<'_>, messages: usize) -> String {
+    let action = &deployment.action;
+    let name = if action.release.is_empty() { &action.bundle } else { &action.release };
     // Zephyr's client takes no other part.
-    let chunk = json!({"part": "bApp", "version": offer.version, "name": name, "artifacts": artifacts(offer, links, action.id)});
+    let chunk = json!({"part": "bApp", "version": deployment.version, "name": name, "artifacts": artifacts(deployment, links)});
     let deployment = json!({"download": "forced", "update": "forced", "chunks": [chunk]});
     let kind = if action.state() == State::Unconfirmed { "confirmation" } else { "deployment" };
     let mut body = json!({"id": action.id.to_string(), kind: deployment});
@@ -95,10 +95,12 @@ fn status(action: &DdiAction) -> &'static str {
 
 /// The whole files of an offer that these clients can take.
 #[must_use]
-pub fn artifacts(offer: &Offer<'_>, links: Links<'_>, action: u32) -> Value {
-    let whole =
-        offer.artifacts.iter().filter(|artifact| artifact.base_sha256.is_none() && Protocol::Ddi.missing(artifact).is_empty());
-    whole.map(|artifact| written(artifact, links, action)).collect()
+pub fn artifacts(deployment: &Deployment, links: Links<'_>) -> Value {
+    let whole = deployment
+        .artifacts()
+        .iter()
+        .filter(|artifact| artifact.base_sha256.is_none() && Protocol::Ddi.missing(artifact).is_empty());
+    whole.map(|artifact| written(artifact, links, deployment.action.id)).collect()
 }
 
 fn written(artifact: &Artifact, links: Links<'_>, action: u32) -> Value {
@@ -158,12 +160,12 @@ pub fn error(code: &str, message: &str) -> String {
 mod tests {
     use super::super::action::{Wanted, decide};
     use super::*;
-    use crate::offer::testing::{artifact, offer};
+    use crate::artifact::testing::{artifact, offer};
 
     const LINKS: Links<'_> = Links { base: "http://h/p/controller/v1/d" };
 
     fn offered() -> DdiDevice {
-        let wanted = Wanted { release: "r2", bundle: "b2", needs_consent: false, has_failed: false, is_retried: false };
+        let wanted = Wanted { offer: &offer(&[]), needs_consent: false, has_failed: false, is_retried: false };
         let mut device = DdiDevice { has_told: true, ..DdiDevice::default() };
         decide(&mut device, Some(&wanted));
         device
@@ -196,7 +198,7 @@ mod tests {
         file.digests.md5 = Some("900150983cd24fb0d6963f7d28e17f72".to_owned());
         file.url = Some("http://dl.example/a.swu".to_owned());
         let (device, files) = (offered(), [file, artifact()]);
-        let body = read(&action_body(device.action.as_ref().unwrap(), &offer(&files), LINKS, 0));
+        let body = read(&action_body(&Deployment::offered(device.action.as_ref().unwrap(), &offer(&files)).unwrap(), LINKS, 0));
         assert_eq!((&body["id"], &body["deployment"]["update"]), (&json!("1"), &json!("forced")));
         let chunk = &body["deployment"]["chunks"][0];
         assert_eq!((&chunk["part"], &chunk["version"], &chunk["name"]), (&json!("bApp"), &json!("2.0.0"), &json!("r2")));

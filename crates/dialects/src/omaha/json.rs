@@ -6,7 +6,8 @@ use tidegate_model::Protocol;
 
 use super::events::Reported;
 use super::{App, AppAnswer, OmahaRequest, split};
-use crate::offer::base64_of_hex;
+use crate::artifact::base64_of_hex;
+use crate::select_artifact;
 
 fn said(value: &Value, name: &str) -> String {
     match &value[name] {
@@ -85,7 +86,9 @@ pub(super) fn write<'r, 'a: 'r>(answers: impl Iterator<Item = (&'r App, &'r AppA
 
 fn updatecheck(out: &mut String, answer: &AppAnswer<'_>) {
     let offer = if let AppAnswer::Update { offer, .. } = answer { Some(offer) } else { None };
-    let Some((offer, artifact)) = offer.and_then(|offer| Some((offer, offer.artifact(Protocol::Omaha)?))) else {
+    let Some((offer, artifact)) =
+        offer.and_then(|offer| Some((offer, select_artifact(offer.artifacts(), Protocol::Omaha, "", "")?)))
+    else {
         return out.push_str(",\"updatecheck\":{\"status\":\"noupdate\"}");
     };
     let (codebase, name) = split(artifact.url.as_deref().unwrap_or_default());
@@ -94,7 +97,7 @@ fn updatecheck(out: &mut String, answer: &AppAnswer<'_>) {
     out.push_str(",\"updatecheck\":{\"status\":\"ok\",\"urls\":{\"url\":[{\"codebase\":");
     text(out, codebase);
     out.push_str("}]},\"manifest\":{\"version\":");
-    text(out, offer.version);
+    text(out, offer.version());
     out.push_str(",\"actions\":{\"action\":[{\"event\":\"install\",\"run\":");
     text(out, name);
     out.push_str("}]},\"packages\":{\"package\":[{\"name\":");
@@ -108,9 +111,9 @@ fn updatecheck(out: &mut String, answer: &AppAnswer<'_>) {
         &sha1,
         "\",\"fp\":",
     ]);
-    text(out, offer.version);
+    text(out, offer.version());
     out.push_str("}]}}");
-    if offer.is_critical {
+    if offer.is_critical() {
         out.push_str(",\"_urgent_update\":true");
     }
     out.push('}');
@@ -122,7 +125,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::offer::testing::{artifact, offer};
+    use crate::artifact::testing::{artifact, offer};
 
     const FUCHSIA: &[u8] = br#"{"request":{"protocol":"3.0","sessionid":"{s1}","os":{"platform":"Fuchsia","arch":"x86_64"},
         "app":[{"appid":"app_01","version":"1.0.0.0","cohorthint":"stable","updatecheck":{"sameversionupdate":true},
@@ -141,7 +144,7 @@ mod tests {
     #[test]
     fn every_app_is_answered_and_every_package_has_what_clients_insist_on() {
         let (request, artifacts) = (read(FUCHSIA).unwrap(), [artifact()]);
-        let update = AppAnswer::Update { offer: offer(&artifacts), retry_after_s: 300 };
+        let update = AppAnswer::Update { offer: &offer(&artifacts), retry_after_s: 300 };
         let answer: Value = serde_json::from_str(&write(request.apps.iter().zip([&update, &AppAnswer::Unknown]))).unwrap();
         let app = &answer["response"]["app"][0];
         assert_eq!((&app["status"], app["event"].as_array().unwrap().len()), (&json!("ok"), 2));

@@ -9,7 +9,8 @@ use tidegate_model::Protocol;
 
 use super::events::Reported;
 use super::{App, AppAnswer, OmahaRequest, split};
-use crate::offer::base64_of_hex;
+use crate::artifact::base64_of_hex;
+use crate::select_artifact;
 
 /// Names and values of a tag, as far as they can be read.
 fn attributes(tag: &BytesStart<'_>) -> Vec<(String, String)> {
@@ -91,12 +92,14 @@ fn updatecheck(out: &mut String, answer: &AppAnswer<'_>) {
         AppAnswer::Nothing { retry_after_s } => (None, retry_after_s),
         AppAnswer::Update { offer, retry_after_s } => (Some(offer), retry_after_s),
     };
-    let Some((offer, artifact)) = offer.and_then(|offer| Some((offer, offer.artifact(Protocol::Omaha)?))) else {
+    let Some((offer, artifact)) =
+        offer.and_then(|offer| Some((offer, select_artifact(offer.artifacts(), Protocol::Omaha, "", "")?)))
+    else {
         return out.push_str(&format!("<updatecheck status=\"noupdate\" PollInterval=\"{retry_after_s}\"/>"));
     };
     let (codebase, name) = split(artifact.url.as_deref().unwrap_or_default());
     let sha1 = base64_of_hex(artifact.digests.sha1.as_deref().unwrap_or_default());
-    let deadline = if offer.is_critical { " deadline=\"now\"" } else { "" };
+    let deadline = if offer.is_critical() { " deadline=\"now\"" } else { "" };
     write!(
         out,
         "<updatecheck status=\"ok\" PollInterval=\"{retry_after_s}\"><urls><url codebase=\"{}\"/></urls><manifest version=\"{}\">\
@@ -104,7 +107,7 @@ fn updatecheck(out: &mut String, answer: &AppAnswer<'_>) {
          <actions><action event=\"postinstall\" sha256=\"{}\" DisablePayloadBackoff=\"true\" needsadmin=\"false\"{deadline}/></actions>\
          </manifest></updatecheck>",
         escape(codebase),
-        escape(offer.version),
+        escape(offer.version()),
         escape(name),
         artifact.size,
         artifact.sha256,
@@ -117,7 +120,7 @@ fn updatecheck(out: &mut String, answer: &AppAnswer<'_>) {
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
-    use crate::offer::testing::{artifact, offer};
+    use crate::artifact::testing::{artifact, offer};
 
     const FLATCAR: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 <request protocol="3.0" version="update_engine-0.4.10" installsource="scheduler" ismachine="1">
@@ -142,7 +145,7 @@ mod tests {
     #[test]
     fn an_update_has_both_digests_and_an_action() {
         let (request, artifacts) = (read(FLATCAR), [artifact()]);
-        let update = AppAnswer::Update { offer: offer(&artifacts), retry_after_s: 300 };
+        let update = AppAnswer::Update { offer: &offer(&artifacts), retry_after_s: 300 };
         let answer = write([(&request.apps[0], &update)].into_iter());
         for part in [
             r#"<app appid="{E96281A6-d1af-4bde-9a0a-97b76e56dc57}" status="ok"><ping status="ok"/><event status="ok"/>"#,

@@ -1,36 +1,40 @@
 //! hawkBit's DDI: what each resource does. How far a device has come lies in a register that all nodes share.
 
+mod reconcile;
+
 use std::borrow::Cow;
 
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, Response, StatusCode};
 use prost::Message as _;
 use sha2::{Digest as _, Sha256};
-use tidegate_dialects::ddi::action::{self, Heard, Wanted};
+use tidegate_dialects::ddi::action::{self, Heard};
 use tidegate_dialects::ddi::{
-    self, Address, ConfigData, Confirmation, DdiAction, DdiAutoConfirm, DdiDevice, Feedback, Links, Resource,
+    self, Address, ConfigData, Confirmation, DdiAction, DdiAutoConfirm, DdiDevice, Deployment, Feedback, Links, Resource,
 };
-use tidegate_dialects::{CheckRequest, Offer};
-use tidegate_eligibility::{Mode, Reason};
+use tidegate_dialects::{CheckRequest, version_of};
 use tidegate_model::limits::ATTRIBUTE_BYTES_MAX;
-use tidegate_model::{BundleId, Catalog, CohortId, DeviceKey, ProductId, Protocol, ReleaseId, RolloutState, VersionScheme};
+use tidegate_model::{DeviceKey, ProductId, Protocol};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
-use super::decided::{Answered, Look, Target};
-use super::{Asked, Speaker, event_id, feeds, header, said, tagged};
+use self::reconcile::Trigger;
+use super::{ProtocolHandler, ProtocolRequest, event_id, header, respond, tagged};
 use crate::body::Body;
 use crate::memory::{Memory, Recall, RegisterWrite};
 use crate::pages;
 use crate::problem::Refusal;
+use crate::snapshot_view::SnapshotView;
 
 const JSON: &str = "application/json";
 /// Pause between polls, unless the product has another one.
 const SLEEP_S: u64 = 300;
+/// Pause after a first poll that deferred an update.
+const DEFERRED_SLEEP_S: u64 = 30;
 /// Attempts to change what is kept of a device, while others change it too.
 const ATTEMPTS_MAX: usize = 8;
 
-pub(super) async fn answer(speaker: &Speaker<'_>, asked: &Asked<'_>) -> Result<Response<Body>, Refusal> {
-    let Some(address) = ddi::address(asked.path) else { return Ok(not_found("no such resource")) };
+pub(super) async fn answer(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> Result<Response<Body>, Refusal> {
+    let Some(address) = ddi::address(http.path) else { return Ok(not_found("no such resource")) };
     let allow = match address.resource {
         Resource::ConfigData | Resource::InstalledByName => "PUT, POST",
         Resource::DeploymentFeedback(_)
@@ -39,37 +43,36 @@ pub(super) async fn answer(speaker: &Speaker<'_>, asked: &Asked<'_>) -> Result<R
         | Resource::AutoConfirm(_) => "POST",
         _ => "GET, HEAD", // All others only look.
     };
-    if !allow.split(", ").any(|method| asked.method == method) {
+    if !allow.split(", ").any(|method| http.method == method) {
         return Err(Refusal::MethodNotAllowed { allow });
     }
-    let is_written = asked.headers.get(CONTENT_TYPE).is_some_and(|media| media.as_bytes().starts_with(b"application/cbor"));
+    let is_written = http.headers.get(CONTENT_TYPE).is_some_and(|media| media.as_bytes().starts_with(b"application/cbor"));
     if is_written {
-        return Ok(said(StatusCode::UNSUPPORTED_MEDIA_TYPE, JSON, ddi::error("rest.mediaType", "the body must be JSON")));
+        return Ok(respond(StatusCode::UNSUPPORTED_MEDIA_TYPE, JSON, ddi::error("rest.mediaType", "the body must be JSON")));
     }
     let (Ok(product), Ok(key)) = (ProductId::new(&address.product), DeviceKey::new(&address.device)) else {
         return Ok(not_found("no such device"));
     };
-    let admission = speaker.checks.look(|look| admit(speaker, look, asked, &product, &key)).await?;
-    let (product, sleep_s, is_retried, lowest) = match admission {
+    let admission = handler.with_snapshot(http, |view| admit(handler, view, http, &product, &key)).await?;
+    let (product, sleep_s) = match admission {
         Admission::Unknown => return Ok(not_found("no such product")),
-        // Its clients expect no words here.
-        Admission::Refused => return Ok(said(StatusCode::UNAUTHORIZED, JSON, String::new())),
-        Admission::Admitted { product, sleep_s, is_retried, lowest } => (product, sleep_s, is_retried, lowest),
+        // DDI clients expect an empty 401 body.
+        Admission::Refused => return Ok(respond(StatusCode::UNAUTHORIZED, JSON, String::new())),
+        Admission::Admitted { product, sleep_s } => (product, sleep_s),
     };
     let register = format!("ddi/{product}/{key}");
-    let device =
-        Device { speaker, asked, product, key, register, base: base(speaker, asked, &address), sleep_s, is_retried, lowest };
+    let device = Device { handler, http, product, key, register, base: base(handler, http, &address), sleep_s };
     let response = device.answer(address.resource).await?;
-    Ok(if asked.method == Method::HEAD { pages::head_only(response) } else { response })
+    Ok(if http.method == Method::HEAD { pages::head_only(response) } else { response })
 }
 
 fn not_found(what: &str) -> Response<Body> {
-    said(StatusCode::NOT_FOUND, JSON, ddi::error("repo.entityNotFound", what))
+    respond(StatusCode::NOT_FOUND, JSON, ddi::error("repo.entityNotFound", what))
 }
 
 /// Scheme, host and path of the device: its clients take nothing relative.
-fn base(speaker: &Speaker<'_>, asked: &Asked<'_>, address: &Address<'_>) -> String {
-    format!("{}{}", asked.origin(speaker).base_url(), address.base)
+fn base(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>, address: &Address<'_>) -> String {
+    format!("{}{}", http.origin(handler).base_url(), address.base)
 }
 
 /// Whether a device is answered.
@@ -81,19 +84,22 @@ enum Admission {
     Admitted {
         product: ProductId,
         sleep_s: u64,
-        is_retried: bool,
-        /// The version below all others.
-        lowest: &'static str,
     },
 }
 
-fn admit(speaker: &Speaker<'_>, look: &dyn Look, asked: &Asked<'_>, product: &ProductId, key: &DeviceKey) -> Admission {
-    let catalog = look.catalog();
-    let Some(product) = speaker.product(catalog, product.as_str(), Protocol::Ddi) else { return Admission::Unknown };
+fn admit(
+    handler: &ProtocolHandler<'_>,
+    view: &SnapshotView<'_>,
+    http: &ProtocolRequest<'_>,
+    product: &ProductId,
+    key: &DeviceKey,
+) -> Admission {
+    let catalog = view.catalog();
+    let Some(product) = handler.product(catalog, product.as_str(), Protocol::Ddi) else { return Admission::Unknown };
     let device = catalog.devices().get(&(product.id.clone(), key.clone()));
     let of_device = device.and_then(|device| device.body.token_sha256.as_deref());
     let of_all = product.gateway_token_sha256.as_deref();
-    let shown = header(asked.headers, AUTHORIZATION.as_str()).and_then(ddi::token);
+    let shown = header(http.headers, AUTHORIZATION.as_str()).and_then(ddi::token);
     let is_shown = shown.is_some_and(|(is_shared, secret)| {
         let wanted = if is_shared { of_all } else { of_device };
         // Only hashes are compared, so that nothing is learned from how long it takes.
@@ -103,8 +109,7 @@ fn admit(speaker: &Speaker<'_>, look: &dyn Look, asked: &Asked<'_>, product: &Pr
         return Admission::Refused;
     }
     let sleep_s = product.poll_interval.map_or(SLEEP_S, |interval| interval.as_millis() / 1_000);
-    let lowest = if product.version_scheme == VersionScheme::SemVer { "0.0.0" } else { "0" };
-    Admission::Admitted { product: product.id.clone(), sleep_s, is_retried: product.retry.is_some(), lowest }
+    Admission::Admitted { product: product.id.clone(), sleep_s }
 }
 
 fn hex(bytes: &[u8]) -> String {
@@ -113,23 +118,13 @@ fn hex(bytes: &[u8]) -> String {
 
 /// One request of one device.
 struct Device<'r, 's> {
-    speaker: &'r Speaker<'s>,
-    asked: &'r Asked<'r>,
+    handler: &'r ProtocolHandler<'s>,
+    http: &'r ProtocolRequest<'r>,
     product: ProductId,
     key: DeviceKey,
     register: String,
     base: String,
     sleep_s: u64,
-    is_retried: bool,
-    lowest: &'static str,
-}
-
-/// What was decided for a device.
-struct Decision {
-    release: String,
-    bundle: String,
-    needs_consent: bool,
-    has_failed: bool,
 }
 
 impl Device<'_, '_> {
@@ -137,22 +132,19 @@ impl Device<'_, '_> {
         match resource {
             Resource::Root => Ok(self.poll().await),
             Resource::Deployment(id) => {
-                let device = self.change(|device, _| action::retrieve(device, id)).await?.0;
-                let found = action::find(&device, id).filter(|action| !is_withheld(action));
-                Ok(self.shown(found).await?.unwrap_or_else(|| not_found("no such action")))
+                let deployment = self.reconcile(Trigger::Retrieve(id)).await?.deployment;
+                Ok(self.describe(deployment.filter(|deployment| !deployment.needs_confirmation())))
             }
             Resource::Confirmation(id) => {
-                let device = self.read(Recall::Recent).await?.1;
-                let found = action::find(&device, id).filter(|action| is_withheld(action) && action::is_open(action));
-                Ok(self.shown(found).await?.unwrap_or_else(|| not_found("no such action")))
+                Ok(self.describe(self.reconcile(Trigger::Read(id)).await?.deployment.filter(Deployment::needs_confirmation)))
             }
             Resource::Installed(id) => {
-                let device = self.read(Recall::Recent).await?.1;
-                let found = device.installed.as_ref().filter(|action| action.id == id);
-                Ok(self.shown(found).await?.unwrap_or_else(|| not_found("no such action")))
+                let found = self.reconcile(Trigger::Read(id)).await?;
+                let is_installed = found.device.installed.is_some_and(|action| action.id == id);
+                Ok(self.describe(found.deployment.filter(|_| is_installed)))
             }
             Resource::Cancel(id) => {
-                let device = self.read(Recall::Recent).await?.1;
+                let device = self.read(Recall::Exact).await?.1;
                 let is_there = action::open(&device).is_some_and(|action| action.id == id);
                 Ok(if is_there { self.tagged(ddi::cancel(id)) } else { not_found("no such action") })
             }
@@ -165,7 +157,7 @@ impl Device<'_, '_> {
                 Ok(self.tagged(ddi::auto_confirm(&device, self.links())))
             }
             Resource::ConfirmationFeedback(id) => {
-                let confirmation = match Confirmation::read(self.asked.body) {
+                let confirmation = match Confirmation::read(self.http.body) {
                     Ok(confirmation) => confirmation,
                     Err(rule) => return Ok(malformed(&rule)),
                 };
@@ -174,12 +166,10 @@ impl Device<'_, '_> {
                 Ok(self.taken(&heard))
             }
             Resource::AutoConfirm(is_on) => self.confirm_alone(is_on).await,
-            Resource::Artifacts(id) => {
-                let device = self.read(Recall::Recent).await?.1;
-                let Some(action) = action::find(&device, id) else { return Ok(not_found("no such module")) };
-                let files = self.offered(action, |offer| ddi::artifacts(offer, self.links(), id).to_string()).await?;
-                Ok(files.map_or_else(|| not_found("no such module"), |files| self.tagged(files)))
-            }
+            Resource::Artifacts(id) => Ok(match self.reconcile(Trigger::Read(id)).await?.deployment {
+                Some(deployment) => self.tagged(ddi::artifacts(&deployment, self.links()).to_string()),
+                None => not_found("no such module"),
+            }),
             Resource::Artifact(id, name) => self.artifact(id, &name).await,
         }
     }
@@ -190,113 +180,33 @@ impl Device<'_, '_> {
 
     /// An answer that its clients keep until it changes.
     fn tagged(&self, body: String) -> Response<Body> {
-        let wants_hal = header(self.asked.headers, ACCEPT.as_str()).is_some_and(|accept| accept.contains("application/hal+json"));
-        tagged(self.asked.headers, if wants_hal { "application/hal+json" } else { JSON }, body)
+        let wants_hal = header(self.http.headers, ACCEPT.as_str()).is_some_and(|accept| accept.contains("application/hal+json"));
+        tagged(self.http.headers, if wants_hal { "application/hal+json" } else { JSON }, body)
     }
 
-    /// What there is to do. A node that does not know says that there is nothing, and is asked again.
+    /// A node that cannot decide responds with no link, and the device polls again.
     async fn poll(&self) -> Response<Body> {
-        let device = match self.decided().await {
-            Ok(device) => device,
+        let (device, sleep_s) = match self.reconcile(Trigger::Poll).await {
+            Ok(found) if found.is_deferred => (found.device, DEFERRED_SLEEP_S),
+            Ok(found) => (found.device, self.sleep_s),
             Err(refusal) => {
-                tracing::debug!(%refusal, "a device that speaks DDI is told nothing now");
-                DdiDevice { has_told: true, ..DdiDevice::default() }
+                tracing::debug!(%refusal, "cannot decide a DDI poll");
+                (DdiDevice { has_told: true, ..DdiDevice::default() }, self.sleep_s)
             }
         };
-        self.tagged(ddi::poll(&device, self.links(), self.sleep_s))
+        self.tagged(ddi::poll(&device, self.links(), sleep_s))
     }
 
-    async fn decided(&self) -> Result<DdiDevice, Refusal> {
-        let mut recall = Recall::Recent;
-        for _ in 0..ATTEMPTS_MAX {
-            let (revision, before, memory) = self.recall(recall).await?;
-            let request = self.request(&*memory, &before)?;
-            let decision = self.speaker.checks.look(|look| self.decide(look, &request, &*memory)).await?;
-            let wanted = decision.as_ref().map(|decision| Wanted {
-                release: &decision.release,
-                bundle: &decision.bundle,
-                needs_consent: decision.needs_consent,
-                has_failed: decision.has_failed,
-                is_retried: self.is_retried,
-            });
-            let mut device = before.clone();
-            action::decide(&mut device, wanted.as_ref());
-            // A device that has just ended an action elsewhere must not be sent to it again.
-            let is_certain = recall == Recall::Exact || action::open(&before).is_none();
-            if is_certain && (device == before || self.write(revision, &device).await?) {
-                return Ok(device);
-            }
-            recall = Recall::Exact;
-        }
-        Err(self.busy())
-    }
-
-    /// What a device asks that says nothing but its name.
-    fn request(&self, memory: &dyn Memory, device: &DdiDevice) -> Result<CheckRequest, Refusal> {
-        let told = |name: &str| device.attributes.iter().find(|fact| fact.name == name).map(|fact| fact.value.clone());
-        let installed = device.installed.as_ref();
-        let release = match installed {
-            Some(installed) => Some(installed.release.clone()).filter(|release| !release.is_empty()),
-            None => memory.runs(&self.product, &self.key).map(|release| release.to_string()),
-        };
-        let request = CheckRequest {
-            product: self.product.to_string(),
-            device: Some(self.key.to_string()),
-            bundle: installed.filter(|_| release.is_none()).map(|installed| installed.bundle.clone()),
-            // Most never say what they run. They are given what anybody may have.
-            version: (installed.is_none() && release.is_none()).then(|| told("version").unwrap_or(self.lowest.to_owned())),
-            release,
-            attributes: device.attributes.iter().map(|fact| (fact.name.clone(), fact.value.clone())).collect(),
-            ..CheckRequest::default()
-        };
-        super::well_formed(request.finish())
-    }
-
-    fn decide(&self, look: &dyn Look, request: &CheckRequest, memory: &dyn Memory) -> Option<Decision> {
-        let decided = match look.ask(request) {
-            unknown if unknown.reason == Reason::PositionUnknown => from_the_first(look, request, unknown),
-            decided => decided,
-        };
-        let needs_consent = decided.reason == Reason::HoldConsent;
-        // What it would be if somebody agreed.
-        let decided =
-            if needs_consent { look.decide(&CheckRequest { mode: Mode::Interactive, ..request.clone() }) } else { decided };
-        let target = decided
-            .target
-            .filter(|target| target.offer(look.catalog(), self.asked.origin(self.speaker)).artifact(Protocol::Ddi).is_some())?;
-        Some(Decision {
-            release: target.release.as_ref().map(ToString::to_string).unwrap_or_default(),
-            bundle: target.bundle.to_string(),
-            needs_consent,
-            // Nobody keeps account of bundles without a release.
-            has_failed: target.release.is_none() || memory.has_failed(&self.product, &self.key, &target.bundle),
-        })
-    }
-
-    /// What an action is made of, as the catalog has it now.
-    async fn offered<T: Send>(
-        &self,
-        action: &DdiAction,
-        write: impl Fn(&Offer<'_>) -> T + Send + Sync,
-    ) -> Result<Option<T>, Refusal> {
-        let found = self.speaker.checks.look(|look| {
-            let target = target(look.catalog(), action)?;
-            Some(write(&target.offer(look.catalog(), self.asked.origin(self.speaker))))
-        });
-        found.await
-    }
-
-    async fn shown(&self, action: Option<&DdiAction>) -> Result<Option<Response<Body>>, Refusal> {
-        let Some(action) = action else { return Ok(None) };
-        let wanted = self.asked.query.split('&').find_map(|pair| pair.strip_prefix("actionHistory="));
+    fn describe(&self, deployment: Option<Deployment>) -> Response<Body> {
+        let Some(deployment) = deployment else { return not_found("no such action") };
+        let wanted = self.http.query.split('&').find_map(|pair| pair.strip_prefix("actionHistory="));
         let messages =
             wanted.and_then(|count| count.parse::<i64>().ok()).map_or(0, |count| usize::try_from(count).unwrap_or(100));
-        let body = self.offered(action, |offer| ddi::action_body(action, offer, self.links(), messages)).await?;
-        Ok(body.map(|body| self.tagged(body)))
+        self.tagged(ddi::action_body(&deployment, self.links(), messages))
     }
 
     async fn hear(&self, id: u32, hear: fn(&mut DdiDevice, u32, &Feedback) -> Heard) -> Result<Response<Body>, Refusal> {
-        let feedback = match Feedback::read(self.asked.body) {
+        let feedback = match Feedback::read(self.http.body) {
             Ok(feedback) => feedback,
             Err(rule) => return Ok(malformed(&rule)),
         };
@@ -312,7 +222,7 @@ impl Device<'_, '_> {
             }
             // The event first: said again, it counts once.
             if let (Heard::Taken { event: Some(kind) }, Some(action)) = (&heard, &device.action) {
-                self.speaker
+                self.handler
                     .events
                     .record(vec![self.event(action, *kind, &feedback)])
                     .await
@@ -347,14 +257,14 @@ impl Device<'_, '_> {
     fn taken(&self, heard: &Heard) -> Response<Body> {
         match heard {
             // Some take 201 and 204 for a failure.
-            Heard::Taken { .. } => said(StatusCode::OK, JSON, String::new()),
-            Heard::Gone => said(StatusCode::GONE, JSON, ddi::error("repo.actionClosed", "the action is closed")),
+            Heard::Taken { .. } => respond(StatusCode::OK, JSON, String::new()),
+            Heard::Gone => respond(StatusCode::GONE, JSON, ddi::error("repo.actionClosed", "the action is closed")),
             Heard::Unknown => not_found("no such action"),
         }
     }
 
     async fn configure(&self) -> Result<Response<Body>, Refusal> {
-        let told = match ConfigData::read(self.asked.body) {
+        let told = match ConfigData::read(self.http.body) {
             Ok(told) => told,
             Err(rule) => return Ok(malformed(&rule)),
         };
@@ -368,20 +278,20 @@ impl Device<'_, '_> {
             return Ok(malformed(&format!("data: {bad}")));
         }
         self.change(|device, _| told.clone().apply(device)).await?;
-        Ok(said(StatusCode::OK, JSON, String::new()))
+        Ok(respond(StatusCode::OK, JSON, String::new()))
     }
 
     /// The device says by itself what is installed.
     async fn declare(&self) -> Result<Response<Body>, Refusal> {
-        let body = match ddi::read_json(self.asked.body) {
+        let body = match ddi::read_json(self.http.body) {
             Ok(body) => body,
             Err(rule) => return Ok(malformed(&rule)),
         };
         let (name, version) = (body["name"].as_str().unwrap_or_default(), body["version"].as_str().unwrap_or_default());
-        let found = self.speaker.checks.look(|look| {
-            let catalog = look.catalog();
+        let found = self.handler.with_snapshot(self.http, |view| {
+            let catalog = view.catalog();
             let own = catalog.releases().values().map(|release| &release.body).filter(|release| release.product == self.product);
-            let fitting = own.filter(|release| Target::of_release(catalog, release).version == version);
+            let fitting = own.filter(|release| version_of(catalog, release.id.as_str(), "").unwrap_or_default() == version);
             // The one of this name, else any.
             let release = fitting.max_by_key(|release| release.id.as_str() == name)?;
             Some((release.id.to_string(), release.bundle.to_string()))
@@ -395,13 +305,13 @@ impl Device<'_, '_> {
             }
         });
         change.await?;
-        Ok(said(StatusCode::OK, JSON, String::new()))
+        Ok(respond(StatusCode::OK, JSON, String::new()))
     }
 
     async fn confirm_alone(&self, is_on: bool) -> Result<Response<Body>, Refusal> {
-        let body = ddi::read_json(self.asked.body).unwrap_or_default();
+        let body = ddi::read_json(self.http.body).unwrap_or_default();
         let text = |name: &str| body[name].as_str().unwrap_or_default().chars().take(256).collect::<String>();
-        let since_ms = self.speaker.checks.moment()?.0.as_millis();
+        let since_ms = self.handler.checks.source().decision_now().as_millis();
         let auto = DdiAutoConfirm { initiator: text("initiator"), remark: text("remark"), since_ms };
         let was_on = self.change(|device, _| {
             let was_on = device.auto_confirm.is_some();
@@ -411,31 +321,33 @@ impl Device<'_, '_> {
             was_on
         });
         if was_on.await?.1 && is_on {
-            return Ok(said(StatusCode::CONFLICT, JSON, ddi::error("repo.autoConfirmAlreadyActive", "it is on already")));
+            return Ok(respond(StatusCode::CONFLICT, JSON, ddi::error("repo.autoConfirmAlreadyActive", "it is on already")));
         }
-        Ok(said(StatusCode::OK, JSON, String::new()))
+        Ok(respond(StatusCode::OK, JSON, String::new()))
     }
 
     /// A file lies where its address says; here is the way to it, and its MD5.
     async fn artifact(&self, id: u32, name: &str) -> Result<Response<Body>, Refusal> {
-        let device = self.read(Recall::Recent).await?.1;
-        let Some(action) = action::find(&device, id) else { return Ok(not_found("no such module")) };
+        let Some(deployment) = self.reconcile(Trigger::Read(id)).await?.deployment else {
+            return Ok(not_found("no such module"));
+        };
         let sum = name.strip_suffix(".MD5SUM");
         let wanted = sum.unwrap_or(name);
-        let found = self.offered(action, |offer| offer.artifacts.iter().find(|artifact| artifact.name == wanted).cloned());
-        let Some(artifact) = found.await?.flatten() else { return Ok(not_found("no such file")) };
+        let Some(artifact) = deployment.artifacts().iter().find(|artifact| artifact.name == wanted) else {
+            return Ok(not_found("no such file"));
+        };
         if let (Some(_), Some(md5)) = (sum, &artifact.digests.md5) {
-            return Ok(said(StatusCode::OK, "text/plain; charset=utf-8", format!("{md5}  {wanted}")));
+            return Ok(respond(StatusCode::OK, "text/plain; charset=utf-8", format!("{md5}  {wanted}")));
         }
         let location = artifact.url.as_deref().and_then(|url| http::HeaderValue::from_str(url).ok());
         let Some(location) = location.filter(|_| sum.is_none()) else { return Ok(not_found("no such file")) };
-        let mut response = said(StatusCode::TEMPORARY_REDIRECT, JSON, String::new());
+        let mut response = respond(StatusCode::TEMPORARY_REDIRECT, JSON, String::new());
         response.headers_mut().insert(http::header::LOCATION, location);
         Ok(response)
     }
 
     async fn recall(&self, recall: Recall) -> Result<(u64, DdiDevice, Box<dyn Memory>), Refusal> {
-        let memory = self.speaker.checks.source().memory(recall).await.ok_or_else(|| self.busy())?;
+        let memory = self.handler.checks.source().memory(recall).await.ok_or_else(|| self.busy())?;
         let (revision, value) = memory.register(&self.register);
         // What a later build has written is read as far as this one can.
         let device = DdiDevice::decode(value).map_err(|_| self.busy())?;
@@ -448,7 +360,7 @@ impl Device<'_, '_> {
 
     async fn write(&self, expected_revision: u64, device: &DdiDevice) -> Result<bool, Refusal> {
         let write = RegisterWrite { key: self.register.clone(), expected_revision, value: device.encode_to_vec().into() };
-        self.speaker.checks.source().write_register(write).await.map_err(|_| self.busy())
+        self.handler.checks.source().write_register(write).await.map_err(|_| self.busy())
     }
 
     /// Changes what is kept of the device; what `work` returned in the end.
@@ -480,44 +392,15 @@ impl Device<'_, '_> {
     }
 }
 
-/// Where no release says which versions come to it: what a device hears that runs the first one, else that one itself.
-fn from_the_first(look: &dyn Look, request: &CheckRequest, unknown: Answered) -> Answered {
-    let catalog = look.catalog();
-    let product = catalog.products().values().map(|product| &product.body).find(|product| product.id.as_str() == request.product);
-    let cohort =
-        request.attribute("cohort").or(product.and_then(|product| product.default_cohort.as_ref()).map(CohortId::as_str));
-    let first = cohort.and_then(|cohort| feeds::first(catalog, &request.product, cohort));
-    let Some(first) = first.and_then(|first| catalog.releases().get(&first)) else { return unknown };
-    let release = &first.body;
-    let decided = look.decide(&CheckRequest { release: Some(release.id.to_string()), version: None, ..request.clone() });
-    let is_open_to_all = release.rollout.state == RolloutState::Completed && !release.disabled;
-    let target = (decided.reason == Reason::UpToDate && is_open_to_all).then(|| Target::of_release(catalog, release));
-    Answered { target: decided.target.or(target), ..decided }
-}
-
-/// Whether a device may not see what an action is: it waits for a confirmation, or is to be left.
-fn is_withheld(action: &DdiAction) -> bool {
-    matches!(action.state(), ddi::DdiActionState::Unconfirmed | ddi::DdiActionState::Canceling)
-}
-
 fn malformed(rule: &str) -> Response<Body> {
-    said(StatusCode::BAD_REQUEST, JSON, ddi::error("rest.body.notReadable", rule))
-}
-
-/// The release of an action, else its bundle.
-fn target(catalog: &Catalog, action: &DdiAction) -> Option<Target> {
-    let release = ReleaseId::new(&action.release).ok().and_then(|id| catalog.releases().get(&id));
-    match release {
-        Some(release) => Some(Target::of_release(catalog, &release.body)),
-        None => BundleId::new(&action.bundle).ok().map(|bundle| Target::of_bundle(catalog, &bundle)),
-    }
+    respond(StatusCode::BAD_REQUEST, JSON, ddi::error("rest.body.notReadable", rule))
 }
 
 /// What an edge answers that reaches no node: nothing to do, and feedback is to come again.
-pub(super) fn cut_off(speaker: &Speaker<'_>, asked: &Asked<'_>) -> Response<Body> {
-    let root = ddi::address(asked.path).filter(|address| address.resource == Resource::Root);
+pub(super) fn cut_off(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> Response<Body> {
+    let root = ddi::address(http.path).filter(|address| address.resource == Resource::Root);
     let Some(address) = root else { return Refusal::TooManyEvents { retry_after_s: 1 }.to_http() };
-    let base: Cow<'_, str> = base(speaker, asked, &address).into();
+    let base: Cow<'_, str> = base(handler, http, &address).into();
     let quiet = DdiDevice { has_told: true, ..DdiDevice::default() };
-    said(StatusCode::OK, JSON, ddi::poll(&quiet, Links { base: &base }, SLEEP_S))
+    respond(StatusCode::OK, JSON, ddi::poll(&quiet, Links { base: &base }, SLEEP_S))
 }

@@ -5,7 +5,7 @@ use prost::Message as _;
 use tidegate_dialects::fleet_lock::{self, Client, RebootGroup};
 use tidegate_model::Protocol;
 
-use super::{Asked, Speaker, header, said};
+use super::{ProtocolHandler, ProtocolRequest, header, respond};
 use crate::body::Body;
 use crate::memory::{Recall, RegisterWrite};
 use crate::problem::Refusal;
@@ -24,7 +24,7 @@ pub(super) enum Wish {
 }
 
 fn refused(status: StatusCode, kind: &str, value: &str) -> Response<Body> {
-    said(status, JSON, fleet_lock::error(kind, value))
+    respond(status, JSON, fleet_lock::error(kind, value))
 }
 
 /// What is answered if nobody knows who reboots: nothing is granted.
@@ -32,26 +32,30 @@ pub(super) fn cut_off() -> Response<Body> {
     refused(StatusCode::SERVICE_UNAVAILABLE, "no_majority", "it is not known who reboots now")
 }
 
-pub(super) async fn answer(speaker: &Speaker<'_>, wish: Wish, asked: &Asked<'_>) -> Result<Response<Body>, Refusal> {
-    if header(asked.headers, "fleet-lock-protocol") != Some("true") {
+pub(super) async fn answer(
+    handler: &ProtocolHandler<'_>,
+    wish: Wish,
+    http: &ProtocolRequest<'_>,
+) -> Result<Response<Body>, Refusal> {
+    if header(http.headers, "fleet-lock-protocol") != Some("true") {
         return Ok(refused(StatusCode::BAD_REQUEST, "missing_header", "fleet-lock-protocol must be true"));
     }
-    let client = match Client::read(asked.body) {
+    let client = match Client::read(http.body) {
         Ok(client) => client,
         Err(rule) => return Ok(refused(StatusCode::BAD_REQUEST, "invalid_client_params", &rule)),
     };
     // Its clients are those that ask for the graph.
-    let is_spoken = speaker.checks.look(|look| {
-        let mut products = look.catalog().products().values();
-        speaker.speaks_all || products.any(|product| speaker.speaks(&product.body, Protocol::Cincinnati))
+    let is_spoken = handler.with_snapshot(http, |view| {
+        let mut products = view.catalog().products().values();
+        handler.speaks_all || products.any(|product| handler.speaks(&product.body, Protocol::Cincinnati))
     });
     if !is_spoken.await? {
         return Err(Refusal::NotFound);
     }
-    let now_ms = speaker.checks.moment()?.0.as_millis();
+    let now_ms = handler.checks.source().decision_now().as_millis();
     let key = format!("reboot/{}", client.group);
     for _ in 0..ATTEMPTS_MAX {
-        let Some(memory) = speaker.checks.source().memory(Recall::Exact).await else { return Ok(cut_off()) };
+        let Some(memory) = handler.checks.source().memory(Recall::Exact).await else { return Ok(cut_off()) };
         let (expected_revision, value) = memory.register(&key);
         drop(memory);
         let Ok(before) = RebootGroup::decode(value) else { return Ok(cut_off()) };
@@ -65,11 +69,11 @@ pub(super) async fn answer(speaker: &Speaker<'_>, wish: Wish, asked: &Asked<'_>)
             }
         }
         if group == before {
-            return Ok(said(StatusCode::OK, JSON, "{}".to_owned()));
+            return Ok(respond(StatusCode::OK, JSON, "{}".to_owned()));
         }
         let write = RegisterWrite { key: key.clone(), expected_revision, value: group.encode_to_vec().into() };
-        match speaker.checks.source().write_register(write).await {
-            Ok(true) => return Ok(said(StatusCode::OK, JSON, "{}".to_owned())),
+        match handler.checks.source().write_register(write).await {
+            Ok(true) => return Ok(respond(StatusCode::OK, JSON, "{}".to_owned())),
             Ok(false) => {}
             // Whether it was written is not known: the next attempt finds out, and no slot is lost.
             Err(_) => return Ok(cut_off()),

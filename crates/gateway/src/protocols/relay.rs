@@ -3,8 +3,9 @@
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Full};
+use tidegate_dialects::Route;
 
-use super::{Asked, Speaker, header, takes_memory};
+use super::{ProtocolHandler, ProtocolRequest, header};
 use crate::body::Body;
 use crate::gateway::Gateway;
 use crate::memory::Relayed;
@@ -15,23 +16,23 @@ const HEADERS: [&str; 6] =
     ["accept", "authorization", "content-type", "fleet-lock-protocol", "if-none-match", "x-forwarded-proto"];
 
 /// The answer of a node, if this process is none: `Err` if no node answers.
-pub(super) async fn relayed(speaker: &Speaker<'_>, asked: &Asked<'_>) -> Option<Result<Response<Body>, ()>> {
-    let given = HEADERS.iter().filter_map(|name| Some(((*name).to_owned(), header(asked.headers, name)?.to_owned())));
+pub(super) async fn relayed(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> Option<Result<Response<Body>, ()>> {
+    let given = HEADERS.iter().filter_map(|name| Some(((*name).to_owned(), header(http.headers, name)?.to_owned())));
     let mut headers: Vec<(String, String)> = given.collect();
-    let host = asked.authority.or_else(|| header(asked.headers, "host")).unwrap_or("localhost");
+    let host = http.authority.or_else(|| header(http.headers, "host")).unwrap_or("localhost");
     headers.push(("host".to_owned(), host.to_owned()));
     if headers.iter().all(|(name, _)| name != "x-forwarded-proto") {
-        headers.push(("x-forwarded-proto".to_owned(), if speaker.has_tls { "https" } else { "http" }.to_owned()));
+        headers.push(("x-forwarded-proto".to_owned(), if handler.has_tls { "https" } else { "http" }.to_owned()));
     }
-    let query = if asked.query.is_empty() { String::new() } else { format!("?{}", asked.query) };
+    let query = if http.query.is_empty() { String::new() } else { format!("?{}", http.query) };
     let request = Relayed {
-        method: asked.method.to_string(),
-        path: format!("{}{query}", asked.path),
+        method: http.method.to_string(),
+        path: format!("{}{query}", http.path),
         status: 0,
         headers,
-        body: Bytes::copy_from_slice(asked.body),
+        body: Bytes::copy_from_slice(http.body),
     };
-    let answer = speaker.checks.source().relay(request)?.await;
+    let answer = handler.checks.source().relay(request)?.await;
     Some(answer.map_err(|refused| tracing::debug!(?refused, "no node answers for this edge")).map(read))
 }
 
@@ -53,7 +54,9 @@ pub(crate) async fn answer(gateway: &Gateway, relayed: Relayed) -> Relayed {
         request = request.header(name, value);
     }
     let response = match request.body(Full::new(relayed.body)) {
-        Ok(request) if takes_memory(request.uri().path()) => Box::pin(gateway.handle(request)).await,
+        Ok(request) if Route::of(request.uri().path()).is_some_and(|(route, _)| route.is_stateful()) => {
+            Box::pin(gateway.handle(request)).await
+        }
         Ok(_) | Err(_) => Refusal::NotFound.to_http(),
     };
     let (head, body) = response.into_parts();

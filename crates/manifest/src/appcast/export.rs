@@ -1,20 +1,21 @@
-//! Writes the offered releases of a cohort as a feed that Sparkle reads. What a feed cannot say is left out, with a warning:
-//! a feed never offers more than the cohort does.
+//! Writes decided feeds as an appcast for Sparkle. A release whose conditions the format cannot express is left out with a warning,
+//! so an appcast never offers more than the decision does.
 
-mod said;
+mod expressible;
 mod write;
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 
+use tidegate_check::{Feed, FeedEntry, absolute_urls};
+use tidegate_eligibility::{Phasing, Reason, Snapshot, Stamp};
 use tidegate_model::{
-    Bundle, BundleId, BundleState, Cohort, CohortId, Hold, HoldKind, HoldScope, Object, Policy, Product, ProductId, Release,
-    ReleaseId, RolloutState, Timestamp, VersionScheme, VersionText,
+    Artifact, Bundle, Catalog, CatalogChange, Cohort, CohortId, Object, Product, ProductId, Release, Timestamp, VersionText,
 };
 
-use self::said::said;
 use super::cohorts::is_older;
 
-/// A feed.
+/// An appcast.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exported {
     /// The document.
@@ -23,7 +24,19 @@ pub struct Exported {
     pub warnings: Vec<String>,
 }
 
-/// Writes the cohort as it is at `now`; `with_followers`: the cohorts that follow it too, each as the channel of its name.
+/// One item of an appcast.
+struct Item<'s> {
+    version: &'s VersionText,
+    channel: Option<&'s CohortId>,
+    release: &'s Release,
+    bundle: &'s Bundle,
+    artifacts: Cow<'s, [Artifact]>,
+    phasing: Option<Phasing>,
+    /// The base version of each delta, by the delta's name.
+    bases: BTreeMap<&'s str, &'s VersionText>,
+}
+
+/// Exports a cohort as it is at `now`. `with_followers` adds the cohorts that follow it, each as the channel of its name.
 ///
 /// # Errors
 /// There is no such product or cohort.
@@ -34,136 +47,92 @@ pub fn export(
     with_followers: bool,
     now: Timestamp,
 ) -> Result<Exported, String> {
-    let shop = Shop::new(objects, product, now)?;
-    if !shop.cohorts.contains_key(cohort) {
-        return Err(format!("there is no cohort {cohort} of product {product}"));
+    let mut catalog = Catalog::default();
+    for object in objects.iter().filter(|object| !matches!(object, Object::Device(_))) {
+        catalog.apply(&CatalogChange::Put(object.clone()));
     }
-    let mut warnings = Vec::new();
-    let mut items = shop.items(cohort, None, &mut warnings);
-    if with_followers {
-        let shown: Vec<VersionText> = items.iter().map(|item| item.version.clone()).collect();
-        for follower in shop.cohorts.values().filter(|other| other.follows.as_ref() == Some(cohort)) {
-            let own = shop.items(&follower.id, Some(&follower.id), &mut warnings);
-            items.extend(own.into_iter().filter(|item| !shown.contains(&item.version)));
-        }
-    }
-    items.sort_by(|a, b| is_older(shop.scheme, &b.version, &a.version).then_with(|| a.channel.cmp(&b.channel)));
-    Ok(Exported { xml: write::feed(product, &items), warnings })
+    let stored = catalog.products().get(product).ok_or_else(|| format!("there is no product {product}"))?;
+    let cohorts =
+        channels(&catalog, product, cohort).ok_or_else(|| format!("there is no cohort {cohort} of product {product}"))?;
+    let snapshot = Snapshot::of(&catalog, Stamp::default());
+    let wanted = cohorts.into_iter().filter(|other| with_followers || other.id == *cohort);
+    let feeds: Vec<_> = wanted.map(|cohort| Feed::for_export(&snapshot, cohort, now)).collect();
+    Ok(render(&catalog, &stored.body, &feeds, ""))
 }
 
-/// One item, as it is written.
-struct Item<'o> {
-    version: VersionText,
-    channel: Option<&'o CohortId>,
-    release: &'o Release,
-    bundle: &'o Bundle,
-    // When it begins, and seconds between the groups, if it is phased.
-    phase: Option<(Timestamp, u64)>,
-    // For each delta, what it is against.
-    bases: BTreeMap<&'o str, &'o VersionText>,
+/// The cohorts of an appcast: this one, and then those that follow it. `None` if there is no such cohort.
+#[must_use]
+pub fn channels<'c>(catalog: &'c Catalog, product: &ProductId, cohort: &CohortId) -> Option<Vec<&'c Cohort>> {
+    let own = &catalog.cohorts().get(&(product.clone(), cohort.clone()))?.body;
+    let all = catalog.cohorts().values().map(|stored| &stored.body);
+    let followers = all.filter(|other| other.product == *product && other.follows.as_ref() == Some(cohort));
+    Some(std::iter::once(own).chain(followers).collect())
 }
 
-/// What is read from.
-struct Shop<'o> {
-    now: Timestamp,
-    scheme: VersionScheme,
-    cohorts: BTreeMap<&'o CohortId, &'o Cohort>,
-    bundles: BTreeMap<&'o BundleId, &'o Bundle>,
-    policies: BTreeMap<&'o ReleaseId, &'o Policy>,
-    // Earliest created first.
-    releases: Vec<&'o Release>,
-    holds: Vec<&'o Hold>,
+/// Writes the feeds of [`channels`]: the first one is the default channel. `base_url` is the prefix for hosted files.
+#[must_use]
+pub fn render(catalog: &Catalog, product: &Product, feeds: &[Feed<'_>], base_url: &str) -> Exported {
+    let versions = versions_by_file(catalog, &product.id);
+    let (mut items, mut warnings, mut in_default) = (Vec::new(), Vec::new(), BTreeSet::new());
+    for (index, feed) in feeds.iter().enumerate() {
+        let channel = (index > 0).then_some(&feed.cohort().id);
+        warnings.extend(feed.excluded().iter().filter_map(|(release, reason)| exclusion_warning(release, *reason)));
+        // Of several releases with one version, the last one counts.
+        let mut by_version = BTreeMap::new();
+        for entry in feed.entries() {
+            let id = &entry.release.id;
+            match item(entry, channel, &versions, base_url) {
+                Ok(item) => drop(by_version.insert(item.version, item)),
+                Err(why) => warnings.push(format!("{id} is left out: {why}")),
+            }
+            if entry.release.required {
+                warnings.push(format!("{id} is required, which a feed cannot express: devices may skip it"));
+            }
+        }
+        by_version.retain(|version, _| !in_default.contains(version));
+        in_default.extend(by_version.keys().copied().filter(|_| channel.is_none()));
+        items.extend(by_version.into_values());
+    }
+    items.sort_by(|a, b| is_older(product.version_scheme, b.version, a.version).then_with(|| a.channel.cmp(&b.channel)));
+    Exported { xml: write::feed(&product.id, &items), warnings }
 }
 
-impl<'o> Shop<'o> {
-    fn new(objects: &'o [Object], product: &ProductId, now: Timestamp) -> Result<Self, String> {
-        let mut found: Option<&Product> = None;
-        let (mut cohorts, mut bundles, mut policies) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let (mut releases, mut holds) = (Vec::new(), Vec::new());
-        for object in objects {
-            match object {
-                Object::Product(o) if o.body.id == *product => found = Some(&o.body),
-                Object::Cohort(o) if o.body.product == *product => drop(cohorts.insert(&o.body.id, &o.body)),
-                Object::Bundle(o) if o.body.product == *product => drop(bundles.insert(&o.body.id, &o.body)),
-                Object::Release(o) if o.body.product == *product => releases.push((o.created, &o.body)),
-                Object::Policy(o) => drop(policies.insert(&o.body.release, &o.body)),
-                Object::Hold(o) if o.body.product == *product && o.body.is_in_force(now) => holds.push(&o.body),
-                _ => {} // Of other products, or nothing that a feed could say.
-            }
-        }
-        let product = found.ok_or_else(|| format!("there is no product {product}"))?;
-        releases.sort_by_key(|(created, _)| *created);
-        let releases = releases.into_iter().map(|(_, release)| release).collect();
-        Ok(Self { now, scheme: product.version_scheme, cohorts, bundles, policies, releases, holds })
-    }
-
-    /// The items of a cohort; of several attempts at one version the last one.
-    fn items(&self, cohort: &CohortId, channel: Option<&'o CohortId>, warnings: &mut Vec<String>) -> Vec<Item<'o>> {
-        let mut items: BTreeMap<VersionText, Item<'o>> = BTreeMap::new();
-        let own = self.releases.iter().filter(|release| release.cohort == *cohort && is_offered(release));
-        for release in own {
-            match self.item(release, channel) {
-                Ok(item) => drop(items.insert(item.version.clone(), item)),
-                Err(why) => warnings.push(format!("{} is left out: {why}", release.id)),
-            }
-            if release.required {
-                warnings.push(format!("{} is required, but a feed knows no stop-over: devices may go past it", release.id));
-            }
-        }
-        items.into_values().collect()
-    }
-
-    fn item(&self, release: &'o Release, channel: Option<&'o CohortId>) -> Result<Item<'o>, String> {
-        let bundle = *self.bundles.get(&release.bundle).ok_or("its bundle is not there")?;
-        if bundle.state != BundleState::Ready {
-            return Err("its bundle is not ready, or recalled".to_owned());
-        }
-        let version = release.version.clone().or_else(|| bundle.version.clone()).ok_or("it has no version")?;
-        if let Some(hold) = self.holds.iter().find(|hold| self.is_held(release, hold)) {
-            return Err(format!("hold {} is in force", hold.id));
-        }
-        said(release, bundle, &version)?;
-        let phase = self.phase(release)?;
-        let mut bases = BTreeMap::new();
-        for artifact in &bundle.artifacts {
-            let Some(base) = &artifact.base_sha256 else { continue };
-            let is_base =
-                |other: &&&Bundle| other.artifacts.iter().any(|full| full.base_sha256.is_none() && full.sha256 == *base);
-            // A delta against what is not known helps nobody: the full file is there too.
-            if let Some(from) = self.bundles.values().find(is_base).and_then(|other| other.version.as_ref()) {
-                bases.insert(artifact.name.as_str(), from);
-            }
-        }
-        Ok(Item { version, channel, release, bundle, phase, bases })
-    }
-
-    /// True for a hold on everybody in the cohort that is not a matter of the hour.
-    fn is_held(&self, release: &Release, hold: &Hold) -> bool {
-        let on_all = match &hold.scope {
-            HoldScope::Product => true,
-            HoldScope::Cohort(cohort) => *cohort == release.cohort,
-            HoldScope::Device(_) | HoldScope::Selector(_) => false,
-        };
-        let of_release = |id: &ReleaseId| self.releases.iter().find(|other| other.id == *id).map(|other| &other.bundle);
-        let limit = hold.bundle.as_ref().or(hold.release.as_ref().and_then(of_release));
-        let concerns = if hold.is_limited() { limit == Some(&release.bundle) } else { true };
-        on_all && concerns && hold.kind != HoldKind::Window
-    }
-
-    /// How it is phased, if it is.
-    ///
-    /// # Errors
-    /// It is limited in a way that a feed cannot say.
-    fn phase(&self, release: &Release) -> Result<Option<(Timestamp, u64)>, String> {
-        if release.rollout.state == RolloutState::Completed || release.next.is_some() {
-            return Ok(None);
-        }
-        let Some(policy) = self.policies.get(&release.id) else { return Ok(None) };
-        said::phase(release, policy, self.now)
-    }
+fn item<'s>(
+    entry: &FeedEntry<'s>,
+    channel: Option<&'s CohortId>,
+    versions: &BTreeMap<&str, &'s VersionText>,
+    base_url: &str,
+) -> Result<Item<'s>, String> {
+    let FeedEntry { release, bundle, phasing } = *entry;
+    let version = release.version.as_ref().or(bundle.version.as_ref()).ok_or("it has no version")?;
+    expressible::check(release, bundle, version)?;
+    // A delta from an unknown file is dropped: clients fall back to the full file.
+    let base = |delta: &'s Artifact| Some((delta.name.as_str(), *versions.get(delta.base_sha256.as_deref()?)?));
+    let bases = bundle.artifacts.iter().filter_map(base).collect();
+    let artifacts = absolute_urls(&bundle.artifacts, || base_url.to_owned());
+    Ok(Item { version, channel, release, bundle, artifacts, phasing, bases })
 }
 
-fn is_offered(release: &Release) -> bool {
-    let is_out = matches!(release.rollout.state, RolloutState::Active | RolloutState::Completed);
-    release.linked && is_out && !release.disabled && !release.dead_end
+/// The version of each full file of the product, by its SHA-256.
+fn versions_by_file<'c>(catalog: &'c Catalog, product: &ProductId) -> BTreeMap<&'c str, &'c VersionText> {
+    let mut versions = BTreeMap::new();
+    for bundle in catalog.bundles().values().map(|stored| &stored.body).filter(|bundle| bundle.product == *product) {
+        let Some(version) = &bundle.version else { continue };
+        for file in bundle.artifacts.iter().filter(|file| file.base_sha256.is_none()) {
+            versions.entry(file.sha256.as_str()).or_insert(version);
+        }
+    }
+    versions
+}
+
+/// A release that an operator has stopped needs no warning.
+fn exclusion_warning(release: &Release, reason: Reason) -> Option<String> {
+    let why = match reason {
+        Reason::Paused | Reason::Withdrawn | Reason::Disabled | Reason::DeadEnd => return None,
+        Reason::NotInStage | Reason::DomainClosed | Reason::NoDeviceKey => {
+            "its stage is not for everybody, nor phased in seven groups of whole seconds"
+        }
+        other => other.meaning(), // The remaining reasons apply to a feed as they do to a device.
+    };
+    Some(format!("{} is left out: {why}", release.id))
 }

@@ -646,6 +646,9 @@ pub struct DdiDevice {
     /// What it has said, in the order of the names.
     #[prost(message, repeated, tag = "5")]
     pub attributes: ::prost::alloc::vec::Vec<Fact>,
+    /// Set by the first poll, which only asks for the attributes. Any register that exists implies it.
+    #[prost(bool, tag = "6")]
+    pub has_polled: bool,
 }
 /// One update of one device, from the offer to its end.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -663,6 +666,9 @@ pub struct DdiAction {
     /// What the device said of it, the newest last.
     #[prost(string, repeated, tag = "5")]
     pub messages: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// A user has confirmed the action. If a node drops this field, the user is asked again.
+    #[prost(bool, tag = "6")]
+    pub is_confirmed: bool,
 }
 /// Updates of a device need no confirmation any more.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

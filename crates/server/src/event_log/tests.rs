@@ -276,6 +276,7 @@ fn snapshots_with_registers_are_read() {
         bundle: "b1".to_owned(),
         state: storage::DdiActionState::Downloading.into(),
         messages: vec!["half of it".to_owned()],
+        is_confirmed: false,
     };
     let auto_confirm = storage::DdiAutoConfirm { initiator: "ops".to_owned(), remark: "lab".to_owned(), since_ms: 5 };
     let device = storage::DdiDevice {
@@ -283,6 +284,7 @@ fn snapshots_with_registers_are_read() {
         installed: Some(action(1)),
         auto_confirm: Some(auto_confirm),
         has_told: true,
+        has_polled: false,
         attributes: vec![storage::Fact { name: "hw".to_owned(), value: "rev2".to_owned() }],
     };
     let holder = storage::RebootHolder { id: "m1".to_owned(), since_ms: 7 };
@@ -296,6 +298,14 @@ fn snapshots_with_registers_are_read() {
     assert_eq!(read.registers, registers);
     assert_eq!(storage::DdiDevice::decode(read.registers.get("ddi/os/d1").1), Ok(device), "every field is still there");
     assert_eq!(storage::RebootGroup::decode(read.registers.get("reboot/default").1), Ok(group));
+}
+
+#[test]
+fn a_ddi_register_keeps_the_first_poll_and_a_confirmation() {
+    let action = storage::DdiAction { id: 1, is_confirmed: true, ..storage::DdiAction::default() };
+    let device = storage::DdiDevice { action: Some(action), has_polled: true, ..storage::DdiDevice::default() };
+    let frozen = frozen("ddi-device-v1.bin", || vec![device.encode_to_vec()]);
+    assert_eq!(storage::DdiDevice::decode(&frozen[0][..]), Ok(device));
 }
 
 #[test]

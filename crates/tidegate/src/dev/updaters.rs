@@ -2,7 +2,7 @@
 
 /// Name of the protocol, path with its query, and what `curl` is told beside them.
 const LINES: [(&str, &str, &str); 9] = [
-    ("hawkBit", "/desktop-app/controller/v1/d1", ""),
+    ("hawkBit; the second poll has the update", "/desktop-app/controller/v1/d1", ""),
     (
         "Omaha",
         "/v1/update",

@@ -8,7 +8,7 @@ use super::super::cohorts::{SIGNATURE_KEY, stand_in};
 use super::super::date;
 use super::super::notes::{self, Notes, Part};
 use super::super::xml::{SPARKLE, TIDEGATE};
-use super::{Item, said};
+use super::{Item, expressible};
 
 /// Characters of an Ed25519 signature.
 const ED25519_BASE64: usize = 88;
@@ -36,29 +36,32 @@ fn item(page: &mut Page, item: &Item<'_>) {
         page.leaf("title", item.version.as_str());
     }
     page.lines(&notes, Part::Title, "title");
-    let date = item.phase.map(|(origin, _)| origin).or(item.release.published_at).and_then(date::print);
+    let date = item.phasing.map(|phasing| phasing.start).or(item.release.published_at).and_then(date::print);
     page.some("pubDate", date.as_deref());
     page.lines(&notes, Part::Link, "link");
     page.leaf("sparkle:version", item.version.as_str());
     page.lines(&notes, Part::ShortVersion, "sparkle:shortVersionString");
-    let is_for_others = item.bundle.artifacts.iter().any(|artifact| artifact.platform.is_some());
+    let is_for_others = item.artifacts.iter().any(|artifact| artifact.platform.is_some());
     if is_for_others && notes.first(Part::ShortVersion).is_none() {
         // Readers for other systems than Apple's look for nothing else.
         page.leaf("sparkle:shortVersionString", item.version.as_str());
     }
     page.some("sparkle:channel", item.channel.map(tidegate_model::CohortId::as_str));
-    let (requirement, is_arm) = said::requirement(item.release, item.bundle);
+    let (requirement, is_arm) = expressible::requirement(item.release, item.bundle);
     page.some("sparkle:minimumSystemVersion", requirement.os_min.map(|os| os.to_string()).as_deref());
     page.some("sparkle:maximumSystemVersion", requirement.os_max.map(|os| os.to_string()).as_deref());
     page.some("sparkle:hardwareRequirements", is_arm.then_some("arm64"));
-    page.some("sparkle:minimumUpdateVersion", said::from(item.release, &item.version));
-    page.some("sparkle:phasedRolloutInterval", item.phase.map(|(_, seconds)| seconds.to_string()).as_deref());
+    page.some("sparkle:minimumUpdateVersion", expressible::from(item.release, item.version));
+    page.some(
+        "sparkle:phasedRolloutInterval",
+        item.phasing.map(|phasing| (phasing.interval.as_millis() / 1_000).to_string()).as_deref(),
+    );
     match &item.release.urgency {
         Urgency::Normal => {}
         Urgency::Critical => page.empty("sparkle:criticalUpdate", &[]),
         Urgency::CriticalBelow(version) => page.empty("sparkle:criticalUpdate", &[("sparkle:version", version.as_str())]),
     }
-    let full = item.bundle.artifacts.iter().find(|artifact| artifact.base_sha256.is_none());
+    let full = item.artifacts.iter().find(|artifact| artifact.base_sha256.is_none());
     install_mode(page, &item.release.install_mode, full.is_some());
     page.lines(&notes, Part::ReleaseNotes, "sparkle:releaseNotesLink");
     page.lines(&notes, Part::FullReleaseNotes, "sparkle:fullReleaseNotesLink");
@@ -67,7 +70,7 @@ fn item(page: &mut Page, item: &Item<'_>) {
         enclosure(page, item, full, notes.first(Part::InstallationType));
     }
     let deltas: Vec<&Artifact> =
-        item.bundle.artifacts.iter().filter(|artifact| item.bases.contains_key(artifact.name.as_str())).collect();
+        item.artifacts.iter().filter(|artifact| item.bases.contains_key(artifact.name.as_str())).collect();
     if !deltas.is_empty() {
         page.open("sparkle:deltas", &[]);
         deltas.into_iter().for_each(|delta| enclosure(page, item, delta, None));

@@ -1,15 +1,15 @@
-//! What of a release a feed can say.
+//! Which conditions of a release an appcast can express.
 
-use tidegate_model::{Bundle, Exposure, InstallMode, Policy, Ppm, Ramp, Release, Requirement, Selector, Timestamp, VersionText};
+use tidegate_model::{Bundle, InstallMode, Release, Requirement, VersionText};
 
 use super::super::address;
 use super::super::notes::{Notes, Part};
 
-/// Checks what has no word in a feed.
+/// Checks that an item can state every condition that the client must apply.
 ///
 /// # Errors
-/// What that is.
-pub fn said(release: &Release, bundle: &Bundle, version: &VersionText) -> Result<(), String> {
+/// The condition that it cannot state.
+pub fn check(release: &Release, bundle: &Bundle, version: &VersionText) -> Result<(), String> {
     let is_read_only = match &release.install_mode {
         InstallMode::Info { versions, below } => versions.is_empty() && below.is_none(),
         InstallMode::Auto | InstallMode::Ask { .. } => false,
@@ -55,33 +55,4 @@ pub fn requirement(release: &Release, bundle: &Bundle) -> (Requirement, bool) {
     let os_max = [of_bundle.os_max, own.os_max].into_iter().flatten().min();
     let is_arm = !of_bundle.attributes.is_empty() || !own.attributes.is_empty();
     (Requirement { os_min, os_max, ..Requirement::default() }, is_arm)
-}
-
-/// How the latest release is phased at `now`, if it is not for everybody: its beginning, and seconds between groups.
-///
-/// # Errors
-/// It is limited in a way that a feed cannot say.
-pub fn phase(release: &Release, policy: &Policy, now: Timestamp) -> Result<Option<(Timestamp, u64)>, String> {
-    let rollout = &release.rollout;
-    if rollout.waits_for_trigger(now) {
-        return Err("it waits for its trigger".to_owned());
-    }
-    let stage = usize::try_from(rollout.stage_index).ok().and_then(|index| policy.stages.get(index));
-    let Some(stage) = stage else { return Err("its stage is not in its policy".to_owned()) };
-    let limited = || Err(format!("its stage {} is not for everybody, nor phased in seven groups of whole seconds", stage.name));
-    if stage.selector != Selector::default() || stage.domains.is_some() {
-        return limited();
-    }
-    let origin = rollout.ramp_origin(release.published_at);
-    let at_once = |origin: Option<Timestamp>| Ok(origin.map(|origin| (origin, 0)));
-    match &stage.exposure {
-        Exposure::Ramp(Ramp::Groups { groups: 7, interval }) if interval.as_millis() % 1_000 == 0 => {
-            Ok(origin.map(|origin| (origin, interval.as_millis() / 1_000)))
-        }
-        Exposure::Ramp(Ramp::Steps(steps)) if matches!(steps.as_slice(), [only] if only.share == Ppm::EVERYBODY) => {
-            at_once(origin.map(|origin| origin.plus(steps[0].offset)))
-        }
-        exposure if exposure.is_everybody(origin, now) => Ok(None),
-        _ => limited(),
-    }
 }

@@ -1,0 +1,49 @@
+//! The software of an action. A device can read it for two reasons only: it is offered now, or its installation has started.
+
+use tidegate_check::{Offer, absolute_urls};
+use tidegate_model::{Artifact, BundleState, Catalog};
+
+use super::{DdiAction, DdiDevice, action};
+
+/// What the resources of an action describe.
+#[derive(Clone, Debug)]
+pub struct Deployment {
+    pub(super) action: DdiAction,
+    pub(super) version: String,
+    artifacts: Vec<Artifact>,
+}
+
+impl Deployment {
+    /// An open action that `offer` confirms.
+    #[must_use]
+    pub fn offered(action: &DdiAction, offer: &Offer<'_>) -> Option<Self> {
+        (action::is_cancelable(action) && action::is_for(action, offer)).then(|| Self {
+            action: action.clone(),
+            version: offer.version().to_owned(),
+            artifacts: offer.artifacts().to_vec(),
+        })
+    }
+
+    /// An action that the device is installing or has installed, whatever has become of the release. Clients read it again after
+    /// a reboot, before they report the outcome. The files of a recalled bundle are not listed.
+    #[must_use]
+    pub fn started(device: &DdiDevice, id: u32, catalog: &Catalog, base_url: impl FnOnce() -> String) -> Option<Self> {
+        let action = action::installing(device).into_iter().chain(&device.installed).find(|action| action.id == id)?;
+        let bundle = catalog.bundles().get(action.bundle.as_str()).map(|stored| &stored.body);
+        let files = bundle.filter(|bundle| bundle.state != BundleState::Recalled).map_or(&[][..], |bundle| &bundle.artifacts);
+        let version = crate::version_of(catalog, &action.release, &action.bundle).unwrap_or_default().to_owned();
+        Some(Self { action: action.clone(), version, artifacts: absolute_urls(files, base_url).into_owned() })
+    }
+
+    /// Whether the action waits for a user's confirmation.
+    #[must_use]
+    pub fn needs_confirmation(&self) -> bool {
+        self.action.state() == super::DdiActionState::Unconfirmed
+    }
+
+    /// The files of the action.
+    #[must_use]
+    pub fn artifacts(&self) -> &[Artifact] {
+        &self.artifacts
+    }
+}

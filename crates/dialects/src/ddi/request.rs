@@ -1,0 +1,43 @@
+//! Builds the check request of a device from its stored state: a poll carries nothing but the device's name.
+
+use tidegate_check::{BadRequest, CheckRequest, is_newer};
+use tidegate_model::{Catalog, Product};
+
+use super::DdiDevice;
+use crate::version_of;
+
+/// `last_seen_release` is what the device runs according to sources other than its actions.
+///
+/// # Errors
+/// The stored attributes exceed a limit of a request.
+pub fn check_request(
+    catalog: &Catalog,
+    product: &Product,
+    key: &str,
+    device: &DdiDevice,
+    last_seen_release: Option<&str>,
+) -> Result<CheckRequest, BadRequest> {
+    let (release, bundle) = match &device.installed {
+        Some(installed) => (installed.release.as_str(), installed.bundle.as_str()),
+        None => (last_seen_release.unwrap_or_default(), ""),
+    };
+    let reported = device.attributes.iter().find(|fact| fact.name == "version").map(|fact| fact.value.as_str());
+    // Many devices report a constant from their configuration file, so a lower version means nothing. A higher one means that
+    // the device was updated in another way.
+    let versions = reported.zip(version_of(catalog, release, bundle));
+    let is_ahead = versions.is_some_and(|(reported, installed)| is_newer(product.version_scheme, reported, installed));
+    let mut request = CheckRequest {
+        product: product.id.to_string(),
+        device: Some(key.to_owned()),
+        attributes: device.attributes.iter().map(|fact| (fact.name.clone(), fact.value.clone())).collect(),
+        ..CheckRequest::default()
+    };
+    if is_ahead || (release.is_empty() && bundle.is_empty()) {
+        request.version = reported.map(str::to_owned);
+    } else if release.is_empty() {
+        request.bundle = Some(bundle.to_owned());
+    } else {
+        request.release = Some(release.to_owned());
+    }
+    request.finish()
+}

@@ -1,0 +1,122 @@
+//! Brings a device's action in line with a new decision. This happens at every poll and at every fetch of the action, until
+//! installation may have begun.
+
+use tidegate_check::{CheckRequest, Mode, Query, RequiredReleases, Verdict};
+use tidegate_dialects::ddi::action::{self, Wanted};
+use tidegate_dialects::ddi::{self, DdiDevice, Deployment};
+use tidegate_dialects::select_artifact;
+use tidegate_eligibility::Reason;
+use tidegate_model::{Artifact, Bundle, BundleId, Protocol, ReleaseId};
+
+use super::{ATTEMPTS_MAX, Device};
+use crate::memory::{Memory, Recall};
+use crate::problem::Refusal;
+use crate::protocols::well_formed;
+use crate::snapshot_view::SnapshotView;
+
+/// The request that causes a decision.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Trigger {
+    Poll,
+    /// The device fetches `deploymentBase` of the action with this id.
+    Retrieve(u32),
+    /// The device reads another resource of the action with this id.
+    Read(u32),
+}
+
+/// The state of a device after a decision.
+pub(super) struct Reconciled {
+    pub(super) device: DdiDevice,
+    /// The requested action, if the device may read it.
+    pub(super) deployment: Option<Deployment>,
+    /// This is the first poll, and an update may follow once the device has sent its attributes.
+    pub(super) is_deferred: bool,
+}
+
+impl Device<'_, '_> {
+    /// Decides, and stores the device's new state with compare-and-set.
+    pub(super) async fn reconcile(&self, trigger: Trigger) -> Result<Reconciled, Refusal> {
+        // A fetch must see the action and the `configData` that another node has just stored.
+        let mut recall = if trigger == Trigger::Poll { Recall::Recent } else { Recall::Exact };
+        for _ in 0..ATTEMPTS_MAX {
+            let (revision, before, memory) = self.recall(recall).await?;
+            // An open action may just have ended on another node.
+            if recall == Recall::Exact || action::open(&before).is_none() {
+                let after = self.handler.with_snapshot(self.http, |view| self.decide(view, &*memory, &before, trigger)).await??;
+                if after.device == before || self.write(revision, &after.device).await? {
+                    return Ok(after);
+                }
+            }
+            recall = Recall::Exact;
+        }
+        Err(self.busy())
+    }
+
+    fn decide(
+        &self,
+        view: &SnapshotView<'_>,
+        memory: &dyn Memory,
+        before: &DdiDevice,
+        trigger: Trigger,
+    ) -> Result<Reconciled, Refusal> {
+        let catalog = view.catalog();
+        let mut after = Reconciled { device: before.clone(), deployment: None, is_deferred: false };
+        if let Trigger::Retrieve(id) | Trigger::Read(id) = trigger {
+            after.deployment = Deployment::started(before, id, catalog, || self.http.origin(self.handler).base_url());
+            if after.deployment.is_some() || action::open(before).is_none_or(|action| action.id != id) {
+                return Ok(after);
+            }
+        }
+
+        let product = &catalog.products().get(&self.product).ok_or(Refusal::UnknownProduct)?.body;
+        let runs = memory.runs(&self.product, &self.key);
+        let request =
+            well_formed(ddi::check_request(catalog, product, self.key.as_str(), before, runs.as_ref().map(ReleaseId::as_str)))?;
+        let query = Query::UpdateFromAnyVersion {
+            required: RequiredReleases::Install,
+            can_install: &|bundle: &Bundle| is_installable(&bundle.artifacts),
+        };
+        let verdict = view.decide(&request, query);
+        if *before == DdiDevice::default() {
+            // The first poll only asks for `configData`, which holds and requirements depend on. Refused devices take no space.
+            after.device.has_polled = !matches!(verdict.reason, Reason::UnknownDevice | Reason::DeviceDecommissioned);
+            after.is_deferred = verdict.offer.is_some() || verdict.reason == Reason::IncompatibleHardware;
+            view.record(&request, &Verdict { offer: None, ..verdict });
+            return Ok(after);
+        }
+        if trigger == Trigger::Poll {
+            view.record(&request, &verdict);
+        }
+        // A stale node knows nothing against the action: it neither serves nor cancels it.
+        if verdict.reason == Reason::SnapshotStale && action::open(before).is_some_and(action::is_cancelable) {
+            return Err(self.busy());
+        }
+
+        let needs_consent = verdict.reason == Reason::HoldConsent;
+        // What the device would get once its user agrees.
+        let verdict =
+            if needs_consent { view.decide(&CheckRequest { mode: Mode::Interactive, ..request }, query) } else { verdict };
+        let offer = verdict.offer.filter(|offer| is_installable(offer.artifacts()));
+        let has_failed = |bundle| BundleId::new(bundle).is_ok_and(|bundle| memory.has_failed(&self.product, &self.key, &bundle));
+        let wanted = offer.as_ref().map(|offer| Wanted {
+            offer,
+            needs_consent,
+            // Attempts are not tracked for overrides, so their failures are never cleared.
+            has_failed: offer.release().is_none() || has_failed(offer.bundle()),
+            is_retried: product.retry.is_some(),
+        });
+        action::decide(&mut after.device, wanted.as_ref());
+        if let Trigger::Retrieve(id) = trigger {
+            action::retrieve(&mut after.device, id);
+        }
+        if let Trigger::Retrieve(id) | Trigger::Read(id) = trigger {
+            let action = action::open(&after.device).filter(|action| action.id == id);
+            after.deployment = action.zip(offer.as_ref()).and_then(|(action, offer)| Deployment::offered(action, offer));
+        }
+        Ok(after)
+    }
+}
+
+fn is_installable(artifacts: &[Artifact]) -> bool {
+    select_artifact(artifacts, Protocol::Ddi, "", "").is_some()
+}

@@ -1,0 +1,61 @@
+//! One snapshot as a protocol adapter sees it: the catalog for lookups, and decisions from `tidegate-check`.
+
+use tidegate_check::{BorrowedRequest, CheckRequest, Feed, Offer, Query, Verdict};
+use tidegate_eligibility::Stamp;
+use tidegate_model::{Catalog, Cohort, Timestamp};
+use tidegate_platform::BootTime;
+
+use crate::check_counters::Transport;
+use crate::check_service::CheckService;
+use crate::request_origin::RequestOrigin;
+use crate::source::HeldSnapshot;
+
+/// A snapshot that is held for one request. Adapters cannot reach the snapshot itself, so they cannot skip the stop list or the
+/// staleness bound.
+pub(crate) struct SnapshotView<'a> {
+    checks: &'a CheckService,
+    held: HeldSnapshot<'a>,
+    origin: RequestOrigin<'a>,
+    now: Timestamp,
+    begun: BootTime,
+}
+
+impl<'a> SnapshotView<'a> {
+    pub(crate) fn new(checks: &'a CheckService, held: HeldSnapshot<'a>, origin: RequestOrigin<'a>, begun: BootTime) -> Self {
+        Self { checks, held, origin, now: checks.source().decision_now(), begun }
+    }
+
+    pub(crate) fn catalog(&self) -> &Catalog {
+        self.held.snapshot().catalog()
+    }
+
+    pub(crate) fn stamp(&self) -> Stamp {
+        self.held.snapshot().stamp()
+    }
+
+    /// Decides a device's update check, and records it.
+    pub(crate) fn check(&self, request: &CheckRequest, query: Query<'_>) -> Verdict<'_> {
+        let verdict = self.decide(request, query);
+        self.record(request, &verdict);
+        verdict
+    }
+
+    /// Decides without side effects.
+    pub(crate) fn decide(&self, request: &CheckRequest, query: Query<'_>) -> Verdict<'_> {
+        let request = BorrowedRequest::from(request);
+        let verdict = tidegate_check::decide_query(&*self.held, &request.as_request(), query, self.now);
+        Verdict { offer: verdict.offer.map(|offer| offer.with_base_url(|| self.origin.base_url())), ..verdict }
+    }
+
+    /// Records the device as seen, and counts the check in the metrics.
+    pub(crate) fn record(&self, request: &CheckRequest, verdict: &Verdict<'_>) {
+        let offered = verdict.offer.as_ref().and_then(Offer::release);
+        self.checks.source().seen(&BorrowedRequest::from(request).as_request(), offered);
+        self.checks.metrics().check_decided(Transport::Http, verdict.reason, self.checks.elapsed_since(self.begun));
+    }
+
+    /// Decides what a cohort offers to a reader that identifies no device.
+    pub(crate) fn feed<'v>(&'v self, cohort: &'v Cohort) -> Feed<'v> {
+        Feed::decide(&*self.held, cohort, self.now)
+    }
+}

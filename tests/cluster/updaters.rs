@@ -1,5 +1,7 @@
 //! Protocols whose devices are remembered between their requests: any node goes on where another one has stopped.
 
+mod conformance;
+
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 

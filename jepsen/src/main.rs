@@ -15,6 +15,7 @@ use tidegate_jepsen::history;
 use tidegate_jepsen::network::namespaces;
 use tidegate_jepsen::report::Report;
 use tidegate_jepsen::run::{self, Settings};
+use tidegate_jepsen::workload::pauses::Pauses;
 use tidegate_jepsen::workload::{ALL, Workload};
 
 #[derive(Parser)]
@@ -206,7 +207,9 @@ fn settings(arguments: &Run) -> anyhow::Result<Settings> {
     let workloads = match arguments.workload.as_str() {
         // A cluster of the released program keeps events in memory until its version is raised, and takes no files.
         "all" if arguments.released.is_some() => {
-            ALL.into_iter().filter(|workload| !["events", "payloads", "agents"].contains(&workload.name())).collect()
+            let supported =
+                ALL.into_iter().filter(|workload| !["events", "payloads", "agents", "pauses"].contains(&workload.name()));
+            supported.chain([&Pauses::NativeOnly as &dyn Workload]).collect()
         }
         "all" => ALL.to_vec(),
         names => {

@@ -10,7 +10,7 @@ mod availability;
 mod events;
 mod exclusions;
 mod lifecycle;
-mod pauses;
+pub mod pauses;
 mod payloads;
 mod register;
 mod requests;
@@ -42,7 +42,7 @@ pub const ALL: [&dyn Workload; 14] = [
     &register::Register,
     &lifecycle::Lifecycle,
     &requests::Requests,
-    &pauses::Pauses,
+    &pauses::Pauses::AllProtocols,
     &rosters::Rosters,
     &sessions::Sessions,
     &streams::Streams,

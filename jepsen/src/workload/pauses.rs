@@ -1,7 +1,8 @@
 //! Once a pause or a withdrawal is acknowledged, nobody offers the release any more after the bound: no node, no edge, cut off,
-//! stopped, restarted or not. Judged by one clock, that of the clients.
+//! stopped, restarted or not, in any protocol. Judged by one clock, that of the clients.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use rand::RngExt as _;
@@ -9,16 +10,23 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use tidegate_client::Client;
 use tidegate_harness::http::Device;
+use tidegate_harness::updaters::{self, Subject, Updater};
 use tidegate_model::{ReleaseId, Transition, Verb};
 use tokio::task::JoinSet;
 
-use super::{Workload, World, outcome};
+use super::{CHECK_PATIENCE, Workload, World, outcome};
 use crate::checker::Verdict;
-use crate::cluster;
+use crate::cluster::{self, Place};
 use crate::history::{Call, Caller, Done, Event, Outcome, operations};
 
-/// See the module.
-pub struct Pauses;
+/// Pauses and withdraws releases while devices check for updates.
+#[derive(Clone, Copy)]
+pub enum Pauses {
+    /// Devices use every protocol.
+    AllProtocols,
+    /// Devices use `/v1/check` only: for a cluster that begins on an earlier release.
+    NativeOnly,
+}
 
 const NAME: &str = "pauses";
 
@@ -27,6 +35,31 @@ const PRODUCTS: u64 = 3;
 
 fn product(number: u64) -> String {
     format!("{NAME}-{number}")
+}
+
+impl Pauses {
+    fn updaters(self) -> Vec<Updater> {
+        match self {
+            Self::AllProtocols => Updater::all(),
+            Self::NativeOnly => vec![Updater::Native],
+        }
+    }
+
+    /// A product with its release 0, which the devices run.
+    fn product_manifest(self, id: &str) -> String {
+        match self {
+            Self::AllProtocols => updaters::product(id) + &updaters::release(id, &format!("{id}-0"), "1.0.0", "adopt: completed"),
+            Self::NativeOnly => super::product(id),
+        }
+    }
+
+    /// A draft with the version `1.number.0`.
+    fn release_manifest(self, product: &str, number: u64) -> String {
+        match self {
+            Self::AllProtocols => updaters::release(product, &format!("{product}-{number}"), &format!("1.{number}.0"), ""),
+            Self::NativeOnly => super::release(product, number),
+        }
+    }
 }
 
 /// `freshness.max_staleness` of nodes and edges, as they have it without being told.
@@ -54,7 +87,7 @@ pub(super) async fn transition(client: &Client, caller: &mut Caller, release: &s
 }
 
 /// Pauses the newest release and resumes it, and now and then withdraws it and publishes the next one.
-async fn operate(world: Arc<World>, product: String, mut dice: ChaCha8Rng) {
+async fn operate(workload: Pauses, world: Arc<World>, product: String, newest: Arc<AtomicU64>, mut dice: ChaCha8Rng) {
     let mut caller = world.recorder.caller(NAME);
     publish(&world.client(0), &mut caller, &format!("{product}-1")).await;
     let mut number = 1;
@@ -70,7 +103,10 @@ async fn operate(world: Arc<World>, product: String, mut dice: ChaCha8Rng) {
                 }
             }
             number += 1;
-            while cluster::apply(&client, super::release(&product, number)).await.is_err() && !*world.is_over.borrow() {}
+            while cluster::apply(&client, workload.release_manifest(&product, number)).await.is_err() && !*world.is_over.borrow()
+            {
+            }
+            newest.store(number, Ordering::Relaxed);
             publish(&client, &mut caller, &format!("{product}-{number}")).await;
             continue;
         }
@@ -92,33 +128,60 @@ async fn publish(client: &Client, caller: &mut Caller, release: &str) {
     transition(client, caller, release, "publish", Verb::Publish { supersede: true, insert_unphased: false }).await;
 }
 
+/// Checks for an update in one protocol, and records the release that the client would install.
+async fn check(caller: &mut Caller, device: &mut Device, place: &Place, updater: Updater, (number, flag): (u64, u64), key: &str) {
+    let product = product(number);
+    if updater == Updater::Native {
+        // Other workloads also judge the age and config version in these responses.
+        super::check(caller, device, place, &json!({"product": product, "device": key, "release": format!("{product}-0")})).await;
+        return;
+    }
+    let flag = (format!("{product}-{flag}"), format!("1.{flag}.0"));
+    let subject = Subject { product: &product, key, version: "1.0.0", flag: (&flag.0, &flag.1) };
+    let call = Call { f: "poll", key: Some(key), value: json!(format!("{updater:?}")), node: Some(&place.name) };
+    let poll = async {
+        let release = |version: String| format!("{product}-{}", version.split('.').nth(1).unwrap_or_default());
+        match updater.check(device, subject, CHECK_PATIENCE).await {
+            Ok(version) => ((), Done::Ok(json!({"release": version.map(release)}))),
+            Err(error) => ((), Done::Fail(format!("{error:#}"))),
+        }
+    };
+    caller.call(call, poll).await;
+}
+
 impl Workload for Pauses {
     fn name(&self) -> &'static str {
         NAME
     }
 
     fn promise(&self) -> &'static str {
-        "nobody offers a paused or withdrawn release later than 5 s after the acknowledgement"
+        "no protocol offers a paused or withdrawn release later than 5 s after the acknowledgement"
     }
 
     fn manifest(&self) -> String {
-        (0..PRODUCTS).map(|number| super::product(&product(number)) + &super::release(&product(number), 1)).collect()
+        (0..PRODUCTS).map(product).map(|id| self.product_manifest(&id) + &self.release_manifest(&id, 1)).collect()
     }
 
     fn start(&self, world: &Arc<World>, clients: &mut JoinSet<()>) {
-        for number in 0..PRODUCTS {
-            clients.spawn(operate(Arc::clone(world), product(number), world.dice(NAME, number)));
+        let newest: Vec<_> = (0..PRODUCTS).map(|_| Arc::new(AtomicU64::new(1))).collect();
+        for (number, newest) in (0..).zip(&newest) {
+            clients.spawn(operate(*self, Arc::clone(world), product(number), Arc::clone(newest), world.dice(NAME, number)));
         }
-        for (number, place) in (PRODUCTS..).zip(world.places.clone()) {
-            let world = Arc::clone(world);
+        // One client for each protocol at each place, so that a request that waits for a majority delays no other protocol.
+        let pairs = world.places.iter().flat_map(|place| self.updaters().into_iter().map(|updater| (place.clone(), updater)));
+        for (number, (place, updater)) in (PRODUCTS..).zip(pairs) {
+            let (world, newest) = (Arc::clone(world), newest.clone());
+            let interval_ms = if updater == Updater::Native { 40..120 } else { 300..900 };
             clients.spawn(async move {
                 let mut dice = world.dice(NAME, number);
                 let (mut caller, mut device) = (world.recorder.caller(NAME), Device::new(&place.device));
-                while world.pause(&mut dice, 40..120).await {
-                    let name = format!("d{}", dice.random_range(0..1_000));
-                    let product = product(dice.random_range(0..PRODUCTS));
-                    let request = json!({"product": product, "device": name, "release": format!("{product}-0")});
-                    super::check(&mut caller, &mut device, &place, &request).await;
+                while world.pause(&mut dice, interval_ms.clone()).await {
+                    let product = dice.random_range(0..PRODUCTS);
+                    let newest = newest[usize::try_from(product).expect("a small number")].load(Ordering::Relaxed);
+                    // The release before the newest one was withdrawn.
+                    let flag = dice.random_range(newest.max(2) - 1..=newest);
+                    let key = format!("{updater:?}-{}", dice.random_range(0..100));
+                    check(&mut caller, &mut device, &place, updater, (product, flag), &key).await;
                 }
             });
         }
@@ -147,7 +210,7 @@ impl Workload for Pauses {
             stopped.push((stop.key.as_deref().unwrap_or_default(), stop.completed, until));
         }
         let mut wrong = Vec::new();
-        for check in operations.iter().filter(|operation| operation.f == "check") {
+        for check in operations.iter().filter(|operation| matches!(operation.f.as_str(), "check" | "poll")) {
             let Some(release) = check.output().and_then(|heard| heard["release"].as_str()) else { continue };
             // It may have been decided just before the answer: a resume by then explains the offer.
             let stop = stopped

@@ -1,4 +1,4 @@
-//! Clients that others wrote, unmodified, each asking once and doing what it is told. See the README of this folder.
+//! Clients that others wrote, unmodified, each asking once and doing what it is told. `run.sh` drives them.
 
 mod zincati {
     include!(concat!(env!("OUT_DIR"), "/zincati.rs"));
@@ -39,10 +39,10 @@ async fn hawkbit(url: &str, tenant: &str, device: &str, outcome: &str) -> Result
     if let Some(request) = reply.config_data_request() {
         let data = HashMap::from([("hw_revision", "2")]);
         request.upload(Execution::Closed, Finished::Success, None, data, vec![]).await?;
-        println!("told what it is");
+        println!("sent configData");
     }
     if let Some(cancel) = reply.cancel_action() {
-        println!("asked to leave action {}", cancel.id().await?);
+        println!("canceled action {}", cancel.id().await?);
         cancel.send_feedback(Execution::Closed, Finished::Success, vec![]).await?;
         return Ok(());
     }
@@ -53,7 +53,6 @@ async fn hawkbit(url: &str, tenant: &str, device: &str, outcome: &str) -> Result
     let update = update.fetch().await?;
     let chunks: Vec<String> = update.chunks().map(|chunk| format!("{} {}", chunk.name(), chunk.version())).collect();
     println!("update {}", chunks.join(", "));
-    update.send_feedback(Execution::Proceeding, Finished::None, vec!["downloading"]).await?;
     if outcome == "begin" {
         return Ok(());
     }
@@ -63,6 +62,7 @@ async fn hawkbit(url: &str, tenant: &str, device: &str, outcome: &str) -> Result
         artifact.check_sha256().await?;
         println!("fetched and checked {}", file_name(artifact.file()));
     }
+    update.send_feedback(Execution::Proceeding, Finished::None, vec!["installing"]).await?;
     let finished = if outcome == "failure" { Finished::Failure } else { Finished::Success };
     update.send_feedback(Execution::Closed, finished, vec!["done"]).await?;
     println!("reported {outcome}");
@@ -99,7 +99,7 @@ async fn omaha(url: &str, id: &str, version: &str, key: &str) -> Result<()> {
     for app in parse_json_response(response.body())?.apps {
         let check = app.update_check.context("there is an answer to the check")?;
         let urls: Vec<String> = check.get_all_full_urls().collect();
-        println!("signature holds; {:?} {} {}", check.status, check.manifest.map(|manifest| manifest.version).unwrap_or_default(), urls.join(" "));
+        println!("valid signature; {:?} {} {}", check.status, check.manifest.map(|manifest| manifest.version).unwrap_or_default(), urls.join(" "));
     }
     Ok(())
 }
@@ -118,7 +118,7 @@ fn packager(url: &str, version: &str, key: &str) -> Result<()> {
         let asking = scope.spawn(|| -> Result<String> {
             let Some(update) = cargo_packager_updater::check_update(version.parse()?, config)? else { return Ok("no update".to_owned()) };
             let bytes = update.download()?;
-            Ok(format!("update {}, fetched {} bytes, signature holds", update.version, bytes.len()))
+            Ok(format!("update {}, fetched {} bytes, valid signature", update.version, bytes.len()))
         });
         asking.join().expect("it does not panic")
     });

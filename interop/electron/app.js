@@ -1,0 +1,46 @@
+// Apps that update themselves with the unmodified electron-updater. Node stands in for Electron's `app` and `net` only.
+//
+//   node app.js URL VERSION COUNT [send-version]
+//
+// Prints one line per app: the output of the AppImage that it installed, or "no update".
+const { execFileSync } = require("child_process");
+const fs = require("fs");
+const https = require("https");
+const path = require("path");
+const { UUID } = require("builder-util-runtime");
+const { AppImageUpdater } = require("electron-updater");
+const { ElectronHttpExecutor } = require("electron-updater/out/electronHttpExecutor");
+
+const [url, version, count, sendVersion] = process.argv.slice(2);
+
+class NodeExecutor extends ElectronHttpExecutor {
+  createRequest(options, callback) {
+    return https.request(options, callback);
+  }
+}
+
+async function update(number) {
+  const home = fs.mkdtempSync(path.resolve("app-"));
+  const config = path.join(home, "app-update.yml");
+  fs.writeFileSync(config, JSON.stringify({ provider: "generic", url, updaterCacheDirName: "cache" }));
+  fs.writeFileSync(path.join(home, ".updaterId"), UUID.v5(`app-${number}`, UUID.OID));
+  process.env.APPIMAGE = path.join(home, "App.AppImage");
+  fs.writeFileSync(process.env.APPIMAGE, "");
+  const paths = { appUpdateConfigPath: config, userDataPath: home, baseCachePath: home };
+  const updater = new AppImageUpdater(null, { name: "app", version, isPackaged: true, ...paths, async whenReady() {}, onQuit() {} });
+  updater.httpExecutor = new NodeExecutor();
+  updater.logger = null;
+  // Setting a channel also allows downgrades.
+  updater.channel = "latest";
+  if (sendVersion) updater.requestHeaders = { "x-app-version": version };
+
+  const result = await updater.checkForUpdates();
+  if (!result.isUpdateAvailable) return "no update";
+  await result.downloadPromise;
+  if (!updater.install(true, false)) throw new Error("the installation failed");
+  return execFileSync(process.env.APPIMAGE).toString().trim();
+}
+
+(async () => {
+  for (let number = 0; number < Number(count); number++) console.log(await update(number));
+})();

@@ -1,0 +1,95 @@
+# SWUpdate's hawkBit client installs signed images into files. A restart with --confirm stands for the reboot.
+. "$(dirname "$0")/../lib.sh"
+start_cluster
+create_product thermo ddi
+# Debian's build has its sockets in /run; the mount is private to this suite.
+mount -t tmpfs tmpfs /run
+quietly openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=firmware -keyout signer.key -out signer.pem \
+  -addext keyUsage=digitalSignature -addext extendedKeyUsage=emailProtection
+
+release() {
+  echo "firmware $1" > firmware
+  cat > sw-description << END
+software = {
+  version = "$1";
+  hardware-compatibility = ["1"];
+  files: ({filename = "firmware"; path = "$work/installed"; sha256 = "$(sha256sum < firmware | cut -d' ' -f1)";});
+};
+END
+  openssl cms -sign -in sw-description -out sw-description.sig -signer signer.pem -inkey signer.key -outform DER -nosmimecap -binary
+  printf '%s\n' sw-description sw-description.sig firmware | cpio --quiet -o -H crc > "thermo-$1.swu"
+  change release create "$1" --product thermo --file "thermo-$1.swu" --publish --yes
+}
+
+# boot DEVICE "NAME=VALUE ..." [SURICATTA OPTIONS]: restarts SWUpdate, each time against another node.
+boots=0
+boot() {
+  [ -z "${pids[swupdate]:-}" ] || stop swupdate
+  rm -f installed swupdate.log
+  local attribute identify=
+  for attribute in $2; do identify+="${identify:+,}{name = \"${attribute%=*}\"; value = \"${attribute#*=}\";}"; done
+  boots=$((boots + 1))
+  cat > swupdate.cfg << END
+globals: {};
+suricatta: {url = "$(device_url $((boots % 3 + 1)))"; tenant = "thermo"; id = "$1"; cafile = "$work/ca.pem";};
+identify: ($identify);
+END
+  spawn swupdate env TMPDIR="$work" swupdate -l 5 -f swupdate.cfg -k signer.pem -H board:1 -u "${3:-}"
+}
+finishes() { wait_for "SWUpdate is idle" grep -q 'Sleeping for' swupdate.log; }
+installs() {
+  wait_for "SWUpdate has installed" grep -q 'Update successful' swupdate.log
+  expect "$1" "^firmware $2$" cat installed
+}
+# The second boot makes sure that a poll after the first contact was decided.
+gets_nothing() {
+  for _ in 1 2; do
+    boot "$2" "$3"
+    finishes
+    [ ! -e installed ] || fail "$1: installed $(cat installed)"
+  done
+  expect "$1" 'No pending action on server' cat swupdate.log
+}
+has_event() {
+  curl -sf --cacert ca.pem -H "authorization: Bearer $(cat ops.token)" "https://127.0.0.1:7500/v1/events?device=$1" |
+    jq -e --arg release "$2" --arg kind "$3" 'any(.events[]; .release == $release and .kind == $kind)'
+}
+reports() {
+  wait_for "$1" has_event "${@:2}"
+  pass "$1"
+}
+
+release 2.0.0
+echo '{kind: hold, id: t1, product: thermo, scope: {selector: {attributes: {model: [T1]}}}, hold: repair}' > hold.yaml
+change apply -f hold.yaml
+gets_nothing "a held model is not updated at first contact" held "model=T1 version=1.0.0"
+gets_nothing "a device on 3.0.0 is not downgraded" ahead "model=T2 version=3.0.0"
+
+boot plain "model=T2 version=1.0.0"
+finishes
+boot plain "model=T2 version=1.0.0"
+installs "a device installs the first release" 2.0.0
+boot plain "model=T2 version=2.0.0" "-c 2"
+reports "its success counts" plain thermo-2.0.0 succeeded
+
+boot silent ""
+installs "a device without configData installs by its second poll" 2.0.0
+
+release 2.1.0
+boot silent "" "-c 2"
+reports "an outcome counts although a newer release came before the reboot" silent thermo-2.0.0 succeeded
+installs "the newer release follows" 2.1.0
+change rollout pause thermo-2.1.0
+boot silent "" "-c 3"
+reports "a failure counts although the pause came before the reboot" silent thermo-2.1.0 failed
+gets_nothing "a paused release is not installed" plain "model=T2 version=2.0.0"
+gets_nothing "a device of unknown version does not get the earlier release" unknown ""
+
+change rollout resume thermo-2.1.0
+gets_nothing "the failed image is not installed again" silent ""
+boot plain "model=T2 version=2.0.0"
+installs "a resumed release is installed" 2.1.0
+change bundle recall thermo-2.1.0
+boot plain "model=T2 version=2.0.0" "-c 3"
+reports "a failure counts after a recall" plain thermo-2.1.0 failed
+gets_nothing "a recalled release is not installed" late "model=T2 version=2.0.0"

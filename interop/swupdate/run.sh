@@ -2,6 +2,9 @@
 . "$(dirname "$0")/../lib.sh"
 start_cluster
 create_product thermo ddi
+# SWUpdate spends its first cycle after every start on configData.
+sed -i 's/protocols:/poll_interval: 30s, &/' product.yaml
+change apply -f product.yaml
 # Debian's build has its sockets in /run; the mount is private to this suite.
 mount -t tmpfs tmpfs /run
 quietly openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=firmware -keyout signer.key -out signer.pem \
@@ -65,8 +68,6 @@ change apply -f hold.yaml
 gets_nothing "a held model is not updated at first contact" held "model=T1 version=1.0.0"
 gets_nothing "a device on 3.0.0 is not downgraded" ahead "model=T2 version=3.0.0"
 
-boot plain "model=T2 version=1.0.0"
-finishes
 boot plain "model=T2 version=1.0.0"
 installs "a device installs the first release" 2.0.0
 boot plain "model=T2 version=2.0.0" "-c 2"

@@ -56,7 +56,7 @@ impl DeviceReports for ClusterReports<'_> {
         let overdue_at = stage.gate.as_ref().and_then(|gate| {
             let deadline = gate.deadline?;
             let trials = self.health.trials(&release.id)?.devices.values();
-            trials.filter_map(|trial| trial.overdue_at(release.rollout.stage_index, deadline)).filter(|at| *at > self.now).min()
+            trials.filter_map(|trial| trial.overdue_at(self.catalog, release, deadline)).filter(|at| *at > self.now).min()
         });
         let silent_at = Silence::of(self.catalog, rollout).and_then(|silence| silence.next_at(self.health, self.now));
         healthy_at.into_iter().chain(overdue_at).chain(silent_at).min()

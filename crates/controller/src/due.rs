@@ -74,7 +74,7 @@ pub fn next_due_by(state: &State, reports: &dyn DeviceReports, now: Timestamp) -
 
 /// What one round looks at.
 pub(crate) struct Round<'a> {
-    catalog: &'a Catalog,
+    pub(crate) catalog: &'a Catalog,
     reports: &'a dyn DeviceReports,
     pub(crate) now: Timestamp,
     pub(crate) freezes: Freezes<'a>,

@@ -194,7 +194,9 @@ fn waits(look: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &P
         return vec![format!("its trigger fires at {opens}")];
     }
     let mut waits = Vec::new();
-    if look.freezes.stop(view.release(), look.now) {
+    if tidegate_model::missing_files::is_held(look.catalog, &view.release().bundle) {
+        waits.push("a missing file of its bundle: see `tidegate explain files-missing`".to_owned());
+    } else if look.freezes.stop(view.release(), look.now) {
         waits.push("a freeze of its product or cohort: ramps and bakes stand still".to_owned());
     }
     let Some(stage) = view.stage() else { return waits };

@@ -1,17 +1,19 @@
 //! Unlimited freezes of a product or cohort: while one is in force, ramps and bakes of its rollouts stand still.
 
-use tidegate_model::{Catalog, Hold, HoldKind, HoldScope, Release, StepAction, Timestamp};
+use tidegate_model::{Catalog, Hold, HoldKind, HoldScope, Release, StepAction, Timestamp, missing_files};
 
 use crate::rollout_view::RolloutView;
 
 /// True if this hold stops the rollouts of the release's cohort: a freeze of all of it, not of one bundle or of some devices.
+/// The hold on a bundle with missing files stops that bundle's rollouts too.
 fn stops(hold: &Hold, release: &Release) -> bool {
     let is_of_all = match &hold.scope {
         HoldScope::Product => true,
         HoldScope::Cohort(cohort) => *cohort == release.cohort,
         HoldScope::Device(_) | HoldScope::Selector(_) => false,
     };
-    hold.kind == HoldKind::Freeze && hold.product == release.product && is_of_all && !hold.is_limited()
+    let lacks_files = hold.bundle.as_ref() == Some(&release.bundle) && hold.id == missing_files::hold_id(&release.bundle);
+    hold.kind == HoldKind::Freeze && hold.product == release.product && is_of_all && (!hold.is_limited() || lacks_files)
 }
 
 /// The freezes of a cluster.

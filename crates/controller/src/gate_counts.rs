@@ -208,7 +208,7 @@ impl<'a> Counting<'a> {
     fn told(&self, trial: &Trial) -> Told {
         let ending = trial.ending_in(self.index());
         let deadline = self.gate.and_then(|gate| gate.deadline);
-        let overdue_at = deadline.and_then(|deadline| trial.overdue_at(self.index(), deadline));
+        let overdue_at = deadline.and_then(|deadline| trial.overdue_at(self.catalog, self.release, deadline));
         let is_overdue = overdue_at.is_some_and(|at| at <= self.now);
         Told { ending: if is_overdue { Some(Ending::Failed) } else { ending }, is_overdue }
     }
@@ -261,7 +261,7 @@ impl<'a> Counting<'a> {
     }
 
     fn was_overdue(&self, trial: &Trial) -> bool {
-        let overdue_at = self.gate.and_then(|gate| trial.overdue_at(self.index(), gate.deadline?));
+        let overdue_at = self.gate.and_then(|gate| trial.overdue_at(self.catalog, self.release, gate.deadline?));
         overdue_at.zip(self.release.rollout.acknowledged_at).is_some_and(|(overdue, acknowledged)| overdue <= acknowledged)
     }
 

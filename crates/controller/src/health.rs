@@ -213,7 +213,7 @@ impl Health {
             let finished = self.finished(catalog);
             self.forget(&finished);
         }
-        self.record(event, Attribution::of(catalog, event, at).as_ref(), at)
+        self.record(event, self.attribute(catalog, event, at).as_ref(), at)
     }
 
     /// The same when it is known what the event is about.

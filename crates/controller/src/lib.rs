@@ -27,6 +27,7 @@ mod known_devices;
 mod late;
 pub mod limits;
 mod memory;
+mod missing_files;
 mod proven;
 mod rollout_view;
 mod roster;
@@ -44,5 +45,6 @@ pub use health::{Attribution, Finished, Health, ToldRelease, Troubles, VersionCh
 pub use isolation::held as held_values;
 pub use judge::{EMPTY_STAGE, GATE_FAILED, MORE_CRASHES, MORE_SILENT, NEW_PROBLEM};
 pub use known_devices::{DeviceFilter, KnownDevice, Scanned, count_versions, known_device, known_devices};
+pub use missing_files::{FilePresence, missing_file_holds};
 pub use proven::is_growing;
 pub use rollout_view::RolloutView;

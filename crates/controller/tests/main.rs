@@ -7,6 +7,7 @@ mod fixed_point;
 mod gates;
 mod judge;
 mod life;
+mod missing_files;
 mod outcomes;
 mod problems;
 mod rosters;

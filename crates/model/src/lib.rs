@@ -25,6 +25,7 @@ pub mod ids;
 pub mod invalid;
 pub mod kind;
 pub mod limits;
+pub mod missing_files;
 pub mod object;
 pub mod operation;
 pub mod overrides;

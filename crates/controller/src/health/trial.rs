@@ -1,9 +1,10 @@
 //! What one device has told of one release.
 
-use tidegate_model::{ReleaseId, Span, Timestamp};
+use tidegate_model::{Catalog, Release, ReleaseId, Span, Timestamp};
 
 use crate::event::{Ending, EventKind};
 use crate::limits;
+use crate::missing_files::download_deadline;
 
 /// When something was taken in: several things at one instant have an order, too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -141,7 +142,9 @@ impl Trial {
     }
 
     /// When a device that has told of an attempt in this stage, and of no outcome, is given up.
-    pub(crate) fn overdue_at(&self, stage: u32, deadline: Span) -> Option<Timestamp> {
+    pub(crate) fn overdue_at(&self, catalog: &Catalog, release: &Release, deadline: Span) -> Option<Timestamp> {
+        let stage = release.rollout.stage_index;
+        let deadline = if self.is_downloading { download_deadline(catalog, release, deadline)? } else { deadline };
         let is_running = self.attempted(stage) && self.ending_in(stage).is_none();
         self.heard_at.filter(|_| is_running).map(|at| at.plus(deadline))
     }

@@ -1,0 +1,75 @@
+//! Bundles whose files the cluster has lost: they are held, and the outage is no evidence against their releases.
+
+use tidegate_model::missing_files::{hold_id, is_held, required};
+use tidegate_model::{
+    Artifact, Bundle, Catalog, Command, Delete, Document, HoldKind, HoldScope, HoldSpec, ObjectRef, Release, Span, Spec,
+    Timestamp,
+};
+
+use crate::event::{Event, EventKind};
+use crate::health::{Attribution, Health};
+
+/// The result of looking for a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FilePresence {
+    /// It is stored completely and durably.
+    Present,
+    /// No node can serve it.
+    Missing,
+}
+
+/// Commands that hold bundles with a missing file, and release those whose files are all present. A file of unknown presence changes
+/// nothing.
+#[must_use]
+pub fn missing_file_holds(catalog: &Catalog, presence: impl Fn(&Artifact) -> Option<FilePresence>) -> Vec<Command> {
+    let change = |bundle: &Bundle| {
+        if is_held(catalog, &bundle.id) {
+            let is_complete = required(bundle).all(|file| presence(file) == Some(FilePresence::Present));
+            is_complete.then(|| Command::Delete(Delete { object: ObjectRef::Hold(hold_id(&bundle.id)), expected_version: None }))
+        } else {
+            required(bundle).any(|file| presence(file) == Some(FilePresence::Missing)).then(|| hold(bundle))
+        }
+    };
+    let bundles = catalog.bundles().values().map(|stored| &stored.body);
+    bundles.filter(|bundle| bundle.artifacts.iter().any(Artifact::is_kept)).filter_map(change).collect()
+}
+
+fn hold(bundle: &Bundle) -> Command {
+    let spec = HoldSpec {
+        id: hold_id(&bundle.id),
+        product: bundle.product.clone(),
+        scope: HoldScope::Product,
+        kind: HoldKind::Freeze,
+        release: None,
+        bundle: Some(bundle.id.clone()),
+        // In force at once, also on a node whose clock is behind.
+        from: Some(Timestamp::from_millis(0)),
+        until: None,
+        window: None,
+        critical_pierces: false,
+        reason: format!("a file of bundle {} is missing: see `tidegate explain files-missing`", bundle.id),
+    };
+    Command::Apply(vec![Document { spec: Spec::Hold(spec), expected_version: None }])
+}
+
+/// The gate deadline for devices that are still downloading. If the cluster serves the files, time in which the rollout stood still does
+/// not count, because the files may have been missing; `None` while it is frozen.
+pub(crate) fn download_deadline(catalog: &Catalog, release: &Release, deadline: Span) -> Option<Span> {
+    if catalog.bundles().get(&release.bundle).is_none_or(|bundle| required(&bundle.body).next().is_none()) {
+        return Some(deadline);
+    }
+    release.rollout.frozen_since.is_none().then(|| deadline.plus(release.rollout.stage_paused))
+}
+
+impl Health {
+    /// The release that an event is evidence about. A failure before installation is none while a file of the bundle is missing.
+    #[must_use]
+    pub fn attribute(&self, catalog: &Catalog, event: &Event, at: Timestamp) -> Option<Attribution> {
+        let about = Attribution::of(catalog, event, at)?;
+        if event.kind != EventKind::Failed || !is_held(catalog, &about.bundle) {
+            return Some(about);
+        }
+        let trial = self.trials(&about.release).and_then(|trials| trials.devices.get(&event.device));
+        trial.is_some_and(|trial| trial.heard_at.is_some() && !trial.is_downloading).then_some(about)
+    }
+}

@@ -64,9 +64,40 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] `NOT_FOUND`.
     pub async fn payload(&self, sha256: &str) -> Result<admin::GetPayloadResponse, Error> {
-        let message = admin::GetPayloadRequest { sha256: sha256.to_owned() };
-        self.call(Kind::Read, &message, |channel, request| async move {
-            PayloadServiceClient::new(channel).get_payload(request).await
+        self.get_payload(&admin::GetPayloadRequest { sha256: sha256.to_owned(), quick: false }).await
+    }
+
+    /// As [`payload`](Self::payload), with all options of the request.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] `NOT_FOUND`.
+    pub async fn get_payload(&self, request: &admin::GetPayloadRequest) -> Result<admin::GetPayloadResponse, Error> {
+        self.call(
+            Kind::Read,
+            request,
+            |channel, request| async move { PayloadServiceClient::new(channel).get_payload(request).await },
+        )
+        .await
+    }
+
+    /// Tests one node's access to the bucket, and lists missing files.
+    ///
+    /// # Errors
+    /// As for every read.
+    pub async fn storage_status(&self) -> Result<admin::GetStorageStatusResponse, Error> {
+        self.call(Kind::Once, &admin::GetStorageStatusRequest {}, |channel, request| async move {
+            PayloadServiceClient::new(channel).get_storage_status(request).await
+        })
+        .await
+    }
+
+    /// Makes the cluster the only owner of its bucket prefix. Can be repeated.
+    ///
+    /// # Errors
+    /// [`Error::Refused`] if the nodes have no bucket, or the caller is no admin.
+    pub async fn adopt_bucket(&self, request: &admin::AdoptBucketRequest) -> Result<admin::AdoptBucketResponse, Error> {
+        self.call(Kind::Once, request, |channel, request| async move {
+            PayloadServiceClient::new(channel).adopt_bucket(request).await
         })
         .await
     }

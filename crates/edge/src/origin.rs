@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tidegate_distribution::{Batch, FollowError, Origin, Scope, StampedCatalog, Stop};
 use tidegate_gateway::EventsRefused;
+use tidegate_payloads::Unavailable;
 use tidegate_platform::Spawner;
 use tidegate_proto::edge::v1::{
     FetchPieceListRequest, FetchPieceListResponse, FetchPieceRequest, FetchPieceResponse, RelayRequest, RelayResponse,
@@ -106,7 +107,10 @@ impl Origin for Catalogs {
         let piece = ContentId(request.piece[..].try_into().map_err(|_| Status::invalid_argument("piece must have 32 bytes"))?);
         let bytes_max = NonZeroU32::new(request.bytes_max).map_or(PIECE_PART_BYTES, |max| max.get().min(PIECE_PART_BYTES));
         let part = self.shared.payloads.part(piece, request.from, bytes_max as usize, request.piece_bytes.into());
-        let (data, _) = part.await.map_err(|error| Status::unavailable(error.to_string()))?;
+        let (data, _) = part.await.map_err(|error| match error {
+            Unavailable::Missing(_) => Status::not_found(error.to_string()),
+            other => Status::unavailable(other.to_string()),
+        })?;
         Ok(FetchPieceResponse { data })
     }
 

@@ -33,7 +33,7 @@ impl Source for Upstream {
             let piece_bytes = u32::try_from(piece_bytes).unwrap_or(u32::MAX);
             let request = FetchPieceRequest { piece: id(piece), from, piece_bytes, bytes_max: PIECE_PART_BYTES };
             let found = self.0.piece(&request).await.map_err(Unavailable::Source)?;
-            found.map(|part| part.data).ok_or_else(|| Unavailable::Source(format!("no upstream has piece {piece}")))
+            found.map(|part| part.data).ok_or(Unavailable::Missing(piece))
         })
     }
 }

@@ -13,18 +13,44 @@ use http::header::{
     IF_NONE_MATCH, IF_RANGE, RANGE,
 };
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode};
-use tidegate_model::{BundleState, Catalog};
+use tidegate_model::{BundleState, Catalog, missing_files};
 use tokio::sync::Semaphore;
 
 use crate::body::Body;
 use crate::check_service::CheckService;
 use crate::limits::DOWNLOADS_MAX;
 use crate::neighbours::{NEIGHBOURS, Neighbours, Sharing};
-use crate::payload::{Download, Payload};
+use crate::payload::{Download, Payload, PayloadUnavailable};
 use crate::problem::Refusal;
 
-/// Files that bundles name, by their SHA-256, each with the name that it has there.
-type Names = HashMap<String, String>;
+/// Files that bundles name, by their SHA-256.
+type Names = HashMap<String, NamedFile>;
+
+/// What the catalog says about a file.
+#[derive(Clone)]
+struct NamedFile {
+    name: String,
+    is_delta: bool,
+    /// Every bundle with this file is held because of missing files.
+    is_held: bool,
+}
+
+impl NamedFile {
+    /// Devices retry after a 503. After a 404 for a delta they download the full file.
+    fn missing(&self, checks: &CheckService) -> Refusal {
+        if self.is_delta { Refusal::NotFound } else { unavailable(checks, "the file is missing from the storage") }
+    }
+}
+
+fn unavailable(checks: &CheckService, why: &str) -> Refusal {
+    Refusal::NotReady { why: Some(why.to_owned()), retry_after_s: checks.retry_soon_s() }
+}
+
+/// The details may name the bucket, so they only go to the log.
+fn unreadable(checks: &CheckService, error: &PayloadUnavailable) -> Refusal {
+    tracing::warn!(%error, "cannot read a file for a download");
+    unavailable(checks, "the file storage is unavailable")
+}
 
 /// What is needed to send files.
 pub(crate) struct Downloads {
@@ -42,13 +68,21 @@ impl Default for Downloads {
 
 fn names(catalog: &Catalog) -> Names {
     let bundles = catalog.bundles().values().map(|bundle| &bundle.body).filter(|bundle| bundle.state != BundleState::Recalled);
-    let kept = bundles.flat_map(|bundle| &bundle.artifacts).filter(|artifact| artifact.is_kept());
-    kept.map(|artifact| (artifact.sha256.clone(), artifact.name.clone())).collect()
+    let mut names = Names::new();
+    for bundle in bundles {
+        for artifact in bundle.artifacts.iter().filter(|artifact| artifact.is_kept()) {
+            let is_held =
+                missing_files::is_held(catalog, &bundle.id) && names.get(&artifact.sha256).is_none_or(|file| file.is_held);
+            let file = NamedFile { name: artifact.name.clone(), is_delta: artifact.base_sha256.is_some(), is_held };
+            names.insert(artifact.sha256.clone(), file);
+        }
+    }
+    names
 }
 
 impl Downloads {
     /// The name of a file that may be fetched.
-    fn name(&self, checks: &CheckService, sha256: &str) -> Result<Option<String>, Refusal> {
+    fn name(&self, checks: &CheckService, sha256: &str) -> Result<Option<NamedFile>, Refusal> {
         let held = checks.source().current().ok_or_else(|| checks.not_ready())?;
         let stamp = held.snapshot().stamp();
         let known = self.names.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -60,6 +94,16 @@ impl Downloads {
             names
         };
         Ok(names.get(sha256).cloned())
+    }
+
+    async fn open(&self, checks: &CheckService, sha256: &str) -> Result<(NamedFile, Arc<dyn Payload>), Refusal> {
+        let file = self.name(checks, sha256)?.ok_or(Refusal::NotFound)?;
+        if file.is_held && !file.is_delta {
+            return Err(file.missing(checks));
+        }
+        let payload = checks.source().payload(sha256).await.map_err(|error| unreadable(checks, &error))?;
+        let payload = payload.ok_or_else(|| file.missing(checks))?;
+        Ok((file, payload))
     }
 
     /// Answers a request for a file.
@@ -74,10 +118,7 @@ impl Downloads {
         if !matches!(*method, Method::GET | Method::HEAD) {
             return Err(Refusal::MethodNotAllowed { allow: "GET, HEAD" });
         }
-        let unavailable = |why: String| Refusal::NotReady { why: Some(why), retry_after_s: checks.retry_soon_s() };
-        let name = self.name(checks, sha256)?.ok_or(Refusal::NotFound)?;
-        let payload = checks.source().payload(sha256).await.map_err(|error| unavailable(error.to_string()))?;
-        let payload = payload.ok_or(Refusal::NotFound)?;
+        let (file, payload) = self.open(checks, sha256).await?;
         let sharing = Sharing::of(headers);
         let neighbours = sharing.as_ref().map(|sharing| self.neighbours.others(sha256, sharing)).unwrap_or_default();
         if is_list {
@@ -97,7 +138,7 @@ impl Downloads {
             headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
             headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
             headers.insert(HeaderName::from_static("x-content-type-options"), HeaderValue::from_static("nosniff"));
-            headers.insert(CONTENT_DISPOSITION, text(&format!("attachment; filename*=UTF-8''{}", encoded(&name))));
+            headers.insert(CONTENT_DISPOSITION, text(&format!("attachment; filename*=UTF-8''{}", encoded(&file.name))));
             if status != StatusCode::NOT_MODIFIED {
                 headers.insert(CONTENT_LENGTH, HeaderValue::from(length));
             }
@@ -122,9 +163,11 @@ impl Downloads {
             return Ok(sent(status, size, Body::whole(Vec::new())));
         }
         let place = Arc::clone(&self.places).try_acquire_owned();
-        let place = place.map_err(|_| unavailable(format!("{DOWNLOADS_MAX} files are being sent already")))?;
+        let place = place.map_err(|_| unavailable(checks, &format!("{DOWNLOADS_MAX} files are being sent already")))?;
         let length = part.end - part.start;
-        let mut response = sent(status, length, Body::Download(Box::new(Download::new(payload, part.start, part.end, place))));
+        let download = Download::new(payload, part.start, part.end, place).start().await;
+        let download = download.map_err(|error| unreadable(checks, &error))?.ok_or_else(|| file.missing(checks))?;
+        let mut response = sent(status, length, Body::Download(Box::new(download)));
         if status == StatusCode::PARTIAL_CONTENT {
             let range = format!("bytes {}-{}/{size}", part.start, part.end - 1);
             response.headers_mut().insert(CONTENT_RANGE, text(&range));

@@ -23,11 +23,11 @@ pub trait Payload: Send + Sync + 'static {
     /// Length of its pieces, and the SHA-256 of each.
     fn pieces(&self) -> (u32, Vec<String>);
 
-    /// The next bytes from a position on, at least one and `bytes_max` at most.
-    fn read(&self, from: u64, bytes_max: usize) -> BoxFuture<'static, Result<Bytes, PayloadUnavailable>>;
+    /// The next bytes from a position on, at least one and `bytes_max` at most; `None` if the cluster has lost them.
+    fn read(&self, from: u64, bytes_max: usize) -> BoxFuture<'static, Result<Option<Bytes>, PayloadUnavailable>>;
 }
 
-type Reading = BoxFuture<'static, Result<Bytes, PayloadUnavailable>>;
+type Reading = BoxFuture<'static, Result<Option<Bytes>, PayloadUnavailable>>;
 
 /// A file, or a part of it, on its way to a client.
 pub struct Download {
@@ -42,6 +42,17 @@ pub struct Download {
 impl Download {
     pub(crate) fn new(payload: Arc<dyn Payload>, next: u64, end: u64, place: OwnedSemaphorePermit) -> Self {
         Self { payload, next, end, reading: None, sending: None, _place: place }
+    }
+
+    /// Reads the first bytes before the response head is sent, so that a failure gets an error status. `None` if they are lost.
+    pub(crate) async fn start(mut self) -> Result<Option<Self>, PayloadUnavailable> {
+        let Some(first) = self.payload.read(self.next, self.read_bytes_max()).await? else { return Ok(None) };
+        self.reading = Some(Box::pin(std::future::ready(Ok(Some(first)))));
+        Ok(Some(self))
+    }
+
+    fn read_bytes_max(&self) -> usize {
+        usize::try_from(self.left()).unwrap_or(usize::MAX).min(DOWNLOAD_READ_BYTES)
     }
 
     pub(crate) fn keep_busy(&mut self, busy: Busy) {
@@ -59,14 +70,14 @@ impl Download {
             self.sending = None;
             return Poll::Ready(None);
         }
-        let bytes_max = usize::try_from(self.left()).unwrap_or(usize::MAX).min(DOWNLOAD_READ_BYTES);
+        let bytes_max = self.read_bytes_max();
         let (payload, next) = (&self.payload, self.next);
         let reading = self.reading.get_or_insert_with(|| payload.read(next, bytes_max));
         let Poll::Ready(read) = reading.as_mut().poll(cx) else { return Poll::Pending };
         self.reading = None;
         let read = read.and_then(|bytes| {
-            let is_fitting = (1..=bytes_max).contains(&bytes.len());
-            if is_fitting { Ok(bytes) } else { Err(PayloadUnavailable("a file ends before its end".to_owned())) }
+            let bytes = bytes.filter(|bytes| (1..=bytes_max).contains(&bytes.len()));
+            bytes.ok_or_else(|| PayloadUnavailable("a piece of the file is missing".to_owned()))
         });
         Poll::Ready(Some(match read {
             Ok(bytes) => {

@@ -1,182 +1,266 @@
-//! A store of objects, such as S3, that all nodes share: everything is there, and a node keeps what was asked for last.
+//! An S3 bucket that all nodes share. It holds every file, and nodes only cache them.
 //!
 //! ```text
 //! PREFIX/pieces/AB/ABCD...   the bytes of one piece, named by their SHA-256
 //! PREFIX/lists/ABCD...       which pieces make up a file; written once all of them are there
+//! PREFIX/clusters/KEY        the claim of a cluster that uses the bucket
 //! ```
+//!
+//! Any node accepts uploads while the leader collects garbage. They coordinate through modification times: an upload rewrites the old
+//! objects that it relies on, and a recently written object is never deleted.
 
+mod claim;
 mod http;
+mod ownership;
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path as FilePath;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::aws::AmazonS3Builder;
 use object_store::path::Path;
-use object_store::{Error, ObjectMeta, ObjectStore, ObjectStoreExt as _};
+use object_store::{Error, ObjectMeta, ObjectStore, ObjectStoreExt as _, RetryConfig};
 use tidegate_platform::Platform;
 use tidegate_store::{ContentId, PieceList};
 
-use crate::limits::BUCKET_CALLS_MAX;
+pub use self::claim::{Claimant, Claims, Ownership};
+use crate::inventory::Inventory;
+use crate::limits::{BUCKET_CALLS_MAX, BUCKET_HEADS_MAX, BUCKET_RETRIES_MAX};
 use crate::payloads::{Source, Unavailable};
 
-/// See the module text. Cheap to clone.
+const PIECES: &str = "pieces";
+const LISTS: &str = "lists";
+const CLAIMS: &str = "clusters";
+
+/// Decoded piece lists, each with the version of the object that it was read from.
+type ListCache = BTreeMap<ContentId, (ObjectMeta, Option<Arc<PieceList>>)>;
+
+/// A client for one prefix of a bucket. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Bucket {
     store: Arc<dyn ObjectStore>,
     prefix: Path,
-}
-
-fn failed(error: Error) -> Unavailable {
-    Unavailable::Source(format!("the object store does not answer as it should: {error}"))
-}
-
-/// Nothing, if there is no such object.
-fn found<T>(result: Result<T, Error>) -> Result<Option<T>, Unavailable> {
-    match result {
-        Ok(found) => Ok(Some(found)),
-        Err(Error::NotFound { .. }) => Ok(None),
-        Err(error) => Err(failed(error)),
-    }
+    lists: Arc<Mutex<ListCache>>,
 }
 
 impl Bucket {
-    /// The bucket at `s3://BUCKET/PREFIX`. Region, endpoint and credentials come from the `AWS_*` variables that other programs use.
+    /// The bucket at `s3://BUCKET/PREFIX`. Region, endpoint, credentials and timeouts come from the `AWS_*` variables.
     ///
     /// # Errors
     /// Says what is wrong with the address or the variables.
     pub fn open(url: &str, platform: &Platform) -> Result<Self, String> {
+        Self::configured(AmazonS3Builder::from_env(), url, platform)
+    }
+
+    fn configured(builder: AmazonS3Builder, url: &str, platform: &Platform) -> Result<Self, String> {
         let rest =
             url.strip_prefix("s3://").filter(|rest| !rest.is_empty()).ok_or("must be s3://BUCKET or s3://BUCKET/PREFIX")?;
         let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
         let prefix = Path::parse(prefix.trim_matches('/')).map_err(|error| error.to_string())?;
-        let connector = http::Connector::new(platform);
-        let builder = AmazonS3Builder::from_env().with_bucket_name(bucket).with_http_connector(connector);
+        let retry = RetryConfig { max_retries: BUCKET_RETRIES_MAX, ..RetryConfig::default() };
+        let builder = builder.with_bucket_name(bucket).with_retry(retry).with_http_connector(http::Connector::new(platform));
         let store = builder.build().map_err(|error| error.to_string())?;
-        Ok(Self { store: Arc::new(store), prefix })
+        Ok(Self { store: Arc::new(store), prefix, lists: Arc::default() })
     }
 
-    #[cfg(test)]
-    fn of(store: Arc<dyn ObjectStore>) -> Self {
-        Self { store, prefix: Path::from("some/where") }
+    /// Stores a piece.
+    ///
+    /// # Errors
+    /// The request failed.
+    pub async fn put(&self, piece: ContentId, bytes: Bytes) -> Result<(), Unavailable> {
+        self.write(&self.piece_path(piece), bytes).await
     }
 
-    fn piece(&self, piece: ContentId) -> Path {
-        let name = piece.to_string();
-        self.prefix.clone().join("pieces").join(&name[..2]).join(name)
+    /// Stores the list of a file whose pieces are all there.
+    ///
+    /// # Errors
+    /// The request failed.
+    pub async fn put_list(&self, list: &PieceList) -> Result<(), Unavailable> {
+        self.write(&self.list_path(list.file()), list.encode().into()).await
+    }
+
+    /// Checks that the credentials allow uploads.
+    ///
+    /// # Errors
+    /// They do not, or the request failed.
+    pub async fn check_writable(&self) -> Result<(), Unavailable> {
+        let path = self.folder("write-check");
+        self.write(&path, Bytes::from_static(b"tidegate")).await?;
+        // A bucket policy may forbid deletions on purpose.
+        let _is_deleted = self.delete(&path).await.is_ok();
+        Ok(())
+    }
+
+    /// Numbers of the pieces of a file that are absent, have the wrong size, or were written before `fresh_ms` (Unix time).
+    ///
+    /// # Errors
+    /// A request failed.
+    pub async fn missing(&self, list: &PieceList, fresh_ms: Option<i64>) -> Result<Vec<u32>, Unavailable> {
+        let mut pieces: BTreeSet<ContentId> = list.pieces().iter().copied().collect();
+        let stored = self.stat(&pieces).await?;
+        let is_usable = |number: u32, piece: &ContentId| {
+            let is_fresh = |object| fresh_ms.is_none_or(|ms| is_after(object, ms));
+            stored.get(piece).is_some_and(|object| object.size == list.piece_len(number) && is_fresh(object))
+        };
+        let missing = (0..).zip(list.pieces()).filter(|(number, piece)| pieces.remove(piece) && !is_usable(*number, piece));
+        Ok(missing.map(|(number, _)| number).collect())
+    }
+
+    /// Whether the list of a file and all of its pieces exist, with the right sizes.
+    ///
+    /// # Errors
+    /// A request failed.
+    pub async fn is_complete(&self, file: ContentId) -> Result<bool, Unavailable> {
+        let Some(list) = self.get_list(file).await? else { return Ok(false) };
+        Ok(self.missing(&list, None).await?.is_empty())
+    }
+
+    /// Downloads those of `pieces` that are part of a file, and compares each with its SHA-256.
+    ///
+    /// # Errors
+    /// A request failed.
+    pub async fn are_intact(&self, file: ContentId, pieces: &BTreeSet<ContentId>) -> Result<bool, Unavailable> {
+        let Some(list) = self.get_list(file).await? else { return Ok(false) };
+        for piece in pieces {
+            if list.pieces().contains(piece)
+                && self.get(&self.piece_path(*piece)).await?.is_none_or(|bytes| ContentId::of(&bytes) != *piece)
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Protects a file from garbage collection, by rewriting its list if that is older than `fresh_ms`. Returns the list, if there is one.
+    ///
+    /// # Errors
+    /// A request failed.
+    pub async fn retain(&self, file: ContentId, fresh_ms: i64) -> Result<Option<PieceList>, Unavailable> {
+        let Some(list) = self.get_list(file).await? else { return Ok(None) };
+        if !self.head(self.list_path(file)).await?.is_some_and(|object| is_after(&object, fresh_ms)) {
+            self.put_list(&list).await?;
+        }
+        Ok(Some(list))
+    }
+
+    /// Lists all files and pieces. Takes one request per 1,000 objects, and one for each list that changed since the last call.
+    ///
+    /// # Errors
+    /// A request failed.
+    pub async fn inventory(&self) -> Result<Inventory, Unavailable> {
+        let objects = self.by_id(self.objects(self.folder(LISTS)).await?, Self::list_path);
+        let read = stream::iter(objects).map(|(file, object)| async move {
+            let cached = self.list_cache().get(&file).filter(|(version, _)| *version == object).map(|(_, list)| list.clone());
+            let list = match cached {
+                Some(list) => list,
+                None => self.get_list(file).await?.map(Arc::new),
+            };
+            self.list_cache().insert(file, (object, list.clone()));
+            Ok::<_, Unavailable>((file, list))
+        });
+        let lists: BTreeMap<_, _> = read.buffer_unordered(BUCKET_CALLS_MAX).try_collect().await?;
+        self.list_cache().retain(|file, _| lists.contains_key(file));
+        let pieces = self.by_id(self.objects(self.folder(PIECES)).await?, Self::piece_path);
+        Ok(Inventory { lists, pieces: pieces.into_iter().map(|(piece, object)| (piece, object.size)).collect() })
+    }
+
+    /// Deletes the list of a file, unless it was written since `before_ms`. Returns whether it was deleted.
+    ///
+    /// # Errors
+    /// A request failed.
+    pub async fn delete_list(&self, file: ContentId, before_ms: i64) -> Result<bool, Unavailable> {
+        self.delete_if_old(self.list_path(file), before_ms).await
+    }
+
+    /// Deletes a piece, unless it was written since `before_ms`. Returns whether it was deleted.
+    ///
+    /// # Errors
+    /// A request failed.
+    pub async fn delete_piece(&self, piece: ContentId, before_ms: i64) -> Result<bool, Unavailable> {
+        self.delete_if_old(self.piece_path(piece), before_ms).await
+    }
+
+    async fn delete_if_old(&self, path: Path, before_ms: i64) -> Result<bool, Unavailable> {
+        match self.head(path).await? {
+            Some(object) if !is_after(&object, before_ms) => self.delete(&object.location).await.map(|()| true),
+            Some(_) | None => Ok(false),
+        }
+    }
+
+    /// Metadata of those of `pieces` that exist, and possibly of others.
+    async fn stat(&self, pieces: &BTreeSet<ContentId>) -> Result<BTreeMap<ContentId, ObjectMeta>, Unavailable> {
+        let objects = if pieces.len() <= BUCKET_HEADS_MAX {
+            let paths: Vec<Path> = pieces.iter().map(|piece| self.piece_path(*piece)).collect();
+            let heads = stream::iter(paths).map(|path| self.head(path));
+            heads.buffer_unordered(BUCKET_CALLS_MAX).map_ok(Vec::from_iter).try_concat().await?
+        } else {
+            let shards: BTreeSet<Path> = pieces.iter().map(|piece| self.shard(*piece)).collect();
+            stream::iter(shards).map(|shard| self.objects(shard)).buffer_unordered(BUCKET_CALLS_MAX).try_concat().await?
+        };
+        Ok(self.by_id(objects, Self::piece_path))
+    }
+
+    /// Leaves out objects that are not exactly where we would put them: they belong to somebody else.
+    fn by_id(&self, objects: Vec<ObjectMeta>, path: fn(&Self, ContentId) -> Path) -> BTreeMap<ContentId, ObjectMeta> {
+        let named = objects.into_iter().filter_map(|object| Some((ContentId::parse(object.location.filename()?)?, object)));
+        named.filter(|(id, object)| object.location == path(self, *id)).collect()
+    }
+
+    /// A damaged list counts as absent, so that the next upload replaces it.
+    async fn get_list(&self, file: ContentId) -> Result<Option<PieceList>, Unavailable> {
+        let path = self.list_path(file);
+        let Some(bytes) = self.get(&path).await? else { return Ok(None) };
+        let list = PieceList::decode(FilePath::new(path.as_ref()), &bytes);
+        let list = list.inspect_err(|error| tracing::warn!(%file, %error, "cannot decode a piece list in the bucket"));
+        Ok(list.ok().filter(|list| list.file() == file))
+    }
+
+    async fn objects(&self, folder: Path) -> Result<Vec<ObjectMeta>, Unavailable> {
+        self.store.list(Some(&folder)).try_collect().await.map_err(failed)
+    }
+
+    async fn head(&self, path: Path) -> Result<Option<ObjectMeta>, Unavailable> {
+        found(self.store.head(&path).await)
+    }
+
+    async fn get(&self, path: &Path) -> Result<Option<Bytes>, Unavailable> {
+        let Some(object) = found(self.store.get(path).await)? else { return Ok(None) };
+        object.bytes().await.map(Some).map_err(failed)
+    }
+
+    async fn write(&self, path: &Path, bytes: Bytes) -> Result<(), Unavailable> {
+        self.store.put(path, bytes.into()).await.map(drop).map_err(failed)
+    }
+
+    async fn delete(&self, path: &Path) -> Result<(), Unavailable> {
+        found(self.store.delete(path).await).map(drop)
+    }
+
+    fn folder(&self, name: &str) -> Path {
+        self.prefix.clone().join(name)
+    }
+
+    fn shard(&self, piece: ContentId) -> Path {
+        self.folder(PIECES).join(format!("{:02x}", piece.0[0]))
+    }
+
+    fn piece_path(&self, piece: ContentId) -> Path {
+        self.shard(piece).join(piece.to_string())
     }
 
     fn list_path(&self, file: ContentId) -> Path {
-        self.prefix.clone().join("lists").join(file.to_string())
+        self.folder(LISTS).join(file.to_string())
     }
 
-    /// Keeps a piece.
-    ///
-    /// # Errors
-    /// The store does not take it.
-    pub async fn put(&self, piece: ContentId, bytes: Bytes) -> Result<(), Unavailable> {
-        self.store.put(&self.piece(piece), bytes.into()).await.map(drop).map_err(failed)
+    fn list_cache(&self) -> MutexGuard<'_, ListCache> {
+        self.lists.lock().unwrap_or_else(PoisonError::into_inner)
     }
-
-    /// Numbers of the pieces of a file that are not there, or were there long before `fresh_ms`, in milliseconds since the Unix epoch:
-    /// such ones may be about to go, as nothing has named them, and have to be kept anew.
-    ///
-    /// # Errors
-    /// The store does not answer.
-    pub async fn missing(&self, list: &PieceList, fresh_ms: i64) -> Result<Vec<u32>, Unavailable> {
-        let mut seen = BTreeSet::new();
-        let pieces = (0..).zip(list.pieces().iter().copied()).filter(|(_, piece)| seen.insert(*piece)).collect::<Vec<_>>();
-        let asked = stream::iter(pieces).map(|(number, piece)| async move {
-            let found = found(self.store.head(&self.piece(piece)).await)?;
-            let is_safe = found.is_some_and(|object| is_after(&object, fresh_ms));
-            Ok::<_, Unavailable>((!is_safe).then_some(number))
-        });
-        let mut missing: Vec<u32> =
-            asked.buffer_unordered(BUCKET_CALLS_MAX).try_filter_map(async |found| Ok(found)).try_collect().await?;
-        missing.sort_unstable();
-        Ok(missing)
-    }
-
-    /// Keeps the list of a file whose pieces are all there.
-    ///
-    /// # Errors
-    /// The store does not take it.
-    pub async fn put_list(&self, list: &PieceList) -> Result<(), Unavailable> {
-        self.store.put(&self.list_path(list.file()), Bytes::from(list.encode()).into()).await.map(drop).map_err(failed)
-    }
-
-    /// Whether a file is there. One whose list was written before `fresh_ms` may be about to go, and somebody counts on it: its list is
-    /// written anew.
-    ///
-    /// # Errors
-    /// The store does not answer.
-    pub async fn keeps(&self, file: ContentId, fresh_ms: i64) -> Result<bool, Unavailable> {
-        let Some(object) = found(self.store.head(&self.list_path(file)).await)? else { return Ok(false) };
-        if is_after(&object, fresh_ms) {
-            return Ok(true);
-        }
-        match self.get_list(file).await? {
-            Some(list) => self.put_list(&list).await.map(|()| true),
-            None => Ok(false),
-        }
-    }
-
-    /// Forgets files that nobody has wanted for so long, and pieces of no file that are as old. One node does that. A list is written anew
-    /// while its file is wanted, so its age says how long it has not been; its pieces go the next time, when nobody has taken it up again.
-    ///
-    /// # Errors
-    /// The store does not answer.
-    pub async fn clean(&self, wanted: &BTreeSet<ContentId>, now_ms: i64, unused_for: Duration) -> Result<usize, Unavailable> {
-        let before = |age: Duration| now_ms.saturating_sub(i64::try_from(age.as_millis()).unwrap_or(i64::MAX));
-        let (mut used, mut gone) = (BTreeSet::new(), 0);
-        let mut lists = self.store.list(Some(&self.prefix.clone().join("lists")));
-        while let Some(object) = lists.try_next().await.map_err(failed)? {
-            // What has another name is not ours.
-            let Some(file) = object.location.filename().and_then(ContentId::parse) else { continue };
-            used.extend(self.get_list(file).await?.iter().flat_map(|list| list.pieces().to_vec()));
-            if wanted.contains(&file) {
-                self.keeps(file, before(unused_for / 2)).await?;
-            } else {
-                gone += self.remove_old(&object, before(unused_for)).await?;
-            }
-        }
-        let mut pieces = self.store.list(Some(&self.prefix.clone().join("pieces")));
-        while let Some(object) = pieces.try_next().await.map_err(failed)? {
-            let piece = object.location.filename().and_then(ContentId::parse);
-            if piece.is_some_and(|piece| !used.contains(&piece)) {
-                gone += self.remove_old(&object, before(unused_for)).await?;
-            }
-        }
-        Ok(gone)
-    }
-
-    /// Removes an object that was old when it was listed, and still is. Returns how many went.
-    async fn remove_old(&self, object: &ObjectMeta, before_ms: i64) -> Result<usize, Unavailable> {
-        let is_old = |object: &ObjectMeta| !is_after(object, before_ms);
-        if !is_old(object) || !found(self.store.head(&object.location).await)?.is_some_and(|now| is_old(&now)) {
-            return Ok(0);
-        }
-        Ok(usize::from(found(self.store.delete(&object.location).await)?.is_some()))
-    }
-
-    async fn get_list(&self, file: ContentId) -> Result<Option<PieceList>, Unavailable> {
-        let path = self.list_path(file);
-        let Some(object) = found(self.store.get(&path).await)? else { return Ok(None) };
-        let bytes = object.bytes().await.map_err(failed)?;
-        let list = PieceList::decode(FilePath::new(path.as_ref()), &bytes)?;
-        Ok(Some(list).filter(|list| list.file() == file))
-    }
-}
-
-fn is_after(object: &ObjectMeta, ms: i64) -> bool {
-    object.last_modified.timestamp_millis() >= ms
 }
 
 impl Source for Bucket {
@@ -186,8 +270,30 @@ impl Source for Bucket {
 
     fn part(&self, piece: ContentId, from: u64, piece_bytes: u64) -> BoxFuture<'_, Result<Bytes, Unavailable>> {
         Box::pin(async move {
-            let part = found(self.store.get_range(&self.piece(piece), from..piece_bytes).await)?;
-            part.ok_or_else(|| Unavailable::Source(format!("the object store does not have piece {piece}")))
+            let object = found(self.store.get(&self.piece_path(piece)).await)?.filter(|object| object.meta.size == piece_bytes);
+            let bytes = object.ok_or(Unavailable::Missing(piece))?.bytes().await.map_err(failed)?;
+            Ok(bytes.slice(usize::try_from(from).unwrap_or(usize::MAX).min(bytes.len())..))
         })
     }
+}
+
+/// Shortens an S3 error document to its code: the rest spans lines, and may repeat the signed request.
+fn failed(error: Error) -> Unavailable {
+    let text = error.to_string();
+    let summary = text.split(['<', '\n']).next().unwrap_or_default();
+    let code = text.split_once("<Code>").and_then(|(_, rest)| rest.split_once('<')).map_or("", |(code, _)| code);
+    Unavailable::Source(format!("bucket request failed: {summary}{code}"))
+}
+
+/// `None` if there is no such object.
+fn found<T>(result: Result<T, Error>) -> Result<Option<T>, Unavailable> {
+    match result {
+        Ok(found) => Ok(Some(found)),
+        Err(Error::NotFound { .. }) => Ok(None),
+        Err(error) => Err(failed(error)),
+    }
+}
+
+fn is_after(object: &ObjectMeta, ms: i64) -> bool {
+    object.last_modified.timestamp_millis() >= ms
 }

@@ -7,8 +7,12 @@
 pub mod limits;
 
 mod bucket;
+mod gc;
+mod inventory;
 mod lru;
 mod payloads;
 
-pub use bucket::Bucket;
+pub use bucket::{Bucket, Claimant, Claims, Ownership};
+pub use gc::{Collector, Garbage};
+pub use inventory::Inventory;
 pub use payloads::{Fetch, Payload, Payloads, Source, Unavailable};

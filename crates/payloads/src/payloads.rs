@@ -18,6 +18,9 @@ pub enum Unavailable {
     /// Whoever may have it cannot be asked, or does not answer.
     #[error("{0}")]
     Source(String),
+    /// The source does not have the piece.
+    #[error("piece {0} is missing")]
+    Missing(ContentId),
     /// There is no room for it.
     #[error("there is no room on the disk")]
     Full,
@@ -48,6 +51,11 @@ pub trait Source: Send + Sync + 'static {
 
     /// What was got lately was wrong: others should be asked.
     fn distrust(&self) {}
+
+    /// Called when a file or piece turns out to be missing or corrupt at the source, before any reader gets the error.
+    fn report_loss(&self, _content: ContentId) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
 }
 
 /// Whether something had to be fetched.
@@ -156,6 +164,9 @@ impl Payloads {
                 self.source.list(file).await?
             }
         };
+        if list.is_none() {
+            self.source.report_loss(file).await;
+        }
         Ok(list.map(|list| self.remember(list)))
     }
 
@@ -219,6 +230,9 @@ impl Payloads {
             let result = this.bring(piece, bytes).await;
             if let Err(error) = &result {
                 tracing::debug!(%piece, %error, "a piece cannot be had now");
+            }
+            if let Err(Unavailable::Missing(_) | Unavailable::Wrong(_)) = result {
+                this.source.report_loss(piece).await;
             }
             this.under_way.lock().unwrap_or_else(PoisonError::into_inner).remove(&piece);
             done.send_replace(Some(result));
@@ -321,8 +335,11 @@ impl Payloads {
         let _place = self.reads.acquire().await.map_err(|_| Unavailable::Disk("closed".to_owned()))?;
         self.on_disk(move |this| {
             let mut out = BytesMut::zeroed(bytes);
-            if !this.store.read(piece, from, &mut out)? {
-                return Ok(None);
+            match this.store.read(piece, from, &mut out) {
+                Ok(true) => {}
+                Ok(false) => return Ok(None),
+                // The check removes a truncated piece, which is then fetched again.
+                Err(fault) => return if this.store.check(piece)? { Err(fault) } else { Ok(None) },
             }
             if from == 0 {
                 this.use_piece(piece, piece_bytes)?;

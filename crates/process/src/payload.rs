@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tidegate_gateway::{Payload, PayloadUnavailable};
-use tidegate_payloads::Payloads;
+use tidegate_payloads::{Payloads, Unavailable};
 use tidegate_store::ContentId;
 
 struct Kept(tidegate_payloads::Payload);
@@ -20,9 +20,15 @@ impl Payload for Kept {
         (list.piece_bytes(), list.pieces().iter().map(ToString::to_string).collect())
     }
 
-    fn read(&self, from: u64, bytes_max: usize) -> BoxFuture<'static, Result<Bytes, PayloadUnavailable>> {
+    fn read(&self, from: u64, bytes_max: usize) -> BoxFuture<'static, Result<Option<Bytes>, PayloadUnavailable>> {
         let payload = self.0.clone();
-        Box::pin(async move { payload.read(from, bytes_max).await.map_err(|error| PayloadUnavailable(error.to_string())) })
+        Box::pin(async move {
+            match payload.read(from, bytes_max).await {
+                Ok(bytes) => Ok(Some(bytes)),
+                Err(Unavailable::Missing(_) | Unavailable::Wrong(_)) => Ok(None),
+                Err(error) => Err(PayloadUnavailable(error.to_string())),
+            }
+        })
     }
 }
 

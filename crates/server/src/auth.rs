@@ -131,7 +131,14 @@ const SERVICES: &[(&str, &[(&str, Needs)])] = &[
     ),
     (
         "tidegate.admin.v1.PayloadService",
-        &[("BeginUpload", OPERATE), ("PutPiece", OPERATE), ("FinishUpload", OPERATE), ("GetPayload", READ)],
+        &[
+            ("BeginUpload", OPERATE),
+            ("PutPiece", OPERATE),
+            ("FinishUpload", OPERATE),
+            ("GetStorageStatus", READ),
+            ("AdoptBucket", ADMIN),
+            ("GetPayload", READ),
+        ],
     ),
     (
         "tidegate.admin.v1.ProductService",

@@ -18,7 +18,7 @@ use crate::config::Config;
 use crate::event_log::EventLog;
 use crate::journal::JournalReader;
 use crate::limits::{BACKUPS_MAX, WATCHERS_MAX};
-use crate::payloads::{Checksums, UnusedPayloads};
+use crate::payloads::{Checksums, FileState};
 use crate::published::{Published, SnapshotStore};
 use crate::refusal::AdminCallError;
 use crate::steering::Records;
@@ -46,8 +46,8 @@ pub struct Context {
     event_log: OnceLock<EventLog>,
     payloads: OnceLock<Arc<Payloads>>,
     bucket: OnceLock<Bucket>,
-    /// Files that may go.
-    pub(crate) unused_payloads: Mutex<UnusedPayloads>,
+    /// Unused and missing files, and the state of the bucket.
+    pub(crate) files: FileState,
     /// Files that are compared with their names, as far as they are.
     pub(crate) checksums: Checksums,
     /// Of the listeners, with their certificates.
@@ -89,7 +89,7 @@ impl Context {
             event_log: OnceLock::new(),
             payloads: OnceLock::new(),
             bucket: OnceLock::new(),
-            unused_payloads: Mutex::default(),
+            files: FileState::default(),
             checksums: Checksums::default(),
             networks: None,
             backup_sent_at_ms: AtomicI64::new(0),

@@ -238,9 +238,7 @@ pub const PAYLOAD_COMPARED_FOR: Duration = Duration::from_secs(2);
 pub const PAYLOADS_COMPARED_MAX: usize = 16;
 /// Pause between two looks for files that are missing here. One piece is compared with its SHA-256 each time.
 pub const PAYLOAD_LOOK: Duration = Duration::from_secs(5);
-/// How often it is looked for files and pieces that may go.
-pub const PAYLOAD_CLEANED_EVERY: Duration = Duration::from_secs(3_600);
-/// A file stays for so long after the last bundle with it is gone, and so do pieces without a file: an upload may go on.
-pub const PAYLOAD_GRACE: Duration = Duration::from_secs(24 * 3_600);
+/// Range of `payloads.gc_grace`. Other values are refused.
+pub const PAYLOAD_GC_GRACE: std::ops::RangeInclusive<Duration> = Duration::from_secs(10)..=Duration::from_hours(3_650 * 24);
 /// Longest wait for a majority to have a file that came in one call. Then the caller hears that it is to be sent again.
 pub const PAYLOAD_SPREAD_MAX: Duration = Duration::from_secs(60);

@@ -17,6 +17,7 @@ use tidegate_consensus::{Counters, Presence, Role, Status};
 use tidegate_model::Timestamp;
 
 use crate::context::Context;
+use crate::payloads::FileMetrics;
 use crate::rollout_metrics::RolloutMetrics;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -51,6 +52,7 @@ pub struct Metrics {
     backup_sent: Gauge,
     event_log: EventLogGauges,
     rollouts: RolloutMetrics,
+    files: FileMetrics,
     consensus: Arc<ConsensusCounters>,
 }
 
@@ -163,6 +165,7 @@ impl Metrics {
             backup_sent,
             event_log,
             rollouts,
+            files: FileMetrics::register(registry),
             consensus: Arc::new(consensus),
         }
     }
@@ -187,6 +190,7 @@ impl Metrics {
         set(&self.ready, u64::from(context.is_ready()));
         let now = Timestamp::from_millis(context.platform.clock.wall_ms());
         self.rollouts.refresh(published.state.catalog(), &context.evidence(), now);
+        self.files.refresh(context);
         set(&self.diverged, u64::from(context.has_diverged()));
         self.staleness.set(context.staleness().map_or(-1.0, |age| age.as_secs_f64()));
         if let Ok(handle) = context.handle() {

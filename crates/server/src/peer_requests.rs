@@ -72,6 +72,7 @@ async fn answer_to(context: Option<Arc<Context>>, request: Bytes) -> Result<Byte
             read.map_err(|_| AskRefused::Busy)?
         }
         Some(question::Kind::Evidence(evidence)) => answer::Kind::TakenIn(context.evidence_forwarded(evidence)?),
+        Some(question::Kind::RecheckFile(request)) => answer::Kind::Payload(context.recheck_file(request).await),
         Some(question::Kind::Progress(question)) => {
             let release = ReleaseId::new(&question.release);
             let release = release.map_err(|error| AskRefused::Invalid { reason: error.to_string() })?;

@@ -12,6 +12,6 @@ pub fn start(context: &Arc<Context>) {
     spawner.spawn("steering", Box::pin(steering::run(Arc::downgrade(context))));
     spawner.spawn("sightings", Box::pin(steering::spread(Arc::downgrade(context))));
     spawner.spawn("webhooks", Box::pin(webhooks::run(Arc::downgrade(context))));
-    spawner.spawn("payload upkeep", Box::pin(payloads::look_after(Arc::downgrade(context))));
+    payloads::spawn_tasks(context);
     spawner.spawn("journal refill", Box::pin(journal::refill(Arc::downgrade(context))));
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
-use crate::cli_bundle::{Bundle, Deploy};
+use crate::cli_bundle::{Bucket, Bundle, Deploy};
 use crate::cli_device::Device;
 use crate::cli_edge::Edge;
 use crate::cli_events::Events;
@@ -102,6 +102,9 @@ pub enum Command {
     /// Files that devices install, kept by the cluster
     #[command(subcommand)]
     Bundle(Bundle),
+    /// Ownership of the S3 bucket that stores the files
+    #[command(subcommand)]
+    Bucket(Bucket),
     /// Releases of a new version, in one line
     #[command(subcommand)]
     Release(Release),

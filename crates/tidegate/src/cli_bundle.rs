@@ -52,11 +52,26 @@ pub enum Bundle {
         #[command(flatten)]
         request: RequestId,
     },
-    /// Say whether a majority of the nodes has the files of a bundle whole on disk
+    /// Check that every piece of a bundle's files is in the bucket, or on a majority of the nodes
     Verify {
         /// Id of the bundle
         #[arg(add = complete::bundles())]
         bundle: String,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub enum Bucket {
+    /// Show whether this cluster owns the bucket, and which other clusters claim it
+    Status,
+    /// Make this cluster the only owner of the bucket, so that it deletes unused files there
+    Adopt {
+        /// Only show the unused files and the other clusters
+        #[arg(long)]
+        dry_run: bool,
+        /// Do not ask for confirmation
+        #[arg(short = 'y', long)]
+        yes: bool,
     },
 }
 

@@ -4,6 +4,7 @@
 // First, because its macros take the place of those of the standard library in every file after it.
 #[macro_use]
 mod stdio;
+mod storage_diagnosis;
 
 mod cli;
 mod cli_bundle;
@@ -93,6 +94,7 @@ async fn run(cli: &Cli) -> Outcome {
         Command::Device(arguments) => commands::device::device(&cli.global, &client()?, arguments).await,
         Command::Rollout(command) => commands::rollout::rollout(&client()?, output, command).await,
         Command::Deploy(arguments) => commands::deploy::deploy(&client()?, output, arguments).await,
+        Command::Bucket(command) => commands::bucket::bucket(&client()?, output, command).await,
         Command::Bundle(command) => commands::bundle::bundle(&client()?, output, command).await,
         Command::Release(command) => commands::release::release(&client()?, output, command).await,
         Command::Check(arguments) => commands::check::check(&client()?, output, arguments).await,

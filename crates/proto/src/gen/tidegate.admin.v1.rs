@@ -9300,6 +9300,9 @@ pub struct GetPayloadRequest {
     /// 64 hexadecimal digits.
     #[prost(string, tag = "1")]
     pub sha256: ::prost::alloc::string::String,
+    /// With a bucket: look for the piece list only, and not for each piece.
+    #[prost(bool, tag = "2")]
+    pub quick: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetPayloadResponse {
@@ -9311,6 +9314,111 @@ pub struct GetPayloadResponse {
     /// As many make a majority.
     #[prost(uint32, tag = "3")]
     pub needed: u32,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetStorageStatusRequest {}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetStorageStatusResponse {
+    /// Absent: the node stores files on its own disk.
+    #[prost(message, optional, tag = "1")]
+    pub bucket: ::core::option::Option<BucketStatus>,
+    /// The first 100 missing files, deltas last.
+    #[prost(message, repeated, tag = "2")]
+    pub missing: ::prost::alloc::vec::Vec<MissingFile>,
+    /// The number of all missing files.
+    #[prost(uint64, tag = "3")]
+    pub missing_count: u64,
+    /// Only the leader knows the exact files. Other nodes list all full files of each bundle that lacks one.
+    #[prost(bool, tag = "4")]
+    pub is_leader: bool,
+}
+/// An artifact whose bytes the cluster has lost.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MissingFile {
+    #[prost(string, tag = "1")]
+    pub bundle: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// 64 hexadecimal digits.
+    #[prost(string, tag = "3")]
+    pub sha256: ::prost::alloc::string::String,
+    /// The bundle is still offered: devices download the full file.
+    #[prost(bool, tag = "4")]
+    pub is_delta: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BucketStatus {
+    /// The setting `payloads.bucket`.
+    #[prost(string, tag = "1")]
+    pub url: ::prost::alloc::string::String,
+    /// Why the node cannot read or write the bucket; else empty.
+    #[prost(string, tag = "2")]
+    pub error: ::prost::alloc::string::String,
+    #[prost(enumeration = "BucketOwnership", tag = "3")]
+    pub ownership: i32,
+    /// Descriptions of the other clusters that claim it.
+    #[prost(string, repeated, tag = "4")]
+    pub other_clusters: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AdoptBucketRequest {
+    /// Only report what would happen.
+    #[prost(bool, tag = "1")]
+    pub dry_run: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AdoptBucketResponse {
+    /// The clusters whose claims are removed.
+    #[prost(string, repeated, tag = "1")]
+    pub other_clusters: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Files in the bucket that no bundle of this cluster uses, and their total size.
+    #[prost(uint64, tag = "2")]
+    pub unused_files: u64,
+    #[prost(uint64, tag = "3")]
+    pub unused_bytes: u64,
+    /// They are deleted after this many seconds.
+    #[prost(uint64, tag = "4")]
+    pub grace_s: u64,
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum BucketOwnership {
+    /// Not known.
+    Unspecified = 0,
+    /// It has no files. The first cluster that uploads one becomes the owner.
+    Empty = 1,
+    /// This cluster owns it, and deletes unused files.
+    Owned = 2,
+    /// It has files but no owner. Nothing is deleted.
+    Unowned = 3,
+    /// Another cluster claims it. This one deletes nothing.
+    Shared = 4,
+}
+impl BucketOwnership {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "BUCKET_OWNERSHIP_UNSPECIFIED",
+            Self::Empty => "BUCKET_OWNERSHIP_EMPTY",
+            Self::Owned => "BUCKET_OWNERSHIP_OWNED",
+            Self::Unowned => "BUCKET_OWNERSHIP_UNOWNED",
+            Self::Shared => "BUCKET_OWNERSHIP_SHARED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "BUCKET_OWNERSHIP_UNSPECIFIED" => Some(Self::Unspecified),
+            "BUCKET_OWNERSHIP_EMPTY" => Some(Self::Empty),
+            "BUCKET_OWNERSHIP_OWNED" => Some(Self::Owned),
+            "BUCKET_OWNERSHIP_UNOWNED" => Some(Self::Unowned),
+            "BUCKET_OWNERSHIP_SHARED" => Some(Self::Shared),
+            _ => None,
+        }
+    }
 }
 /// Generated client implementations.
 pub mod payload_service_client {
@@ -9500,6 +9608,63 @@ pub mod payload_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// Tests the asked node's access to the bucket, and lists missing files.
+        pub async fn get_storage_status(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetStorageStatusRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetStorageStatusResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidegate.admin.v1.PayloadService/GetStorageStatus",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "tidegate.admin.v1.PayloadService",
+                        "GetStorageStatus",
+                    ),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Makes this cluster the only owner of its bucket prefix, which lets it delete unused files there. Needs role admin.
+        pub async fn adopt_bucket(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AdoptBucketRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AdoptBucketResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/tidegate.admin.v1.PayloadService/AdoptBucket",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("tidegate.admin.v1.PayloadService", "AdoptBucket"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -9546,6 +9711,22 @@ pub mod payload_service_server {
             request: tonic::Request<super::GetPayloadRequest>,
         ) -> std::result::Result<
             tonic::Response<super::GetPayloadResponse>,
+            tonic::Status,
+        >;
+        /// Tests the asked node's access to the bucket, and lists missing files.
+        async fn get_storage_status(
+            &self,
+            request: tonic::Request<super::GetStorageStatusRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetStorageStatusResponse>,
+            tonic::Status,
+        >;
+        /// Makes this cluster the only owner of its bucket prefix, which lets it delete unused files there. Needs role admin.
+        async fn adopt_bucket(
+            &self,
+            request: tonic::Request<super::AdoptBucketRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AdoptBucketResponse>,
             tonic::Status,
         >;
     }
@@ -9791,6 +9972,97 @@ pub mod payload_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = GetPayloadSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidegate.admin.v1.PayloadService/GetStorageStatus" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetStorageStatusSvc<T: PayloadService>(pub Arc<T>);
+                    impl<
+                        T: PayloadService,
+                    > tonic::server::UnaryService<super::GetStorageStatusRequest>
+                    for GetStorageStatusSvc<T> {
+                        type Response = super::GetStorageStatusResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetStorageStatusRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as PayloadService>::get_storage_status(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetStorageStatusSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/tidegate.admin.v1.PayloadService/AdoptBucket" => {
+                    #[allow(non_camel_case_types)]
+                    struct AdoptBucketSvc<T: PayloadService>(pub Arc<T>);
+                    impl<
+                        T: PayloadService,
+                    > tonic::server::UnaryService<super::AdoptBucketRequest>
+                    for AdoptBucketSvc<T> {
+                        type Response = super::AdoptBucketResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AdoptBucketRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as PayloadService>::adopt_bucket(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AdoptBucketSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -2,7 +2,7 @@
 /// A question to another server.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Question {
-    #[prost(oneof = "question::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 20")]
+    #[prost(oneof = "question::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 20")]
     pub kind: ::core::option::Option<question::Kind>,
 }
 /// Nested message and enum types in `Question`.
@@ -39,6 +39,9 @@ pub mod question {
         /// Do you have a whole file? To any node, on the way of the event log.
         #[prost(message, tag = "10")]
         Payload(super::PayloadQuestion),
+        /// Check whether a file is missing, and update the holds; to the leader.
+        #[prost(message, tag = "11")]
+        RecheckFile(super::RecheckFile),
         /// Record an operation in the audit log: an encoded EntryEnvelope. To the leader, which answers with an empty result.
         #[prost(bytes, tag = "20")]
         Operation(::prost::bytes::Bytes),
@@ -188,6 +191,16 @@ pub struct PayloadQuestion {
     /// Its pieces (`store/pieces/list.rs`), if the asked node is to fetch what it lacks.
     #[prost(bytes = "bytes", tag = "2")]
     pub list: ::prost::bytes::Bytes,
+}
+/// A node has noticed that a file was lost or repaired. Answered with an empty PayloadAnswer.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RecheckFile {
+    /// SHA-256 of the file, or of one of its pieces.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub content: ::prost::bytes::Bytes,
+    /// True: the file was uploaded. False: the content could not be read.
+    #[prost(bool, tag = "2")]
+    pub is_uploaded: bool,
 }
 /// How a rollout is getting on.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -2,8 +2,8 @@
 
 use tidegate_proto::admin::v1::payload_service_server::PayloadService;
 use tidegate_proto::admin::v1::{
-    BeginUploadRequest, BeginUploadResponse, FinishUploadRequest, FinishUploadResponse, GetPayloadRequest, GetPayloadResponse,
-    PutPieceRequest, PutPieceResponse,
+    AdoptBucketRequest, AdoptBucketResponse, BeginUploadRequest, BeginUploadResponse, FinishUploadRequest, FinishUploadResponse,
+    GetPayloadRequest, GetPayloadResponse, GetStorageStatusRequest, GetStorageStatusResponse, PutPieceRequest, PutPieceResponse,
 };
 use tonic::{Request, Response, Status};
 
@@ -29,6 +29,17 @@ impl PayloadService for Uploads {
     }
 
     async fn get_payload(&self, request: Request<GetPayloadRequest>) -> Result<Response<GetPayloadResponse>, Status> {
-        Ok(Response::new(self.0.0.payload_state(&request.into_inner().sha256).await?))
+        Ok(Response::new(self.0.0.payload_state(request.get_ref()).await?))
+    }
+
+    async fn get_storage_status(
+        &self,
+        _: Request<GetStorageStatusRequest>,
+    ) -> Result<Response<GetStorageStatusResponse>, Status> {
+        Ok(Response::new(self.0.0.storage_status().await))
+    }
+
+    async fn adopt_bucket(&self, request: Request<AdoptBucketRequest>) -> Result<Response<AdoptBucketResponse>, Status> {
+        Ok(Response::new(self.0.0.adopt_bucket(request.get_ref().dry_run).await?))
     }
 }

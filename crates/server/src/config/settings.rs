@@ -125,6 +125,7 @@ pub const SETTINGS: &[Setting] = &[
         Some("10737418240"),
         "bytes of the files in payloads.bucket that a node keeps on its disk; those that were asked for last stay",
     ),
+    setting("payloads.gc_grace", Kind::Duration, Some("24h"), "how long a file must have been unused before it is deleted"),
     setting(
         "protocols.all",
         Kind::Switch,

@@ -51,6 +51,8 @@ pub struct Config {
     pub payload_bucket: Option<String>,
     /// Bytes of such files that this node keeps on its disk.
     pub payload_cache_bytes: u64,
+    /// How long a file must have been unused before it is deleted.
+    pub payload_gc_grace: Duration,
     /// File with the receivers of webhooks.
     pub webhooks_file: Option<PathBuf>,
     /// Whether products that name no protocol of other updaters speak all of them.
@@ -226,6 +228,7 @@ impl Validator<'_> {
         let retention = self.retention();
         let event_archive = self.event_archive();
         let payload_cache_bytes = self.must("payloads.cache_bytes", |raw| value::number(raw, 64 << 20, 1 << 50));
+        let payload_gc_grace = self.payload_gc_grace();
         let max_staleness = self.must("freshness.max_staleness", value::duration);
         let log_level = self.must("log.level", |raw| log_filter(&value::text(raw)?));
         let log_format = self.must("log.format", |raw| value::word(raw, &["text", "json"]));
@@ -249,6 +252,7 @@ impl Validator<'_> {
             event_archive: event_archive?,
             payload_bucket: self.get("payloads.bucket", bucket),
             payload_cache_bytes: payload_cache_bytes?,
+            payload_gc_grace: payload_gc_grace?,
             webhooks_file: self.path("webhooks.file"),
             speaks_all: speaks_all?,
             cup_keys: self.path("protocols.cup_keys"),
@@ -382,6 +386,14 @@ impl Validator<'_> {
             snapshot_entries: snapshot_entries?,
             log_entries_kept: log_entries_kept?,
             segment_bytes: segment_bytes?,
+        })
+    }
+
+    fn payload_gc_grace(&mut self) -> Option<Duration> {
+        let (min, max) = crate::limits::PAYLOAD_GC_GRACE.into_inner();
+        self.must("payloads.gc_grace", |raw| {
+            let grace = value::duration_within(raw, max)?;
+            if grace < min { Err(format!("must be at least {min:?}")) } else { Ok(grace) }
         })
     }
 

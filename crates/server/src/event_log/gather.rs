@@ -92,7 +92,7 @@ impl<'a> Draft<'a> {
         self.bytes += evidence.encoded_len();
         for event in evidence.events {
             let about = read_event(event.clone(), self.at).ok();
-            let about = about.and_then(|event| Attribution::of(self.catalog, &event, self.at));
+            let about = about.and_then(|event| self.health.attribute(self.catalog, &event, self.at));
             let about = about.map_or(0, |about| self.number_of(about));
             self.entry.events.push(storage::TakenInEvent { event: Some(event), about });
         }

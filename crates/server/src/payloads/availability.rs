@@ -2,6 +2,7 @@
 
 use futures_util::future::join_all;
 use tidegate_consensus::MemberKind;
+use tidegate_controller::FilePresence;
 use tidegate_model::{BundleState, Command, PAYLOADS, Spec};
 use tidegate_store::ContentId;
 use tokio::time::Instant;
@@ -19,29 +20,43 @@ pub(super) struct Holders {
     pub(super) nodes: Vec<u64>,
     /// As many make a majority.
     pub(super) needed: usize,
+    /// Voters that answered.
+    answered: usize,
 }
 
 impl Holders {
     pub(super) fn are_enough(&self) -> bool {
         self.nodes.len() >= self.needed
     }
+
+    /// A stored file is on a majority, so it is missing only if a majority answers and none of them has it. Between that and a majority of
+    /// holders there is no result: nodes that come and go cannot make a hold flap.
+    pub(super) fn presence(&self) -> Option<FilePresence> {
+        if self.are_enough() {
+            return Some(FilePresence::Present);
+        }
+        (self.nodes.is_empty() && self.answered >= self.needed).then_some(FilePresence::Missing)
+    }
 }
 
 impl Context {
-    /// Which voters have a file whole; those that do not get what the question brings along.
-    pub(super) async fn holders(&self, question: PayloadQuestion) -> Result<Holders, AdminCallError> {
+    /// The holders of a file that every voter can serve.
+    pub(super) fn all_voters(&self) -> Result<Holders, AdminCallError> {
         let status = self.handle()?.status();
         let voters = status.members.iter().filter(|line| line.kind == MemberKind::Voter).map(|line| line.member.id);
-        let voters: Vec<u64> = voters.collect();
-        let needed = voters.len() / 2 + 1;
+        let nodes: Vec<u64> = voters.collect();
+        Ok(Holders { needed: nodes.len() / 2 + 1, answered: nodes.len(), nodes })
+    }
+
+    /// Which voters have every piece of a file. If the question has its list, the others start to fetch it.
+    pub(super) async fn holders(&self, question: PayloadQuestion) -> Result<Holders, AdminCallError> {
+        let voters = self.all_voters()?;
         if let Some((bucket, file)) = self.bucket().zip(id(&question.file)) {
-            // What is there is there for all.
-            let nodes = if bucket.keeps(file, self.fresh_ms(2)).await? { voters } else { Vec::new() };
-            return Ok(Holders { nodes, needed });
+            return Ok(if bucket.is_complete(file).await? { voters } else { Holders { nodes: Vec::new(), ..voters } });
         }
         let deadline = Instant::now() + PEER_QUESTION_MAX;
         let ask = async |node: u64| {
-            let answer = if node == status.node {
+            let answer = if node == self.config.node {
                 self.payload_for_another(question.clone()).await
             } else {
                 match self.event_log()?.ask_node(node, question::Kind::Payload(question.clone()), deadline).await? {
@@ -49,17 +64,21 @@ impl Context {
                     _ => return None,
                 }
             };
-            (!answer.list.is_empty()).then_some(node)
+            Some((!answer.list.is_empty()).then_some(node))
         };
-        let nodes = join_all(voters.iter().map(|node| ask(*node))).await.into_iter().flatten().collect();
-        Ok(Holders { nodes, needed })
+        let answers: Vec<Option<u64>> =
+            join_all(voters.nodes.iter().map(|node| ask(*node))).await.into_iter().flatten().collect();
+        Ok(Holders { answered: answers.len(), nodes: answers.into_iter().flatten().collect(), ..voters })
     }
 
     /// Whether a majority has the files of each bundle that a command makes ready, if the cluster is to keep them.
     pub(crate) async fn check_payloads(&self, command: &Command) -> Result<(), AdminCallError> {
         for (bundle, sha256) in self.files_made_ready(command)? {
             let file = ContentId::parse(&sha256).ok_or_else(|| AdminCallError::field("sha256", &*sha256, "is no SHA-256"))?;
-            let Holders { nodes, needed } = self.holders(about(file)).await?;
+            if let Some(bucket) = self.bucket() {
+                bucket.retain(file, self.fresh_ms(2)).await?;
+            }
+            let Holders { nodes, needed, .. } = self.holders(about(file)).await?;
             if nodes.len() < needed {
                 return Err(AdminCallError::NotAvailable { bundle, file: sha256, nodes, needed });
             }
@@ -103,5 +122,18 @@ impl Context {
             | Command::ControllerStep(_) => {}
         }
         Ok(files)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unreachable_nodes_neither_lose_a_file_nor_bring_it_back() {
+        let presence = |nodes: &[u64], answered| Holders { nodes: nodes.to_vec(), needed: 2, answered }.presence();
+        assert_eq!(presence(&[1, 2], 2), Some(FilePresence::Present));
+        assert_eq!([presence(&[1], 1), presence(&[1], 2), presence(&[1], 3), presence(&[], 1)], [None; 4]);
+        assert_eq!([presence(&[], 2), presence(&[], 3)], [Some(FilePresence::Missing); 2]);
     }
 }

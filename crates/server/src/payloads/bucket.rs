@@ -4,19 +4,18 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tidegate_payloads::{Bucket, Payloads, Unavailable};
+use tidegate_payloads::Bucket;
 use tidegate_store::{ContentId, PieceList, PieceStore};
 
 use super::KEPT;
+use super::monitor::held_files;
 use crate::context::Context;
-use crate::limits::PAYLOAD_GRACE;
 use crate::refusal::AdminCallError;
 
 impl Context {
-    /// The instant at which something must have been written to the bucket that is not to go soon: `quarters` of the time that unused
-    /// things stay for.
+    /// The Unix time that lies `quarters` quarters of the grace period back. Objects written since then are not deleted soon.
     pub(super) fn fresh_ms(&self, quarters: u32) -> i64 {
-        let age = PAYLOAD_GRACE * quarters / 4;
+        let age = self.config.payload_gc_grace * quarters / 4;
         self.platform.clock.wall_ms().saturating_sub(i64::try_from(age.as_millis()).unwrap_or(i64::MAX))
     }
 
@@ -38,42 +37,63 @@ impl Context {
         Ok(())
     }
 
-    /// Sees that the bucket has what bundles name, as far as this node kept it itself before there was one, and forgets what nothing refers
-    /// to, on the node that leads.
-    pub(super) async fn look_after_bucket(&self, bucket: &Bucket, wanted: &BTreeSet<ContentId>) -> Result<(), AdminCallError> {
-        let (payloads, vfs, folder) = (self.payloads()?, Arc::clone(&self.platform.vfs), self.config.data_dir.join(KEPT));
-        if vfs.exists(&folder).unwrap_or(false) {
-            let own = payloads.on_disk(move |_| PieceStore::open(vfs, &folder).map(Arc::new)).await?;
-            for file in wanted {
-                self.give_to_bucket(payloads, &own, bucket, *file).await?;
-            }
+    /// Numbers of the pieces that an upload has to write. The others are safe from garbage collection for a while.
+    pub(super) async fn pieces_to_upload(&self, bucket: &Bucket, list: &PieceList) -> Result<Vec<u32>, AdminCallError> {
+        if !self.retain_list(bucket, list).await? {
+            return Ok(bucket.missing(list, Some(self.fresh_ms(2))).await?);
         }
-        let status = self.handle()?.status();
-        if status.leader == Some(status.node) {
-            let gone = bucket.clean(wanted, self.platform.clock.wall_ms(), PAYLOAD_GRACE).await?;
-            tracing::debug!(gone, "unused objects were removed from the bucket");
+        let missing = bucket.missing(list, None).await?;
+        // Complete and yet held: a piece is corrupt, and its size does not show which.
+        let is_corrupt = missing.is_empty() && held_files(self.published()?.state.catalog()).contains(&list.file());
+        Ok(if is_corrupt { (0..).take(list.pieces().len()).collect() } else { missing })
+    }
+
+    /// Whether the bucket has exactly this list, which then protects its pieces from garbage collection.
+    pub(super) async fn retain_list(&self, bucket: &Bucket, list: &PieceList) -> Result<bool, AdminCallError> {
+        Ok(bucket.retain(list.file(), self.fresh_ms(2)).await?.as_ref() == Some(list))
+    }
+
+    /// Copies wanted files into the bucket that this node has from local storage or a restore: each once, and again after it was lost.
+    /// `copied` remembers each file with whether it was held.
+    pub(super) async fn copy_to_bucket(
+        &self,
+        bucket: &Bucket,
+        wanted: &BTreeSet<ContentId>,
+        copied: &mut BTreeSet<(ContentId, bool)>,
+    ) -> Result<(), AdminCallError> {
+        let (vfs, folder) = (Arc::clone(&self.platform.vfs), self.config.data_dir.join(KEPT));
+        if !vfs.exists(&folder).unwrap_or(false) {
+            return Ok(());
+        }
+        let own = self.payloads()?.on_disk(move |_| PieceStore::open(vfs, &folder).map(Arc::new)).await?;
+        let held = held_files(self.published()?.state.catalog());
+        copied.retain(|(file, was_held)| wanted.contains(file) && *was_held == held.contains(file));
+        for file in wanted {
+            let attempt = (*file, held.contains(file));
+            if !copied.contains(&attempt) {
+                self.copy_file(&own, bucket, *file).await?;
+                copied.insert(attempt);
+            }
         }
         Ok(())
     }
 
-    /// Has the bucket keep a file that this node has whole, if it does not yet.
-    async fn give_to_bucket(
-        &self,
-        payloads: &Arc<Payloads>,
-        own: &Arc<PieceStore>,
-        bucket: &Bucket,
-        file: ContentId,
-    ) -> Result<(), Unavailable> {
-        let store = Arc::clone(own);
-        let Some(list) = payloads.on_disk(move |_| store.list(file)).await? else { return Ok(()) };
-        if bucket.keeps(file, self.fresh_ms(2)).await? {
+    async fn copy_file(&self, own: &Arc<PieceStore>, bucket: &Bucket, file: ContentId) -> Result<(), AdminCallError> {
+        let (payloads, store) = (self.payloads()?, Arc::clone(own));
+        let list = payloads.on_disk(move |_| store.list(file)).await;
+        let list = list.inspect_err(|error| tracing::warn!(%file, %error, "cannot read a piece list on the disk"));
+        let Ok(Some(list)) = list else { return Ok(()) };
+        self.ensure_claim().await?;
+        let pieces = self.pieces_to_upload(bucket, &list).await?;
+        if pieces.is_empty() && self.retain_list(bucket, &list).await? {
             return Ok(());
         }
-        for number in bucket.missing(&list, self.fresh_ms(2)).await? {
+        for number in pieces {
             let (store, piece, length) = (Arc::clone(own), list.pieces()[number as usize], list.piece_len(number));
             let read = payloads.on_disk(move |_| {
                 let mut bytes = vec![0; usize::try_from(length).unwrap_or(0)];
-                let is_it = store.read(piece, 0, &mut bytes)? && ContentId::of(&bytes) == piece;
+                let is_it =
+                    store.len(piece)? == Some(length) && store.read(piece, 0, &mut bytes)? && ContentId::of(&bytes) == piece;
                 Ok(is_it.then_some(bytes))
             });
             // Another node may have it.
@@ -81,7 +101,8 @@ impl Context {
             bucket.put(piece, bytes.into()).await?;
         }
         bucket.put_list(&list).await?;
-        tracing::info!(%file, bytes = list.size(), "a file that this node kept is in the bucket now");
+        tracing::info!(%file, bytes = list.size(), "copied a file from the disk into the bucket");
+        self.report_upload(file).await;
         Ok(())
     }
 }

@@ -1,28 +1,37 @@
 //! The files that the cluster keeps itself.
 //!
-//! Their bytes never pass the log. The catalog names a file by its SHA-256, in the `url` of an artifact; every node keeps all files that
-//! bundles name, and gets what it lacks from the others (`others`, `upkeep`). `upload` takes new ones in. A bundle with such a file is
-//! taken only while a majority has it whole on disk (`availability`), so that what is published can be fetched. With a store of objects that
-//! all share (`bucket`) a file is whole once it is there, and a node keeps only what was asked for last.
+//! Their bytes never pass the log: the catalog names a file by its SHA-256, in the `url` of an artifact. Either every node stores all
+//! files, or they are in a shared `bucket` and nodes cache them. `upload` accepts new files, and a bundle is accepted only once its files
+//! are durable (`availability`). Four tasks run in the background: `repair`, `monitor`, `ownership` and `gc`.
 
 mod availability;
 mod bucket;
 mod checksums;
+mod gc;
+mod limits;
+mod monitor;
 mod others;
+mod ownership;
+mod recheck;
+mod repair;
+mod status;
 mod streamed;
-mod upkeep;
 mod upload;
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tidegate_model::{BundleState, Catalog};
-use tidegate_payloads::{Bucket, Payloads};
+use tidegate_payloads::{Bucket, Collector, Inventory, Payloads};
 use tidegate_proto::edge::v1::FetchPieceRequest;
 use tidegate_store::{ContentId, PieceList, PieceStore};
+use tokio::sync::{Mutex, OnceCell};
 
+use self::recheck::Reporting;
 use crate::context::Context;
 use crate::failure::StartFailure;
 use crate::limits::PIECE_PART_BYTES;
@@ -30,12 +39,33 @@ use crate::refusal::AdminCallError;
 use crate::wire::{PayloadAnswer, PayloadQuestion, PieceAnswer, PieceOffer, PieceQuestion};
 
 pub(crate) use self::checksums::Checksums;
-pub(crate) use self::upkeep::{UnusedPayloads, look_after};
+pub(crate) use self::status::FileMetrics;
 
 /// Folder of the files that this node keeps.
-const KEPT: &str = "payloads";
+pub(crate) const KEPT: &str = "payloads";
 /// Folder of those in a bucket that were asked for here last. What lies in the other one may be nowhere else.
 const CACHED: &str = "payload-cache";
+
+/// What the calls and background tasks of one node share about its files.
+#[derive(Default)]
+pub(crate) struct FileState {
+    /// A node that reports having a file keeps it for the grace period. So this is locked both for the report and for deletions.
+    collector: Mutex<Collector>,
+    findings: std::sync::Mutex<monitor::Findings>,
+    /// Held from looking for a file until its hold is written, so that an older result cannot overwrite a newer one.
+    checking: Mutex<()>,
+    has_claimed: OnceCell<()>,
+    is_bucket_failing: AtomicBool,
+}
+
+/// Starts the background tasks. They end with the node.
+pub(crate) fn spawn_tasks(context: &Arc<Context>) {
+    let spawner = &context.platform.spawner;
+    spawner.spawn("file repair", Box::pin(repair::run_repair(Arc::downgrade(context))));
+    spawner.spawn("file monitor", Box::pin(monitor::run_monitor(Arc::downgrade(context))));
+    spawner.spawn("bucket claims", Box::pin(ownership::watch_claims(Arc::downgrade(context))));
+    spawner.spawn("file gc", Box::pin(gc::run_gc(Arc::downgrade(context))));
+}
 
 /// Opens the folder of the files and gives it to the node.
 ///
@@ -44,13 +74,13 @@ const CACHED: &str = "payload-cache";
 pub(crate) fn attach(context: &Arc<Context>) -> Result<(), StartFailure> {
     let platform = &context.platform;
     let open = |folder| PieceStore::open(Arc::clone(&platform.vfs), &context.config.data_dir.join(folder));
-    let spawner = Arc::clone(&platform.spawner);
+    let (spawner, node) = (Arc::clone(&platform.spawner), Arc::downgrade(context));
     let payloads = match &context.config.payload_bucket {
-        None => Payloads::new(open(KEPT)?, Arc::new(others::Others::new(Arc::downgrade(context))), spawner),
+        None => Payloads::new(open(KEPT)?, Arc::new(Reporting(others::Others::new(node.clone()), node)), spawner),
         Some(url) => {
             let bucket = Bucket::open(url, platform).map_err(|rule| StartFailure::Bucket { url: url.clone(), rule })?;
             context.attach_bucket(bucket.clone());
-            Payloads::bounded(open(CACHED)?, Arc::new(bucket), spawner, context.config.payload_cache_bytes)?
+            Payloads::bounded(open(CACHED)?, Arc::new(Reporting(bucket, node)), spawner, context.config.payload_cache_bytes)?
         }
     };
     context.attach_payloads(payloads);
@@ -58,7 +88,7 @@ pub(crate) fn attach(context: &Arc<Context>) -> Result<(), StartFailure> {
 }
 
 /// The files that bundles of a catalog name, unless they are recalled.
-fn wanted(catalog: &Catalog) -> BTreeSet<ContentId> {
+pub(crate) fn wanted(catalog: &Catalog) -> BTreeSet<ContentId> {
     let bundles = catalog.bundles().values().map(|bundle| &bundle.body).filter(|bundle| bundle.state != BundleState::Recalled);
     let kept = bundles.flat_map(|bundle| &bundle.artifacts).filter(|artifact| artifact.is_kept());
     kept.filter_map(|artifact| ContentId::parse(&artifact.sha256)).collect()
@@ -66,6 +96,10 @@ fn wanted(catalog: &Catalog) -> BTreeSet<ContentId> {
 
 fn id(bytes: &[u8]) -> Option<ContentId> {
     Some(ContentId(bytes.try_into().ok()?))
+}
+
+fn scan_pause(shortest: Duration, inventory: &Inventory) -> Duration {
+    shortest + limits::SCAN_PAUSE_PER_PIECE * u32::try_from(inventory.pieces.len()).unwrap_or(u32::MAX)
 }
 
 impl Context {
@@ -93,7 +127,7 @@ impl Context {
     /// Whether a file is here whole. If its list comes along, it will be, as far as this node can do something about it.
     pub(crate) async fn payload_for_another(&self, question: PayloadQuestion) -> PayloadAnswer {
         let Some(file) = id(&question.file) else { return PayloadAnswer::default() };
-        let mut unused = self.unused_payloads.lock().await;
+        let mut unused = self.files.collector.lock().await;
         unused.use_file(file);
         if let Some(list) = self.whole_payload(file).await {
             return PayloadAnswer { list: list.encode().into() };
@@ -122,6 +156,19 @@ impl Context {
         let bytes_max = Some(request.bytes_max as usize).filter(|max| *max > 0).unwrap_or(PIECE_PART_BYTES).min(PIECE_PART_BYTES);
         let part = self.payloads()?.part(piece, request.from, bytes_max, request.piece_bytes.into());
         Ok(part.await?.0)
+    }
+
+    /// Whether this node is the leader, with a fresh catalog.
+    fn leads(&self) -> bool {
+        self.knows_catalog() && self.handle().is_ok_and(|handle| handle.leadership().borrow().is_here)
+    }
+
+    /// What the bucket holds, or else this node's disk.
+    async fn inventory(&self) -> Result<Inventory, AdminCallError> {
+        Ok(match self.bucket() {
+            Some(bucket) => bucket.inventory().await?,
+            None => self.payloads()?.on_disk(|payloads| Inventory::of_disk(payloads.store())).await?,
+        })
     }
 
     /// The list of a file that is here whole.

@@ -63,7 +63,7 @@ impl Source for Others {
                 let Some(answer::Kind::Piece(PieceAnswer { data })) = asked.await else { return None };
                 Some(data).filter(|data| !data.is_empty())
             });
-            found.await?.ok_or_else(|| Unavailable::Source(format!("no other node has piece {piece}")))
+            found.await?.ok_or(Unavailable::Missing(piece))
         })
     }
 

@@ -79,6 +79,7 @@ impl StreamedUpload {
             }
             tokio::time::sleep(WRITE_RETRY_PAUSE).await;
         }
+        self.context.report_upload(file).await;
         Ok(list)
     }
 }

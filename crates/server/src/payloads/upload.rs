@@ -1,13 +1,14 @@
 //! Taking files in, piece by piece: any node takes any piece, and each call may be repeated.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tidegate_consensus::MemberKind;
 use tidegate_machine::settings::EVENT_LOG;
-use tidegate_payloads::Unavailable;
+use tidegate_payloads::{Source as _, Unavailable};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_store::{ContentId, PieceList};
 use tokio::time::Instant;
@@ -23,6 +24,7 @@ impl From<Unavailable> for AdminCallError {
     fn from(error: Unavailable) -> Self {
         match error {
             Unavailable::Full => Self::DiskLow,
+            Unavailable::Missing(piece) | Unavailable::Wrong(piece) => Self::NotFound(format!("piece {piece}"), None),
             other => Self::NotServing { why: other.to_string() },
         }
     }
@@ -48,10 +50,9 @@ impl Context {
         let list = list(wanted)?;
         self.can_take_files().await?;
         if let Some(bucket) = self.bucket() {
-            let is_whole = bucket.keeps(list.file(), self.fresh_ms(2)).await?;
-            return if is_whole { Ok(Vec::new()) } else { Ok(bucket.missing(&list, self.fresh_ms(2)).await?) };
+            return self.pieces_to_upload(bucket, &list).await;
         }
-        self.unused_payloads.lock().await.use_pieces(&list);
+        self.files.collector.lock().await.use_pieces(&list);
         Ok(self.payloads()?.on_disk(move |payloads| payloads.store().missing(&list)).await?)
     }
 
@@ -71,7 +72,7 @@ impl Context {
             }
             tokio::time::sleep(WRITE_RETRY_PAUSE).await;
         }
-        if self.handle()?.status().is_disk_low { Err(AdminCallError::DiskLow) } else { Ok(()) }
+        if self.handle()?.status().is_disk_low { Err(AdminCallError::DiskLow) } else { self.ensure_claim().await }
     }
 
     /// Takes in one piece. The other nodes get it meanwhile: so the disks of all work at once.
@@ -116,7 +117,7 @@ impl Context {
         let list = list(wanted)?;
         let (file, payloads) = (list.file(), self.payloads()?);
         let is_whole = match self.bucket() {
-            Some(bucket) => bucket.keeps(file, self.fresh_ms(2)).await?,
+            Some(bucket) => self.retain_list(bucket, &list).await? && bucket.missing(&list, None).await?.is_empty(),
             None => self.whole_payload(file).await.is_some(),
         };
         if !is_whole {
@@ -135,6 +136,9 @@ impl Context {
         }
         let question = PayloadQuestion { list: list.encode().into(), ..about(file) };
         let holders = self.holders(question).await?;
+        if holders.are_enough() {
+            self.report_upload(file).await;
+        }
         Ok(admin::FinishUploadResponse { ready: holders.are_enough(), verified_bytes: list.size(), nodes: holders.nodes })
     }
 
@@ -142,14 +146,14 @@ impl Context {
     async fn have_pieces(&self, list: &PieceList) -> Result<(), AdminCallError> {
         let lacking = |number: u32| AdminCallError::field("list.pieces", number.to_string(), "has to be sent first");
         if let Some(bucket) = self.bucket() {
-            let missing = bucket.missing(list, self.fresh_ms(3)).await?;
+            let missing = bucket.missing(list, Some(self.fresh_ms(3))).await?;
             return missing.first().map_or(Ok(()), |number| Err(lacking(*number)));
         }
         let (payloads, wanted) = (self.payloads()?, list.clone());
         for number in payloads.on_disk(move |payloads| payloads.store().missing(&wanted)).await? {
             let piece = list.pieces()[number as usize];
             payloads.fetch(piece, list.piece_len(number)).await.map_err(|error| match error {
-                Unavailable::Source(_) => lacking(number),
+                Unavailable::Source(_) | Unavailable::Missing(_) => lacking(number),
                 other => other.into(),
             })?;
         }
@@ -157,11 +161,22 @@ impl Context {
     }
 
     /// Where a file is.
-    pub(crate) async fn payload_state(&self, sha256: &str) -> Result<admin::GetPayloadResponse, AdminCallError> {
+    pub(crate) async fn payload_state(
+        &self,
+        request: &admin::GetPayloadRequest,
+    ) -> Result<admin::GetPayloadResponse, AdminCallError> {
+        let sha256 = request.sha256.as_str();
         let file =
             ContentId::parse(sha256).ok_or_else(|| AdminCallError::field("sha256", sha256, "must be 64 hexadecimal digits"))?;
-        let known = self.payloads()?.list(file).await?;
-        let holders = self.holders(about(file)).await?;
+        let known = match self.bucket() {
+            Some(bucket) => bucket.list(file).await?.map(Arc::new),
+            None => self.payloads()?.list(file).await?,
+        };
+        let is_trusted = request.quick && known.is_some() && self.bucket().is_some();
+        let holders = if is_trusted { self.all_voters()? } else { self.holders(about(file)).await? };
+        if holders.nodes.is_empty() && !request.quick {
+            self.report_loss(file).await;
+        }
         let list = known.ok_or_else(|| AdminCallError::NotFound(format!("file {file}"), None))?;
         let needed = u32::try_from(holders.needed).unwrap_or(u32::MAX);
         let nodes: BTreeSet<u64> = holders.nodes.into_iter().collect();

@@ -28,6 +28,8 @@ use crate::sabotage::Build;
 
 pub use self::list::PieceList;
 
+const FOLDERS: [&str; 3] = ["incoming", "pieces", "lists"];
+
 /// SHA-256 of some content, which is its name.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ContentId(pub [u8; 32]);
@@ -91,10 +93,21 @@ impl PieceStore {
                 files.remove(&incoming.join(name))?;
             }
         }
-        for name in ["incoming", "pieces", "lists"] {
-            files.ensure_dir(&folder.join(name))?;
-        }
+        FOLDERS.iter().try_for_each(|name| files.ensure_dir(&folder.join(name)))?;
         Ok(Self { files, folder: folder.to_owned(), next: AtomicU64::new(0), unsynced: Mutex::default() })
+    }
+
+    /// Creates the subfolders again if somebody has deleted them while the store was open.
+    ///
+    /// # Errors
+    /// The disk.
+    pub fn recreate_folders(&self) -> Result<(), Fault> {
+        for path in FOLDERS.map(|name| self.folder.join(name)) {
+            if !self.files.exists(&path)? {
+                self.files.ensure_dir(&path)?;
+            }
+        }
+        Ok(())
     }
 
     fn piece_path(&self, piece: ContentId) -> PathBuf {
@@ -130,9 +143,10 @@ impl PieceStore {
 
     fn keep(&self, piece: ContentId, bytes: &[u8]) -> Result<(), Fault> {
         let path = self.piece_path(piece);
-        if self.files.exists(&path)? {
+        if self.len(piece)? == Some(bytes.len() as u64) {
             return Ok(());
         }
+        self.recreate_folders()?;
         let folder = path.parent().expect("a piece lies in a folder");
         if !self.files.exists(folder)? {
             self.files.ensure_dir(folder)?;

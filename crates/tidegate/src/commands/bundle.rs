@@ -7,11 +7,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use sha2::{Digest as _, Sha256};
+use tidegate_client::admin::v1::GetPayloadRequest;
 use tidegate_client::edge::v1::FetchPieceRequest;
 use tidegate_client::{Client, Consistency, Run};
 use tidegate_manifest::print::Value;
 use tidegate_model::{
-    Artifact, Bundle as Stored, BundleState, Command, Document, Object, ObjectKind, ObjectRef, ProductId, Spec,
+    Artifact, Bundle as Stored, BundleState, Command, Document, Object, ObjectKind, ObjectRef, ProductId, Spec, missing_files,
 };
 
 use super::release::{NewProduct, place};
@@ -115,12 +116,25 @@ async fn refuse_other_bytes(client: &Client, bundle: &Stored) -> Outcome {
     Err(Failure::Refused(words))
 }
 
+/// How closely a file in a bucket is checked.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Check {
+    Quick,
+    EveryPiece,
+}
+
+/// Whether the cluster holds the bundle because a file is missing.
+async fn is_held(client: &Client, bundle: &Stored) -> Outcome<bool> {
+    let hold = ObjectRef::Hold(missing_files::hold_id(&bundle.id));
+    Ok(missing_files::required(bundle).next().is_some() && deltas::read(client, &hold).await?.is_some())
+}
+
 /// The nodes that have a file; nothing if the cluster does not keep it.
-async fn nodes(client: &Client, artifact: &Artifact) -> Outcome<Option<(Vec<u64>, u32)>> {
+pub(super) async fn nodes(client: &Client, artifact: &Artifact, check: Check) -> Outcome<Option<(Vec<u64>, u32)>> {
     if !artifact.is_kept() {
         return Ok(None);
     }
-    match client.payload(&artifact.sha256).await {
+    match client.get_payload(&GetPayloadRequest { sha256: artifact.sha256.clone(), quick: check == Check::Quick }).await {
         Ok(state) => Ok(Some((state.nodes, state.needed))),
         Err(error) if error.code() == "NOT_FOUND" => Ok(Some((Vec::new(), 1))),
         Err(error) => Err(error.into()),
@@ -129,13 +143,18 @@ async fn nodes(client: &Client, artifact: &Artifact) -> Outcome<Option<(Vec<u64>
 
 async fn rows_of(client: &Client, bundle: &Stored) -> Outcome<Vec<Value>> {
     let mut rows = Vec::new();
+    let (state, check) = if is_held(client, bundle).await? {
+        ("FILES_MISSING".to_owned(), Check::EveryPiece)
+    } else {
+        (format!("{:?}", bundle.state).to_uppercase(), Check::Quick)
+    };
     for artifact in &bundle.artifacts {
-        let nodes = nodes(client, artifact).await?;
+        let nodes = nodes(client, artifact, check).await?;
         let nodes = nodes.map_or(Value::Null, |(nodes, _)| Value::List(nodes.into_iter().map(Value::number).collect()));
         rows.push(map([
             ("bundle", text(bundle.id.as_str())),
             ("version", text(bundle.version.as_ref().map(ToString::to_string).unwrap_or_default())),
-            ("state", text(format!("{:?}", bundle.state).to_uppercase())),
+            ("state", text(&state)),
             ("file", text(&artifact.name)),
             ("size", number(Some(artifact.size))),
             ("sha256", text(&artifact.sha256)),
@@ -148,8 +167,9 @@ async fn rows_of(client: &Client, bundle: &Stored) -> Outcome<Vec<Value>> {
 async fn verify(client: &Client, bundle: &Stored) -> Outcome {
     let mut lacking = Vec::new();
     for artifact in &bundle.artifacts {
-        match nodes(client, artifact).await? {
+        match nodes(client, artifact, Check::EveryPiece).await? {
             None => note(format!("{} is kept elsewhere: {}", artifact.name, artifact.url.as_deref().unwrap_or("no url"))),
+            Some((nodes, _)) if nodes.is_empty() => lacking.push(format!("{} is missing or incomplete", artifact.name)),
             Some((nodes, needed)) => {
                 note(format!("{} is whole on nodes {nodes:?}", artifact.name));
                 if nodes.len() < needed as usize {
@@ -158,7 +178,14 @@ async fn verify(client: &Client, bundle: &Stored) -> Outcome {
             }
         }
     }
-    if lacking.is_empty() { Ok(()) } else { Err(Failure::Refused(format!("NOT_AVAILABLE: {}", lacking.join(", ")))) }
+    if lacking.is_empty() && is_held(client, bundle).await? {
+        lacking.push("the bundle is held because a file was missing or corrupt".to_owned());
+    }
+    if lacking.is_empty() {
+        Ok(())
+    } else {
+        Err(Failure::Refused(format!("NOT_AVAILABLE: {}; see `tidegate explain files-missing`", lacking.join(", "))))
+    }
 }
 
 /// The file that is meant.

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use tidegate_client::{Client, Consistency};
-use tidegate_model::{Artifact, Bundle, Object, ObjectRef, ProductId, ReleaseId};
+use tidegate_model::{Artifact, Bundle, Object, ObjectRef, PAYLOADS, ProductId, ReleaseId};
 
-use super::bundle::{fetch, known, whole};
+use super::bundle::{Check, fetch, known, nodes, whole};
 use super::upload;
 use crate::exit::{Failure, Outcome};
 use crate::local_file::{LocalFile, hex};
@@ -32,7 +32,7 @@ pub async fn add(client: &Client, bundle: &mut Bundle, file: &LocalFile, count: 
         && whole(&known).eq(whole(bundle))
     {
         *bundle = Bundle { state: bundle.state, ..known };
-        return Ok(());
+        return regenerate_lost(client, bundle, file).await;
     }
     if count == 0 || !BYTES.contains(&file.size) {
         return Ok(());
@@ -43,6 +43,25 @@ pub async fn add(client: &Client, bundle: &mut Bundle, file: &LocalFile, count: 
         bundle.artifacts.extend(difference(client, &old, file).await?);
     }
     Ok(())
+}
+
+/// Generates the lost deltas of an existing bundle again.
+async fn regenerate_lost(client: &Client, bundle: &Bundle, file: &LocalFile) -> Outcome {
+    for delta in &bundle.artifacts {
+        let Some(sha256) = delta.base_sha256.clone() else { continue };
+        if is_missing(client, delta).await? {
+            let (name, url) = (sha256[..12].to_owned(), Some(format!("{PAYLOADS}{sha256}")));
+            let base = Artifact { name, sha256, url, base_sha256: None, ..delta.clone() };
+            if difference(client, &base, file).await?.is_none_or(|made| made.sha256 != delta.sha256) {
+                note(format!("warning: cannot regenerate the lost delta {}: devices download the full file", delta.name));
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn is_missing(client: &Client, artifact: &Artifact) -> Outcome<bool> {
+    Ok(nodes(client, artifact, Check::EveryPiece).await?.is_some_and(|(nodes, _)| nodes.is_empty()))
 }
 
 /// The files that devices run, as far as the cluster has them; what most have comes first.
@@ -68,7 +87,8 @@ async fn installed(client: &Client, product: &ProductId) -> Outcome<Vec<Artifact
     Ok(files)
 }
 
-async fn read(client: &Client, reference: &ObjectRef) -> Outcome<Option<Object>> {
+/// An object, if it exists.
+pub(super) async fn read(client: &Client, reference: &ObjectRef) -> Outcome<Option<Object>> {
     match client.get(reference, Consistency::Linearizable).await {
         Ok(read) => Ok(Some(read.value)),
         Err(error) if error.code() == "NOT_FOUND" => Ok(None),
@@ -83,7 +103,14 @@ async fn difference(client: &Client, old: &Artifact, file: &LocalFile) -> Outcom
     let own_name = file.name();
     let path = folder.path().join(format!("{own_name}.from-{}", &old.sha256[..12]));
     note(format!("making the difference to {}", old.name));
-    fetch(client, old, &before).await?;
+    match fetch(client, old, &before).await {
+        // A lost or recalled old version must not block the new one.
+        Err(Failure::Refused(reason)) => {
+            note(format!("warning: skipped the delta from {}: {reason}", old.name));
+            return Ok(None);
+        }
+        fetched => fetched?,
+    }
     let (into, size) = (path.clone(), file.size);
     let made = tokio::task::spawn_blocking(move || write(&before, &new, &into, size)).await;
     made.context("making a difference has panicked").and_then(|made| made).map_err(Failure::Local)?;

@@ -19,6 +19,7 @@ use crate::diagnosis::{Asked, Finding, Severity, of_cluster};
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, print_documents, text};
 use crate::settings::{NodeSettings, SettingsError};
+use crate::storage_diagnosis::of_storage;
 
 /// Longest wait for a connection.
 const CONNECT_MAX: Duration = Duration::from_secs(3);
@@ -39,6 +40,7 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
             }
             let tokens = client.tokens().await.ok().map(|answer| answer.tokens.len());
             findings.extend(of_cluster(&nodes, tokens, Timestamp::from_millis(Platform::system().clock.wall_ms())));
+            findings.extend(storage(global, &nodes).await);
             true
         }
         Err(error) => {
@@ -69,11 +71,33 @@ fn report(output: Output, findings: Vec<Finding>) {
     print_documents(output, rows, &[("", "severity"), ("about", "about"), ("found", "found"), ("what to do", "advice")]);
 }
 
+/// A client for one member, at its advertised address.
+fn client_of(global: &Global, member: &Member) -> Outcome<Client> {
+    let scheme = if global.endpoint.iter().any(|endpoint| endpoint.starts_with("https")) { "https" } else { "http" };
+    connect::client(&Global { endpoint: vec![format!("{scheme}://{}", member.admin_addr)], ..global.clone() })
+}
+
+/// Checks the file storage through every reachable node: each has its own bucket credentials.
+async fn storage(global: &Global, nodes: &[Asked]) -> Vec<Finding> {
+    let members = nodes.iter().filter(|node| node.status.is_ok()).map(|node| &node.member);
+    let ask = async |member: &Member| -> Outcome<_> { Ok(client_of(global, member)?.for_files().storage_status().await?) };
+    let (mut statuses, mut findings) = (Vec::new(), Vec::new());
+    for (member, answer) in members.clone().zip(futures_util::future::join_all(members.map(&ask)).await) {
+        match answer {
+            Ok(status) => statuses.push((member.id, status)),
+            Err(error) => {
+                let found = format!("cannot check the storage of node {}: {error}", member.id);
+                findings.push(Finding::warning("files", found, "older builds lack this check: tidegate explain upgrade"));
+            }
+        }
+    }
+    findings.extend(of_storage(&statuses));
+    findings
+}
+
 /// Asks a member at the addresses that it tells others.
 async fn ask(global: &Global, member: Member) -> Asked {
-    let scheme = if global.endpoint.iter().any(|endpoint| endpoint.starts_with("https")) { "https" } else { "http" };
-    let itself = Global { endpoint: vec![format!("{scheme}://{}", member.admin_addr)], ..global.clone() };
-    let status = match connect::client(&itself) {
+    let status = match client_of(global, &member) {
         Ok(client) => client.cluster_status().await.map_err(|error| error.to_string()),
         Err(failure) => Err(failure.to_string()),
     };

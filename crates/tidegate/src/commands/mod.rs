@@ -4,6 +4,7 @@ pub mod agent;
 pub mod apply;
 pub mod audit;
 pub mod backup;
+pub mod bucket;
 pub mod bundle;
 mod bundle_lock;
 pub mod check;

@@ -1,0 +1,165 @@
+//! The leader finds missing files, holds their bundles, and releases them when the files are back.
+//!
+//! Periodic scans and reports from other nodes only raise suspicion. A hold changes only after the leader has checked the file itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tidegate_controller::{FilePresence, missing_file_holds};
+use tidegate_model::{Artifact, Catalog, missing_files};
+use tidegate_payloads::Inventory;
+use tidegate_store::ContentId;
+use tokio::time::Instant;
+
+use super::limits::{BUCKET_SCAN_PAUSE, CHECKS_MAX, MONITOR_TICK};
+use super::{about, scan_pause, wanted};
+use crate::context::Context;
+use crate::limits::PAYLOAD_LOOK;
+use crate::refusal::AdminCallError;
+
+/// What this node has found out since it became the leader.
+#[derive(Default)]
+pub(super) struct Findings {
+    presence: BTreeMap<ContentId, FilePresence>,
+    /// Per file, the pieces that a node could not read from the bucket. They may have the right size and the wrong content.
+    suspects: BTreeMap<ContentId, BTreeSet<ContentId>>,
+    /// Of the last scan.
+    inventory: Arc<Inventory>,
+}
+
+impl Findings {
+    pub(super) fn presence_of(&self, artifact: &Artifact) -> Option<FilePresence> {
+        self.presence.get(&ContentId::parse(&artifact.sha256).filter(|_| artifact.is_kept())?).copied()
+    }
+
+    fn is_missing(&self, file: ContentId) -> bool {
+        self.presence.get(&file) == Some(&FilePresence::Missing)
+    }
+}
+
+/// Scans for missing files while this node leads, starting as soon as it does.
+pub(super) async fn run_monitor(context: Weak<Context>) {
+    let (mut due_at, mut synced_version) = (Instant::now(), None);
+    loop {
+        tokio::time::sleep(MONITOR_TICK).await;
+        let Some(context) = context.upgrade() else { return };
+        let version = Some(context.snapshots.load().state.config_version());
+        if !context.leads() {
+            *context.findings() = Findings::default();
+            due_at = Instant::now();
+        } else if Instant::now() >= due_at {
+            let pause = context.scan_files().await.inspect_err(|error| tracing::warn!(%error, "cannot scan for missing files"));
+            due_at = Instant::now() + pause.unwrap_or(BUCKET_SCAN_PAUSE);
+        } else if std::mem::replace(&mut synced_version, version) != version
+            && context.findings().presence.values().any(|presence| *presence == FilePresence::Missing)
+        {
+            // A held bundle may have been recalled, or its hold deleted.
+            context.check_files(&[]).await;
+        }
+    }
+}
+
+/// The files of all bundles that are held.
+pub(super) fn held_files(catalog: &Catalog) -> BTreeSet<ContentId> {
+    let artifacts = missing_files::held(catalog).flat_map(missing_files::required);
+    artifacts.filter_map(|artifact| ContentId::parse(&artifact.sha256)).collect()
+}
+
+impl Context {
+    pub(super) fn findings(&self) -> MutexGuard<'_, Findings> {
+        self.files.findings.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Compares the catalog with the storage, and returns the pause until the next scan.
+    pub(super) async fn scan_files(&self) -> Result<Duration, AdminCallError> {
+        let catalog = self.published()?.state.catalog().clone();
+        let (wanted, held, has_bucket) = (wanted(&catalog), held_files(&catalog), self.bucket().is_some());
+        let inventory = Arc::new(match self.inventory().await {
+            // Other nodes may have what this disk cannot show.
+            Err(_) if !has_bucket => Inventory::default(),
+            inventory => inventory?,
+        });
+        let doubtful: Vec<ContentId> = {
+            let mut findings = self.findings();
+            findings.presence.retain(|file, _| wanted.contains(file));
+            findings.suspects.retain(|file, _| wanted.contains(file));
+            findings.inventory = Arc::clone(&inventory);
+            let is_doubtful = |file: &ContentId| match (inventory.is_complete(*file), findings.is_missing(*file)) {
+                (true, false) => held.contains(file) && !findings.presence.contains_key(file),
+                (false, true) => !has_bucket,
+                (true, true) | (false, false) => true,
+            };
+            wanted.iter().copied().filter(is_doubtful).collect()
+        };
+        for files in doubtful.chunks(CHECKS_MAX) {
+            self.check_files(files).await;
+        }
+        self.check_files(&[]).await;
+        Ok(scan_pause(if has_bucket { BUCKET_SCAN_PAUSE } else { PAYLOAD_LOOK }, &inventory))
+    }
+
+    /// Checks the files that depend on a file or piece which a node could not read.
+    pub(super) async fn check_loss(&self, content: ContentId) {
+        let wanted = wanted(self.snapshots.load().state.catalog());
+        let inventory = Arc::clone(&self.findings().inventory);
+        // A file that the last scan did not see may contain any piece.
+        let may_contain = |file: &ContentId| inventory.list(*file).is_none_or(|list| list.pieces().contains(&content));
+        let mut files = if wanted.contains(&content) { vec![content] } else { wanted.into_iter().filter(may_contain).collect() };
+        files.retain(|file| !self.findings().is_missing(*file));
+        for files in files.chunks(CHECKS_MAX) {
+            for file in files {
+                self.findings().suspects.entry(*file).or_default().insert(content);
+            }
+            self.check_files(files).await;
+        }
+        // Waits for a concurrent check that has found the loss and is still writing the hold.
+        drop(self.files.checking.lock().await);
+    }
+
+    /// Checks an uploaded file, and the files of held bundles that were not checked yet: a hold ends only when all are present.
+    pub(super) async fn check_upload(&self, file: ContentId) {
+        let held = held_files(self.snapshots.load().state.catalog());
+        let unchecked = held.into_iter().filter(|other| *other != file && !self.findings().presence.contains_key(other));
+        let files: Vec<ContentId> = [file].into_iter().chain(unchecked).collect();
+        for files in files.chunks(CHECKS_MAX) {
+            self.check_files(files).await;
+        }
+    }
+
+    /// Looks for these files, and updates all holds.
+    async fn check_files(&self, files: &[ContentId]) {
+        let _one_at_a_time = self.files.checking.lock().await;
+        let results = join_all(files.iter().map(|file| self.look_for(*file))).await;
+        for (file, result) in files.iter().zip(results) {
+            let result = result.inspect_err(|error| tracing::warn!(%file, %error, "cannot check a file"));
+            let Ok(Some(presence)) = result else { continue };
+            let was_missing = self.findings().presence.insert(*file, presence) == Some(FilePresence::Missing);
+            match (presence, was_missing) {
+                (FilePresence::Missing, false) => tracing::error!(%file, "file is missing: see `tidegate explain files-missing`"),
+                (FilePresence::Present, true) => tracing::info!(%file, "a missing file is back"),
+                (FilePresence::Missing, true) | (FilePresence::Present, false) => {}
+            }
+        }
+        let commands = missing_file_holds(self.snapshots.load().state.catalog(), |file| self.findings().presence_of(file));
+        for command in commands {
+            if self.propose_steer(command).await.is_none() {
+                tracing::warn!("cannot update the holds of bundles with missing files; the next scan tries again");
+                return;
+            }
+        }
+    }
+
+    async fn look_for(&self, file: ContentId) -> Result<Option<FilePresence>, AdminCallError> {
+        let suspects = self.findings().suspects.get(&file).cloned().unwrap_or_default();
+        let presence = self.holders(about(file)).await?.presence();
+        if let (Some(bucket), Some(FilePresence::Present)) = (self.bucket(), presence)
+            && !bucket.are_intact(file, &suspects).await?
+        {
+            return Ok(Some(FilePresence::Missing));
+        }
+        self.findings().suspects.entry(file).or_default().retain(|piece| !suspects.contains(piece));
+        Ok(presence)
+    }
+}

@@ -125,3 +125,16 @@ fn versions_are_stored_in_the_form_of_their_scheme() {
     let mut older = Cluster::of_version(1);
     assert_eq!(older.apply(written()).result.unwrap_err().code, Code::InvalidObject);
 }
+
+#[test]
+fn audit_records_name_changed_objects_from_version_6_and_keep_their_wording_below() {
+    let products = |count: usize| (0..count).map(|number| product(&format!("p{number}"), VersionScheme::SemVer, None)).collect();
+    let mut cluster = Cluster::of_version(5);
+    assert_eq!(cluster.apply(products(2)).audit.action, "apply 2", "older builds hash this text");
+    cluster.raise(6);
+    assert_eq!(cluster.apply(products(2)).audit.action, "apply product p0, product p1");
+    assert_eq!(cluster.apply(products(3)).audit.action, "apply product p2");
+    let large = cluster.apply(products(100)).audit;
+    assert!(large.action.ends_with("product p10 and 89 more"), "{}", large.action);
+    assert_eq!(large.objects.len(), 97);
+}

@@ -12,10 +12,13 @@ use proptest::strategy::{BoxedStrategy, Strategy, ValueTree};
 use proptest::test_runner::TestRunner;
 use prost::Message;
 use prost::encoding::{decode_varint, encode_varint};
-use tidegate_model::{Cohort, Command, ControllerStep, Gate, Object, Product, Rollout, Spec, StepAction};
+use tidegate_model::{
+    Cohort, Command, ControllerStep, Gate, Object, Operation, OperationStatus, Principal, Product, RequestId, Rollout, Spec,
+    StepAction, Timestamp,
+};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_proto::types::v1 as wire;
-use tidegate_proto::{RecordReader, decode_entry, encode_entry, write_record};
+use tidegate_proto::{LogEntry, RecordReader, decode_entry, decode_log_entry, encode_entry, encode_operation, write_record};
 
 use crate::generators::{commands, objects};
 
@@ -107,6 +110,22 @@ fn entries_of_the_first_format_are_read() {
     for entry in &read {
         assert_eq!(decode_entry(0, &encode_entry(0, entry)).as_ref(), Ok(entry));
     }
+}
+
+#[test]
+fn operations_are_read() {
+    let statuses = [OperationStatus::Started, OperationStatus::Done, OperationStatus::Failed("NO_MEMBER".to_owned())];
+    let operations = statuses.map(|status| Operation {
+        proposed_at: Timestamp::from_secs(1_700_000_000),
+        principal: Principal::new("ops").unwrap(),
+        request_id: RequestId::new("q1").unwrap(),
+        action: "remove node 3".to_owned(),
+        status,
+    });
+    let messages = frozen("operations-v1", || operations.iter().map(|operation| encode_operation(0, operation)).collect());
+    let read: Vec<_> = messages.iter().map(|bytes| decode_log_entry(0, bytes).unwrap()).collect();
+    check_text("operations-v1", &read);
+    assert_eq!(read, operations.map(LogEntry::Operation));
 }
 
 /// Steps of the controller came later; a tagged pair of their own holds them.

@@ -3,9 +3,9 @@
 use sha2::{Digest, Sha256};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::types::v1 as types;
-use tonic::{Code, Request};
+use tonic::{Code, Request, Streaming};
 
-use crate::nodes::{Calls, config, free_port, product, ready, start};
+use crate::nodes::{Calls, DEADLINE, config, free_port, product, ready, start};
 
 fn with_token<T>(message: T, secret: &str) -> Request<T> {
     let mut request = Request::new(message);
@@ -62,5 +62,53 @@ async fn the_first_token_closes_the_door_and_the_last_one_opens_it() {
     assert_eq!(rows.len(), 3, "{rows:?}");
     assert!(rows.windows(2).all(|pair| pair[0].index > pair[1].index));
     drop((audits, calls));
+    node.shutdown().await;
+}
+
+/// The status code that a stream ends with.
+async fn end_of<T>(mut stream: Streaming<T>) -> Code {
+    loop {
+        match tokio::time::timeout(DEADLINE, stream.message()).await.expect("the stream ends") {
+            Ok(Some(_)) => {}
+            Ok(None) => return Code::Ok,
+            Err(status) => return status.code(),
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn streams_end_with_their_token_and_no_other() {
+    let folder = tempfile::tempdir().unwrap();
+    let port = free_port();
+    let node = start(config(1, folder.path(), port, &[("cluster.bootstrap", &format!("127.0.0.1:{port}"))])).await;
+    ready(&node).await;
+    let calls = Calls::to(&node).await;
+    let put = async |name, role, secret| calls.cluster().put_token(with_token(grant(name, role, secret), "s1")).await.unwrap();
+    let tail = async |secret| {
+        let mut audits = admin::audit_service_client::AuditServiceClient::new(calls.channel.clone());
+        audits.tail_audit(with_token(admin::TailAuditRequest::default(), secret)).await.unwrap().into_inner()
+    };
+
+    let anonymous = tail("none").await;
+    put("root", types::Role::Admin, "s1").await;
+    assert_eq!(end_of(anonymous).await, Code::Unauthenticated);
+    let mut unaffected = tail("s1").await;
+
+    for (role, secret, code) in
+        [(types::Role::Read, "s3", Code::Unauthenticated), (types::Role::Backup, "s2", Code::PermissionDenied)]
+    {
+        put("viewer", types::Role::Read, "s2").await;
+        let stream = tail("s2").await;
+        put("viewer", role, secret).await;
+        assert_eq!(end_of(stream).await, code);
+    }
+
+    put("second", types::Role::Admin, "s4").await;
+    let mut watches = admin::watch_service_client::WatchServiceClient::new(calls.channel.clone());
+    let watch = watches.watch(with_token(admin::WatchRequest::default(), "s4")).await.unwrap().into_inner();
+    let revoke = admin::RevokeTokenRequest { name: "second".into(), request_id: String::new() };
+    calls.cluster().revoke_token(with_token(revoke, "s4")).await.expect("a token can revoke itself");
+    assert_eq!(end_of(watch).await, Code::Unauthenticated);
+    while unaffected.message().await.unwrap().unwrap().row.unwrap().action != "revoke token second" {}
     node.shutdown().await;
 }

@@ -92,8 +92,17 @@ async fn receivers_hear_of_rollouts_and_devices_in_order_and_once() {
     status(&node, |_| true).await;
     calls.publish("r1").await;
     receiver.told(1).await;
-    calls.transition("r1", types::transition::Verb::Pause(types::Unit {})).await.unwrap();
-    receiver.told(2).await;
+    // A gate quotes device text in the same way as this reason.
+    let (verb, reason) = (Some(types::transition::Verb::Pause(types::Unit {})), Some("<!channel>\n".to_owned()));
+    let transition = Some(types::Transition { release: "r1".to_owned(), verb, reason, expected_version: None });
+    let mut rollouts = admin::rollout_service_client::RolloutServiceClient::new(calls.channel.clone());
+    rollouts
+        .transition_rollout_state(admin::TransitionRolloutStateRequest { transition, request_id: String::new() })
+        .await
+        .unwrap();
+    let paused: serde_json::Value = serde_json::from_str(&receiver.told(2).await[1].1).unwrap();
+    assert!(paused["data"]["text"].as_str().unwrap().ends_with(r"(&lt;!channel&gt;\n)"), "{paused}");
+    assert_eq!(paused["data"]["reason"], "<!channel>\n");
     let failed = InstallEvent {
         event_id: "e1".to_owned(),
         product: "os".to_owned(),

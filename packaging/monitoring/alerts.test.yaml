@@ -92,3 +92,26 @@ tests:
             exp_annotations:
               summary: The peer certificate of node-1 expires within three weeks
               action: replace the certificate files; they are reloaded within a second
+  - name: missing files raise one alert until they are back
+    interval: 1m
+    input_series:
+      - {series: 'tidegate_payload_files_missing{instance="node-1"}', values: 0 1x3 0x3}
+      - {series: 'tidegate_payload_files_missing{instance="node-2"}', values: 0 2x3 0x3}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: TidegateFilesMissing
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {summary: "Files are missing, and their bundles are not offered", action: tidegate explain files-missing}
+      - {eval_time: 6m, alertname: TidegateFilesMissing}
+  - name: only a lasting bucket failure raises an alert
+    interval: 1m
+    input_series:
+      - {series: 'tidegate_bucket_failing{instance="node-1"}', values: 0 0 0 1 0}
+      - {series: 'tidegate_bucket_failing{instance="node-2"}', values: 1x4}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: TidegateBucketFailing
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: node-2}
+            exp_annotations: {summary: node-2 cannot read the bucket, action: tidegate explain files-missing}

@@ -51,6 +51,20 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is nearly full"
           action: "tidegate explain disk-full"
+      - alert: TidegateFilesMissing
+        expr: max(tidegate_payload_files_missing) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Files are missing, and their bundles are not offered"
+          action: "tidegate explain files-missing"
+      - alert: TidegateBucketFailing
+        expr: tidegate_bucket_failing == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read the bucket"
+          action: "tidegate explain files-missing"
       - alert: TidegateClockWrong
         expr: tidegate_clock_alarm == 1
         for: 1m

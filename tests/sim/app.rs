@@ -9,6 +9,7 @@ use prost::Message as _;
 use sha2::{Digest as _, Sha256};
 use tidegate_consensus::{Application, Frozen, InstallError};
 use tidegate_machine::State;
+use tidegate_proto::LogEntry;
 use tidegate_proto::types::v1 as types;
 use tidegate_server::codec;
 use tidegate_server::published::SnapshotStore;
@@ -64,7 +65,7 @@ impl Application for Observed {
         }
         self.applied_index = index;
         let response = self.inner.apply(index, payload);
-        let (Ok(entry), Some(verdict)) = (codec::decode_entry(payload), verdict_of(&response)) else {
+        let (Ok(LogEntry::Command(entry)), Some(verdict)) = (codec::decode_entry(payload), verdict_of(&response)) else {
             self.world.violated(format!("node {} could not carry out index {index}", self.node));
             return response;
         };

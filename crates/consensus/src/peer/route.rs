@@ -3,6 +3,7 @@
 //! The store's uuid is part of both ends. A voter whose disk was wiped comes back with a new one: its calls do not match
 //! the membership, and calls meant for its old store do not match it. That keeps it from voting with an empty log.
 
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tidegate_platform::PeerIdentity;
@@ -176,10 +177,20 @@ fn check_certificate(member: &Member, certificate: Option<&PeerIdentity>) -> Res
     let Some(certificate) = certificate else { return Ok(()) };
     let host = host_of(&member.peer_addr);
     let by_id = format!("node-{}", member.id);
-    if certificate.names.iter().any(|name| name.eq_ignore_ascii_case(host) || *name == by_id) {
+    if certificate.names.iter().any(|name| matches_host(name, host) || *name == by_id) {
         return Ok(());
     }
     Err(RouteError::Certificate { node: member.id, names: certificate.names.clone(), wanted: format!("{host} or {by_id}") })
+}
+
+/// Matches a subject alternative name as TLS clients do: a leading `*` stands for exactly one label of a DNS name, and needs at
+/// least two labels after it.
+fn matches_host(name: &str, host: &str) -> bool {
+    let relative = host.strip_suffix('.').unwrap_or(host);
+    let Some(domain) = name.strip_prefix("*.") else { return name.trim_end_matches('.').eq_ignore_ascii_case(relative) };
+    let is_child =
+        relative.split_once('.').is_some_and(|(label, parent)| !label.is_empty() && parent.eq_ignore_ascii_case(domain));
+    is_child && domain.contains('.') && relative.parse::<IpAddr>().is_err()
 }
 
 /// `host` of `host:port`, without the brackets of an IPv6 address.
@@ -279,6 +290,27 @@ mod tests {
             gate.admit(Some(&route), Some(&with("host3")), Trust::Members),
             Err(RouteError::Certificate { node: 2, .. })
         ));
+    }
+
+    #[test]
+    fn a_wildcard_certificate_covers_one_label_of_a_dns_name() {
+        for (name, host, is_admitted) in [
+            ("*.fleet.default.svc", "fleet-1.fleet.default.svc", true),
+            ("*.Fleet.default.svc", "fleet-1.fleet.DEFAULT.svc.", true),
+            ("fleet-1.fleet.default.svc", "fleet-1.fleet.default.svc.", true),
+            ("*.fleet.default.svc", "fleet.default.svc", false),
+            ("*.fleet.default.svc", "fleet-1.other.default.svc", false),
+            ("*.default.svc", "fleet-1.fleet.default.svc", false),
+            ("fleet-*.fleet.default.svc", "fleet-1.fleet.default.svc", false),
+            ("*.svc", "fleet.svc", false),
+            ("*", "fleet", false),
+            ("*.0.0.2", "10.0.0.2", false),
+        ] {
+            let gate = gate(&[member(1, 11), Member { peer_addr: format!("{host}:7600"), ..member(2, 22) }]);
+            let route = identity(2, 22).route_to(&member(1, 11));
+            let certificate = PeerIdentity { names: vec![name.to_owned()] };
+            assert_eq!(gate.admit(Some(&route), Some(&certificate), Trust::Members).is_ok(), is_admitted, "{name} for {host}");
+        }
     }
 
     #[test]

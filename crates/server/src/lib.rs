@@ -15,6 +15,7 @@ pub mod auth;
 mod authorship;
 pub mod backup;
 mod beginning;
+mod bootstrap;
 pub mod caller;
 pub mod codec;
 pub mod command_versions;

@@ -38,6 +38,12 @@ impl Context {
                 members.push(member);
             }
         }
+        self.initialize_with(members).await
+    }
+
+    /// Forms both Raft groups from these members.
+    pub(crate) async fn initialize_with(&self, mut members: Vec<Member>) -> Result<Vec<Member>, Refusal> {
+        let handle = self.handle()?;
         members.sort();
         handle.initialize(members.clone()).await?;
         tracing::info!(voters = members.len(), "cluster initialized");

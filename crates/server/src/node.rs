@@ -17,14 +17,13 @@ use tidegate_process::{Listeners, Networks, Process, Shell, read_cup_keys, regis
 use tidegate_store::Journal;
 use tidegate_store::journal::JournalBounds;
 use tidegate_webhooks::Webhooks;
-use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::command_versions::CommandVersions;
 use crate::config::{Config, Tls};
 use crate::context::Context;
 use crate::failure::{Failure, StartFailure};
-use crate::limits::{BOOTSTRAP_PAUSE, DRAIN_WRITE_MAX, HANDOVER_WAIT_MAX, PEER_QUESTION_MAX, THREADS_WAIT_MAX, WAITING_NOTICE};
+use crate::limits::{DRAIN_WRITE_MAX, HANDOVER_WAIT_MAX, THREADS_WAIT_MAX};
 use crate::metrics::Metrics;
 use crate::peer_requests::PeerRequests;
 use crate::replicated_state::ReplicatedState;
@@ -257,8 +256,8 @@ impl Node {
     /// Starts what runs beside the listeners.
     fn spawn_upkeep(&self) {
         upkeep::start(&self.context);
-        let context = Arc::clone(&self.context);
-        self.context.platform.spawner.spawn("bootstrap", Box::pin(bootstrap(context, self.shell.stopping())));
+        let bootstrap = crate::bootstrap::run(Arc::downgrade(&self.context), self.shell.stopping());
+        self.context.platform.spawner.spawn("bootstrap", Box::pin(bootstrap));
     }
 
     /// What calls of this node share.
@@ -361,50 +360,4 @@ impl Process for Node {
     async fn shutdown(self) {
         Self::shutdown(self).await;
     }
-}
-
-/// Starts the cluster if this node is the first one named, and says what it waits for otherwise.
-async fn bootstrap(context: Arc<Context>, mut stopping: watch::Receiver<bool>) {
-    let weak = Arc::downgrade(&context);
-    drop(context);
-    let mut notice_at = Instant::now();
-    loop {
-        let Some(context) = weak.upgrade() else { return };
-        let Ok(handle) = context.handle() else { return };
-        if handle.status().is_member() {
-            return;
-        }
-        let peers = &context.config.bootstrap;
-        let is_first = peers.first() == Some(&context.config.peer_addr());
-        if is_first && all_answer(&context, peers).await {
-            match context.initialize(peers).await {
-                Ok(_) => return,
-                Err(refusal) => tracing::warn!(code = refusal.code(), "the cluster could not be initialized yet"),
-            }
-        }
-        if Instant::now() >= notice_at {
-            notice_at = Instant::now() + WAITING_NOTICE;
-            let waits_for = match (peers.is_empty(), is_first) {
-                (true, _) => "`cluster init` or `cluster join`",
-                (false, true) => "the other nodes of cluster.bootstrap",
-                (false, false) => "the first node of cluster.bootstrap",
-            };
-            tracing::info!(waits_for, "this node is in no cluster yet");
-        }
-        drop(context);
-        tokio::select! {
-            () = tokio::time::sleep(BOOTSTRAP_PAUSE) => {}
-            _ = stopping.wait_for(|is_stopping| *is_stopping) => return,
-        }
-    }
-}
-
-async fn all_answer(context: &Context, peers: &[String]) -> bool {
-    let Ok(handle) = context.handle() else { return false };
-    for peer in peers {
-        if handle.discover(peer, Instant::now() + PEER_QUESTION_MAX).await.is_err() {
-            return false;
-        }
-    }
-    true
 }

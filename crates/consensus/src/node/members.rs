@@ -13,7 +13,7 @@ use super::core::Core;
 use super::types::{CommittedLeaderId, Record, Types};
 use crate::cluster_members::Members;
 use crate::handle::ChangeError;
-use crate::limits::{PROBE_QUESTION_MAX, PROMOTE_LAG_MAX, RETIRED_MAX};
+use crate::limits::{PEER_CONNECT_MAX, PROBE_QUESTION_MAX, PROMOTE_LAG_MAX, RETIRED_MAX};
 use crate::runtime::Runtime;
 use crate::status::{Member, MemberKind};
 
@@ -46,10 +46,15 @@ impl<Rt: Runtime> Core<Rt> {
         let me = self.gate.identity().me.clone();
         check_members(&members, &me)?;
         // Two empty nodes would outvote one that has a state: that of a cluster restored or recovered in this epoch.
-        let deadline = Instant::now() + PROBE_QUESTION_MAX;
         for member in members.iter().filter(|member| member.id != me.id) {
-            if let Ok((_, true)) = self.identify(member.peer_addr.clone(), deadline).await {
-                return Err(ChangeError::AlreadyInitialized { node: member.id });
+            match self.identify(member.peer_addr.clone(), Instant::now() + PEER_CONNECT_MAX + PROBE_QUESTION_MAX).await {
+                Ok((found, true)) => return Err(ChangeError::AlreadyInitialized { node: found.id }),
+                Ok((found, false)) if found == *member => {}
+                // Silence, or another node's answer, does not show that this member is empty.
+                Ok(_) | Err(_) => {
+                    let rule = format!("node {} must be reachable at {}", member.id, member.peer_addr);
+                    return Err(ChangeError::InvalidMembers { rule });
+                }
             }
         }
         let nodes: BTreeMap<u64, Record> = members.into_iter().map(Record::of).collect();

@@ -98,6 +98,10 @@ pub const SHUTDOWN_MAX: Duration = Duration::from_secs(10);
 /// Calls in a row without an answer after which a link connects anew.
 pub const LINK_MISSES_MAX: u32 = 3;
 
+/// Minimum age at which a connection is replaced because calls on it fail. This bounds the DNS lookups and TLS handshakes with a peer
+/// that refuses every call.
+pub const LINK_RECONNECT_INTERVAL: Duration = Duration::from_millis(250);
+
 /// Interval of pings on a peer connection.
 pub const LINK_PING: Duration = Duration::from_millis(1_000);
 

@@ -3,11 +3,14 @@
 //! Replication, heartbeats, snapshots and calls each have a link of their own, so that none delays another. A network
 //! that swallows packets leaves connections that look alive: each call has its own limit, and after a few calls in a row
 //! without an answer the link connects anew rather than waiting for the system to notice.
+//!
+//! A healthy connection can also lead to the wrong process, if the peer's name resolved to an address that has changed hands.
+//! The link therefore replaces a connection on which a call failed. Every new connection resolves the name again.
 
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -18,10 +21,11 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use tidegate_platform::{Network, Spawner};
 use tidegate_proto::peer::v1::peer_service_client::PeerServiceClient;
 use tokio::sync::Mutex;
+use tokio::time::Instant;
 
 use crate::limits::{
-    LINK_GIVEN_UP, LINK_MISSES_MAX, LINK_PING, LINK_PING_TIMEOUT, PEER_CONNECT_MAX, PEER_MESSAGE_BYTES_MAX, PEER_STREAMS_MAX,
-    PEER_WINDOW_BYTES,
+    LINK_GIVEN_UP, LINK_MISSES_MAX, LINK_PING, LINK_PING_TIMEOUT, LINK_RECONNECT_INTERVAL, PEER_CONNECT_MAX,
+    PEER_MESSAGE_BYTES_MAX, PEER_STREAMS_MAX, PEER_WINDOW_BYTES,
 };
 
 /// A client of the peer protocol over one connection.
@@ -74,14 +78,21 @@ where
     }
 }
 
-/// See the module text.
+/// A lazily opened connection to one peer, which is replaced when it fails.
 pub(crate) struct Link {
     authority: String,
     origin: Uri,
     network: Arc<dyn Network>,
     tasks: Tasks,
-    connection: Mutex<Option<Pipe>>,
+    connection: Mutex<Option<Connection>>,
     misses: AtomicU32,
+    /// Whether a call has returned an error since the connection was opened.
+    has_failed: AtomicBool,
+}
+
+struct Connection {
+    pipe: Pipe,
+    opened_at: Instant,
 }
 
 impl Link {
@@ -96,23 +107,22 @@ impl Link {
             tasks: Tasks(spawner),
             connection: Mutex::new(None),
             misses: AtomicU32::new(0),
+            has_failed: AtomicBool::new(false),
         }
     }
 
     /// A client on the living connection, made now if there is none.
     pub(crate) async fn client(&self) -> Result<Client, CallError> {
         let mut connection = self.connection.lock().await;
-        if self.misses.load(Ordering::Relaxed) >= LINK_MISSES_MAX {
-            *connection = None;
-        }
-        let living = connection.as_ref().filter(|pipe| !pipe.0.is_closed()).cloned();
-        let pipe = match living {
-            Some(pipe) => pipe,
+        let pipe = match connection.as_ref().filter(|open| self.is_usable(open)) {
+            Some(open) => open.pipe.clone(),
             None => {
                 *connection = None;
                 self.misses.store(0, Ordering::Relaxed);
                 let pipe = self.connect().await.map_err(CallError::NotConnected)?;
-                connection.insert(pipe).clone()
+                self.has_failed.store(false, Ordering::Relaxed);
+                *connection = Some(Connection { pipe: pipe.clone(), opened_at: Instant::now() });
+                pipe
             }
         };
         Ok(PeerServiceClient::with_origin(pipe, self.origin.clone())
@@ -129,7 +139,8 @@ impl Link {
         let exchange = async {
             let connected = self.client().await?;
             client = Some(Attempt::new(self));
-            call(connected).await.map(tonic::Response::into_inner).map_err(CallError::of)
+            let response = call(connected).await.inspect_err(|_| self.has_failed.store(true, Ordering::Relaxed));
+            response.map(tonic::Response::into_inner).map_err(CallError::of)
         };
         let result = tokio::time::timeout(limit, exchange).await;
         let is_under_way = client.is_some();
@@ -149,6 +160,12 @@ impl Link {
     /// Forgets the connection: the next call makes a new one.
     pub(crate) fn distrust(&self) {
         self.misses.store(LINK_MISSES_MAX, Ordering::Relaxed);
+    }
+
+    fn is_usable(&self, connection: &Connection) -> bool {
+        let is_silent = self.misses.load(Ordering::Relaxed) >= LINK_MISSES_MAX;
+        let is_suspect = self.has_failed.load(Ordering::Relaxed) && connection.opened_at.elapsed() >= LINK_RECONNECT_INTERVAL;
+        !(connection.pipe.0.is_closed() || is_silent || is_suspect)
     }
 
     async fn connect(&self) -> std::io::Result<Pipe> {

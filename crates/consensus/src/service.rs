@@ -24,6 +24,7 @@ use crate::handle::{Handle, Port};
 use crate::limits;
 use crate::node::core::{Core, Shared, Slots};
 use crate::node::health::Health;
+use crate::node::installer::Installer;
 use crate::node::live_counters::LiveCounters;
 use crate::node::log::{Pending, RaftLog};
 use crate::node::machine::{Machine, Retired};
@@ -400,6 +401,7 @@ impl Startup {
             records: Arc::clone(&core.records),
             receiver: Arc::new(Receiver::new(files, Arc::clone(spawner))),
             asks: Arc::clone(&self.asks),
+            installer: Installer::new(core.raft.clone()),
             ask_slots: api::ask_slots(),
             random: Arc::clone(&self.platform.random),
             supported_version: self.settings.supported_version,

@@ -338,3 +338,64 @@ async fn a_heartbeat_of_an_older_build_is_answered() {
     assert!(matches!(beat(leader.term).await, wire::append_response::Result::Success(_)));
     assert!(matches!(beat(0).await, wire::append_response::Result::Higher(_)), "nobody follows a leader of before");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nodes_that_connected_to_the_wrong_peers_recover_when_the_names_are_corrected() {
+    let mut cluster = Cluster::led(Retention::production()).await;
+    for id in 1..=3 {
+        cluster.stop(id).await;
+    }
+    cluster.wires.redirect((1..=3).map(|id| (cluster.nodes[&id].port, cluster.nodes[&(id % 3 + 1)].port)));
+    for id in 1..=3 {
+        cluster.start(id).await;
+    }
+    let ask = async |from: u64| cluster.handle(from).ask(Target::Node(from % 3 + 1), numbered(0), in_secs(5)).await;
+    for id in 1..=3 {
+        assert_eq!(ask(id).await, Err(AskError::NotDelivered { reason: NotDelivered::Identity { node: id % 3 + 1 } }));
+        eventually("misdirected votes", 15, async || (cluster.handle(id).counters().peer_calls_refused > 2).then_some(())).await;
+    }
+    cluster.wires.redirect([]);
+    let proposed = cluster.propose(numbered(1)).await;
+    cluster.applied_everywhere(proposed.index, 15).await;
+    for id in 1..=3 {
+        eventually("an answer from the right peer", 15, async || ask(id).await.ok()).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cluster_is_initialized_only_when_every_member_answers_at_its_address() {
+    let cluster = Cluster::started(Retention::production(), [].into()).await;
+    let members = futures_util::future::join_all(cluster.nodes.values().map(|node| cluster.discover(node.port))).await;
+    cluster.wires.redirect([(cluster.nodes[&3].port, cluster.nodes[&2].port)]);
+    let refused = cluster.handle(1).initialize(members.clone()).await;
+    assert!(matches!(refused, Err(ChangeError::InvalidMembers { .. })), "{refused:?}");
+    cluster.wires.redirect([]);
+    cluster.handle(1).initialize(members).await.unwrap();
+}
+
+/// The first delayed acknowledgement commits an entry, which sends a commit notice to the other follower. That follower's delayed
+/// acknowledgement must not pass for the answer to the notice.
+#[tokio::test]
+async fn acknowledgements_from_before_a_read_do_not_confirm_it() {
+    let cluster = Cluster::led(Retention::production()).await;
+    let settled = cluster.propose(numbered(0)).await.index;
+    cluster.applied_everywhere(settled, 15).await;
+    let id = cluster.leader().await;
+    let (leader, followers) = (cluster.handle(id), [id % 3 + 1, (id + 1) % 3 + 1]);
+    for follower in followers {
+        cluster.wires.delay_responses(follower);
+    }
+    let proposed = leader.propose(numbered(1), Priority::Ordinary, in_secs(0) + Duration::from_millis(300)).await;
+    assert!(proposed.is_err(), "no acknowledgement has arrived");
+    cluster.wires.drop_requests(id);
+    let rounds = leader.counters().read_rounds;
+    let deliver = async {
+        // The read belongs to the round after the one that is running.
+        eventually("the next round", 15, async || (leader.counters().read_rounds > rounds).then_some(())).await;
+        cluster.wires.deliver_responses(followers[0]);
+        eventually("the commit", 15, async || (leader.status().applied_index > settled).then_some(())).await;
+        cluster.wires.deliver_responses(followers[1]);
+    };
+    let (read, _) = tokio::join!(leader.read_index(in_secs(2)), tokio::time::timeout_at(in_secs(2), deliver));
+    assert!(read.is_err(), "no follower received a request after the read began, yet it returned {read:?}");
+}

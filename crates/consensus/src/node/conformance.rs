@@ -7,9 +7,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
-use tidegate_platform::{SystemClock, TokioSpawner};
+use tidegate_platform::{Spawner, SystemClock, TokioSpawner};
 use tidegate_store::testing::FaultVfs;
-use tidegate_store::{ClusterId, DataDir, Identity, LogOptions, StoreUuid};
+use tidegate_store::{ClusterId, DataDir, Identity, LogOptions, LogWriter, StoreUuid};
 
 use super::live_counters::LiveCounters;
 use super::log::{Pending, RaftLog};
@@ -20,7 +20,7 @@ use crate::application::{Application, Frozen, InstallError};
 use crate::runtime::Production;
 
 /// Counts what it applies.
-struct Counter(u64);
+pub(super) struct Counter(pub(super) u64);
 
 impl Application for Counter {
     fn apply(&mut self, _index: u64, _payload: &[u8]) -> Bytes {
@@ -53,19 +53,24 @@ impl Frozen for Counter {
     }
 }
 
+/// An empty store in memory. The caller drives the log's writer.
+pub(super) fn empty_store(spawner: Arc<dyn Spawner>) -> (DataDir, RaftLog, LogWriter, SnapshotFiles) {
+    let mut home = DataDir::open(Arc::new(FaultVfs::new()), Path::new("/data")).unwrap();
+    let options = LogOptions::small();
+    let identity = Identity { cluster: ClusterId([1; 16]), node: 0, store: StoreUuid([2; 16]) };
+    home.initialize(identity, 1, 0, &options).unwrap();
+    let (log, writer) = home.open_log(0, &options).unwrap();
+    let log = RaftLog::new(log, Pending::new(Arc::new(SystemClock::new())));
+    let files = SnapshotFiles::new(home.open_snapshots(0).unwrap(), spawner, 1);
+    (home, log, writer, files)
+}
+
 struct Builder;
 
 impl StoreBuilder<Types<Production>, RaftLog, Machine, DataDir> for Builder {
     async fn build(&self) -> Result<(DataDir, RaftLog, Machine), StorageError<Types<Production>>> {
-        let spawner = Arc::new(TokioSpawner);
-        let mut home = DataDir::open(Arc::new(FaultVfs::new()), Path::new("/data")).unwrap();
-        let options = LogOptions::small();
-        let identity = Identity { cluster: ClusterId([1; 16]), node: 0, store: StoreUuid([2; 16]) };
-        home.initialize(identity, 1, 0, &options).unwrap();
-        let (log, writer) = home.open_log(0, &options).unwrap();
-        writer.spawn(&*spawner, Box::new(|ended| ended.unwrap()));
-        let log = RaftLog::new(log, Pending::new(Arc::new(SystemClock::new())));
-        let files = SnapshotFiles::new(home.open_snapshots(0).unwrap(), spawner, 1);
+        let (home, log, writer, files) = empty_store(Arc::new(TokioSpawner));
+        writer.spawn(&TokioSpawner, Box::new(|ended| ended.unwrap()));
         let (machine, _) = Machine::open(Box::new(Counter(0)), files, Arc::new(LiveCounters::default())).await.unwrap();
         Ok((home, log, machine))
     }

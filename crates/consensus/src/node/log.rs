@@ -1,8 +1,8 @@
 //! The store's log in the form that openraft wants.
 //!
 //! Order is everything: operations enter one queue in the order of the calls, take effect for readers at once, and are
-//! durable when their callback says so. Votes are awaited; appends report later; truncation and purge need no answer, for
-//! whatever is acknowledged after them is durable after them.
+//! durable when their callback says so. Votes and truncations are awaited; appends report later; a purge needs no answer, for
+//! whatever is acknowledged after it is durable after it.
 
 use std::fmt::Debug;
 use std::io;
@@ -138,6 +138,16 @@ impl RaftLog {
         self.log.submit_when_ready(op, done).await.map_err(io::Error::other)
     }
 
+    /// Returns when the operation is durable.
+    async fn submit_and_wait(&self, op: Op) -> io::Result<()> {
+        let (done, result) = oneshot::channel();
+        let done = move |outcome| {
+            let _ = done.send(outcome);
+        };
+        self.submit(op, done).await?;
+        result.await.map_err(|_| io::Error::other("the log's driver is gone"))?
+    }
+
     /// Puts an operation into the queue whose durability nobody waits for: a fault stops the log, and the next
     /// operation that somebody waits for reports it.
     async fn submit_unwatched(&self, op: Op) -> io::Result<()> {
@@ -198,9 +208,13 @@ impl<Rt: Runtime> RaftLogReader<Types<Rt>> for RaftLog {
         self.vote()
     }
 
-    /// Bounded by bytes: one message carries at most [`REPLICATION_BYTES_MAX`] of entries, and always at least one.
+    /// Bounded by bytes: one message carries at most [`REPLICATION_BYTES_MAX`] of entries, and at least one.
+    ///
+    /// Empty if `start` is purged: a closed replication task can still read (ADR 0002), and would send later entries as if they began there.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
-        self.read(start..end, REPLICATION_BYTES_MAX)
+        let entries = self.read(start..end, REPLICATION_BYTES_MAX)?;
+        let is_contiguous = entries.first().is_some_and(|first| first.log_id.index == start);
+        Ok(if is_contiguous { entries } else { Vec::new() })
     }
 
     async fn entries_stream<RB>(&mut self, range: RB) -> impl Stream<Item = Result<Entry, io::Error>> + Send
@@ -225,12 +239,7 @@ impl<Rt: Runtime> RaftLogStorage<Types<Rt>> for RaftLog {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        let (done, result) = oneshot::channel();
-        let done = move |outcome| {
-            let _ = done.send(outcome);
-        };
-        self.submit(Op::SaveVote(vote_to_disk(vote)), done).await?;
-        result.await.map_err(|_| io::Error::other("the log's driver is gone"))?
+        self.submit_and_wait(Op::SaveVote(vote_to_disk(vote))).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
@@ -258,7 +267,8 @@ impl<Rt: Runtime> RaftLogStorage<Types<Rt>> for RaftLog {
 
     async fn truncate_after(&mut self, last_log_id: Option<LogId>) -> Result<(), io::Error> {
         let from = last_log_id.map_or(0, |last| last.index + 1);
-        self.submit_unwatched(Op::Truncate { from }).await
+        // A snapshot may be installed next, outside this queue. After a crash it must not lie beside entries that contradict it.
+        self.submit_and_wait(Op::Truncate { from }).await
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {

@@ -9,10 +9,13 @@ pub(crate) mod blocking;
 mod conformance;
 pub(crate) mod core;
 pub(crate) mod health;
+pub(crate) mod installer;
 pub(crate) mod live_counters;
 pub(crate) mod log;
 pub(crate) mod machine;
 pub(crate) mod members;
+#[cfg(test)]
+mod races;
 pub(crate) mod record;
 pub(crate) mod rounds;
 pub(crate) mod snapshot;

@@ -21,6 +21,7 @@ use crate::ask::{AskHandler, AskRefused};
 use crate::codec::{CodecError, entry_in, log_id_in, log_id_out, member_out, uuid_bytes, vote_in, vote_out};
 use crate::freshness::peer_clocks::PeerClocks;
 use crate::limits::{ASK_BYTES_MAX, ASKS_IN_FLIGHT_MAX};
+use crate::node::installer::Installer;
 use crate::node::machine::Machine;
 use crate::node::record::MemberRecords;
 use crate::node::rounds::{Confirmation, Rounds};
@@ -35,6 +36,7 @@ pub(crate) struct Api<Rt: Runtime> {
     pub(crate) peer_clocks: Arc<PeerClocks>,
     pub(crate) records: Arc<MemberRecords<Rt>>,
     pub(crate) receiver: Arc<Receiver>,
+    pub(crate) installer: Installer<Rt>,
     pub(crate) asks: Arc<dyn AskHandler>,
     pub(crate) ask_slots: Semaphore,
     pub(crate) random: Arc<dyn Random>,
@@ -222,8 +224,8 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
             metrics.local_committed
         };
         let snapshot = self.receiver.receive(begin, vote, committed, &mut pieces).await?;
-        let answer = Rt::scope(self.seed(), self.raft.install_full_snapshot(vote, snapshot)).await.map_err(stopped)?;
-        Ok(Response::new(wire::InstallSnapshotResponse { ballot: Some(vote_out(&answer.vote)) }))
+        let own_vote = Rt::scope(self.seed(), self.installer.install(vote, snapshot)).await.map_err(stopped)?;
+        Ok(Response::new(wire::InstallSnapshotResponse { ballot: Some(vote_out(&own_vote)) }))
     }
 
     async fn read_index(&self, request: Request<wire::ReadIndexRequest>) -> Result<Response<wire::ReadIndexResponse>, Status> {

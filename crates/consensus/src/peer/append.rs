@@ -1,8 +1,8 @@
 //! Log replication as one pipelined stream: requests go out without waiting for answers, up to a bound, and answers come
 //! back in order.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt, stream};
@@ -17,7 +17,7 @@ use super::link::CallError;
 use super::peers::{Peer, malformed, unreachable};
 use crate::codec::{CodecError, entry_out, log_id_in, log_id_out, vote_in, vote_out};
 use crate::limits::{APPEND_STALL_MAX, APPENDS_IN_FLIGHT_MAX};
-use crate::node::types::Types;
+use crate::node::types::{LogId, Types};
 use crate::runtime::Runtime;
 
 type Item<Rt> = Result<StreamAppendResult<Types<Rt>>, RPCError<Types<Rt>>>;
@@ -25,7 +25,23 @@ type Item<Rt> = Result<StreamAppendResult<Types<Rt>>, RPCError<Types<Rt>>>;
 /// What is under way on one stream.
 struct Window {
     room: Semaphore,
-    unanswered: AtomicUsize,
+    /// The log id at which each unanswered request ends, oldest first.
+    unanswered: Mutex<VecDeque<Option<LogId>>>,
+}
+
+impl Window {
+    fn unanswered(&self) -> MutexGuard<'_, VecDeque<Option<LogId>>> {
+        self.unanswered.lock().expect("no panic happens under this lock")
+    }
+
+    /// Whether openraft would take an acknowledgement of `matched` for the answer to a request that is still in flight.
+    ///
+    /// openraft pairs the two by log id, and a commit notice ends at the same id as the request before it. A delayed
+    /// acknowledgement would count as contact at the notice's later send time, with which a deposed leader could confirm a read
+    /// (ADR 0002). Requests are made on the consensus thread too, so none can be added before openraft sees the result.
+    fn is_ambiguous(&self, matched: Option<LogId>) -> bool {
+        self.unanswered().front().is_some_and(|last| *last <= matched)
+    }
 }
 
 /// Opens the stream and returns its answers. It ends after the first conflict, higher ballot or error.
@@ -39,7 +55,7 @@ where
     S: Stream<Item = AppendEntriesRequest<Types<Rt>>> + Send + Unpin + 'static,
 {
     use wire::stream_append_request::Message;
-    let window = Arc::new(Window { room: Semaphore::new(APPENDS_IN_FLIGHT_MAX), unanswered: AtomicUsize::new(0) });
+    let window = Arc::new(Window { room: Semaphore::new(APPENDS_IN_FLIGHT_MAX), unanswered: Mutex::default() });
     let open = wire::StreamAppendRequest { message: route.map(Message::Open) };
     let mut requests = Box::pin(bounded(coalesce_commits::<Rt, S>(input, urgency, appended), Arc::clone(&window)));
     // openraft puts its pause after a failure into the input, so the first request is awaited before connecting: a peer
@@ -55,14 +71,14 @@ where
 }
 
 /// Passes requests on while there is room in the window.
-fn bounded<T: Send + 'static, S>(input: S, window: Arc<Window>) -> impl Stream<Item = T> + Send + 'static
+fn bounded<Rt: Runtime, S>(input: S, window: Arc<Window>) -> impl Stream<Item = S::Item> + Send + 'static
 where
-    S: Stream<Item = T> + Send + Unpin + 'static,
+    S: Stream<Item = AppendEntriesRequest<Types<Rt>>> + Send + Unpin + 'static,
 {
     stream::unfold((input, window), |(mut input, window)| async move {
         window.room.acquire().await.ok()?.forget();
         let request = input.next().await?;
-        window.unanswered.fetch_add(1, Ordering::Relaxed);
+        window.unanswered().push_back(request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id));
         Some((request, (input, window)))
     })
 }
@@ -74,16 +90,20 @@ fn answers<'s, Rt: Runtime>(
 ) -> BoxStream<'s, Item<Rt>> {
     Box::pin(stream::unfold(Some((peer, incoming, window)), |state| async move {
         let (peer, mut incoming, window) = state?;
-        let item = match next_answer(&mut incoming, &window).await {
-            Ok(None) => return None,
-            Ok(Some(response)) => {
-                window.unanswered.fetch_sub(1, Ordering::Relaxed);
-                window.room.add_permits(1);
-                result_in(response).map_err(|error| malformed(&error))
-            }
-            Err(error) => {
-                peer.replication.distrust();
-                Err(RPCError::Network(NetworkError::new(&error)))
+        let item = loop {
+            let response = match next_answer(&mut incoming, &window).await {
+                Ok(response) => response?,
+                Err(error) => {
+                    peer.replication.distrust();
+                    break Err(RPCError::Network(NetworkError::new(&error)));
+                }
+            };
+            window.unanswered().pop_front();
+            window.room.add_permits(1);
+            match result_in::<Rt>(response) {
+                // The next answer acknowledges the same entries.
+                Ok(Ok(matched)) if window.is_ambiguous(matched) => {}
+                result => break result.map_err(|error| malformed(&error)),
             }
         };
         let goes_on = matches!(item, Ok(Ok(_)));
@@ -102,7 +122,7 @@ async fn next_answer(
         match tokio::time::timeout(look, incoming.message()).await {
             Ok(Ok(response)) => return Ok(response),
             Ok(Err(status)) => return Err(CallError::Broken(status)),
-            Err(_) if window.unanswered.load(Ordering::Relaxed) == 0 => silent = Duration::ZERO,
+            Err(_) if window.unanswered().is_empty() => silent = Duration::ZERO,
             Err(_) => {
                 silent += look;
                 if silent >= APPEND_STALL_MAX {

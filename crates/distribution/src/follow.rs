@@ -141,7 +141,8 @@ impl<S: Sink> Following<S> {
         }
     }
 
-    /// One stream, until it breaks, or until the upstream has lagged for `stay` and there is another.
+    /// One stream, until it breaks, or until the upstream has lagged for `stay`. Even the only upstream is left then: its name
+    /// may resolve to a healthy node by now.
     async fn session(&mut self, number: usize, taken_in_within: Duration, stay: Duration, ages: &mut Ages) -> StreamError {
         let mut session = match tokio::time::timeout(taken_in_within, self.open(number)).await {
             Ok(Ok(session)) => session,
@@ -167,7 +168,7 @@ impl<S: Sink> Following<S> {
                         if let Err(broken) = self.take(&mut session, message, ages).await {
                             return broken;
                         }
-                        if self.is_left(ages, stay) {
+                        if ages.lagging_since.is_some_and(|since| since.elapsed() >= stay) {
                             return StreamError::Lagging { age_max: lagging_age(self.freshness.max_staleness()) };
                         }
                     }
@@ -203,11 +204,6 @@ impl<S: Sink> Following<S> {
         if session.questions.try_send(probe).is_ok() {
             session.probes.insert(nonce, asked);
         }
-    }
-
-    /// Whether an upstream that says this about its age is left for another.
-    fn is_left(&self, ages: &Ages, stay: Duration) -> bool {
-        self.upstreams.addresses.len() > 1 && ages.lagging_since.is_some_and(|since| since.elapsed() >= stay)
     }
 
     /// Takes one message in and hands over what it brought, and notes what an answer says about the upstream's age.

@@ -59,6 +59,8 @@ pub const BACK_OFF_MIN: Duration = Duration::from_millis(250);
 pub const BACK_OFF_MAX: Duration = Duration::from_secs(5);
 /// Longest time in which an upstream has to take in what devices told. A node looks for a leader for five seconds.
 pub const REPORT_WAIT_MAX: Duration = Duration::from_secs(8);
+/// Age at which the connection for reports and files is replaced, so that it follows changes of the upstream's DNS record.
+pub const REPORT_CONNECTION_AGE_MAX: Duration = Duration::from_secs(30);
 /// How often an idle connection is asked whether it lives.
 pub const PING_INTERVAL: Duration = Duration::from_secs(5);
 /// How long it may take to answer; then the connection counts as lost.

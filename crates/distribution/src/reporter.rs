@@ -6,10 +6,11 @@ use tidegate_proto::edge::v1::{
     ReportRequest, ReportResponse,
 };
 use tokio::sync::Mutex;
+use tokio::time::Instant;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
-use crate::limits::REPORT_WAIT_MAX;
+use crate::limits::{REPORT_CONNECTION_AGE_MAX, REPORT_WAIT_MAX};
 use crate::upstream::{StreamError, Upstreams};
 
 /// Why nobody took a report in.
@@ -46,7 +47,8 @@ fn found<T>(result: Result<T, ReportError>) -> Result<Option<T>, ReportError> {
 /// The upstream that took in what was reported last, as long as it does.
 struct Current {
     number: usize,
-    client: Option<SnapshotServiceClient<Channel>>,
+    /// The connection, and when the name was last resolved.
+    client: Option<(SnapshotServiceClient<Channel>, Instant)>,
 }
 
 /// See the module text.
@@ -135,10 +137,16 @@ impl Reporter {
     async fn client(&self) -> Result<(usize, SnapshotServiceClient<Channel>), (usize, StreamError)> {
         let mut current = self.current.lock().await;
         let number = current.number;
-        if current.client.is_none() {
-            current.client = Some(self.upstreams.connect(number).await.map_err(|error| (number, error))?);
-        }
-        Ok((number, current.client.clone().expect("it is there, or was made just now")))
+        let client = match &current.client {
+            Some((client, resolved_at)) if resolved_at.elapsed() < REPORT_CONNECTION_AGE_MAX => {
+                return Ok((number, client.clone()));
+            }
+            // A DNS outage must not cost a working connection.
+            Some((client, _)) => self.upstreams.connect(number).await.unwrap_or_else(|_| client.clone()),
+            None => self.upstreams.connect(number).await.map_err(|error| (number, error))?,
+        };
+        current.client = Some((client.clone(), Instant::now()));
+        Ok((number, client))
     }
 
     /// Goes to the next upstream, unless somebody has.

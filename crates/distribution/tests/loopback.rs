@@ -15,7 +15,8 @@ use tidegate_model::{
     Bundle, BundleId, BundleState, Catalog, CatalogChange, Created, Hold, HoldId, HoldKind, HoldScope, Object, Principal,
     ProductId, Requirement, Stored, Timestamp,
 };
-use tidegate_platform::{Freshness, Platform, Spawner, SystemClock, TcpNetwork};
+use tidegate_platform::net::NetFuture;
+use tidegate_platform::{Freshness, Io, Listener, Network, Platform, Spawner, SystemClock, TcpNetwork};
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::snapshot_service_server::SnapshotServiceServer;
 use tidegate_proto::edge::v1::{
@@ -242,16 +243,21 @@ struct Follower {
 }
 
 fn follow(addresses: &[SocketAddr], cluster_id: Option<u128>, products: &[&str]) -> Follower {
+    let addresses = addresses.iter().map(ToString::to_string).collect();
+    follow_upstreams(
+        Upstreams { network: Arc::new(TcpNetwork), addresses, authorization: Authorization::default() },
+        cluster_id,
+        products,
+    )
+}
+
+fn follow_upstreams(upstreams: Upstreams, cluster_id: Option<u128>, products: &[&str]) -> Follower {
     let platform = Platform::system();
     let freshness = Freshness::new(Arc::new(SystemClock::new()), Duration::from_secs(5));
     let scope = Scope::of(products.iter().map(|id| ProductId::new(id).unwrap()).collect::<BTreeSet<_>>());
     let (held, (sender, notes)) = (Arc::default(), watch::channel(Vec::new()));
     let following = Following {
-        upstreams: Upstreams {
-            network: Arc::new(TcpNetwork),
-            addresses: addresses.iter().map(ToString::to_string).collect(),
-            authorization: Authorization::default(),
-        },
+        upstreams,
         platform,
         replica: Replica::new(scope, cluster_id),
         freshness: freshness.clone(),
@@ -496,4 +502,60 @@ async fn followers_beyond_the_bound_are_refused() {
     let mut follower = follow(&[served.address], None, &[]);
     follower.hears("the refusal", |note| *note == Note::Lost).await;
     assert!(follower.held.lock().unwrap().is_none());
+}
+
+/// A network on which every name resolves to the address that the test has set, if any.
+#[derive(Clone, Default)]
+struct Dns(Arc<Mutex<Option<SocketAddr>>>);
+
+impl Dns {
+    fn resolve_to(&self, served: Option<&Served>) {
+        *self.0.lock().unwrap() = served.map(|served| served.address);
+    }
+
+    fn upstreams(&self) -> Upstreams {
+        Upstreams {
+            network: Arc::new(self.clone()),
+            addresses: vec!["fleet:7500".to_owned()],
+            authorization: Authorization::default(),
+        }
+    }
+}
+
+impl Network for Dns {
+    fn connect<'a>(&'a self, _: &'a str) -> NetFuture<'a, Box<dyn Io>> {
+        let address = *self.0.lock().unwrap();
+        Box::pin(async move { TcpNetwork.connect(&address.ok_or(std::io::ErrorKind::NotFound)?.to_string()).await })
+    }
+
+    fn listen(&self, address: SocketAddr) -> NetFuture<'_, Box<dyn Listener>> {
+        TcpNetwork.listen(address)
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_name_of_the_only_upstream_is_resolved_again_while_it_lags() {
+    let (lagging, dns) = (Book::new(7, 1), Dns::default());
+    *lagging.staleness.lock().unwrap() = None;
+    let (old, new) = (serve(&lagging).await, serve(&Book::new(7, 1)).await);
+    dns.resolve_to(Some(&old));
+    let mut follower = follow_upstreams(dns.upstreams(), None, &[]);
+    follower.hears("an answer without a proof", |note| *note == Note::Proven(false)).await;
+    dns.resolve_to(Some(&new));
+    follower.hears("a proof", |note| *note == Note::Proven(true)).await;
+}
+
+#[tokio::test]
+async fn reports_follow_a_changed_name_and_survive_a_dns_outage() {
+    let (wrong, dns) = (Book::new(8, 1), Dns::default());
+    *wrong.reports.lock().unwrap() = Code::NotFound;
+    let (old, new) = (serve(&wrong).await, serve(&Book::new(7, 1)).await);
+    let reporter = Reporter::new(dns.upstreams());
+    for (record, expected) in [(Some(&old), Err(ReportError::NotFound)), (Some(&new), Ok(())), (None, Ok(()))] {
+        dns.resolve_to(record);
+        assert_eq!(reporter.report(&ReportRequest::default()).await.map(drop), expected);
+        tokio::time::pause();
+        tokio::time::advance(tidegate_distribution::limits::REPORT_CONNECTION_AGE_MAX).await;
+        tokio::time::resume();
+    }
 }

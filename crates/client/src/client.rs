@@ -12,7 +12,7 @@ use tidegate_model::RequestId;
 use tidegate_platform::{Clock, Network, Platform, Random};
 use tokio::time::Instant;
 use tonic::transport::Channel;
-use tonic::{Request, Response, Status};
+use tonic::{Code, Request, Response, Status};
 
 use crate::error::{Attempt, Error, Verdict, is_settling, judge};
 use crate::limits;
@@ -163,7 +163,11 @@ impl Client {
             Kind::Once => left,
         };
         let sent = send(channel, self.dressed(message.clone(), wait));
-        match tokio::time::timeout(wait, sent).await {
+        let outcome = tokio::time::timeout(wait, sent).await;
+        if matches!(&outcome, Ok(Err(status)) if may_be_misdirected(status)) {
+            pool.forget(pooled);
+        }
+        match outcome {
             Ok(Ok(response)) => {
                 pool.prefer(pooled);
                 Some(Ok(response.into_inner()))
@@ -271,6 +275,12 @@ impl Progress<'_> {
             _ => Error::Unreachable(std::mem::take(&mut self.failures)), // A read, or nothing was ever sent.
         }
     }
+}
+
+/// Whether a stale DNS record could explain this answer: it is what a node outside the cluster, another cluster or another service
+/// would say. The next attempt then resolves the name again.
+fn may_be_misdirected(status: &Status) -> bool {
+    matches!(status.code(), Code::Unavailable | Code::Unauthenticated | Code::Unimplemented)
 }
 
 /// Full jitter: anything from nothing to `pause`.

@@ -310,3 +310,20 @@ async fn ready_means_every_node() {
     let error = client.wait_ready(Duration::from_millis(50)).await.unwrap_err();
     assert!(error.to_string().contains("http://b:1: answers, but is not ready"), "{error}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_name_that_led_to_the_wrong_process_is_resolved_again() {
+    for (code, name) in
+        [(Code::Unavailable, "NOT_READY"), (Code::Unauthenticated, "UNAUTHENTICATED"), (Code::Unimplemented, "UNIMPLEMENTED")]
+    {
+        let net = Net::default();
+        let wrong = net.up("a");
+        for _ in 0..100 {
+            wrong.then(refused(code, name));
+        }
+        let client = client(&net, &["a"]);
+        client.cluster_status().await.unwrap_err();
+        net.up("a").then(status());
+        assert_eq!(client.cluster_status().await.expect(name).node, 2);
+    }
+}

@@ -18,7 +18,7 @@ use tidegate_harness::small_disk::{FileSystem, SmallDisk};
 use tidegate_platform::{Platform, TcpNetwork};
 
 use crate::network::namespaces::{self, Namespaces};
-use crate::network::{Host, Network};
+use crate::network::{Host, Network, dns};
 
 /// Size of a node's disk, where it has one of its own: room for everything that a run writes, and quickly filled.
 const DISK_MIB: u64 = 192;
@@ -90,7 +90,7 @@ impl Cluster {
         let network = if plan.has_namespaces {
             for host in 1..=hosts {
                 let [device, admin, peer] = [7_400, 7_500, 7_600].map(|port| namespaces::address(host, port).to_string());
-                addresses.insert(host, Addresses { device, admin, peer_proxy: peer.clone(), peer });
+                addresses.insert(host, Addresses { device, admin, peer_proxy: format!("{}:7600", dns::name(host)), peer });
             }
             Network::Namespaces(Namespaces::create(hosts, plan.seed)?)
         } else {
@@ -124,7 +124,7 @@ impl Cluster {
         for host in 1..=cluster.plan.nodes {
             cluster.add_node(host, &bootstrap);
         }
-        let upstream = cluster.endpoints(0).join(",");
+        let upstream = cluster.upstreams().join(",");
         let first = cluster.plan.node_hosts() + 1;
         cluster.add_edge(first, &upstream);
         let upstream = cluster.edges[&first].endpoint();
@@ -247,9 +247,12 @@ impl Cluster {
         &self.places[usize::from(host) - 1]
     }
 
-    /// Admin endpoints of all hosts that nodes can be on, beginning with the given one.
-    fn endpoints(&self, first: usize) -> Vec<String> {
-        endpoints(&self.places, first)
+    /// Admin endpoints of all hosts that nodes can be on, by name where there are names.
+    fn upstreams(&self) -> Vec<String> {
+        match self.network.dns() {
+            Some(_) => (1..=self.plan.node_hosts()).map(|host| format!("http://{}:7500", dns::name(host))).collect(),
+            None => endpoints(&self.places, 0),
+        }
     }
 
     /// Where the node of this host talks to others.

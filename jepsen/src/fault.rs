@@ -58,6 +58,8 @@ pub enum Fault {
     Upgrade,
     /// Edges are killed and started again.
     Edges,
+    /// All nodes restart while each one's name resolves to another one, as when pods come back on each other's addresses.
+    StaleDns,
 }
 
 /// Whom a fault chooses, among those that it could happen to.
@@ -111,7 +113,7 @@ impl Fault {
             // Shorter than an election, too: who forgets its vote can give it twice.
             Self::Kill => (50, 8_000),
             Self::PowerLoss => (100, 4_000),
-            Self::Votes => (5_000, 9_000),
+            Self::Votes | Self::StaleDns => (5_000, 9_000),
             // A stopped leader has to be away for longer than the others wait.
             Self::Stop => (500, 12_000),
             Self::DiskFull => (8_000, 15_000),

@@ -300,6 +300,7 @@ impl Nemesis {
             | Fault::DiskFull
             | Fault::DiskSlow
             | Fault::DiskFailing
+            | Fault::StaleDns
             | Fault::Membership => active.hosts.clone(),
             _ => Vec::new(),
         };

@@ -5,6 +5,7 @@
 //! drops and delays packets as a network does: see [`namespaces`]. Without them everything is on loopback, with a proxy of
 //! TCP streams before every peer listener; then links between clients and nodes are always good.
 
+pub mod dns;
 pub mod namespaces;
 mod switch;
 
@@ -62,6 +63,15 @@ pub enum Network {
 }
 
 impl Network {
+    /// The DNS records. On loopback there are none.
+    #[must_use]
+    pub fn dns(&self) -> Option<&dns::Dns> {
+        match self {
+            Self::Namespaces(namespaces) => Some(&namespaces.dns),
+            Self::Loopback(_) => None,
+        }
+    }
+
     /// Sets all links at once; those that are not named are good.
     pub fn set(&self, conditions: &Conditions) {
         match self {

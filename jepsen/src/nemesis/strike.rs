@@ -43,6 +43,7 @@ impl Nemesis {
                 let (nodes, edges) = (self.cluster.node_hosts(), self.cluster.edge_hosts());
                 active.conditions = links::conditions(step.fault, active.hosts[0], &nodes, &edges, step.dice);
             }
+            Fault::StaleDns => self.strike_dns(&mut active)?,
             Fault::ClockStep | Fault::ClockDrift => self.strike_clock(step, active.hosts[0]),
             Fault::DiskSlow | Fault::DiskFailing | Fault::DiskFull | Fault::PowerLoss => self.strike_disks(&mut active)?,
             Fault::Kill | Fault::CrashLoop | Fault::Stop | Fault::Edges => self.strike_processes(&mut active),
@@ -51,6 +52,22 @@ impl Nemesis {
             }
         }
         Ok(active)
+    }
+
+    fn strike_dns(&mut self, active: &mut Active) -> Result<(), Skipped> {
+        self.require_stable_names()?;
+        active.hosts = self.cluster.node_hosts();
+        let dns = self.cluster.network.dns().ok_or("hosts have no names on loopback")?;
+        dns.rotate(&active.hosts).map_err(|error| error.to_string())?;
+        active.hosts.iter().for_each(|host| self.kill(*host, Fault::StaleDns));
+        self.starting.extend(&active.hosts);
+        Ok(())
+    }
+
+    /// A replacement joins whichever node its name resolves to, and two rotations would undo each other.
+    fn require_stable_names(&self) -> Result<(), Skipped> {
+        let is_changing = self.active.values().any(|one| matches!(one.step.fault, Fault::StaleDns | Fault::Membership));
+        if is_changing { Err("names or members are being changed already".to_owned()) } else { Ok(()) }
     }
 
     fn strike_clock(&mut self, step: Step, host: Host) {
@@ -120,6 +137,7 @@ impl Nemesis {
                 }));
             }
             Fault::Membership => {
+                self.require_stable_names()?;
                 let replacement = Replacement::begin(&mut self.cluster, first)?;
                 self.starting.insert(replacement.newcomer);
                 active.hosts.push(replacement.newcomer);
@@ -199,6 +217,10 @@ impl Nemesis {
                         }
                     }
                 }
+            }
+            Fault::StaleDns => {
+                let dns = self.cluster.network.dns().expect("the fault began, so there are names");
+                dns.rotate(&[]).expect("overwriting a file in memory needs no space");
             }
             Fault::Edges => {
                 for host in &hosts {

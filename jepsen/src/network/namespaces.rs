@@ -10,6 +10,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, ensure};
 use tun_rs::DeviceBuilder;
 
+use super::dns::Dns;
 use super::switch::Switch;
 use super::{Conditions, Host};
 
@@ -25,6 +26,7 @@ const ENTER: &str = "mount -t tmpfs tmpfs /run && mkdir /run/netns && ip link se
 /// Connected hosts.
 pub struct Namespaces {
     switch: Arc<Switch>,
+    pub(super) dns: Dns,
 }
 
 /// Whether this process runs in namespaces of its own.
@@ -108,7 +110,7 @@ impl Namespaces {
             ip(&[inside, &["link", "set", &device, "up"]].concat())?;
             ports.push(port);
         }
-        Ok(Self { switch: Switch::start(ports, seed) })
+        Ok(Self { switch: Switch::start(ports, seed), dns: Dns::mount(hosts)? })
     }
 
     /// Sets all links; those that are not named are good.

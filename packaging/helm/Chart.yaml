@@ -1,6 +1,6 @@
 apiVersion: v2
 name: tidegate
-description: Three nodes that decide which device may take which software release
+description: A self-hosted server for staged over-the-air updates
 type: application
-version: 0.1.0
+version: 0.2.0
 appVersion: "0.1.0"

@@ -1,16 +1,20 @@
-# The image of packaging/container, in a registry that the cluster can reach.
+# Operations: docs/runbook/kubernetes.md, or `tidegate explain kubernetes`.
+
+# The image built from packaging/container, in a registry that the cluster can reach.
 image: tidegate
 imagePullPolicy: IfNotPresent
-# An odd number. A node that is taken out for good: tidegate cluster remove.
+# An odd number. After the first install, a change also needs `tidegate cluster join` or `tidegate cluster remove`.
 replicas: 3
 clusterName: fleet
 storage:
   size: 10Gi
   className: ""
-# A secret with tls.crt, tls.key and ca.crt, for all three listeners. Its certificate has to hold the names
-# *.RELEASE.NAMESPACE.svc. Without it the pods trust the network between them.
+# A secret with tls.crt, tls.key and ca.crt, used by every listener. The certificate must name *.RELEASE.NAMESPACE.svc and the
+# name that devices use, and allow both server and client authentication. Without a secret all traffic is plain text.
 tlsSecret: ""
+# Serve the dashboard, /v1/status and /metrics on port 7700. If false, they are on the device port, where every device can read them.
+statusListener: true
 resources:
   requests: {cpu: 250m, memory: 256Mi}
-# Further settings of a node, as environment variables: TIDEGATE_LOG_LEVEL: debug
+# Additional node settings, as environment variables: TIDEGATE_LOG_LEVEL: debug
 settings: {}

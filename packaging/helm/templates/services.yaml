@@ -12,6 +12,9 @@ spec:
     - {name: device, port: 7400}
     - {name: admin, port: 7500}
     - {name: peer, port: 7600}
+    {{- if .Values.statusListener }}
+    - {name: status, port: 7700}
+    {{- end }}
 ---
 # Where devices ask: any node that is ready.
 apiVersion: v1

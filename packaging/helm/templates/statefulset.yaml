@@ -31,8 +31,11 @@ spec:
         - name: node
           image: {{ .Values.image | quote }}
           imagePullPolicy: {{ .Values.imagePullPolicy }}
-          # Ids of nodes begin at 1, numbers of pods at 0.
-          command: [/bin/sh, -c, 'TIDEGATE_NODE_ID=$((${POD##*-} + 1)) exec /usr/bin/tidegate serve']
+          command:
+            - /bin/sh
+            - -c
+            - |
+              {{- .Files.Get "files/start.sh" | trim | nindent 14 }}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: TIDEGATE_NODE_DATA_DIR, value: /data/node}
@@ -45,22 +48,35 @@ spec:
             - {name: TIDEGATE_ADVERTISE_DEVICE, value: "$(POD).{{ $domain }}:7400"}
             - {name: TIDEGATE_ADVERTISE_ADMIN, value: "$(POD).{{ $domain }}:7500"}
             - {name: TIDEGATE_ADVERTISE_PEER, value: "$(POD).{{ $domain }}:7600"}
+            # For the command line under `kubectl exec`.
+            - {name: TIDEGATE_ENDPOINT, value: "http{{ if .Values.tlsSecret }}s{{ end }}://$(POD).{{ $domain }}:7500"}
+            {{- $listeners := list "DEVICE" "ADMIN" "PEER" }}
+            {{- if .Values.statusListener }}
+            {{- $listeners = append $listeners "STATUS" }}
+            - {name: TIDEGATE_LISTEN_STATUS, value: "0.0.0.0:7700"}
+            {{- end }}
             {{- if .Values.tlsSecret }}
-            {{- range $listener := list "DEVICE" "ADMIN" "PEER" }}
+            {{- range $listener := $listeners }}
             - {name: TIDEGATE_TLS_{{ $listener }}_CERT, value: /tls/tls.crt}
             - {name: TIDEGATE_TLS_{{ $listener }}_KEY, value: /tls/tls.key}
             {{- end }}
             - {name: TIDEGATE_TLS_PEER_CA, value: /tls/ca.crt}
+            - {name: TIDEGATE_CA, value: /tls/ca.crt}
             {{- else }}
             - {name: TIDEGATE_INSECURE, value: "true"}
             {{- end }}
             {{- range $key, $value := .Values.settings }}
-            - {name: {{ $key }}, value: {{ $value | quote }}}
+            {{- if not (kindIs "invalid" $value) }}
+            - {name: {{ $key }}, value: {{ include "tidegate.text" $value | quote }}}
+            {{- end }}
             {{- end }}
           ports:
             - {name: device, containerPort: 7400}
             - {name: admin, containerPort: 7500}
             - {name: peer, containerPort: 7600}
+            {{- if .Values.statusListener }}
+            - {name: status, containerPort: 7700}
+            {{- end }}
           readinessProbe:
             httpGet: {path: /readyz, port: device, scheme: {{ if .Values.tlsSecret }}HTTPS{{ else }}HTTP{{ end }}}
             periodSeconds: 2
@@ -89,4 +105,4 @@ spec:
         {{- with .Values.storage.className }}
         storageClassName: {{ . | quote }}
         {{- end }}
-        resources: {requests: {storage: {{ .Values.storage.size }}}}
+        resources: {requests: {storage: {{ include "tidegate.text" .Values.storage.size | quote }}}}

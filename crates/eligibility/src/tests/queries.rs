@@ -61,7 +61,7 @@ fn a_device_outside_the_canary_gets_the_predecessor_until_the_policy_is_edited()
     }
     let edited = Stored { version: 2, ..(**world.catalog.policies().get("r3").unwrap()).clone() };
     world.catalog.apply(&CatalogChange::Put(Object::Policy(Arc::new(edited))));
-    assert_eq!(unknown(&world), "NOT_IN_PHASE", "the share may have been larger");
+    assert_eq!(unknown(&world), "NO_DEVICE_KEY", "the share may have been larger");
 }
 
 #[test]

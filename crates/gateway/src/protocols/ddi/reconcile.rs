@@ -39,7 +39,14 @@ impl Device<'_, '_> {
         // A fetch must see the action and the `configData` that another node has just stored.
         let mut recall = if trigger == Trigger::Poll { Recall::Recent } else { Recall::Exact };
         for _ in 0..ATTEMPTS_MAX {
-            let (revision, before, memory) = self.recall(recall).await?;
+            let (revision, before, memory) = match self.recall(recall).await {
+                // The quick read times out on a node that is merely busy, and SWUpdate drops its outcome after a poll with no link.
+                Err(_) if recall == Recall::Recent && self.handler.checks.snapshot_info().is_some_and(|info| info.is_ready) => {
+                    recall = Recall::Exact;
+                    continue;
+                }
+                read => read?,
+            };
             // An open action may just have ended on another node.
             if recall == Recall::Exact || action::open(&before).is_none() {
                 let after = self.handler.with_snapshot(self.http, |view| self.decide(view, &*memory, &before, trigger)).await??;

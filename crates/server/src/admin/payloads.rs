@@ -8,6 +8,7 @@ use tidegate_proto::admin::v1::{
 use tonic::{Request, Response, Status};
 
 use super::AdminApi;
+use crate::auth::caller;
 
 /// Files that the cluster keeps.
 pub struct Uploads(pub AdminApi);
@@ -40,6 +41,10 @@ impl PayloadService for Uploads {
     }
 
     async fn adopt_bucket(&self, request: Request<AdoptBucketRequest>) -> Result<Response<AdoptBucketResponse>, Status> {
-        Ok(Response::new(self.0.0.adopt_bucket(request.get_ref().dry_run).await?))
+        let (context, is_dry_run) = (&self.0.0, request.get_ref().dry_run);
+        let adopt = async { Ok(context.adopt_bucket(is_dry_run).await?) };
+        let action = format!("adopt bucket {}", context.config.payload_bucket.as_deref().unwrap_or_default());
+        let response = if is_dry_run { adopt.await } else { context.audited(&caller(&request)?, &action, adopt).await };
+        Ok(Response::new(response?))
     }
 }

@@ -1,5 +1,7 @@
 //! Files that the cluster keeps: pushed once, served by every node and edge, and there again after a disk was lost.
 
+mod losses;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
@@ -92,7 +94,7 @@ async fn a_file_that_was_pushed_is_served_everywhere_and_outlives_a_disk() {
     }
 }
 
-/// A cluster that has kept files itself puts them into a bucket, and devices notice nothing of it.
+/// A cluster that has kept files itself puts them into a bucket, and becomes its owner.
 #[tokio::test(flavor = "multi_thread")]
 async fn files_can_move_to_an_object_store() {
     let _one = ONE_AT_A_TIME.lock().await;
@@ -115,7 +117,9 @@ async fn files_can_move_to_an_object_store() {
         cluster.start_node(node);
         cluster.wait_node_ready(&cluster.nodes[node]).await;
     }
-    everywhere(&cluster).await;
+    let is_copied = || async { (cluster.try_run(&["bundle", "verify", "pump-1.0.0"]).await.0 == Some(0)).then_some(()) };
+    wait::until("the bucket has the file", PATIENCE, is_copied).await;
+    assert!(cluster.run(&["bucket", "status"]).await.contains(" OWNED"));
     push(&cluster, &versions[1]).await;
     for (version, bytes) in &versions {
         let row = cluster.run(&["-o", "json", "bundle", "get", &format!("pump-{version}")]).await;
@@ -127,7 +131,7 @@ async fn files_can_move_to_an_object_store() {
         }
     }
     for node in &cluster.nodes {
-        assert!(!node.logged().contains("the bucket with the files of bundles cannot"), "{}", node.logged());
+        assert!(!node.logged().contains("bucket request failed"), "{}", node.logged());
     }
 }
 

@@ -23,7 +23,9 @@ fn rollout(gate: Gate) -> Runner {
     let stored = Bundle { artifacts, ..bundle("stored") };
     let release = ReleaseSpec { bundle: stored.id.clone(), ..release(3) };
     let mut runner = Runner::new();
-    runner.apply(vec![Spec::Bundle(stored), Spec::Release(release), Spec::Policy(canary("r3", gate))]).act("r3", PUBLISH);
+    runner
+        .apply(vec![Spec::Bundle(stored), Spec::Release(Box::new(release)), Spec::Policy(canary("r3", gate))])
+        .act("r3", PUBLISH);
     runner
 }
 

@@ -125,8 +125,11 @@ fn addresses_must_be_reachable_and_distinct() {
     );
     refused(
         &format!("{MINIMAL}cluster.bootstrap = [\"127.0.0.1:9\"]\n"),
-        "node.toml:3: cluster.bootstrap = \"127.0.0.1:9\": must name this node's own peer address 127.0.0.1:7601",
+        "node.toml:3: cluster.bootstrap = \"127.0.0.1:9\": must name this node's own peer address 127.0.0.1:7601; \
+         a replacement node needs a new node.id",
     );
+    let replacement = "node.id = 4\nnode.data_dir = \"d\"\ncluster.bootstrap = [\"a:1\", \"b:1\", \"c:1\"]\n";
+    assert_eq!(load(replacement, &[], &[]).unwrap().node, 4);
     let env = [("TIDEGATE_CLUSTER_BOOTSTRAP", "127.0.0.1:7601, 127.0.0.1:7602,127.0.0.1:7603")];
     assert_eq!(load(MINIMAL, &env, &[]).unwrap().bootstrap.len(), 3);
 }

@@ -233,7 +233,7 @@ impl Validator<'_> {
         let log_level = self.must("log.level", |raw| log_filter(&value::text(raw)?));
         let log_format = self.must("log.format", |raw| value::word(raw, &["text", "json"]));
         let advertise = self.advertise(listen);
-        let bootstrap = self.bootstrap(&advertise, listen);
+        let bootstrap = self.bootstrap(node, &advertise, listen);
         let cluster_name = cluster_name?;
         let config = Config {
             node: node?,
@@ -314,11 +314,15 @@ impl Validator<'_> {
         }
     }
 
-    fn bootstrap(&mut self, advertise: &Advertised, listen: Option<Listen>) -> Vec<String> {
+    /// A node added later may keep the list of the first voters, and waits to be joined. If its id is one of theirs, a missing
+    /// address is a typo that would keep the cluster from forming.
+    fn bootstrap(&mut self, node: Option<u64>, advertise: &Advertised, listen: Option<Listen>) -> Vec<String> {
         let bootstrap = self.get("cluster.bootstrap", value::host_ports).unwrap_or_default();
         let own = advertise.peer.clone().or_else(|| listen.map(|l| l.peer.to_string()));
-        if let Some(own) = own.filter(|own| !bootstrap.is_empty() && !bootstrap.contains(own)) {
-            self.problem("cluster.bootstrap", format!("must name this node's own peer address {own}"));
+        let is_first_voter = node.is_some_and(|node| node <= bootstrap.len() as u64);
+        if let Some(own) = own.filter(|own| is_first_voter && !bootstrap.contains(own)) {
+            let rule = format!("must name this node's own peer address {own}; a replacement node needs a new node.id");
+            self.problem("cluster.bootstrap", rule);
         }
         bootstrap
     }

@@ -4,13 +4,11 @@
 use libfuzzer_sys::fuzz_target;
 use tidegate_manifest::Source;
 use tidegate_manifest::updaters::{Updater, read};
-use tidegate_model::ProductId;
 
 fuzz_target!(|text: &str| {
     let source = [Source { name: "latest-linux.yml".to_owned(), text: text.to_owned() }];
-    let product = ProductId::new("app").expect("an id");
     for updater in [Updater::Electron, Updater::Tauri, Updater::Hawkbit, Updater::Nebraska { channel: "stable".to_owned() }] {
-        let Ok(found) = read(&updater, &source, &product, Some("https://x.example/")) else { continue };
+        let Ok(found) = read(&updater, &source, Some("https://x.example/")) else { continue };
         assert!(found.versions.iter().flat_map(|version| &version.artifacts).all(|artifact| artifact.url.is_some()));
     }
 });

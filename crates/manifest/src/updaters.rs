@@ -12,7 +12,7 @@ mod tauri;
 #[cfg(test)]
 mod tests;
 
-use tidegate_model::{Artifact, Device, Digests, Invalid, ProductId};
+use tidegate_model::{Artifact, Device, DeviceKey, DeviceState, Digests, Invalid, ProductId};
 
 use crate::appcast::{address, cohorts::stand_in};
 use crate::error::ManifestError;
@@ -46,13 +46,41 @@ pub struct FoundVersion {
     pub artifacts: Vec<Artifact>,
 }
 
+/// What another updater knows of a device. It is no [`Device`], so that it cannot be written over a record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FoundDevice {
+    /// Its key.
+    pub key: DeviceKey,
+    /// SHA-256 of its token, if the source has one.
+    pub token_sha256: Option<String>,
+}
+
+impl FoundDevice {
+    /// The record after the import: `stored`, or a new record, with only the imported fields changed.
+    #[must_use]
+    pub fn merged(self, product: &ProductId, stored: Option<&Device>) -> Device {
+        let mut device = stored.cloned().unwrap_or_else(|| Device {
+            key: self.key,
+            product: product.clone(),
+            cohort: None,
+            attributes: Default::default(),
+            tags: Default::default(),
+            state: DeviceState::Active,
+            security_epoch: 0,
+            token_sha256: None,
+        });
+        device.token_sha256 = self.token_sha256.or(device.token_sha256);
+        device
+    }
+}
+
 /// Everything that was understood.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Found {
     /// In the order of the files.
     pub versions: Vec<FoundVersion>,
-    /// Records of devices.
-    pub devices: Vec<Device>,
+    /// In the order of the files; overlapping pages repeat a device.
+    pub devices: Vec<FoundDevice>,
     /// What was left out, and why.
     pub warnings: Vec<String>,
 }
@@ -61,12 +89,7 @@ pub struct Found {
 ///
 /// # Errors
 /// A file is not one of this updater, or nothing in it is understood.
-pub fn read(
-    updater: &Updater,
-    sources: &[Source],
-    product: &ProductId,
-    base_url: Option<&str>,
-) -> Result<Found, Vec<ManifestError>> {
+pub fn read(updater: &Updater, sources: &[Source], base_url: Option<&str>) -> Result<Found, Vec<ManifestError>> {
     let mut reader = Reader { name: "", base_url, found: Found::default() };
     let mut hawkbit = hawkbit::Parts::default();
     for source in sources {
@@ -76,7 +99,7 @@ pub fn read(
             Updater::Electron => electron::read(&mut reader, &node),
             Updater::Tauri => tauri::read(&mut reader, &node),
             Updater::Nebraska { channel } => nebraska::read(&mut reader, &node, channel),
-            Updater::Hawkbit => hawkbit::read(&mut reader, &node, product, &mut hawkbit),
+            Updater::Hawkbit => hawkbit::read(&mut reader, &node, &mut hawkbit),
         };
         read.map_err(|invalid| vec![ManifestError::at(&source.name, node.mark, invalid)])?;
     }

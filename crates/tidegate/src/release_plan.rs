@@ -58,10 +58,14 @@ pub fn plan(place: &Place, number: &str, artifacts: Vec<Artifact>, pace: Option<
     let bundle = bundle(place, number, artifacts, None)?;
     let policy = pace.map(|pace| policy(release.clone(), pace)).transpose()?;
     let release_spec = release_spec(place, release.clone(), bundle.id.clone(), &version);
-    let first = if place.is_new { vec![Spec::Product(new_product(place)), Spec::Cohort(new_cohort(place))] } else { Vec::new() };
-    let specs = first.into_iter().chain([Spec::Bundle(bundle), Spec::Release(Box::new(release_spec))]);
+    let specs = containers(place).into_iter().chain([Spec::Bundle(bundle), Spec::Release(Box::new(release_spec))]);
     let documents = specs.chain(policy.map(Spec::Policy)).map(|spec| Document { spec, expected_version: None }).collect();
     Ok(Plan { release, documents })
+}
+
+/// The product and its cohort, if they do not exist yet.
+pub fn containers(place: &Place) -> Vec<Spec> {
+    if place.is_new { vec![Spec::Product(new_product(place)), Spec::Cohort(new_cohort(place))] } else { Vec::new() }
 }
 
 /// The bundle of a version and its files.

@@ -255,6 +255,7 @@ impl<'f> Shop<'f> {
             entries: entries.into_values().collect(),
             warnings: Vec::new(),
             order: Order::Ranked(self.ranks.clone()),
+            has_barriers: false,
             habits: Habits {
                 scheme: self.feed.scheme,
                 client_phased: true,

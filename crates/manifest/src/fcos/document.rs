@@ -135,7 +135,7 @@ impl Reader<'_> {
             interactive_bypasses_phase: false,
         };
         let entries = entries.into_values().collect();
-        Some(Stream { written_at, entries, warnings: Vec::new(), order: Order::Dotted, habits })
+        Some(Stream { written_at, entries, warnings: Vec::new(), order: Order::Dotted, has_barriers: true, habits })
     }
 
     fn entry(&mut self, node: &Node, path: &str) -> Option<Entry> {

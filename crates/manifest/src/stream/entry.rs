@@ -17,6 +17,8 @@ pub struct Stream {
     pub warnings: Vec<String>,
     /// How versions are ordered.
     pub order: Order,
+    /// Whether the format can express barriers and dead ends. If not, releases keep `required` and `dead_end`.
+    pub has_barriers: bool,
     /// What new objects are like.
     pub habits: Habits,
 }

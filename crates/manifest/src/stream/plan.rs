@@ -2,6 +2,7 @@
 
 mod flags;
 mod linked;
+mod merge;
 mod names;
 mod policy;
 
@@ -183,6 +184,7 @@ impl<'a> Planner<'a> {
                 Role::Version if is_representative => Flags::of_entry(self.stream, entry, is_throttled_latest),
                 Role::Version => Flags::of_earlier_attempt(entry),
             };
+            let flags = flags.merged(self.stream, release);
             self.settle_state(release, index, &flags, latest_stays)?;
             self.settle_fields(release, &flags, entry, is_throttled_latest);
         }
@@ -274,39 +276,31 @@ impl<'a> Planner<'a> {
 
     /// Writes what the stream says beyond who gets it, where it differs. A bundle never changes: what it asks of devices is
     /// overridden by the release where the stream has changed its mind, everything else of it stays.
-    fn settle_details(&mut self, release: &Release, details: &Details, spec: &mut ReleaseSpec, changes: &mut Vec<String>) {
+    fn settle_details(&mut self, release: &Release, item: &Details, spec: &mut ReleaseSpec, changes: &mut Vec<String>) {
         let bundle = self.known.bundles.get(&release.bundle);
-        let of_bundle = bundle.map(|bundle| &bundle.requires);
-        let requirement =
-            if of_bundle == Some(&details.requirement) { Requirement::default() } else { details.requirement.clone() };
+        let details = merge::details(item, release, bundle);
         if spec.urgency != details.urgency {
             changes.push("urgency".to_owned());
         }
         if spec.install_mode != details.install_mode {
             changes.push("install mode".to_owned());
         }
-        if spec.requirement != requirement {
+        if spec.requirement != details.requirement {
             changes.push("requirement".to_owned());
         }
-        let version_requirement =
-            details.version_requirement.clone().or_else(|| release.version.as_ref().map(|version| format!("<{version}")));
-        if spec.version_requirement != version_requirement {
+        if spec.version_requirement != details.version_requirement {
             changes.push("version requirement".to_owned());
         }
-        spec.version_requirement = version_requirement;
-        if spec.published_at != details.published_at {
-            changes.push(
-                details
-                    .published_at
-                    .map_or_else(|| "published at no known date".to_owned(), |at| format!("published at {}", print_instant(at))),
-            );
+        spec.version_requirement = details.version_requirement;
+        if let Some(at) = details.published_at.filter(|at| spec.published_at != Some(*at)) {
+            changes.push(format!("published at {}", print_instant(at)));
         }
-        spec.urgency = details.urgency.clone();
-        spec.install_mode = details.install_mode.clone();
-        spec.requirement = requirement;
+        spec.urgency = details.urgency;
+        spec.install_mode = details.install_mode;
+        spec.requirement = details.requirement;
         spec.published_at = details.published_at;
         let Some(bundle) = bundle else { return };
-        if is_looser(&details.requirement, &bundle.requires) {
+        if is_looser(&item.requirement, &bundle.requires) {
             let id = &bundle.id;
             self.plan
                 .warnings
@@ -319,7 +313,7 @@ impl<'a> Planner<'a> {
                 .push(format!("{}: bundle {id} keeps the files it was imported with, and never changes", release.id));
         } else if bundle.signatures != details.signatures {
             self.plan.summary.push(format!("bundle {}: signatures", bundle.id));
-            self.objects.bundles.push(Spec::Bundle(Bundle { signatures: details.signatures.clone(), ..bundle.clone() }));
+            self.objects.bundles.push(Spec::Bundle(Bundle { signatures: details.signatures, ..bundle.clone() }));
         }
     }
 

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use sha2::{Digest as _, Sha256};
-use tidegate_model::{Attributes, Device, DeviceKey, DeviceState, Digests, Invalid, ProductId};
+use tidegate_model::{DeviceKey, Digests, Invalid};
 
-use super::{File, FoundVersion, Reader, digits, list, no_field, text};
+use super::{File, FoundDevice, FoundVersion, Reader, digits, list, no_field, text};
 use crate::tree::{Data, Node};
 
 /// What stands in several pages.
@@ -17,7 +17,7 @@ pub(super) struct Parts {
     artifacts: BTreeMap<String, Vec<Node>>,
 }
 
-pub(super) fn read(reader: &mut Reader<'_>, node: &Node, product: &ProductId, parts: &mut Parts) -> Result<(), Invalid> {
+pub(super) fn read(reader: &mut Reader<'_>, node: &Node, parts: &mut Parts) -> Result<(), Invalid> {
     let items = match &node.data {
         Data::List(items) => items.as_slice(),
         _ if node.get("content").is_some() => list(node, "content"),
@@ -25,7 +25,7 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node, product: &ProductId, pa
     };
     for item in items {
         if let Some(id) = text(item, "controllerId") {
-            device(reader, item, id, product);
+            device(reader, item, id);
         } else if item.get("modules").is_some() {
             parts.sets.push(item.clone());
         } else if text(item, "providedFilename").is_some() {
@@ -39,22 +39,13 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node, product: &ProductId, pa
     Ok(())
 }
 
-fn device(reader: &mut Reader<'_>, item: &Node, id: &str, product: &ProductId) {
+fn device(reader: &mut Reader<'_>, item: &Node, id: &str) {
     let key = match DeviceKey::new(id) {
         Ok(key) => key,
         Err(invalid) => return reader.warn(item, format_args!("{}: the target is left out", invalid.at("controllerId"))),
     };
     let hash = |token: &str| Sha256::digest(token.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect();
-    reader.found.devices.push(Device {
-        key,
-        product: product.clone(),
-        cohort: None,
-        attributes: Attributes::default(),
-        tags: Default::default(),
-        state: DeviceState::Active,
-        security_epoch: 0,
-        token_sha256: text(item, "securityToken").map(hash),
-    });
+    reader.found.devices.push(FoundDevice { key, token_sha256: text(item, "securityToken").map(hash) });
 }
 
 impl Parts {

@@ -9,7 +9,7 @@ fn source(name: &str, text: &str) -> Source {
 }
 
 fn found(updater: &Updater, sources: &[Source], base_url: Option<&str>) -> Found {
-    read(updater, sources, &ProductId::new("app").unwrap(), base_url).unwrap()
+    read(updater, sources, base_url).unwrap()
 }
 
 fn shown(found: &Found) -> Vec<String> {
@@ -71,12 +71,7 @@ fn a_channel_of_nebraska_points_to_its_package() {
     let artifact = &found.versions[0].artifacts[0];
     assert_eq!(artifact.sha256, "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
     assert_eq!(artifact.digests.sha1.as_deref(), Some("a9993e364706816aba3e25717850c26c9cd0d89d"));
-    let missing = read(
-        &Updater::Nebraska { channel: "beta".to_owned() },
-        &[source("app.json", &text)],
-        &ProductId::new("app").unwrap(),
-        None,
-    );
+    let missing = read(&Updater::Nebraska { channel: "beta".to_owned() }, &[source("app.json", &text)], None);
     assert!(missing.unwrap_err()[0].to_string().contains("\"beta\" must be a channel with a package; there are [beta, Stable]"));
 }
 
@@ -99,9 +94,7 @@ fn pages_of_hawkbit_are_put_together() {
 
 #[test]
 fn another_file_is_refused_by_name() {
-    let refused = |updater: &Updater, text: &str| {
-        read(updater, &[source("x.json", text)], &ProductId::new("app").unwrap(), None).unwrap_err()[0].to_string()
-    };
+    let refused = |updater: &Updater, text: &str| read(updater, &[source("x.json", text)], None).unwrap_err()[0].to_string();
     assert_eq!(refused(&Updater::Tauri, "{}"), "x.json:1:1: version: must be there: this is no update file of Tauri");
     assert!(refused(&Updater::Electron, "[]").ends_with("this is no file of electron-updater"));
     assert!(refused(&Updater::Hawkbit, "{\"a\":1}").ends_with("this is no target, distribution set or artifact of hawkBit"));
@@ -113,7 +106,7 @@ proptest::proptest! {
     #[test]
     fn nothing_that_is_read_makes_it_fail(text in "[\\[\\]{}:, a-z\"0-9\n-]{0,200}") {
         for updater in [Updater::Electron, Updater::Tauri, Updater::Hawkbit, Updater::Nebraska { channel: "a".to_owned() }] {
-            let _read = read(&updater, &[source("latest.yml", &text)], &ProductId::new("app").unwrap(), None).is_ok();
+            let _read = read(&updater, &[source("latest.yml", &text)], None).is_ok();
         }
     }
 }

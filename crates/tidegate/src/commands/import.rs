@@ -5,7 +5,7 @@ use tidegate_manifest::appcast::{self, Target};
 use tidegate_manifest::fcos::{self, Known};
 use tidegate_manifest::stream;
 use tidegate_manifest::updaters::Updater;
-use tidegate_model::{CohortId, Command, Digest, Entry, Object, Principal, ProductId, RequestId, Seed, Timestamp};
+use tidegate_model::{CohortId, Command, Digest, Document, Entry, Object, Principal, ProductId, RequestId, Seed, Timestamp};
 use tidegate_platform::Platform;
 
 use super::apply::report;
@@ -94,6 +94,11 @@ fn entries(commands: Vec<Command>, objects: &[Object]) -> Outcome<Vec<Vec<Comman
         size_of: &|document| size(vec![document.clone()]) - of_none,
     };
     stream::entries(commands, objects, &bounds).map_err(Failure::usage)
+}
+
+/// Whether these documents can be applied in one log entry.
+pub(super) fn fits_one_entry(documents: &[Document]) -> bool {
+    encoded(Command::Apply(documents.to_vec())).len() <= tidegate_proto::limits::ENTRY_BYTES_MAX - ENTRY_BYTES_SPARE
 }
 
 /// The bytes of a command in the log.

@@ -1,11 +1,14 @@
 //! `import electron|tauri|nebraska|hawkbit`: what another updater has, as drafts and device records.
 
+use std::collections::BTreeMap;
+
 use tidegate_client::{Client, Consistency, Run};
 use tidegate_manifest::print as manifest_print;
-use tidegate_manifest::updaters::{self, Found, FoundVersion, Updater};
-use tidegate_model::{Command, Document, ObjectRef, ReleaseId, Spec};
+use tidegate_manifest::updaters::{self, Found, FoundDevice, FoundVersion, Updater};
+use tidegate_model::{Bundle, Command, Device, DeviceKey, Document, Object, ObjectRef, ReleaseId, Spec};
 
 use super::apply::report;
+use super::import::fits_one_entry;
 use super::release::{NewProduct, place};
 use crate::cli::Output;
 use crate::cli_import::ImportFiles;
@@ -13,7 +16,7 @@ use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::files;
 use crate::output::{note, print_text};
-use crate::release_plan::{Place, Plan, plan};
+use crate::release_plan::{Place, Plan, containers, plan};
 
 /// Most device records of one entry.
 const DEVICES_PER_ENTRY: usize = 2_000;
@@ -23,7 +26,7 @@ pub async fn import(client: &Client, output: Output, updater: &Updater, argument
     let sources = files::sources(&arguments.files)?;
     let place = place(client, Some(&arguments.product), arguments.cohort.as_deref(), NewProduct::IfMissing).await?;
     let base_url = arguments.url.as_deref();
-    let Found { versions, devices, warnings } = updaters::read(updater, &sources, &place.product, base_url)?;
+    let Found { versions, devices, warnings } = updaters::read(updater, &sources, base_url)?;
     for warning in warnings {
         note(format!("warning: {warning}"));
     }
@@ -38,8 +41,11 @@ pub async fn import(client: &Client, output: Output, updater: &Updater, argument
         commands.push(Command::Apply(documents.collect()));
         drafts.push(release);
     }
-    let records = devices.into_iter().map(|device| Document { spec: Spec::Device(device), expected_version: None });
-    let records: Vec<Document> = records.collect();
+    let records = changed_records(client, &place, devices).await?;
+    if place.is_new && commands.is_empty() && !records.is_empty() {
+        commands
+            .push(Command::Apply(containers(&place).into_iter().map(|spec| Document { spec, expected_version: None }).collect()));
+    }
     if arguments.dry_run {
         return show(&commands, &records);
     }
@@ -63,19 +69,58 @@ async fn new_release(client: &Client, place: &Place, found: &FoundVersion) -> Ou
         return Ok(None);
     }
     let mut plan = plan(place, &found.version, found.artifacts.clone(), None, None)?;
+    if stored(client, &ObjectRef::Release(plan.release.clone())).await?.is_some() {
+        note(format!("{} is there already", plan.release));
+        return Ok(None);
+    }
     for document in &mut plan.documents {
         if let Spec::Release(release) = &mut document.spec {
             release.notes.clone_from(&found.notes);
         }
-    }
-    match client.get(&ObjectRef::Release(plan.release.clone()), Consistency::Linearizable).await {
-        Ok(_) => {
-            note(format!("{} is there already", plan.release));
-            Ok(None)
+        // Another cohort may use the bundle already. The cluster refuses the import if the imported fields differ.
+        if let Spec::Bundle(bundle) = &mut document.spec
+            && let Some(Object::Bundle(stored)) = stored(client, &ObjectRef::Bundle(bundle.id.clone())).await?
+        {
+            let Bundle { product, version, artifacts, .. } = bundle.clone();
+            *bundle = Bundle { product, version, artifacts, ..stored.body.clone() };
+            document.expected_version = Some(stored.version);
         }
-        Err(error) if error.code() == "NOT_FOUND" => Ok(Some(plan)),
+    }
+    Ok(Some(plan))
+}
+
+async fn stored(client: &Client, object: &ObjectRef) -> Outcome<Option<Object>> {
+    match client.get(object, Consistency::Linearizable).await {
+        Ok(read) => Ok(Some(read.value)),
+        Err(error) if error.code() == "NOT_FOUND" => Ok(None),
         Err(error) => Err(error.into()),
     }
+}
+
+/// The records that the import creates or changes. Each names the revision it was merged with, so a concurrent edit is not lost.
+async fn changed_records(client: &Client, place: &Place, found: Vec<FoundDevice>) -> Outcome<Vec<Document>> {
+    let objects = if place.is_new || found.is_empty() {
+        Vec::new()
+    } else {
+        client.export(Some(&place.product), Consistency::Linearizable).await?.value
+    };
+    let records = objects.iter().filter_map(|object| match object {
+        Object::Device(stored) => Some((&stored.body.key, stored)),
+        _ => None, // Only devices are merged here.
+    });
+    let stored: BTreeMap<_, _> = records.collect();
+    let mut merged: BTreeMap<DeviceKey, Device> = BTreeMap::new();
+    for device in found {
+        let before = merged.get(&device.key).or_else(|| stored.get(&device.key).map(|stored| &stored.body));
+        let record = device.merged(&place.product, before);
+        merged.insert(record.key.clone(), record);
+    }
+    let changed = merged.into_values().filter_map(|record| {
+        let before = stored.get(&record.key);
+        let expected_version = Some(before.map_or(0, |stored| stored.version));
+        before.is_none_or(|stored| stored.body != record).then_some(Document { spec: Spec::Device(record), expected_version })
+    });
+    Ok(changed.collect())
 }
 
 fn show(commands: &[Command], records: &[Document]) -> Outcome {
@@ -89,14 +134,21 @@ fn show(commands: &[Command], records: &[Document]) -> Outcome {
     Ok(())
 }
 
-/// Writes device records in several entries; written again, they change nothing.
+/// Writes device records in as many log entries as they need.
 async fn write_devices(client: &Client, records: &[Document]) -> Outcome {
-    for (number, part) in records.chunks(DEVICES_PER_ENTRY).enumerate() {
+    let mut written = 0;
+    while written < records.len() {
+        let rest = &records[written..];
+        // Merged records carry their attributes and tags, so their size varies.
+        let mut part = &rest[..rest.len().min(DEVICES_PER_ENTRY)];
+        while part.len() > 1 && !fits_one_entry(part) {
+            part = &part[..part.len() / 2];
+        }
         client.apply(part, &client.request_id(), Run::Commit).await.map_err(|error| {
-            let written = number * DEVICES_PER_ENTRY;
             Failure::Refused(format!("{error}\n  {written} of {} devices are in: import again to go on", records.len()))
         })?;
-        note(format!("{} of {} devices", number * DEVICES_PER_ENTRY + part.len(), records.len()));
+        written += part.len();
+        note(format!("{written} of {} devices", records.len()));
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! What changes when a feed changes, and what does not.
 
 use expect_test::{Expect, expect};
-use tidegate_model::{Timestamp, Verb};
+use tidegate_model::{Command, Document, DottedVersion, Framework, InstallMode, ReleaseSpec, Signature, Spec, Timestamp, Verb};
 
 use super::cluster::{Cluster, Host, day, feed, host, item, phased};
 
@@ -223,4 +223,32 @@ fn deltas_name_what_they_are_against() {
     let keys: Vec<_> = bundle.body.signatures.iter().map(|signature| signature.key.as_str()).collect();
     assert_eq!(keys, ["sparkle-ed25519:App-2.0.zip", "sparkle-ed25519:1.0.delta"]);
     assert!(cluster.export(day(0)).xml.contains("sparkle:deltaFrom=\"1.0\""));
+}
+
+#[test]
+fn fields_that_a_feed_does_not_carry_survive_an_import() {
+    let text = feed(&[item("2.0", "")]);
+    let mut cluster = Cluster::new();
+    cluster.import(&text, day(0)).unwrap();
+    let stored = |cluster: &Cluster| ReleaseSpec::of(&cluster.state.catalog().releases().values().next().unwrap().body);
+    let mut release = ReleaseSpec {
+        required: true,
+        notes: "ticket 7".to_owned(),
+        install_mode: InstallMode::Ask { auto_from: None },
+        version_requirement: Some("=1.5".to_owned()),
+        published_at: Some(day(0)),
+        ..stored(&cluster)
+    };
+    release.requirement.attributes.insert("model".to_owned(), ["mini".to_owned()].into());
+    release.requirement.frameworks.push(Framework { name: "sdk".to_owned(), min: DottedVersion::parse("3").unwrap() });
+    let mut bundle = cluster.state.catalog().bundles().values().next().unwrap().body.clone();
+    bundle.signatures.push(Signature { key: "qa".to_owned(), signature: Some("QQ==".to_owned()) });
+    let edits = [Spec::Bundle(bundle), Spec::Release(Box::new(release.clone()))];
+    cluster.run(Command::Apply(edits.map(|spec| Document { spec, expected_version: None }).into()), day(1)).unwrap();
+    assert_eq!(cluster.import(&text, day(2)).unwrap().commands, []);
+
+    let os = "<sparkle:minimumSystemVersion>12</sparkle:minimumSystemVersion>";
+    cluster.import(&feed(&[item("2.0", os)]), day(3)).unwrap();
+    release.requirement.os_min = Some(DottedVersion::parse("12").unwrap());
+    assert_eq!(stored(&cluster), release, "only what the feed changed is different");
 }

@@ -2,7 +2,7 @@
 
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};
-use tidegate_model::{CohortId, Command, Document, ProductId, Timestamp, Transition, Verb};
+use tidegate_model::{CohortId, Command, Document, ProductId, ReleaseSpec, Spec, Timestamp, Transition, Verb};
 
 use super::super::{Known, import};
 use super::cluster::Cluster;
@@ -375,4 +375,19 @@ fn what_is_not_understood_lets_nobody_through() {
         "{\"releases\": [",
         &expect!["s.json:2:1: is not YAML or JSON: while parsing a node, did not find expected node content"],
     );
+}
+
+#[test]
+fn the_notes_of_an_operator_survive_even_if_the_version_leaves_the_stream_and_returns() {
+    let mut cluster = Cluster::new();
+    let (both, one) = (stream(&json!([full("33.1"), full("33.2")])), stream(&json!([full("33.2")])));
+    cluster.import(&both, AT).expect("the import is taken");
+    let first = |cluster: &Cluster| ReleaseSpec::of(&cluster.state.catalog().releases().values().next().expect("33.1").body);
+    let noted = ReleaseSpec { notes: "ticket 7".to_owned(), ..first(&cluster) };
+    let edit = Document { spec: Spec::Release(Box::new(noted.clone())), expected_version: None };
+    cluster.run(Command::Apply(vec![edit]), AT).expect("notes can be edited");
+    for document in [&both, &one, &both] {
+        cluster.import(document, AT).expect("the import is taken");
+    }
+    assert_eq!(first(&cluster), noted);
 }

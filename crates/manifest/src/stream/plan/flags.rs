@@ -9,6 +9,9 @@ use super::policy;
 /// and an import does not undo that.
 const MARK: &str = "not offered by the stream";
 
+/// Why an earlier attempt without notes of its own is disabled.
+const SUPERSEDED: &str = "another attempt follows";
+
 /// Wanted fields of a release.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Flags {
@@ -52,7 +55,7 @@ impl Flags {
     /// Of an attempt that another one has followed.
     pub fn of_earlier_attempt(entry: Option<&Entry>) -> Self {
         let dead_end = entry.is_some_and(|entry| entry.dead_end.is_some());
-        Self { dead_end, ..Self::disabled("another attempt follows", None) }
+        Self { dead_end, ..Self::disabled(SUPERSEDED, None) }
     }
 
     /// Of the stop beside a dead end, or beside what was one.
@@ -64,6 +67,24 @@ impl Flags {
     fn disabled(reason: &str, warning: Option<String>) -> Self {
         let notes = if reason.is_empty() { MARK.to_owned() } else { format!("{MARK}: {reason}") };
         Self { is_disabled: true, notes, warning, ..Self::default() }
+    }
+
+    /// These flags, with the stored value wherever the stream carries none.
+    pub fn merged(mut self, stream: &Stream, release: &Release) -> Self {
+        if !stream.has_barriers {
+            (self.required, self.dead_end) = (release.required, release.dead_end);
+        }
+        // The reason for a barrier or dead end goes with it.
+        let is_lifted = release.required && !self.required || release.dead_end && !self.dead_end;
+        let stored = unmarked(&release.notes);
+        if matches!(unmarked(&self.notes), "" | SUPERSEDED) && !matches!(stored, "" | SUPERSEDED) {
+            if self.is_disabled {
+                self.notes = format!("{MARK}: {stored}");
+            } else if !is_lifted {
+                stored.clone_into(&mut self.notes);
+            }
+        }
+        self
     }
 
     /// Writes the fields into `spec`; returns what changes, in words.
@@ -78,14 +99,12 @@ impl Flags {
         note(release.dead_end != self.dead_end, if self.dead_end { "is a dead end" } else { "is no dead end" });
         spec.required = self.required;
         spec.dead_end = self.dead_end;
-        let kept;
         let notes = if is_stopped_by_hand(release) {
-            self.notes.strip_prefix(MARK).map_or(self.notes.as_str(), |rest| rest.trim_start_matches(": "))
+            unmarked(&self.notes)
         } else {
             note(release.disabled != self.is_disabled, if self.is_disabled { "is not offered" } else { "is offered" });
             spec.disabled = Some(self.is_disabled);
-            kept = self.notes_after(&release.notes);
-            &kept
+            &self.notes
         };
         // The notes of the import itself go with what they explain.
         note(release.notes != notes && !notes.starts_with(MARK) && !release.notes.starts_with(MARK), "notes");
@@ -94,17 +113,6 @@ impl Flags {
             changes.push("notes".to_owned());
         }
         changes
-    }
-
-    /// The notes to write: what the stream does not speak of any more keeps what it said last.
-    fn notes_after(&self, stored: &str) -> String {
-        if self.notes != MARK || stored.is_empty() {
-            self.notes.clone()
-        } else if stored.starts_with(MARK) {
-            stored.to_owned()
-        } else {
-            format!("{MARK}: {stored}")
-        }
     }
 
     /// In words, for a new release.
@@ -126,4 +134,8 @@ impl Flags {
 /// True if somebody else than an import has disabled it.
 pub fn is_stopped_by_hand(release: &Release) -> bool {
     release.disabled && !release.notes.starts_with(MARK)
+}
+
+fn unmarked(notes: &str) -> &str {
+    notes.strip_prefix(MARK).map_or(notes, |rest| rest.trim_start_matches(": "))
 }

@@ -1,0 +1,44 @@
+//! Repeated imports from other updaters keep what operators have added since.
+
+use tidegate_harness::cluster::Cluster;
+
+use crate::ONE_AT_A_TIME;
+
+const SHA256_OF_ABC: &str = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
+
+async fn import(cluster: &Cluster, page: &str) {
+    let path = cluster.folder.path().join("page.json");
+    std::fs::write(&path, page).expect("the test's folder can be written");
+    let file = path.to_str().expect("it is text");
+    cluster.run(&["import", "hawkbit", file, "--product", "pump", "--url", "https://dl.example/"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_changes_only_the_fields_that_it_carries() {
+    let _one = ONE_AT_A_TIME.lock().await;
+    let cluster = Cluster::start(1).await;
+    import(&cluster, r#"[{"controllerId":"d1"},{"controllerId":"d1"}]"#).await;
+    let edited = |token_sha256: &str| {
+        format!(
+            "{{kind: device, id: d1, product: pump, cohort: stable, state: decommissioned, tags: [museum], \
+               attributes: {{region: north}}, security_epoch: 3, token_sha256: {token_sha256}}}\n---\n\
+             {{kind: bundle, id: pump-1.0.0, product: pump, version: 1.0.0, signatures: [{{key: qa, signature: QQ==}}], \
+               artifacts: [{{name: fw, size: 3, sha256: {SHA256_OF_ABC}, url: 'https://dl.example/fw'}}]}}"
+        )
+    };
+    let assert_stored = async |manifest: String| {
+        let applied = cluster.apply(&manifest).await;
+        assert_eq!(applied.matches("unchanged").count(), 2, "{applied}");
+    };
+    cluster.apply(&edited(&"ab".repeat(32))).await;
+
+    let set = r#"{"version":"1.0.0","modules":[{"id":1}]}"#;
+    let links = r#"{"self":{"href":"/softwaremodules/1/artifacts/1"}}"#;
+    let file = format!(r#"{{"providedFilename":"fw","size":3,"hashes":{{"sha256":"{SHA256_OF_ABC}"}},"_links":{links}}}"#);
+    import(&cluster, &format!(r#"[{{"controllerId":"d1"}},{set},{file}]"#)).await;
+    cluster.run(&["get", "release", "pump-1.0.0"]).await;
+    assert_stored(edited(&"ab".repeat(32))).await;
+
+    import(&cluster, r#"[{"controllerId":"d1","securityToken":"abc"}]"#).await;
+    assert_stored(edited(SHA256_OF_ABC)).await;
+}

@@ -1,6 +1,7 @@
 //! Tests against clusters of real processes. One cluster runs at a time: the machine has few cores, and several bounds
 //! here are in milliseconds.
 
+mod backups;
 mod clocks;
 mod console;
 mod damage;
@@ -14,6 +15,7 @@ mod faults;
 mod freshness;
 mod full;
 mod guide;
+mod imports;
 mod languages;
 mod members;
 mod monitoring;

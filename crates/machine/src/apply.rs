@@ -105,10 +105,10 @@ fn admit(state: &State, entry: &Entry, digest: Digest) -> Result<Admitted, Cause
 }
 
 /// Changes, and what each of them took the place of.
-type Changes = (Vec<CatalogChange>, Vec<Replaced>);
+pub(crate) type Changes = (Vec<CatalogChange>, Vec<Replaced>);
 
 /// The command itself. Nothing of it is visible in the state unless all of it succeeded.
-fn carry_out(state: &mut State, index: u64, entry: &Entry) -> Result<(Outcome, Changes), Cause> {
+pub(crate) fn carry_out(state: &mut State, index: u64, entry: &Entry) -> Result<(Outcome, Changes), Cause> {
     let config_version = state.genesis.version_base.saturating_add(index);
     let mut edit = Edit::new(state, config_version, entry);
     commands::carry_out(&mut edit, &entry.command)?;

@@ -5,11 +5,14 @@
 //! have handed out after the state was kept, and followers find nothing from before in the change table.
 
 use thiserror::Error;
-use tidegate_model::{Digest, Principal, RequestId, Timestamp};
+use tidegate_model::{CatalogChange, Command, Digest, Entry, Principal, RequestId, Seed, Timestamp};
 
-use crate::audit::{AuditRecord, AuditResult};
+use crate::apply::{Applied, Changes, carry_out};
+use crate::audit::{AuditRecord, AuditResult, Description};
 use crate::changes::ChangeTable;
 use crate::limits::{CONFIG_VERSION_MAX, VERSION_LEAP};
+use crate::outcome::Outcome;
+use crate::precautions::Precautions;
 use crate::state::State;
 
 /// How a state came into its new epoch.
@@ -36,6 +39,10 @@ pub struct NewEpoch {
     pub request_id: RequestId,
     /// What is to be known about it later.
     pub reason: String,
+    /// When the state was current. Pauses count from then, so that ramps and bakes resume where they stood.
+    pub as_of: Timestamp,
+    /// What to change before anything is served.
+    pub precautions: Precautions,
 }
 
 /// Why a new epoch cannot begin.
@@ -57,14 +64,22 @@ pub enum EpochError {
         /// The config version with which it would begin.
         config_version: u64,
     },
+    /// A precaution is not legal in this state, such as revoking an unknown token.
+    #[error("cannot {action}: {sentence}")]
+    Refused {
+        /// The precaution.
+        action: String,
+        /// The rule that it breaks.
+        sentence: String,
+    },
 }
 
-/// The state with which `new` begins, and the record of it for the audit. It stands at an index of its own, after
+/// The state with which `new` begins, and its changes for history and audit. It stands at an index of its own, after
 /// everything of the old epoch, and has a config version above all that the old epoch handed out.
 ///
 /// # Errors
 /// [`EpochError`]; nothing is changed by this function anyway.
-pub fn begin_epoch(state: &State, new: &NewEpoch) -> Result<(State, AuditRecord), EpochError> {
+pub fn begin_epoch(state: &State, new: &NewEpoch) -> Result<(State, Applied), EpochError> {
     let present = state.genesis.epoch;
     let raised = new.epoch.checked_sub(present).filter(|raised| *raised > 0);
     let raised = raised.ok_or(EpochError::NotRaised { wanted: new.epoch, present })?;
@@ -79,12 +94,17 @@ pub fn begin_epoch(state: &State, new: &NewEpoch) -> Result<(State, AuditRecord)
     next.genesis.version_base = version_base;
     next.applied_index = index;
     next.config_version = config_version;
+    next.log_time = state.log_time.max(new.as_of.min(new.at));
+    let (changes, replaced) = take_precautions(&mut next, new.precautions.commands(state, new.epoch), new)?;
     next.log_time = state.log_time.max(new.at);
     next.changes = ChangeTable::starting_at(config_version);
     let action = match new.origin {
         Origin::Restored => "restore",
         Origin::Recovered => "recover",
     };
+    let created = new.precautions.admin_token.iter().map(|(name, _)| format!("created token {name}"));
+    let revoked = new.precautions.revoked_tokens.iter().map(|name| format!("revoked token {name}"));
+    let reasons: Vec<String> = std::iter::once(new.reason.clone()).chain(created).chain(revoked).collect();
     let mut record = AuditRecord {
         number: state.audit.count + 1,
         index,
@@ -92,13 +112,31 @@ pub fn begin_epoch(state: &State, new: &NewEpoch) -> Result<(State, AuditRecord)
         principal: new.principal.clone(),
         request_id: new.request_id.clone(),
         action: format!("{action} as epoch {}", new.epoch),
-        reason: Some(new.reason.clone()),
+        reason: Some(reasons.join("; ")),
         command: Digest::of("epoch", &new.epoch.to_be_bytes()),
         result: AuditResult::Done(config_version),
         replayed: false,
-        objects: Vec::new(),
+        objects: changes.iter().map(CatalogChange::reference).collect(),
         head: state.audit.head,
     };
     next.audit.append(&mut record);
-    Ok((next, record))
+    let outcome = Outcome { config_version, objects: Default::default(), warnings: Default::default() };
+    Ok((next, Applied { result: Ok(outcome), changes: changes.into(), replaced, audit: record, replayed: false }))
+}
+
+/// Carries out the commands at the epoch's own index. No role is checked: whoever holds the backup founds the cluster.
+fn take_precautions(state: &mut State, commands: Vec<Command>, new: &NewEpoch) -> Result<Changes, EpochError> {
+    let mut all = Changes::default();
+    for command in commands {
+        let (principal, request_id) = (new.principal.clone(), new.request_id.clone());
+        // No precaution draws a random number.
+        let entry = Entry { proposed_at: state.log_time, principal, auth_epoch: 0, request_id, seed: Seed([0; 32]), command };
+        let (_, (changes, replaced)) = carry_out(state, state.applied_index, &entry).map_err(|cause| EpochError::Refused {
+            action: Description::of(&entry, &[], state.settings.cluster_version).action,
+            sentence: cause.into_rejection(|_| None).sentence,
+        })?;
+        all.0.extend(changes);
+        all.1.extend(replaced);
+    }
+    Ok(all)
 }

@@ -1,10 +1,10 @@
 //! A new epoch goes on from the state of an old one, above everything that the old one handed out.
 
 use tidegate_machine::limits::{CONFIG_VERSION_MAX, VERSION_LEAP};
-use tidegate_machine::{EpochError, NewEpoch, Origin, State, apply, begin_epoch};
-use tidegate_model::{Command, RequestId, Spec, Timestamp};
+use tidegate_machine::{EpochError, NewEpoch, Origin, Precautions, State, apply, begin_epoch};
+use tidegate_model::{Command, RequestId, RolloutState, Span, Spec, Timestamp, Transition, Verb};
 
-use crate::world::{GENESIS, beginning, bundle, document, entry, principal, staging};
+use crate::world::{GENESIS, beginning, bundle, document, entry, principal, release_id, staging};
 
 fn old() -> State {
     let mut state = State::new(GENESIS);
@@ -22,13 +22,16 @@ fn new(epoch: u64) -> NewEpoch {
         principal: principal("offline"),
         request_id: RequestId::new("restore").unwrap(),
         reason: "a test".to_owned(),
+        as_of: Timestamp::from_secs(1),
+        precautions: Precautions::default(),
     }
 }
 
 #[test]
 fn everything_but_the_versions_is_as_it_was_and_the_audit_knows() {
     let old = old();
-    let (next, record) = begin_epoch(&old, &new(GENESIS.epoch + 1)).unwrap();
+    let (next, applied) = begin_epoch(&old, &new(GENESIS.epoch + 1)).unwrap();
+    let record = applied.audit;
     assert_eq!(next.catalog().digest(), old.catalog().digest());
     assert_eq!(next.requests(), old.requests(), "repeated requests still hear their answers");
     assert_eq!(next.epoch(), GENESIS.epoch + 1);
@@ -70,4 +73,25 @@ fn an_epoch_is_raised_and_not_too_far() {
         let error = begin_epoch(&old(), &new(wanted)).unwrap_err();
         assert!(matches!(error, EpochError::TooFar { .. }), "{wanted}: {error}");
     }
+}
+
+#[test]
+fn rollouts_are_paused_as_of_the_backup_and_every_product_is_frozen() {
+    let mut old = old();
+    let verb = Verb::Publish { supersede: false, insert_unphased: false };
+    let publish = Transition { release: release_id(2), expected_version: None, reason: None, verb };
+    apply(&mut old, 3, &entry(3, 0, "ops", "q3", Command::Transition(publish))).result.unwrap();
+    let as_of = old.log_time().plus(Span::from_secs(60));
+    let precautions = Precautions { pause_rollouts: true, freeze: true, ..Precautions::default() };
+    let new = NewEpoch { as_of, at: as_of.plus(Span::from_secs(86_400)), precautions, ..new(GENESIS.epoch + 1) };
+    let (next, applied) = begin_epoch(&old, &new).unwrap();
+
+    let active = old.catalog().releases().iter().filter(|(_, stored)| stored.body.rollout.state == RolloutState::Active);
+    let paused: Vec<_> = active.map(|(id, _)| &next.catalog().releases()[id].body.rollout).collect();
+    assert!(!paused.is_empty());
+    assert!(paused.iter().all(|rollout| (rollout.state, rollout.paused_at) == (RolloutState::Paused, Some(as_of))));
+    let products = old.catalog().products().len();
+    assert_eq!(next.catalog().holds().len(), old.catalog().holds().len() + products);
+    assert_eq!(applied.audit.objects.len(), paused.len() + products);
+    assert_eq!(State::from_parts(next.parts()).unwrap().digest(), next.digest());
 }

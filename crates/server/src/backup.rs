@@ -4,6 +4,8 @@
 //! behind a read barrier and so holds everything acknowledged before the call. Sending needs a thread, for the state is
 //! encoded as it goes; the reader's pace bounds how far ahead that thread is.
 
+mod files;
+
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -15,7 +17,7 @@ use tidegate_distribution::{StatusSender, StatusStream, status_stream};
 use tidegate_machine::State;
 use tidegate_platform::Vfs;
 use tidegate_proto::admin::v1 as admin;
-use tidegate_store::{BackupEncoder, BackupHeader, BackupReader, ClusterId, Fault};
+use tidegate_store::{BackupEncoder, ClusterId, Fault};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
 use crate::codec::{FrozenState, read_state};
@@ -23,7 +25,8 @@ use crate::context::Context;
 use crate::limits::{BACKUP_CHUNK_BYTES, BACKUP_CHUNKS_AHEAD, GROUP};
 use crate::refusal::AdminCallError;
 
-pub use tidegate_store::BackupFile;
+pub use self::files::{FILES_FOLDER, RequiredFile, files_of};
+pub use tidegate_store::{BackupFile, BackupHeader, BackupReader, ContentId, PieceList, PieceStore};
 
 /// Sends the state as a backup file.
 pub(crate) fn send(context: &Arc<Context>, state: State, slot: OwnedSemaphorePermit) -> StatusStream<admin::BackupResponse> {

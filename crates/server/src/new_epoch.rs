@@ -9,13 +9,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tidegate_consensus::offline::{self, Folder, OfflineError, OfflineState};
-use tidegate_machine::{EpochError, NewEpoch, Origin, State, begin_epoch};
-use tidegate_model::{Principal, RequestId, Timestamp};
+use tidegate_machine::{EpochError, NewEpoch, Origin, Precautions, State, begin_epoch};
+use tidegate_model::{HoldId, Principal, RequestId, Timestamp};
 use tidegate_platform::{OpenMode, Platform, Vfs};
 use tidegate_store::journal::JournalBounds;
-use tidegate_store::{Journal, JournalError};
+use tidegate_store::{Fault, Journal, JournalError, PieceStore};
 
-use crate::backup::{self, BackupError};
+use crate::backup::{self, BackupError, RequiredFile};
 use crate::codec::FrozenState;
 use crate::config::Config;
 use crate::journal::{self, JournalReader, Rows};
@@ -24,6 +24,20 @@ use crate::replicated_state::ReplicatedState;
 
 /// In whose name a new epoch begins: nobody could be asked for a token.
 const PRINCIPAL: &str = "offline";
+
+/// Where a node stores uploaded files. With a bucket, it copies them from there into the bucket.
+pub const PAYLOADS_FOLDER: &str = "payloads";
+
+/// How a new epoch begins. The default changes nothing in the state, and copies the files.
+#[derive(Default)]
+pub struct Options<'p> {
+    /// What to stop and revoke first.
+    pub precautions: Precautions,
+    /// Leave the uploaded files out.
+    pub skip_files: bool,
+    /// Receives the bytes of files copied so far, and their total.
+    pub progress: Option<&'p mut dyn FnMut(u64, u64)>,
+}
 
 /// Why no new epoch was begun. The new folder is of no use then and may be removed; what was read is as it was.
 #[derive(Debug, thiserror::Error)]
@@ -72,6 +86,9 @@ pub enum NewEpochError {
     /// The new journal cannot be made.
     #[error("cannot make the journal")]
     Journal(#[from] JournalError),
+    /// An uploaded file cannot be read or written. The next attempt continues the copy.
+    #[error("cannot copy the uploaded files")]
+    Files(#[from] Fault),
     /// A file cannot be copied or listed.
     #[error("cannot copy {}", path.display())]
     Copy {
@@ -84,7 +101,7 @@ pub enum NewEpochError {
 }
 
 /// A cluster in its new epoch, as it lies in the new folder.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct NewCluster {
     /// The only voter.
     pub node: u64,
@@ -98,6 +115,14 @@ pub struct NewCluster {
     pub config_version: u64,
     /// Objects in the catalog.
     pub objects: usize,
+    /// The state that was read, before any precaution.
+    pub source: State,
+    /// The freeze holds that were added.
+    pub freezes: Vec<HoldId>,
+    /// Uploaded files in the new folder.
+    pub files_copied: usize,
+    /// Uploaded files that the catalog needs and the new folder lacks.
+    pub files_missing: Vec<RequiredFile>,
 }
 
 /// What a stopped node's folder holds.
@@ -115,31 +140,34 @@ pub struct StoppedNode {
     pub objects: usize,
 }
 
-/// Makes the data folder of `config` from the backup at `path`.
+/// Makes the data folder of `config` from the backup at `path` and the files beside it.
 ///
 /// # Errors
 /// See [`NewEpochError`].
-pub fn restore(config: &Config, platform: &Platform, path: &Path) -> Result<NewCluster, NewEpochError> {
+pub fn restore(config: &Config, platform: &Platform, path: &Path, options: Options<'_>) -> Result<NewCluster, NewEpochError> {
     let (header, state) = backup::read(&*platform.vfs, path)?;
     check_cluster(config, u128::from_be_bytes(header.cluster.0))?;
     check_addresses(config)?;
     let (from, version) = (header.epoch, header.config_version);
-    let new = new_epoch(config, platform, Origin::Restored, format!("a backup of epoch {from}, config version {version}"));
+    let reason = format!("a backup of epoch {from}, config version {version}");
+    let as_of = Timestamp::from_millis(i64::try_from(header.taken_at_ms).unwrap_or(0));
+    let new = NewEpoch { as_of, ..new_epoch(config, platform, Origin::Restored, reason, &options) };
     // Judged before anything is written.
     begin_epoch(&state, &new)?;
     make_folder(&*platform.vfs, &config.data_dir)?;
+    let missing = copy_files(config, platform, &state, &backup::files_of(path), options)?;
     let journal = Journal::open(&journal_of(&config.data_dir), JournalBounds::initial())?;
     let (mut writer, journal) = journal::open_inline(journal);
     writer.jumped(state.applied_index());
-    found(config, platform, &state, &new, &mut writer, &journal)
+    found(config, platform, &state, &new, &mut writer, &journal, missing)
 }
 
 /// Makes the data folder of `config` from what the node whose folder is `from` has left: everything in its snapshot and
-/// log, whether or not it was known as committed, and its history and audit.
+/// log, whether or not it was known as committed, its history and audit, and its files.
 ///
 /// # Errors
 /// See [`NewEpochError`].
-pub fn recover(config: &Config, platform: &Platform, from: &Path) -> Result<NewCluster, NewEpochError> {
+pub fn recover(config: &Config, platform: &Platform, from: &Path, options: Options<'_>) -> Result<NewCluster, NewEpochError> {
     let folder = Folder::open(Arc::clone(&platform.vfs), from)?;
     check_cluster(config, folder.cluster_id())?;
     check_addresses(config)?;
@@ -147,16 +175,17 @@ pub fn recover(config: &Config, platform: &Platform, from: &Path) -> Result<NewC
     let (remains, application) = look(&folder, Journal::in_memory(JournalBounds::initial()))?;
     let last = remains.left.last_index;
     let reason = format!("what node {} had left in epoch {}: entry {last}", remains.node, remains.epoch);
-    let new = new_epoch(config, platform, Origin::Recovered, reason);
+    let new = new_epoch(config, platform, Origin::Recovered, reason, &options);
     begin_epoch(application.state(), &new)?;
-    drop(application);
     make_folder(&*platform.vfs, &config.data_dir)?;
+    let missing = copy_files(config, platform, application.state(), &from.join(PAYLOADS_FOLDER), options)?;
+    drop(application);
     copy_folder(&*platform.vfs, &journal_of(from), &journal_of(&config.data_dir), COPY_DEPTH_MAX)?;
     let (writer, journal) = journal::open_inline(Journal::open(&journal_of(&config.data_dir), JournalBounds::initial())?);
     let mut application = application_of(&folder, writer);
     folder.replay(GROUP, &mut application)?;
     let state = application.state().clone();
-    found(config, platform, &state, &new, application.journal(), &journal)
+    found(config, platform, &state, &new, application.journal(), &journal, missing)
 }
 
 /// What the folder of a stopped node holds, read and verified to its end. Nothing is changed but that its log notes, as at
@@ -164,9 +193,10 @@ pub fn recover(config: &Config, platform: &Platform, from: &Path) -> Result<NewC
 ///
 /// # Errors
 /// It cannot be read back.
-pub fn remains(platform: &Platform, from: &Path) -> Result<StoppedNode, NewEpochError> {
+pub fn remains(platform: &Platform, from: &Path) -> Result<(StoppedNode, State), NewEpochError> {
     let folder = Folder::open(Arc::clone(&platform.vfs), from)?;
-    look(&folder, Journal::in_memory(JournalBounds::initial())).map(|(remains, _)| remains)
+    look(&folder, Journal::in_memory(JournalBounds::initial()))
+        .map(|(remains, application)| (remains, application.state().clone()))
 }
 
 fn application_of(folder: &Folder, writer: journal::JournalWriter) -> ReplicatedState {
@@ -191,11 +221,14 @@ fn look(folder: &Folder, journal: Journal) -> Result<(StoppedNode, ReplicatedSta
     Ok((remains, application))
 }
 
-fn new_epoch(config: &Config, platform: &Platform, origin: Origin, reason: String) -> NewEpoch {
+fn new_epoch(config: &Config, platform: &Platform, origin: Origin, reason: String, options: &Options<'_>) -> NewEpoch {
+    let at = Timestamp::from_millis(platform.clock.wall_ms());
     NewEpoch {
         epoch: config.epoch,
         origin,
-        at: Timestamp::from_millis(platform.clock.wall_ms()),
+        at,
+        as_of: at,
+        precautions: options.precautions.clone(),
         principal: Principal::new(PRINCIPAL).expect("letters"),
         request_id: RequestId::new(&format!("epoch-{}", config.epoch)).expect("letters, digits and a dash"),
         reason,
@@ -236,11 +269,12 @@ fn found(
     new: &NewEpoch,
     writer: &mut journal::JournalWriter,
     journal: &JournalReader,
+    files_missing: Vec<RequiredFile>,
 ) -> Result<NewCluster, NewEpochError> {
-    let (next, record) = begin_epoch(state, new)?;
+    let (next, applied) = begin_epoch(state, new)?;
     // Rows that this journal lacks are nowhere.
     writer.give_up();
-    writer.write(Rows::audit_only(record));
+    writer.write(Rows::of(applied, next.config_version(), *next.settings()));
     writer.give_up();
     journal.flush()?;
     let [(_, admin), (_, device), _] = addresses(config);
@@ -254,19 +288,57 @@ fn found(
         config_version_before: state.config_version(),
         config_version: next.config_version(),
         objects: next.catalog().len(),
+        source: state.clone(),
+        freezes: next.catalog().holds().keys().filter(|hold| !state.catalog().holds().contains_key(*hold)).cloned().collect(),
+        files_copied: RequiredFile::of_catalog(state.catalog()).len() - files_missing.len(),
+        files_missing,
     })
+}
+
+/// Copies the files that `state` needs from the piece store at `from`, and returns those of which it has no intact copy.
+fn copy_files(
+    config: &Config,
+    platform: &Platform,
+    state: &State,
+    from: &Path,
+    mut options: Options<'_>,
+) -> Result<Vec<RequiredFile>, Fault> {
+    let required = RequiredFile::of_catalog(state.catalog());
+    if options.skip_files || required.is_empty() {
+        return Ok(required);
+    }
+    let source = PieceStore::for_reading(Arc::clone(&platform.vfs), from);
+    let target = PieceStore::open(Arc::clone(&platform.vfs), &config.data_dir.join(PAYLOADS_FOLDER))?;
+    let (total, mut done) = (RequiredFile::total_size(&required), 0);
+    let mut progress = |bytes| {
+        done += bytes;
+        if let Some(report) = &mut options.progress {
+            report(done, total);
+        }
+    };
+    let mut missing = Vec::new();
+    for file in required {
+        // An earlier attempt, or the operator, may have put it there.
+        if target.verified_list(file.id, &mut progress)?.is_none() && !target.copy_from(&source, file.id, &mut progress)? {
+            missing.push(file);
+        }
+    }
+    Ok(missing)
 }
 
 fn journal_of(folder: &Path) -> PathBuf {
     folder.join("journal")
 }
 
-/// Makes a folder in which nothing is.
+/// Makes a folder without any state. The files of an interrupted attempt may be there: they are named by their content.
 fn make_folder(vfs: &dyn Vfs, folder: &Path) -> Result<(), NewEpochError> {
     let failed = |source| NewEpochError::Copy { path: folder.to_owned(), source };
     vfs.create_dir_all(folder).map_err(failed)?;
-    match vfs.read_dir(folder).map_err(failed)?.into_iter().next() {
-        None => Ok(()),
+    match vfs.read_dir(folder).map_err(failed)?.into_iter().find(|name| name != PAYLOADS_FOLDER && name != "lost+found") {
+        None => {
+            vfs.make_private(folder, &|name| name == PAYLOADS_FOLDER);
+            Ok(())
+        }
         Some(found) => Err(NewEpochError::NotEmpty { folder: folder.to_owned(), found }),
     }
 }

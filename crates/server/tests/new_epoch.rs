@@ -10,7 +10,7 @@ use tidegate_platform::{Platform, StdVfs};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::types::v1 as types;
 use tidegate_server::backup::{self, BackupFile};
-use tidegate_server::new_epoch::{self, NewEpochError};
+use tidegate_server::new_epoch::{self, NewEpochError, Options};
 use tidegate_server::{Config, Node};
 use tokio::sync::watch;
 
@@ -140,7 +140,7 @@ async fn a_restored_cluster_goes_on_above_the_old_one_which_stays_outside() {
     drop(calls);
     stop(running).await;
 
-    let founded = new_epoch::restore(&places.config(1, "restored", 2), &Platform::system(), &path).unwrap();
+    let founded = new_epoch::restore(&places.config(1, "restored", 2), &Platform::system(), &path, Options::default()).unwrap();
     assert_eq!((founded.epoch_before, founded.epoch, founded.node), (1, 2, 1));
     let node = start(places.config(1, "restored", 2)).await;
     ready(&node).await;
@@ -201,12 +201,13 @@ async fn what_one_node_has_left_becomes_a_cluster_and_the_others_stay_outside() 
     drop(calls);
     stop(running).await;
 
-    let remains = new_epoch::remains(&platform, &places.data("n3")).unwrap();
+    let remains = new_epoch::remains(&platform, &places.data("n3")).unwrap().0;
     assert_eq!((remains.node, remains.epoch, remains.config_version), (3, 1, last.config_version));
     assert_eq!(remains.left.members.len(), 3);
-    let founded = new_epoch::recover(&places.config(3, "recovered", 2), &platform, &places.data("n3")).unwrap();
+    let founded =
+        new_epoch::recover(&places.config(3, "recovered", 2), &platform, &places.data("n3"), Options::default()).unwrap();
     assert_eq!((founded.config_version_before, founded.epoch), (last.config_version, 2));
-    assert_eq!(new_epoch::remains(&platform, &places.data("n3")).unwrap(), remains, "what was read is as it was");
+    assert_eq!(new_epoch::remains(&platform, &places.data("n3")).unwrap().0, remains, "what was read is as it was");
 
     let node = start(places.config(3, "recovered", 2)).await;
     ready(&node).await;
@@ -255,7 +256,7 @@ async fn a_new_epoch_is_refused_before_anything_is_written() {
     drop(calls);
     stop(running).await;
     let platform = Platform::system();
-    let refused = |config: &Config, path: &Path| new_epoch::restore(config, &platform, path).unwrap_err();
+    let refused = |config: &Config, path: &Path| new_epoch::restore(config, &platform, path, Options::default()).unwrap_err();
 
     let same_epoch = refused(&places.config(1, "a", 1), &path);
     assert!(matches!(same_epoch, NewEpochError::Epoch(_)), "{same_epoch}");
@@ -270,7 +271,8 @@ async fn a_new_epoch_is_refused_before_anything_is_written() {
     assert!(!places.data("a").exists());
     let not_empty = refused(&places.config(1, "n1", 2), &path);
     assert!(matches!(not_empty, NewEpochError::NotEmpty { .. }), "{not_empty}");
-    let nothing = new_epoch::recover(&places.config(1, "a", 2), &platform, &places.data("nowhere")).unwrap_err();
+    let nothing =
+        new_epoch::recover(&places.config(1, "a", 2), &platform, &places.data("nowhere"), Options::default()).unwrap_err();
     assert!(nothing.to_string().contains("holds no node's data"), "{nothing}");
     assert!(!places.data("nowhere").exists(), "looking does not make a folder");
 

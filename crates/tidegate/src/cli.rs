@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
+use crate::cli_backup::{Backup, Recover, Restore};
 use crate::cli_bundle::{Bucket, Bundle, Deploy};
 use crate::cli_device::Device;
 use crate::cli_edge::Edge;
@@ -429,46 +430,21 @@ pub enum Cluster {
     Webhooks,
     /// Compare the digests of all nodes
     Verify,
-    /// Write the whole state into a file, from any node, while writes go on
-    Backup {
-        /// The file; there must be none of that name. In a folder it is named by the time
-        #[arg(value_name = "FILE|DIR")]
-        file: PathBuf,
-        /// Of the backups that were named by the time in that folder, keep only the newest N
-        #[arg(long, value_name = "N", conflicts_with = "verify", value_parser = clap::value_parser!(u16).range(1..))]
-        keep: Option<u16>,
-        /// Ask no cluster: read the file, say what is in it and whether it is whole
-        #[arg(long)]
-        verify: bool,
-    },
+    /// Back up the cluster state, and with --files the uploaded files, while writes go on
+    Backup(Backup),
     /// Make the data folder of a stopped node from a backup: the only voter of a new epoch
     Restore(Restore),
+    /// Upload files that a running cluster has lost, from a backup
+    RestoreFiles {
+        /// A backup taken with --files, its folder, or the data folder of a former node
+        #[arg(value_name = "FILE|DIR")]
+        from: PathBuf,
+    },
     /// After a majority was lost for good: make a data folder from what one node has left
     Recover(Recover),
     /// API tokens
     #[command(subcommand)]
     Token(Token),
-}
-
-#[derive(Debug, Args)]
-pub struct Restore {
-    /// The backup
-    #[arg(long, value_name = "FILE")]
-    pub backup: PathBuf,
-    #[command(flatten)]
-    pub settings: NodeSettings,
-}
-
-#[derive(Debug, Args)]
-pub struct Recover {
-    /// Data folder of a stopped node; it is only read. Without the other flags: say what is in it, and stop
-    #[arg(long, value_name = "DIR")]
-    pub from: PathBuf,
-    /// Make the data folder of this node's configuration from it
-    #[arg(long)]
-    pub i_accept_that_acknowledged_writes_may_be_lost: bool,
-    #[command(flatten)]
-    pub settings: NodeSettings,
 }
 
 #[derive(Debug, Subcommand)]

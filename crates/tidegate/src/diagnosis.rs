@@ -6,6 +6,8 @@ use tidegate_model::Timestamp;
 const DAY_MS: i64 = 86_400_000;
 /// A certificate that ends sooner should have been renewed.
 const CERTIFICATE_DAYS: i64 = 21;
+/// The first advice for any outage: replacing or recovering nodes can lose data, starting them cannot.
+pub const START_NODES: &str = "start the stopped nodes first: tidegate explain nodes-down";
 /// A backup that is older is a loss that nobody decided on.
 const BACKUP_DAYS: i64 = 2;
 /// Clocks that differ more make ramps and schedules come at other times than written.
@@ -87,8 +89,11 @@ fn members(nodes: &[Asked]) -> Finding {
     if !away.is_empty() {
         return Finding::problem(
             "members",
-            format!("node {} does not answer the others", away.join(" and ")),
-            "tidegate explain node-lost",
+            match away.as_slice() {
+                [node] => format!("node {node} is unreachable"),
+                nodes => format!("nodes {} are unreachable", nodes.join(" and ")),
+            },
+            START_NODES,
         );
     }
     match count {
@@ -143,8 +148,7 @@ fn own(status: &GetStatusResponse) -> Vec<Finding> {
     let poison = Some(&status.poison).filter(|reason| !reason.is_empty());
     let poison = poison.map(|reason| Finding::problem(&about, format!("has stopped: {reason}"), "tidegate explain upgrade"));
     let unready = Some(&status.unready).filter(|reason| !reason.is_empty() && diverged.is_none() && poison.is_none());
-    let unready =
-        unready.map(|reason| Finding::problem(&about, format!("answers no checks: {reason}"), "tidegate explain quorum-lost"));
+    let unready = unready.map(|reason| Finding::problem(&about, format!("answers no checks: {reason}"), START_NODES));
     [diverged, poison, unready].into_iter().flatten().collect()
 }
 
@@ -219,7 +223,7 @@ fn versions(nodes: &[Asked]) -> Vec<Finding> {
 }
 
 fn backups(nodes: &[Asked], now: Timestamp) -> Vec<Finding> {
-    let advice = "tidegate cluster backup FILE, by a timer: tidegate explain restore";
+    let advice = "tidegate cluster backup DIR --files, by a timer: tidegate explain restore";
     let newest = answered(nodes).filter_map(|status| status.backup_sent_at_ms).max();
     let finding = match newest {
         None => Finding::warning("backup", "none was taken since the nodes started", advice),
@@ -299,10 +303,7 @@ mod tests {
     fn each_trouble_is_named_with_its_node() {
         let problem = |text: &str| vec![(Severity::Problem, text.to_owned())];
         let warning = |text: &str| vec![(Severity::Warning, text.to_owned())];
-        assert_eq!(
-            found(|nodes| nodes[2].member.state = MemberState::Away.into()),
-            problem("members: node 3 does not answer the others")
-        );
+        assert_eq!(found(|nodes| nodes[2].member.state = MemberState::Away.into()), problem("members: node 3 is unreachable"));
         assert_eq!(found(|nodes| nodes.truncate(2)), warning("members: 2 voters: if one fails, no write goes on"));
         assert_eq!(found(|nodes| nodes.push(node(4))), warning("members: 4 voters bear the loss of 1, as 3 would"));
         assert_eq!(

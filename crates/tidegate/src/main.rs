@@ -7,6 +7,7 @@ mod stdio;
 mod storage_diagnosis;
 
 mod cli;
+mod cli_backup;
 mod cli_bundle;
 mod cli_device;
 mod cli_edge;
@@ -104,7 +105,7 @@ async fn run(cli: &Cli) -> Outcome {
         Command::Audit(arguments) => commands::audit::audit(&client()?, output, arguments).await,
         Command::Reboot(arguments) => commands::reboot::reboot(&client()?, output, arguments).await,
         Command::Events(arguments) => commands::events::events(&client()?, output, arguments).await,
-        Command::Cluster(cli::Cluster::Backup { file, verify: true, .. }) => commands::backup::verify(output, file),
+        Command::Cluster(cli::Cluster::Backup(arguments)) if arguments.verify => commands::backup::verify(output, arguments),
         Command::Cluster(cli::Cluster::Restore(arguments)) => commands::new_epoch::restore(output, arguments),
         Command::Cluster(cli::Cluster::Recover(arguments)) => commands::new_epoch::recover(output, arguments),
         Command::Cluster(command) => commands::cluster::cluster(&client()?, output, command).await,

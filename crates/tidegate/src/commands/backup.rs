@@ -1,79 +1,93 @@
-//! `cluster backup`: fetching a backup into a file, and reading one.
+//! `cluster backup` and `cluster restore-files`.
 
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+pub mod folder;
+pub mod progress;
+pub mod transfer;
 
-use anyhow::Context as _;
+use std::fmt::Display;
+use std::path::Path;
+use std::time::Instant;
+
 use tidegate_client::Client;
-use tidegate_model::Timestamp;
+use tidegate_machine::State;
 use tidegate_platform::{Platform, causes};
-use tidegate_server::backup::{self, BackupFile};
+use tidegate_server::backup::{self, BackupFile, BackupHeader, PieceStore, RequiredFile};
 
+use self::folder::LockedStore;
 use crate::cli::Output;
+use crate::cli_backup::Backup;
 use crate::exit::{Failure, Outcome};
-use crate::files;
 use crate::output::{map, note, number, print, text};
 use crate::time;
 
-/// Pause between two lines about how far it is.
-const PROGRESS: Duration = Duration::from_secs(1);
+/// Items that a message names before it only counts the rest.
+const NAMED_MAX: usize = 20;
 
-/// Begin and end of the names that backups get in a folder.
-const NAMED: (&str, &str) = ("tidegate-", ".backup");
-
-/// Fetches a backup, into a folder under a name of its own. Of those that got such names only the newest `keep` stay.
-pub async fn backup(client: &Client, output: Output, path: &Path, keep: Option<u16>) -> Outcome {
-    if !path.is_dir() {
-        if keep.is_some() {
-            return Err(Failure::usage(format!("--keep: {} must be a folder", path.display())));
-        }
-        return fetch(client, output, path).await;
+/// Takes a backup. It gets its name only after its files, so an interrupted run leaves nothing that looks complete.
+pub async fn backup(client: &Client, output: Output, arguments: &Backup) -> Outcome {
+    let target = &arguments.file;
+    if arguments.keep.is_some() && !target.is_dir() {
+        return Err(Failure::usage(format!("--keep: {} must be a folder", target.display())));
     }
-    let now = Timestamp::from_secs(Platform::system().clock.wall_ms().div_euclid(1_000));
-    let time = now.to_string().replace(':', "-");
-    fetch(client, output, &path.join(format!("{}{time}{}", NAMED.0, NAMED.1))).await?;
-    if let Some(keep) = keep {
-        for old in surplus(&files::entries(path)?, usize::from(keep)) {
-            std::fs::remove_file(old).with_context(|| format!("cannot remove {}", old.display())).map_err(Failure::Local)?;
-            note(format!("{} removed", old.display()));
-        }
-    }
-    Ok(())
-}
-
-/// The backups but for the newest ones: by their names, which are in the order of time.
-fn surplus(entries: &[PathBuf], keep: usize) -> Vec<&PathBuf> {
-    let is_ours = |path: &&PathBuf| {
-        let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        name.strip_prefix(NAMED.0).and_then(|name| name.strip_suffix(NAMED.1)).is_some_and(|time| time.starts_with("20"))
+    let path = if target.is_dir() { folder::new_name(target).await } else { target.clone() };
+    let store_path = backup::files_of(&path);
+    let needs_store = arguments.files || arguments.keep.is_some() && store_path.exists();
+    // A missing parent is reported by `fetch_state`, never created: it may be a volume that is not mounted.
+    let locked = (needs_store && path.with_file_name(".").is_dir()).then(|| LockedStore::open(&store_path)).transpose()?;
+    let file = fetch_state(client, &path).await?;
+    let (header, state) = read(file.partial_path())?;
+    let required = RequiredFile::of_catalog(state.catalog());
+    let missing = match locked.as_ref().filter(|_| arguments.files) {
+        Some(locked) => Some(transfer::download(client, &locked.store, &required).await?),
+        None => None,
     };
-    let mut ours: Vec<&PathBuf> = entries.iter().filter(is_ours).collect();
-    ours.sort();
-    ours.truncate(ours.len().saturating_sub(keep));
-    ours
+    file.finish().map_err(|fault| unreadable(&fault.into()))?;
+    // An incomplete backup ends here: older ones may hold the last copy of a file.
+    report(output, &path, &header, &state, missing.as_deref())?;
+    arguments.keep.map_or(Ok(()), |keep| folder::prune(target, &path, keep.into(), locked.as_ref()))
 }
 
-/// Fetches a backup. The file gets its name once it is whole, synced and read back.
-async fn fetch(client: &Client, output: Output, path: &Path) -> Outcome {
-    let files = Platform::system().vfs;
-    let mut file = BackupFile::begin(files, path).map_err(|fault| Failure::Local(fault.into()))?;
+/// Reads a backup and its files to the end.
+pub fn verify(output: Output, arguments: &Backup) -> Outcome {
+    let path = folder::resolve(&arguments.file)?;
+    let (header, state) = read(&path)?;
+    let store_path = backup::files_of(&path);
+    let store = PieceStore::for_reading(Platform::system().vfs, &store_path);
+    let has_files = arguments.files || store_path.exists();
+    let missing = has_files.then(|| transfer::absent(&store, &RequiredFile::of_catalog(state.catalog()))).transpose()?;
+    report(output, &path, &header, &state, missing.as_deref())
+}
+
+/// Reads and verifies the state in a backup file.
+pub fn read(path: &Path) -> Outcome<(BackupHeader, State)> {
+    backup::read(&*Platform::system().vfs, path).map_err(|error| unreadable(&error))
+}
+
+/// The first items, and how many follow.
+pub fn abridged(items: &[impl Display]) -> String {
+    let named = items.iter().take(NAMED_MAX).map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    if items.len() > NAMED_MAX { format!("{named} and {} more", items.len() - NAMED_MAX) } else { named }
+}
+
+async fn fetch_state(client: &Client, path: &Path) -> Outcome<BackupFile> {
+    let mut file = BackupFile::begin(Platform::system().vfs, path).map_err(local)?;
     let mut stream = client.cluster_backup().await?;
-    let mut told = Instant::now();
+    let mut printed = Instant::now();
     while let Some(chunk) = stream.next().await? {
-        file.write(&chunk).map_err(|fault| Failure::Local(fault.into()))?;
-        if told.elapsed() >= PROGRESS {
-            told = Instant::now();
+        file.write(&chunk).map_err(local)?;
+        if printed.elapsed() >= progress::INTERVAL {
+            printed = Instant::now();
             note(format!("{} KiB", file.written() / 1024));
         }
     }
     note(format!("{} KiB, reading them back", file.written() / 1024));
-    file.finish().map_err(|fault| unreadable(&fault.into()))?;
-    verify(output, path)
+    Ok(file)
 }
 
-/// Reads a backup to its end and says what is in it.
-pub fn verify(output: Output, path: &Path) -> Outcome {
-    let (header, state) = backup::read(&*Platform::system().vfs, path).map_err(|error| unreadable(&error))?;
+/// Prints what a backup holds, and fails if files are missing. `missing` is `None` for a backup without files.
+fn report(output: Output, path: &Path, header: &BackupHeader, state: &State, missing: Option<&[RequiredFile]>) -> Outcome {
+    let required = RequiredFile::of_catalog(state.catalog()).len();
+    let missing_count = missing.map_or(required, <[_]>::len);
     let value = map([
         ("file", text(path.display().to_string())),
         ("cluster_id", text(header.cluster.to_string())),
@@ -84,6 +98,8 @@ pub fn verify(output: Output, path: &Path) -> Outcome {
         ("objects", number(Some(state.catalog().len() as u64))),
         ("digest", text(state.catalog().digest().to_string())),
         ("build", text(&header.build)),
+        ("files", number(Some((required - missing_count) as u64))),
+        ("files_missing", number(Some(missing_count as u64))),
     ]);
     let columns = [
         ("epoch", "epoch"),
@@ -91,30 +107,28 @@ pub fn verify(output: Output, path: &Path) -> Outcome {
         ("taken", "taken_at"),
         ("objects", "objects"),
         ("build", "build"),
+        ("files", "files"),
     ];
     print(output, &value, &columns);
+    match missing {
+        Some(missing @ [_, ..]) => return Err(incomplete(path, missing)),
+        None if required > 0 => {
+            note(format!("warning: this backup does not include uploaded files ({required} in use); back up with --files"));
+        }
+        Some([]) | None => {}
+    }
     note(format!("{} is whole", path.display()));
     Ok(())
 }
 
-fn unreadable(error: &backup::BackupError) -> Failure {
-    Failure::Refused(format!("BACKUP_UNREADABLE: {}", causes(error)))
+fn incomplete(path: &Path, missing: &[RequiredFile]) -> Failure {
+    Failure::Refused(format!("BACKUP_INCOMPLETE: {} has no intact copy of {}", path.display(), abridged(missing)))
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+fn local(error: impl Into<anyhow::Error>) -> Failure {
+    Failure::Local(error.into())
+}
 
-    #[test]
-    fn only_the_oldest_backups_that_were_named_by_time_go() {
-        let names = [
-            "tidegate-2026-02-01T00-00-00Z.backup",
-            "mine.backup",
-            "tidegate-2026-01-01T00-00-00Z.backup",
-            "tidegate-old.backup",
-        ];
-        let entries: Vec<PathBuf> = names.iter().map(PathBuf::from).collect();
-        assert_eq!(surplus(&entries, 1), [&entries[2]]);
-        assert!(surplus(&entries, 2).is_empty());
-    }
+fn unreadable(error: &backup::BackupError) -> Failure {
+    Failure::Refused(format!("BACKUP_UNREADABLE: {}", causes(error)))
 }

@@ -45,7 +45,8 @@ pub async fn cluster(client: &Client, output: Output, command: &Cluster) -> Outc
         Cluster::Webhooks => webhooks(client, output).await?,
         Cluster::Verify => verify(client, output).await?,
         Cluster::Token(command) => token::token(client, output, command).await?,
-        Cluster::Backup { file, keep, .. } => backup::backup(client, output, file, *keep).await?,
+        Cluster::Backup(arguments) => backup::backup(client, output, arguments).await?,
+        Cluster::RestoreFiles { from } => backup::transfer::restore_files(client, from).await?,
         Cluster::Restore(arguments) => new_epoch::restore(output, arguments)?,
         Cluster::Recover(arguments) => new_epoch::recover(output, arguments)?,
     }
@@ -120,7 +121,7 @@ fn trouble(member: &admin::Member) -> Option<String> {
         admin::MemberState::Away => {
             let since = away_since(member).map_or_else(String::new, |since| format!(" since {since}"));
             let why = if why.is_empty() { String::new() } else { format!(": it {why}") };
-            Some(format!("node {id} is away{since}{why}; docs/runbook/node-lost.md"))
+            Some(format!("node {id} is away{since}{why}; docs/runbook/nodes-down.md"))
         }
         admin::MemberState::Up if !why.is_empty() => Some(format!("node {id} answers no checks: {why}")),
         admin::MemberState::Up | admin::MemberState::Unspecified => None,

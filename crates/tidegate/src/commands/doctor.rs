@@ -123,7 +123,7 @@ async fn unreachable(global: &Global, failure: &Failure) -> Vec<Finding> {
                 findings.push(Finding::warning(endpoint, "something listens there", "http:// or https://? is it the admin port?"))
             }
             Err(error) => {
-                let advice = "is the address right, does the node run, does a firewall let you through?";
+                let advice = format!("{}; if they run, check the address and the firewall", crate::diagnosis::START_NODES);
                 findings.push(Finding::problem(endpoint, error, advice));
             }
         }

@@ -1,18 +1,37 @@
 //! `cluster restore` and `cluster recover`: work on the folders of nodes that do not run.
 
-use tidegate_platform::{Platform, causes};
-use tidegate_server::Config;
-use tidegate_server::new_epoch::{self, NewCluster, NewEpochError, StoppedNode};
+mod inventory;
 
-use crate::cli::{Output, Recover, Restore};
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use anyhow::Context as _;
+use tidegate_machine::{EpochError, Precautions};
+use tidegate_manifest::print::Value;
+use tidegate_model::{Digest, Principal};
+use tidegate_platform::{OpenMode, Platform, causes};
+use tidegate_server::Config;
+use tidegate_server::new_epoch::{self, NewCluster, NewEpochError, Options, StoppedNode};
+
+use self::inventory::Inventory;
+use super::backup::{self, abridged, folder, progress};
+use super::token;
+use crate::cli::Output;
+use crate::cli_backup::{EpochOptions, Recover, Restore};
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, note, number, print};
+use crate::output::{map, note, number, print, text};
+use crate::time;
 
 /// Makes a data folder from a backup.
 pub fn restore(output: Output, arguments: &Restore) -> Outcome {
+    let path = folder::resolve(&arguments.backup)?;
+    if arguments.dry_run {
+        return preview(output, &path);
+    }
     let (config, _) = arguments.settings.load()?;
-    let founded = new_epoch::restore(&config, &Platform::system(), &arguments.backup).map_err(|error| failure(&error))?;
-    tell(output, &config, &founded);
+    let founded = begin(&config, &arguments.epoch, |options| new_epoch::restore(&config, &Platform::system(), &path, options))?;
+    note(format!("restored {}", path.display()));
+    report(output, &config, &arguments.epoch, &founded);
     Ok(())
 }
 
@@ -20,8 +39,8 @@ pub fn restore(output: Output, arguments: &Restore) -> Outcome {
 pub fn recover(output: Output, arguments: &Recover) -> Outcome {
     let platform = Platform::system();
     if !arguments.i_accept_that_acknowledged_writes_may_be_lost {
-        let remains = new_epoch::remains(&platform, &arguments.from).map_err(|error| failure(&error))?;
-        show(output, &remains);
+        let (remains, state) = new_epoch::remains(&platform, &arguments.from).map_err(|error| failure(&error))?;
+        show(output, &remains, &Inventory::of(&state));
         return Err(Failure::Refused(
             "LOSS_NOT_ACCEPTED: nothing was changed; look at every folder that is left, take the one with the largest last \
              entry, and repeat with --i-accept-that-acknowledged-writes-may-be-lost\n  \
@@ -30,13 +49,62 @@ pub fn recover(output: Output, arguments: &Recover) -> Outcome {
         ));
     }
     let (config, _) = arguments.settings.load()?;
-    let founded = new_epoch::recover(&config, &platform, &arguments.from).map_err(|error| failure(&error))?;
+    let founded = begin(&config, &arguments.epoch, |options| new_epoch::recover(&config, &platform, &arguments.from, options))?;
     note("writes that were acknowledged and had not reached this node are lost; unacknowledged ones may have come back");
-    tell(output, &config, &founded);
+    report(output, &config, &arguments.epoch, &founded);
     Ok(())
 }
 
-fn show(output: Output, remains: &StoppedNode) {
+/// Turns the flags into options and runs `found` with them.
+fn begin(
+    config: &Config,
+    flags: &EpochOptions,
+    found: impl FnOnce(Options<'_>) -> Result<NewCluster, NewEpochError>,
+) -> Outcome<NewCluster> {
+    let revoked = flags.revoke_token.iter().map(|name| Principal::new(name)).collect::<Result<BTreeSet<_>, _>>();
+    let revoked_tokens = revoked.map_err(|error| Failure::usage(error.at("--revoke-token")))?.into_iter().collect();
+    // The secret is written first: a cluster whose only admin secret was lost would be of no use.
+    let admin_token = flags.new_admin_token.as_deref().map(write_secret).transpose()?.map(|hash| (admin_name(config), hash));
+    let precautions = Precautions { pause_rollouts: flags.pause_rollouts, freeze: flags.freeze, admin_token, revoked_tokens };
+    let mut progress = progress::reporter("copying files");
+    found(Options { precautions, skip_files: flags.no_files, progress: Some(&mut progress) }).map_err(|error| {
+        if let Some(path) = &flags.new_admin_token {
+            // The secret opens nothing, and would be in the way of the next attempt.
+            let _is_removed = std::fs::remove_file(path).is_ok();
+        }
+        failure(&error)
+    })
+}
+
+fn admin_name(config: &Config) -> Principal {
+    Principal::new(&format!("epoch-{}-admin", config.epoch)).expect("letters, digits and dashes")
+}
+
+/// Writes a new secret to a new private file, and returns its hash.
+fn write_secret(path: &Path) -> Outcome<Digest> {
+    let (secret, hash) = token::draw_secret();
+    let file = Platform::system().vfs.open(path, OpenMode::CreateNew);
+    file.and_then(|file| file.write_at(0, format!("{secret}\n").as_bytes()).and_then(|()| file.sync_data()))
+        .with_context(|| format!("--new-admin-token: cannot create {}", path.display()))?;
+    Ok(hash)
+}
+
+fn preview(output: Output, path: &Path) -> Outcome {
+    let (header, state) = backup::read(path)?;
+    let inventory = Inventory::of(&state);
+    let value = map([
+        ("file", text(path.display().to_string())),
+        ("epoch_before", number(Some(header.epoch))),
+        ("taken_at", time::instant(i64::try_from(header.taken_at_ms).unwrap_or(0))),
+        ("contents", inventory.value()),
+    ]);
+    print(output, &value, &[("backup", "file"), ("epoch", "epoch_before"), ("taken", "taken_at")]);
+    inventory.lines().iter().for_each(note);
+    note("dry run: nothing was written");
+    Ok(())
+}
+
+fn show(output: Output, remains: &StoppedNode, inventory: &Inventory) {
     let left = &remains.left;
     let value = map([
         ("node", number(Some(remains.node))),
@@ -47,6 +115,7 @@ fn show(output: Output, remains: &StoppedNode) {
         ("config_version", number(Some(remains.config_version))),
         ("objects", number(Some(remains.objects as u64))),
         ("members", number(Some(left.members.len() as u64))),
+        ("contents", inventory.value()),
     ]);
     let columns = [
         ("node", "node"),
@@ -58,9 +127,11 @@ fn show(output: Output, remains: &StoppedNode) {
         ("members", "members"),
     ];
     print(output, &value, &columns);
+    inventory.lines().iter().for_each(note);
 }
 
-fn tell(output: Output, config: &Config, founded: &NewCluster) {
+fn report(output: Output, config: &Config, flags: &EpochOptions, founded: &NewCluster) {
+    let inventory = Inventory::of(&founded.source);
     let value = map([
         ("node", number(Some(founded.node))),
         ("epoch_before", number(Some(founded.epoch_before))),
@@ -68,6 +139,11 @@ fn tell(output: Output, config: &Config, founded: &NewCluster) {
         ("config_version_before", number(Some(founded.config_version_before))),
         ("config_version", number(Some(founded.config_version))),
         ("objects", number(Some(founded.objects as u64))),
+        ("files", number(Some(founded.files_copied as u64))),
+        ("files_missing", number(Some(founded.files_missing.len() as u64))),
+        ("contents", inventory.value()),
+        ("paused", Value::List(inventory.active_rollouts.iter().filter(|_| flags.pause_rollouts).map(text).collect())),
+        ("freeze_holds", Value::List(founded.freezes.iter().map(|hold| text(hold.as_str())).collect())),
     ]);
     let columns = [
         ("node", "node"),
@@ -75,14 +151,43 @@ fn tell(output: Output, config: &Config, founded: &NewCluster) {
         ("config version before", "config_version_before"),
         ("config version", "config_version"),
         ("objects", "objects"),
+        ("files", "files"),
     ];
     print(output, &value, &columns);
+    inventory.lines().iter().for_each(note);
+    report_precautions(config, flags, founded, &inventory);
+    if !founded.files_missing.is_empty() {
+        note(format!("warning: files not restored: {}", abridged(&founded.files_missing)));
+        let unless = config.payload_bucket.as_ref().map(|url| format!("unless {url} still has them, ")).unwrap_or_default();
+        note(format!("  {unless}run `tidegate cluster restore-files` on another backup, or push them again"));
+    }
     note(format!(
         "start node {} on {}; then start the others on empty folders with cluster.epoch = {}, and join them",
         founded.node,
         config.data_dir.display(),
         founded.epoch
     ));
+}
+
+fn report_precautions(config: &Config, flags: &EpochOptions, founded: &NewCluster, inventory: &Inventory) {
+    let has_rollouts = !inventory.active_rollouts.is_empty();
+    note("warning: later pauses, withdrawals, recalls, holds and token revocations are lost; repeat them");
+    if flags.pause_rollouts && has_rollouts {
+        note("paused the active rollouts; after review: tidegate rollout resume RELEASE");
+    }
+    for hold in &founded.freezes {
+        note(format!("froze a product; after review: tidegate delete hold {hold}"));
+    }
+    if !flags.freeze && !flags.pause_rollouts && has_rollouts {
+        note("warning: the active rollouts continue as soon as the node starts (see --pause-rollouts)");
+    }
+    if !flags.freeze && inventory.has_unpausable_offers() {
+        note("warning: the completed releases and overrides are offered as soon as the node starts (see --freeze)");
+    }
+    flags.revoke_token.iter().for_each(|name| note(format!("revoked token {name}")));
+    if let Some(path) = &flags.new_admin_token {
+        note(format!("created token {}; its secret is in {}", admin_name(config), path.display()));
+    }
 }
 
 fn failure(error: &NewEpochError) -> Failure {
@@ -92,8 +197,9 @@ fn failure(error: &NewEpochError) -> Failure {
         NewEpochError::NotEmpty { .. } => "FOLDER_NOT_EMPTY",
         NewEpochError::OtherCluster { .. } => "OTHER_CLUSTER",
         NewEpochError::NoPort { .. } => "ADDRESS_WITHOUT_PORT",
+        NewEpochError::Epoch(refused @ EpochError::Refused { .. }) => return Failure::usage(refused),
         NewEpochError::Epoch(_) => "EPOCH_NOT_RAISED",
-        NewEpochError::Journal(_) | NewEpochError::Copy { .. } => "FOLDER_NOT_MADE",
+        NewEpochError::Journal(_) | NewEpochError::Files(_) | NewEpochError::Copy { .. } => "FOLDER_NOT_MADE",
     };
     Failure::Refused(format!("{code}: {}", causes(error)))
 }

@@ -70,8 +70,7 @@ async fn create(client: &Client, name: &Principal, role: Role, replace: bool) ->
             "token {name} exists, with role {role}: whoever bears its secret is shut out at once. Replace it?"
         ))?;
     }
-    let secret = draw_secret();
-    let hash = Digest(Sha256::digest(secret.as_bytes()).into());
+    let (secret, hash) = draw_secret();
     client.put_token(name, role, &hash, &client.request_id()).await?;
     if former.is_some() {
         note(format!("warning: token {name} existed: its former secret is of no use any more (--replace says that it is meant)"));
@@ -81,10 +80,12 @@ async fn create(client: &Client, name: &Principal, role: Role, replace: bool) ->
     Ok(())
 }
 
-/// 256 random bits behind a prefix that secret scanners can know.
-fn draw_secret() -> String {
+/// 256 random bits behind a prefix that secret scanners recognize, and the hash that the cluster stores.
+pub(super) fn draw_secret() -> (String, Digest) {
     let mut bytes = [0; 32];
     OsRandom.fill(&mut bytes);
     let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("tidegate_{hex}")
+    let secret = format!("tidegate_{hex}");
+    let hash = Digest(Sha256::digest(secret.as_bytes()).into());
+    (secret, hash)
 }

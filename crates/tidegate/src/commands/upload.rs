@@ -26,15 +26,29 @@ const STUCK_MAX: Duration = Duration::from_secs(60);
 /// Pause between two lines about how far it is.
 const PROGRESS: Duration = Duration::from_secs(1);
 
+/// A file to upload, wherever its pieces come from.
+pub struct Upload<'r> {
+    /// For messages.
+    pub name: String,
+    pub list: admin::PieceList,
+    /// Reads a piece by its number.
+    pub read: &'r (dyn Fn(u32) -> anyhow::Result<Vec<u8>> + Sync),
+}
+
 /// Has the cluster keep a file: a majority has it on disk afterwards.
 ///
 /// # Errors
 /// What the cluster said. What was sent stays there for a day, and is not sent again.
 pub async fn upload(client: &Client, file: &LocalFile) -> Outcome {
-    let client = client.for_files();
     let pieces = file.pieces.iter().flatten().copied().collect();
     let list = admin::PieceList { sha256: file.sha256.to_vec().into(), size: file.size, pieces };
-    let missing = client.begin_upload(&list).await?;
+    upload_pieces(client, &Upload { name: file.name(), list, read: &|number| read(&file.path, number) }).await
+}
+
+/// As [`upload`], for any source of pieces.
+pub async fn upload_pieces(client: &Client, file: &Upload<'_>) -> Outcome {
+    let client = client.for_files();
+    let missing = client.begin_upload(&file.list).await?;
     let (count, began) = (missing.len(), Instant::now());
     let mut told = began;
     let mut sent = stream::iter(missing).map(|number| send(&client, file, number)).buffer_unordered(AT_ONCE);
@@ -44,21 +58,21 @@ pub async fn upload(client: &Client, file: &LocalFile) -> Outcome {
         if told.elapsed() >= PROGRESS {
             told = Instant::now();
             let mib = u64::from(PIECE_BYTES >> 20);
-            note(format!("uploading {}: {} of {} MiB", file.name(), done * mib, count as u64 * mib));
+            note(format!("uploading {}: {} of {} MiB", file.name, done * mib, count as u64 * mib));
         }
     }
     drop(sent);
-    finish(&client, file, &list).await
+    finish(&client, file).await
 }
 
 /// Waits until a majority has the whole file.
-async fn finish(client: &Client, file: &LocalFile, list: &admin::PieceList) -> Outcome {
+async fn finish(client: &Client, file: &Upload<'_>) -> Outcome {
     let (mut told, mut failures) = (Instant::now(), 0);
     let (mut reached, mut moved) = ((0, 0), Instant::now());
     loop {
-        match client.finish_upload(list).await {
+        match client.finish_upload(&file.list).await {
             Ok(answer) if answer.ready => {
-                note(format!("{} is on {} nodes", file.name(), answer.nodes.len()));
+                note(format!("{} is on {} nodes", file.name, answer.nodes.len()));
                 return Ok(());
             }
             // The node has compared a part of it.
@@ -66,7 +80,7 @@ async fn finish(client: &Client, file: &LocalFile, list: &admin::PieceList) -> O
                 (reached, moved, failures) = ((answer.verified_bytes, 0), Instant::now(), 0);
                 if told.elapsed() >= PROGRESS {
                     told = Instant::now();
-                    let (name, done, size) = (file.name(), answer.verified_bytes >> 20, file.size >> 20);
+                    let (name, done, size) = (&file.name, answer.verified_bytes >> 20, file.list.size >> 20);
                     note(format!("{name}: comparing: {done} of {size} MiB"));
                 }
                 continue;
@@ -83,7 +97,7 @@ async fn finish(client: &Client, file: &LocalFile, list: &admin::PieceList) -> O
                 }
                 if told.elapsed() >= PROGRESS {
                     told = Instant::now();
-                    note(format!("{}: on {} node, the others fetch it", file.name(), answer.nodes.len()));
+                    note(format!("{}: on {} node, the others fetch it", file.name, answer.nodes.len()));
                 }
             }
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),
@@ -94,9 +108,9 @@ async fn finish(client: &Client, file: &LocalFile, list: &admin::PieceList) -> O
     }
 }
 
-async fn send(client: &Client, file: &LocalFile, number: u32) -> Outcome {
-    let sha256 = file.pieces[number as usize];
-    let data = read(&file.path, number).map_err(Failure::Local)?;
+async fn send(client: &Client, file: &Upload<'_>, number: u32) -> Outcome {
+    let sha256 = file.list.pieces.as_chunks::<32>().0[number as usize];
+    let data = (file.read)(number).map_err(Failure::Local)?;
     let piece = admin::PutPieceRequest { sha256: sha256.to_vec().into(), data: data.into() };
     for attempt in 1.. {
         match client.put_piece(&piece).await {
@@ -104,7 +118,7 @@ async fn send(client: &Client, file: &LocalFile, number: u32) -> Outcome {
             Err(Error::Refused(refusal)) if refusal.code == "INVALID_REQUEST" => {
                 return Err(Failure::Refused(format!(
                     "{refusal}\n  {} has changed while it was sent: piece {number} was {}",
-                    file.path.display(),
+                    file.name,
                     hex(&sha256)
                 )));
             }

@@ -1,0 +1,163 @@
+//! Moves uploaded files between a running cluster and the file store of a backup.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use anyhow::{Context as _, anyhow};
+use futures_util::{StreamExt as _, stream};
+use tidegate_client::admin::v1 as admin;
+use tidegate_client::{Client, Consistency};
+use tidegate_model::{Object, ObjectKind};
+use tidegate_platform::Platform;
+use tidegate_proto::edge::v1::FetchPieceRequest;
+use tidegate_server::backup::{self, ContentId, FILES_FOLDER, PieceList, PieceStore, RequiredFile};
+use tidegate_server::new_epoch::PAYLOADS_FOLDER;
+
+use super::{incomplete, local, progress};
+use crate::commands::upload::{Upload, upload_pieces};
+use crate::exit::{Failure, Outcome};
+use crate::output::note;
+
+/// Pieces downloaded concurrently.
+const DOWNLOADS_MAX: usize = 4;
+
+/// Downloads whatever `store` lacks of `files`, corrupt pieces included. Returns the files that the cluster could not supply.
+///
+/// # Errors
+/// The local disk failed. Stored pieces stay, and the next run continues from them.
+pub async fn download(client: &Client, store: &PieceStore, files: &[RequiredFile]) -> Outcome<Vec<RequiredFile>> {
+    let wanted = absent(store, files)?;
+    let mut download = Download { client, store, progress: progress::counter("copying files", &wanted), bytes: 0 };
+    let mut missing = Vec::new();
+    for file in &wanted {
+        match download.file(file.id).await {
+            Ok(()) => {}
+            Err(failure @ Failure::Local(_)) => return Err(failure),
+            // One lost file must not keep the others out of the backup.
+            Err(failure) => {
+                note(format!("warning: cannot copy {file}: {failure}"));
+                missing.push(file.clone());
+                ensure_reachable(client).await?;
+            }
+        }
+    }
+    let (copied, unchanged) = (wanted.len() - missing.len(), files.len() - wanted.len());
+    note(format!("files: {copied} copied ({} KiB transferred), {unchanged} unchanged", download.bytes >> 10));
+    Ok(missing)
+}
+
+/// Fails if no node answers, so that a run does not wait out the timeout once per file. A refusal is an answer.
+async fn ensure_reachable(client: &Client) -> Outcome {
+    match client.cluster_status().await.map_err(Failure::from) {
+        Err(failure @ Failure::Unreachable(_)) => Err(failure),
+        Ok(_) | Err(_) => Ok(()),
+    }
+}
+
+/// Reads `files` in full and returns those that are missing or corrupt.
+pub fn absent(store: &PieceStore, files: &[RequiredFile]) -> Outcome<Vec<RequiredFile>> {
+    let mut progress = progress::counter("verifying files", files);
+    let mut absent = Vec::new();
+    for file in files {
+        if store.verified_list(file.id, &mut progress).map_err(local)?.is_none() {
+            absent.push(file.clone());
+        }
+    }
+    Ok(absent)
+}
+
+struct Download<'a, P> {
+    client: &'a Client,
+    store: &'a PieceStore,
+    progress: P,
+    /// Transferred so far.
+    bytes: u64,
+}
+
+impl<P: FnMut(u64)> Download<'_, P> {
+    async fn file(&mut self, file: ContentId) -> Outcome {
+        let corrupt = || Failure::Refused("the cluster's copy does not match its SHA-256".to_owned());
+        let list = self.client.piece_list(file.0).await?;
+        let list = PieceList::from_ids(file, list.size, list.piece_bytes, &list.pieces).ok_or_else(corrupt)?;
+        let (mut wanted, mut seen) = (Vec::new(), BTreeSet::new());
+        for (number, &piece) in (0..).zip(list.pieces()) {
+            if seen.insert(piece) && !self.store.has_intact(piece).map_err(local)? {
+                wanted.push((piece, list.piece_len(number)));
+            } else {
+                (self.progress)(list.piece_len(number));
+            }
+        }
+        let client = &self.client.for_files();
+        let fetches = stream::iter(wanted).map(|(piece, len)| async move { (piece, fetch_piece(client, piece, len).await) });
+        let mut fetches = fetches.buffer_unordered(DOWNLOADS_MAX);
+        while let Some((piece, bytes)) = fetches.next().await {
+            let bytes = bytes?;
+            if !self.store.put_as(piece, &bytes).map_err(local)? {
+                return Err(corrupt());
+            }
+            self.bytes += bytes.len() as u64;
+            (self.progress)(bytes.len() as u64);
+        }
+        self.store.put_list(&list).map_err(local)?;
+        // Reading it back adds no bytes, but keeps the progress line alive.
+        self.store.verified_list(file, &mut |_| (self.progress)(0)).map_err(local)?.map(drop).ok_or_else(corrupt)
+    }
+}
+
+/// The bytes of a piece, unverified.
+async fn fetch_piece(client: &Client, piece: ContentId, len: u64) -> Outcome<Vec<u8>> {
+    let piece_bytes = u32::try_from(len).expect("the length of a piece fits 32 bits");
+    let mut request = FetchPieceRequest { piece: piece.0.to_vec().into(), from: 0, piece_bytes, bytes_max: 0 };
+    let mut bytes = Vec::new();
+    while request.from < len {
+        let data = client.piece(&request).await?.data;
+        if data.is_empty() {
+            break;
+        }
+        bytes.extend_from_slice(&data);
+        request.from = bytes.len() as u64;
+    }
+    Ok(bytes)
+}
+
+/// `cluster restore-files`: uploads what the cluster lacks from a backup, a backup folder or a node's data folder.
+pub async fn restore_files(client: &Client, from: &Path) -> Outcome {
+    let candidates = if from.is_file() {
+        vec![backup::files_of(from)]
+    } else {
+        vec![from.join(FILES_FOLDER), from.join(PAYLOADS_FOLDER), from.to_owned()]
+    };
+    let folder = candidates.iter().find(|folder| folder.join("lists").is_dir()).ok_or_else(|| {
+        Failure::usage(format!("{} holds no readable files: name a backup taken with --files, or a data folder", from.display()))
+    })?;
+    let store = PieceStore::for_reading(Platform::system().vfs, folder);
+    let objects = client.list(ObjectKind::Bundle, None, Consistency::Linearizable).await?.value;
+    let files = RequiredFile::of_bundles(objects.iter().filter_map(|object| match object {
+        Object::Bundle(bundle) => Some(&bundle.body),
+        _ => None, // A list holds one kind.
+    }));
+    let (mut restored, mut missing) = (0, Vec::new());
+    let mut progress = progress::counter("checking files", &files);
+    for file in &files {
+        if is_in_cluster(client, file.id).await? {
+            progress(file.size);
+        } else if let Some(list) = store.verified_list(file.id, &mut progress).map_err(local)? {
+            let read = |number| store.piece_of(&list, number)?.with_context(|| anyhow!("{file} was removed during the upload"));
+            let list = admin::PieceList { sha256: file.id.0.to_vec().into(), size: list.size(), pieces: list.ids().into() };
+            upload_pieces(client, &Upload { name: file.to_string(), list, read: &read }).await?;
+            restored += 1;
+        } else {
+            missing.push(file.clone());
+        }
+    }
+    note(format!("files: {restored} restored, {} already in the cluster", files.len() - restored - missing.len()));
+    if missing.is_empty() { Ok(()) } else { Err(incomplete(from, &missing)) }
+}
+
+async fn is_in_cluster(client: &Client, file: ContentId) -> Outcome<bool> {
+    match client.for_files().payload(&file.to_string()).await {
+        Ok(found) => Ok(found.nodes.len() >= found.needed as usize),
+        Err(error) if error.code() == "NOT_FOUND" => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}

@@ -124,7 +124,6 @@ async fn installation() {
 #[tokio::test(flavor = "multi_thread")]
 async fn production() {
     const PAGE: &str = "production.md";
-    const EMPTY: &str = "#!/bin/sh\nmv data-$1 lost-$1\n";
     let _one = ONE_AT_A_TIME.lock().await;
     let network = format!("127.{}.0.", 64 + std::process::id() % 64);
     let text = std::fs::read_to_string(Path::new(GUIDES).join(PAGE)).expect("the guide is part of the repository");
@@ -139,7 +138,7 @@ async fn production() {
     .fold(text, |text, (said, meant)| text.replace(said, meant));
     let folder = tempfile::TempDir::new().expect("there is a temporary folder");
     std::fs::create_dir(folder.path().join("bin")).expect("the test's folder can be written");
-    for (name, script) in [("start-node", runbook::START), ("stop-node", runbook::STOP), ("empty-node", EMPTY)] {
+    for (name, script) in [("start-node", runbook::START), ("stop-node", runbook::STOP)] {
         let path = folder.path().join("bin").join(name);
         std::fs::write(&path, script).expect("the test's folder can be written");
         let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
@@ -154,6 +153,10 @@ async fn production() {
     let mut variables = Vec::new();
     let steps = console::steps(&text);
     for step in &steps {
+        if step.command.starts_with("tidegate cluster restore") {
+            let fault = Step { command: runbook::LOSE_CLUSTER.to_owned(), ..Step::default() };
+            console::run("the fault", &fault, folder.path(), &variables, |_| false).await;
+        }
         match console::exported(&step.command) {
             Some(exported) => variables.extend(exported),
             None => console::run(&format!("docs/guide/{PAGE}"), step, folder.path(), &variables, may_repeat).await,

@@ -23,6 +23,7 @@ pub const START: &str =
     "#!/bin/sh\nnohup tidegate serve --config node-$1.toml >> node-$1.log 2>&1 < /dev/null &\necho $! > node-$1.pid\n";
 pub const STOP: &str = "#!/bin/sh\npid=$(cat node-$1.pid) && rm node-$1.pid && kill $pid\n\
                     while grep -qs '^State:.[^Z]' /proc/$pid/status; do sleep 0.05; done\n";
+pub const LOSE_CLUSTER: &str = "for n in 1 2 3; do stop-node $n; rm -r data-$n; done";
 const START_EDGE: &str = "#!/bin/sh\nname=$1 && shift\n\
                           nohup tidegate edge --name $name --data-dir data-$name \"$@\" >> node-$name.log 2>&1 < /dev/null &\n\
                           echo $! > node-$name.pid\n";
@@ -141,6 +142,18 @@ fn may_repeat(command: &str) -> bool {
         || command.starts_with("curl -s")
 }
 
+/// The failure that a page starts from. It is injected here, because an operator would run whatever the page shows.
+/// Returns the command before which it strikes (empty: the first), and the commands that cause it.
+fn fault(page: &str) -> Option<(&'static str, &'static [&'static str])> {
+    match page {
+        "nodes-down.md" => Some(("", &["stop-node 2", "stop-node 3"])),
+        "node-lost.md" => Some(("", &["stop-node 3", "rm -r data-3"])),
+        "quorum-lost.md" => Some(("", &["tidegate cluster verify", "stop-node 2", "stop-node 3", "rm -r data-2 data-3"])),
+        "restore.md" => Some(("tidegate cluster restore", &[LOSE_CLUSTER])),
+        _ => None,
+    }
+}
+
 async fn follow(name: &str) {
     let _one = ONE_AT_A_TIME.lock().await;
     let text = std::fs::read_to_string(Path::new(RUNBOOK).join(name)).expect("the page is part of the repository");
@@ -150,9 +163,19 @@ async fn follow(name: &str) {
     assert!(binary::path().exists());
     site.prepare(&["start-node 1", "start-node 2", "start-node 3"]).await;
     site.prepare(&["tidegate apply -f fleet.yaml", "tidegate rollout publish r1"]).await;
+    let mut fault = fault(name);
     for step in steps {
+        if let Some((_, commands)) = fault.take_if(|(before, _)| step.command.starts_with(*before)) {
+            site.prepare(commands).await;
+        }
         site.run(&format!("docs/runbook/{name}"), step).await;
     }
+    assert_eq!(fault, None, "{name} has the command before which its fault strikes");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_down() {
+    follow("nodes-down.md").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -204,6 +227,21 @@ fn every_page_is_in_the_index_and_has_a_test() {
         if name != "README.md" {
             assert!(index.contains(&format!("({name})")), "{name} is not in the index");
             assert!(this.contains(&format!("follow(\"{name}\")")), "{name} has no test");
+        }
+    }
+}
+
+#[test]
+fn no_page_tells_operators_to_destroy_data_or_kill_a_node() {
+    for folder in [".", "../guide", "../guide/updaters"] {
+        for entry in std::fs::read_dir(Path::new(RUNBOOK).join(folder)).expect("there are pages") {
+            let page = entry.expect("the folder can be read").path();
+            let text = if page.is_file() { std::fs::read_to_string(&page).expect("a page is text") } else { String::new() };
+            for step in console::steps(&text) {
+                let is_fault =
+                    step.command.split_whitespace().any(|word| ["rm", "dd", "truncate", "-9", "-KILL"].contains(&word));
+                assert!(!is_fault, "{}:{}: inject faults in the test", page.display(), step.line);
+            }
         }
     }
 }

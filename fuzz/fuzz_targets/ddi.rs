@@ -8,7 +8,6 @@ use tidegate_dialects::fleet_lock::{Client, RebootGroup, lock, slots};
 fuzz_target!(|bytes: &[u8]| {
     if let Ok(path) = std::str::from_utf8(bytes) {
         let _address = ddi::address(path);
-        let _token = ddi::token(path);
     }
     let offer = tidegate_check::Offer::sample(&[]);
     let wanted = action::Wanted { offer: &offer, needs_consent: false, has_failed: true, is_retried: false };

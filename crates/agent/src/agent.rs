@@ -23,7 +23,8 @@ use crate::process::{Running, Start, end_leftovers};
 use crate::settings::{Job, Settings};
 use crate::share;
 use crate::state::State;
-use crate::talk::{Answered, Upstreams, is_refusal, retry_after_ms};
+use crate::talk::{Answered, Receipt, Upstreams, is_refusal, retry_after_ms};
+use crate::token::{self, TokenError};
 use crate::web::Web;
 
 /// Pause before the state is written again after the disk refused it.
@@ -47,13 +48,16 @@ pub enum AgentError {
     /// The authorities cannot be read.
     #[error(transparent)]
     Tls(#[from] TlsError),
+    /// The device token cannot be read.
+    #[error(transparent)]
+    Token(#[from] TokenError),
 }
 
 type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 enum Talked {
     Check(Asked, Box<Answered<Answer>>),
-    Report(Batch, Answered<()>),
+    Report(Batch, Answered<Receipt>),
 }
 
 struct Agent {
@@ -111,6 +115,7 @@ impl Agent {
     async fn begin(settings: Settings, platform: Platform) -> Result<Self, AgentError> {
         let folder = Folder::new(Arc::clone(&platform.vfs), settings.folder.clone());
         let lock = folder.take()?;
+        let token = settings.device_token_file.as_deref().map(|path| token::read(&*platform.vfs, path)).transpose()?;
         let web = Web::new(&platform, settings.authority.clone())?;
         let saved = folder.load(&*platform.random)?;
         let left = end_leftovers(&saved.id, matches!(settings.job, Job::Hook { .. }), settings.grace).await;
@@ -127,6 +132,7 @@ impl Agent {
             urls: settings.upstreams.clone().into(),
             product: settings.product.as_str().into(),
             device: device.into(),
+            token,
         };
         let payload = settings.job.payload();
         let (spawner, keeps_archive) = (Arc::clone(&platform.spawner), settings.keeps_file);
@@ -445,7 +451,14 @@ impl Agent {
                     self.machine.unanswered(&error.message, retry_after_ms(&error), now, chance);
                 }
             },
-            Talked::Report(batch, Ok(_)) => self.machine.told(&batch),
+            Talked::Report(batch, Ok((Receipt { discarded }, _))) => {
+                self.machine.told(&batch);
+                if discarded > 0 {
+                    let reason = "the device token is missing or wrong (--device-token-file), or the device is decommissioned";
+                    tracing::warn!(discarded, reason, "the cluster discarded reports");
+                    self.machine.trouble("EVENT_DISCARDED", reason, now);
+                }
+            }
             Talked::Report(batch, Err(error)) if is_refusal(&error) => self.machine.refused(&batch, &error.message, now),
             Talked::Report(_, Err(error)) => self.machine.untold(retry_after_ms(&error), now, chance),
         }

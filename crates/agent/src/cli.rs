@@ -72,6 +72,9 @@ pub struct RunArguments {
     /// Device key; left out, one is drawn and kept
     #[arg(long, value_name = "KEY")]
     pub device: Option<String>,
+    /// File with the token of the device or its product, sent with checks and reports
+    #[arg(long, value_name = "FILE")]
+    pub device_token_file: Option<PathBuf>,
     /// Attribute of the device
     #[arg(long = "with", value_name = "ATTRIBUTE=VALUE", value_parser = attribute)]
     pub attributes: Vec<(String, String)>,
@@ -273,6 +276,7 @@ impl RunArguments {
             folder: std::path::absolute(folder)?,
             product,
             device: self.device.clone(),
+            device_token_file: self.device_token_file.clone(),
             upstreams: self.upstream.clone(),
             attributes: self.attributes.iter().cloned().collect(),
             tags: self.tags.clone(),

@@ -22,6 +22,7 @@ pub mod state;
 pub mod status;
 mod talk;
 mod text;
+pub mod token;
 mod unpack;
 pub mod web;
 

@@ -76,3 +76,5 @@ pub const HEALTH_RUN_MAX: Duration = Duration::from_secs(30);
 
 /// Largest file of state. A larger one is not ours.
 pub const STATE_BYTES_MAX: u64 = 8 * 1024 * 1024;
+/// Longest device token; with a longer one the agent does not start.
+pub const TOKEN_BYTES_MAX: usize = 2000;

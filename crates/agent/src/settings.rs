@@ -21,6 +21,8 @@ pub struct Settings {
     pub product: String,
     /// Device key; else one is drawn and kept.
     pub device: Option<String>,
+    /// File with the token of the device or its product.
+    pub device_token_file: Option<PathBuf>,
     /// Device listeners of nodes or edges, tried in turn.
     pub upstreams: Vec<Uri>,
     /// Attributes of the device.

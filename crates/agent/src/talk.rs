@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::{StatusCode, Uri};
-use serde::Serialize;
+use http::{HeaderValue, StatusCode, Uri};
+use serde::{Deserialize, Serialize};
 
 use crate::answer::{Answer, Event, Question};
 use crate::machine::Batch;
@@ -24,6 +24,16 @@ pub struct Upstreams {
     pub product: Arc<str>,
     /// Device key.
     pub device: Arc<str>,
+    /// The device token, as an `Authorization` value.
+    pub token: Option<HeaderValue>,
+}
+
+/// The response to a report.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct Receipt {
+    /// Events that the cluster did not admit as evidence.
+    pub discarded: u32,
 }
 
 /// An event as it is sent.
@@ -53,7 +63,7 @@ impl Upstreams {
         let mut last = Err(WebError::new("there is no upstream"));
         for number in self.in_turn(first) {
             let url = at(&self.urls[number], "/v1/check")?;
-            let answer = self.web.post(&url, body.clone()).await.and_then(|body| {
+            let answer = self.web.post(&url, self.token.as_ref(), body.clone()).await.and_then(|body| {
                 serde_json::from_slice::<Answer>(&body)
                     .map_err(|error| WebError::new(format!("{url}: no answer to a check: {error}")))
             });
@@ -71,13 +81,13 @@ impl Upstreams {
     ///
     /// # Errors
     /// No upstream has taken them. The first one that says they break a rule is believed.
-    pub async fn report(&self, batch: &Batch, first: usize) -> Answered<()> {
+    pub async fn report(&self, batch: &Batch, first: usize) -> Answered<Receipt> {
         let events = batch.0.iter().map(|event| Sent { product: &self.product, device: &self.device, event }).collect();
         let body = serde_json::to_vec(&Report { events }).map_err(|error| WebError::new(error.to_string()))?;
         let mut last = WebError::new("there is no upstream");
         for number in self.in_turn(first) {
-            match self.web.post(&at(&self.urls[number], "/v1/events")?, body.clone()).await {
-                Ok(_) => return Ok(((), number)),
+            match self.web.post(&at(&self.urls[number], "/v1/events")?, self.token.as_ref(), body.clone()).await {
+                Ok(body) => return Ok((serde_json::from_slice(&body).unwrap_or_default(), number)),
                 Err(error) if is_refusal(&error) => return Err(error),
                 Err(error) => last = error,
             }

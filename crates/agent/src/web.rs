@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{CONTENT_TYPE, HOST, RETRY_AFTER, USER_AGENT};
-use http::{Method, Request, Response, StatusCode, Uri};
+use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, RETRY_AFTER, USER_AGENT};
+use http::{HeaderValue, Method, Request, Response, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
@@ -80,7 +80,7 @@ impl Web {
             let host = host.parse().map_err(|_| WebError::new(format!("{url}: no host")))?;
             request.headers_mut().insert(HOST, host);
             let agent = concat!("tidegate-agent/", env!("CARGO_PKG_VERSION"));
-            request.headers_mut().insert(USER_AGENT, http::HeaderValue::from_static(agent));
+            request.headers_mut().insert(USER_AGENT, HeaderValue::from_static(agent));
             let target = url.path_and_query().map_or("/", |path| path.as_str());
             *request.uri_mut() = target.parse().map_err(|_| WebError::new(format!("{url}: no path")))?;
             sender.send_request(request).await.map_err(failed)
@@ -104,8 +104,11 @@ impl Web {
     ///
     /// # Errors
     /// There is none in time, or its status is no success.
-    pub async fn post(&self, url: &Uri, body: Vec<u8>) -> Result<Bytes, WebError> {
-        let request = Request::builder().method(Method::POST).uri(url.clone()).header(CONTENT_TYPE, "application/json");
+    pub async fn post(&self, url: &Uri, authorization: Option<&HeaderValue>, body: Vec<u8>) -> Result<Bytes, WebError> {
+        let mut request = Request::builder().method(Method::POST).uri(url.clone()).header(CONTENT_TYPE, "application/json");
+        if let Some(authorization) = authorization {
+            request = request.header(AUTHORIZATION, authorization);
+        }
         let request = request.body(Full::new(Bytes::from(body))).map_err(|error| WebError::new(error.to_string()))?;
         let (head, body) = self.send(request).await?.into_parts();
         let reading = tokio::time::timeout(ANSWER_WAIT_MAX, Limited::new(body, ANSWER_BYTES_MAX).collect()).await;

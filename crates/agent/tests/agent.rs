@@ -63,6 +63,7 @@ impl Device {
             keeps_file: false,
             sharing: None,
             authority: None,
+            device_token_file: None,
         };
         Self { dir, upstream, settings, agent: None }
     }

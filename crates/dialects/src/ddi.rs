@@ -103,18 +103,6 @@ pub fn address(path: &str) -> Option<Address<'_>> {
     Some(Address { product, device, base: &path[..below], resource })
 }
 
-/// The secret of an `Authorization` header, and whether it is the one that all devices of a product share.
-#[must_use]
-pub fn token(authorization: &str) -> Option<(bool, &str)> {
-    let (scheme, secret) = authorization.trim().split_once(' ')?;
-    let is_shared = match scheme.to_ascii_lowercase().as_str() {
-        "gatewaytoken" => true,
-        "targettoken" => false,
-        _ => return None,
-    };
-    Some((is_shared, secret.trim()))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -134,11 +122,5 @@ mod tests {
             assert_eq!(read(path), None, "{path}");
         }
         assert!(is_ours("/x/controller/v1/d") && !is_ours("/v1/check"));
-    }
-
-    #[test]
-    fn tokens_are_of_a_device_or_of_all() {
-        assert_eq!((token("TargetToken ab"), token("gatewaytoken  ab ")), (Some((false, "ab")), Some((true, "ab"))));
-        assert_eq!((token("Bearer ab"), token("TargetToken")), (None, None));
     }
 }

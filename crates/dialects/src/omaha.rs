@@ -165,6 +165,12 @@ fn split(url: &str) -> (&str, &str) {
     url.split_at(url[..path].rfind('/').map_or(0, |slash| slash + 1))
 }
 
+/// The device token in a query. Most Omaha clients cannot set headers, but their server URL is configurable.
+#[must_use]
+pub fn device_token(query: &str) -> Option<String> {
+    crate::path::parameter(query, "device_token")
+}
+
 #[cfg(test)]
 mod tests {
     use super::split;

@@ -12,7 +12,6 @@ use tidegate_proto::edge::v1::{
     FetchPieceListRequest, FetchPieceListResponse, FetchPieceRequest, FetchPieceResponse, RelayRequest, RelayResponse,
     ReportRequest, ReportResponse,
 };
-use tidegate_proto::peer::v1 as peer;
 use tidegate_store::ContentId;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tonic::Status;
@@ -69,27 +68,17 @@ impl Origin for Catalogs {
         self.shared.freshness.decision_wall_ms()
     }
 
-    async fn report(&self, report: ReportRequest) -> Result<ReportResponse, Status> {
-        let ReportRequest { events, sightings } = report;
-        self.shared.reports.sightings.pass_on(sightings.into_iter().map(|seen| peer::Sighting {
-            product: seen.product,
-            device: seen.device,
-            attributes: seen.attributes,
-            tags: seen.tags,
-            release: seen.release,
-            bundle: seen.bundle,
-            version: seen.version,
-            offered: seen.offered,
-        }));
-        if events.is_empty() {
+    async fn report(&self, mut report: ReportRequest) -> Result<ReportResponse, Status> {
+        self.shared.reports.sightings.pass_on(std::mem::take(&mut report.sightings));
+        if report.events.is_empty() {
             return Ok(ReportResponse::default());
         }
-        let taken_in = self.shared.record(events).await.map_err(|refused| match refused {
+        let taken_in = self.shared.record(report).await.map_err(|refused| match refused {
             EventsRefused::Invalid { field, rule } => Status::invalid_argument(format!("{field}: {rule}")),
             EventsRefused::Busy => Status::resource_exhausted("too many events are on their way"),
             EventsRefused::Unavailable | EventsRefused::NotTaken => Status::unavailable("no events can be taken in now"),
         })?;
-        Ok(ReportResponse { accepted: taken_in.accepted, duplicates: taken_in.duplicates, queued: taken_in.queued })
+        Ok(taken_in.into())
     }
 
     async fn relay(&self, request: RelayRequest) -> Result<RelayResponse, Status> {

@@ -11,12 +11,10 @@ use tidegate_distribution::{ReportError, Reporter, Upstreams};
 use tidegate_gateway::limits::{EVENTS_MAX, SIGHTING_WINDOW_TICKS, SIGHTINGS_INTERVAL, SIGHTINGS_PER_BATCH_MAX};
 use tidegate_gateway::{EventsRefused, Sightings, TakenIn};
 use tidegate_platform::Platform;
-use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::{
     FetchPieceListRequest, FetchPieceListResponse, FetchPieceRequest, FetchPieceResponse, RelayRequest, RelayResponse,
-    ReportRequest, Sighting,
+    ReportRequest, ReportResponse,
 };
-use tidegate_proto::peer::v1 as peer;
 use tokio::sync::{OnceCell, oneshot, watch};
 use tokio::time::MissedTickBehavior;
 
@@ -48,13 +46,11 @@ impl Reports {
     }
 
     /// Has events taken in.
-    pub(crate) async fn record(&self, events: Vec<InstallEvent>) -> Result<TakenIn, EventsRefused> {
-        let report = ReportRequest { events, ..ReportRequest::default() };
+    pub(crate) async fn record(&self, report: ReportRequest) -> Result<TakenIn, EventsRefused> {
         if !self.is_cut_off.load(Ordering::Relaxed) {
             match self.reporter.report(&report).await {
-                Ok(answer) => {
-                    let (accepted, duplicates, queued) = (answer.accepted, answer.duplicates, answer.queued);
-                    return Ok(TakenIn { accepted, duplicates, queued });
+                Ok(ReportResponse { accepted, duplicates, queued, discarded }) => {
+                    return Ok(TakenIn { accepted, duplicates, queued, discarded });
                 }
                 Err(ReportError::Invalid { reason }) => {
                     return Err(EventsRefused::Invalid { field: "events".to_owned(), rule: reason });
@@ -156,9 +152,15 @@ impl Reports {
             }
             together.push((number, report));
         }
-        let events: Vec<InstallEvent> = together.iter().flat_map(|(_, report)| report.events.clone()).collect();
-        let count = events.len();
-        match self.reporter.report(&ReportRequest { events, ..ReportRequest::default() }).await {
+        let mut merged = ReportRequest::default();
+        for (_, report) in &together {
+            merged.events.extend_from_slice(&report.events);
+            merged.authorizations.extend_from_slice(&report.authorizations);
+            // Requests queued by older builds have no tokens; the next request's must not shift onto their events.
+            merged.authorizations.resize(merged.events.len(), String::new());
+        }
+        let count = merged.events.len();
+        match self.reporter.report(&merged).await {
             Err(ReportError::Invalid { .. }) => {
                 for (_, report) in &together {
                     match self.reporter.report(report).await {
@@ -192,18 +194,7 @@ impl Reports {
             if tick.is_multiple_of(SIGHTING_WINDOW_TICKS) {
                 self.sightings.begin_window();
             }
-            let taken = self.sightings.take(SIGHTINGS_PER_BATCH_MAX).into_iter();
-            let sighting = |seen: peer::Sighting| Sighting {
-                product: seen.product,
-                device: seen.device,
-                attributes: seen.attributes,
-                tags: seen.tags,
-                release: seen.release,
-                bundle: seen.bundle,
-                version: seen.version,
-                offered: seen.offered,
-            };
-            let sightings: Vec<Sighting> = taken.map(sighting).collect();
+            let sightings = self.sightings.take(SIGHTINGS_PER_BATCH_MAX);
             if !sightings.is_empty() && !self.is_cut_off.load(Ordering::Relaxed) {
                 let told = self.reporter.report(&ReportRequest { sightings, ..ReportRequest::default() }).await;
                 if let Err(error) = told {
@@ -258,7 +249,7 @@ mod tests {
         for _ in 0..2 {
             let before = network.0.load(Ordering::Relaxed);
             while network.0.load(Ordering::Relaxed) == before {
-                assert_eq!(reports.record(vec![InstallEvent::default()]).await, Err(EventsRefused::Unavailable));
+                assert_eq!(reports.record(ReportRequest::default()).await, Err(EventsRefused::Unavailable));
             }
         }
         delivering.abort();

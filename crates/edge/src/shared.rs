@@ -10,7 +10,7 @@ use tidegate_distribution::{Authorization, Scope, Upstreams};
 use tidegate_gateway::{EventsRefused, TakenIn, event_rules};
 use tidegate_payloads::Payloads;
 use tidegate_platform::{Freshness, Network, Platform};
-use tidegate_proto::device::v1::InstallEvent;
+use tidegate_proto::edge::v1::ReportRequest;
 use tidegate_store::{Fault, PieceStore};
 use tokio::sync::Semaphore;
 
@@ -76,13 +76,13 @@ impl Shared {
         })
     }
 
-    /// Has install events taken in, if those who send them may, as far as this edge knows.
-    pub(crate) async fn record(&self, events: Vec<InstallEvent>) -> Result<TakenIn, EventsRefused> {
+    /// Forwards or queues install events. The node that receives them verifies their device tokens.
+    pub(crate) async fn record(&self, report: ReportRequest) -> Result<TakenIn, EventsRefused> {
         // Without a catalog nobody can be told apart here.
         let compiled = self.snapshots.load().ok_or(EventsRefused::Unavailable)?;
-        event_rules::check_senders(&compiled.held.catalog, &events)?;
+        event_rules::check_senders(&compiled.held.catalog, &report.events)?;
         drop(compiled);
-        self.reports.record(events).await
+        self.reports.record(report).await
     }
 
     /// Wants no more traffic.

@@ -7,10 +7,13 @@ use futures_util::future::BoxFuture;
 use tidegate_check::{Held, Stop};
 use tidegate_distribution::StopCode;
 use tidegate_eligibility::{Request, Snapshot};
-use tidegate_gateway::{EventsRefused, HeldSnapshot, Payload, PayloadUnavailable, Relayed, SnapshotSource, Status, TakenIn};
+use tidegate_gateway::{
+    DeviceToken, EventsRefused, HeldSnapshot, Payload, PayloadUnavailable, Relayed, SnapshotSource, Status, TakenIn,
+};
 use tidegate_model::Timestamp;
 use tidegate_platform::freshness::Proof;
 use tidegate_proto::device::v1::InstallEvent;
+use tidegate_proto::edge::v1::ReportRequest;
 use tidegate_store::ContentId;
 
 use crate::shared::Shared;
@@ -72,12 +75,13 @@ impl SnapshotSource for Source {
         })
     }
 
-    fn seen(&self, request: &Request<'_>, offered: Option<&str>) {
-        self.0.reports.sightings.note(request, offered);
+    fn seen(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken) {
+        self.0.reports.sightings.note(request, offered, token);
     }
 
-    fn record(&self, events: Vec<InstallEvent>) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
-        Box::pin(self.0.record(events))
+    fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
+        let authorizations = vec![token.expose().to_owned(); events.len()];
+        Box::pin(self.0.record(ReportRequest { events, authorizations, sightings: Vec::new() }))
     }
 
     fn relay(&self, request: Relayed) -> Option<BoxFuture<'_, Result<Relayed, EventsRefused>>> {

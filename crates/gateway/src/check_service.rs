@@ -11,6 +11,7 @@ use tidegate_eligibility::{Request, Stamp};
 use tidegate_model::{Digest, Span};
 use tidegate_platform::{BootTime, Clock, Platform};
 
+use crate::admission::DeviceToken;
 use crate::jitter::Jitter;
 use crate::metrics::Metrics;
 use crate::problem::Refusal;
@@ -58,11 +59,12 @@ impl CheckService {
     pub(crate) fn check<'a, T: Send + 'a>(
         &'a self,
         request: CheckRequest,
+        token: DeviceToken,
         write: impl Fn(&CheckAnswer<'_>) -> T + Send + 'a,
     ) -> Checking<'a, T> {
         let at_once = self.decided(&request, |decided, borrowed| match decided.max_staleness.filter(|_| decided.is_stale()) {
             Some(bound) => Ok(Err(bound)),
-            None => self.answered(decided, &request, borrowed, &write).map(Ok),
+            None => self.answered(decided, &request, borrowed, &token, &write).map(Ok),
         });
         let bound = match at_once {
             Ok(Ok(answer)) => return Either::Left(ready(Ok(answer))),
@@ -72,7 +74,7 @@ impl CheckService {
         Either::Right(Box::pin(async move {
             self.metrics.probe_waited();
             self.source.ensure_fresh(bound).await;
-            self.decided(&request, |decided, borrowed| self.answered(decided, &request, borrowed, &write))
+            self.decided(&request, |decided, borrowed| self.answered(decided, &request, borrowed, &token, &write))
         }))
     }
 
@@ -94,6 +96,7 @@ impl CheckService {
         decided: &Decided<'_>,
         request: &CheckRequest,
         borrowed: &Request<'_>,
+        token: &DeviceToken,
         write: impl FnOnce(&CheckAnswer<'_>) -> T,
     ) -> Result<T, Refusal> {
         let answer = decided.answer(self.source.node(), request.nonce.as_deref(), |after| self.retry_after_s(after));
@@ -105,7 +108,7 @@ impl CheckService {
             NoDecision::NotReady => self.not_ready(),
         })?;
         let written = write(&answer);
-        self.source.seen(borrowed, answer.target_release.filter(|_| answer.eligible));
+        self.source.seen(borrowed, answer.target_release.filter(|_| answer.eligible), token);
         Ok(written)
     }
 

@@ -21,7 +21,7 @@ pub fn check(events: &[InstallEvent]) -> Result<(), Invalid> {
     events.iter().enumerate().try_for_each(|(number, event)| within(number, check_one(event)))
 }
 
-/// Judges who sends them. Nobody shows who he is where devices ask, so the product decides: whom it serves, it also listens to.
+/// Checks that each event names a product, and a device that it serves. Tokens are a matter of [`admit`](crate::admission::admit).
 ///
 /// # Errors
 /// The first event that nobody may send.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tidegate_proto::device::v1::InstallEvent;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use crate::admission::DeviceToken;
 use crate::check_service::CheckService;
 use crate::event_rules;
 use crate::limits::EVENTS_IN_FLIGHT_MAX;
@@ -28,11 +29,11 @@ impl EventService {
     }
 
     /// Has the events taken in.
-    pub(crate) async fn record(&self, events: Vec<InstallEvent>) -> Result<TakenIn, Refusal> {
+    pub(crate) async fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> Result<TakenIn, Refusal> {
         if let Err(invalid) = event_rules::check(&events) {
             return Err(self.refused(invalid.into()));
         }
-        let recorded = self.check_service.source().record(events).await;
+        let recorded = self.check_service.source().record(events, token).await;
         recorded
             .inspect(|taken_in| self.check_service.metrics().events_taken_in(*taken_in))
             .map_err(|refused| self.refused(refused))

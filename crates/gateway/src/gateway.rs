@@ -21,6 +21,7 @@ use tidegate_platform::{Clock, Platform, RateLimit};
 use tidegate_proto::device::v1::device_service_server::DeviceServiceServer;
 use tower::Service;
 
+use crate::admission::DeviceToken;
 use crate::body::Body;
 use crate::check_counters::Transport;
 use crate::check_service::CheckService;
@@ -313,7 +314,8 @@ impl Gateway {
         let max = limits::EVENTS_BODY_BYTES_MAX;
         let body = http_check::read_body(request.body_mut(), max).await?;
         let events = install_events::from_json(&coding.decoded(body, max)?)?;
-        self.event_service.record(events).await.map(install_events::accepted)
+        let token = DeviceToken::from_headers(request.headers());
+        self.event_service.record(events, token).await.map(install_events::accepted)
     }
 
     /// A gRPC call. Its checks are counted by [`DeviceApi`]; what is shed here has not been read.

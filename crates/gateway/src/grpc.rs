@@ -11,6 +11,7 @@ use tidegate_proto::device::v1 as wire;
 use tidegate_proto::device::v1::device_service_server::DeviceService;
 use tonic::{Response, Status};
 
+use crate::admission::DeviceToken;
 use crate::check_counters::Transport;
 use crate::check_service::{CheckService, Checking};
 use crate::event_service::EventService;
@@ -44,7 +45,7 @@ impl DeviceApi {
         origin: RequestOrigin<'a>,
     ) -> Result<Checking<'a, (Reason, wire::CheckResponse)>, Refusal> {
         let request = CheckRequest::try_from(request).map_err(refusal)?;
-        Ok(self.check_service.check(request, move |answer| {
+        Ok(self.check_service.check(request, origin.device_token(), move |answer| {
             let whole = match origin.absolute(answer.artifacts) {
                 Cow::Borrowed(_) => answer.into(),
                 Cow::Owned(artifacts) => (&CheckAnswer { artifacts: &artifacts, ..answer.clone() }).into(),
@@ -61,7 +62,7 @@ impl DeviceService for DeviceApi {
         let (metadata, extensions, request) = request.into_parts();
         let headers = metadata.into_headers();
         let authority = extensions.get::<Authority>().map(Authority::as_str);
-        let origin = RequestOrigin { has_tls: self.has_tls, authority, headers: &headers };
+        let origin = RequestOrigin { has_tls: self.has_tls, authority, headers: &headers, omaha_query: "" };
         let decided = match self.decide(request, origin) {
             Ok(checking) => checking.await,
             Err(refusal) => Err(refusal),
@@ -80,10 +81,11 @@ impl DeviceService for DeviceApi {
     ) -> Result<Response<wire::RecordInstallEventResponse>, Status> {
         let recorded = async {
             let _place = self.event_service.place()?;
-            self.event_service.record(request.into_inner().events).await
+            let (metadata, _, request) = request.into_parts();
+            self.event_service.record(request.events, DeviceToken::from_headers(&metadata.into_headers())).await
         };
-        let TakenIn { accepted, duplicates, queued } = recorded.await.map_err(|refusal: Refusal| refusal.to_grpc())?;
-        Ok(Response::new(wire::RecordInstallEventResponse { accepted, duplicates, queued }))
+        let TakenIn { accepted, duplicates, queued, discarded } = recorded.await.map_err(|refusal: Refusal| refusal.to_grpc())?;
+        Ok(Response::new(wire::RecordInstallEventResponse { accepted, duplicates, queued, discarded }))
     }
 
     async fn get_snapshot_info(

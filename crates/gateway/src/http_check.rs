@@ -119,7 +119,7 @@ fn decide<'a>(
     tagging: Tagging<'a>,
     origin: RequestOrigin<'a>,
 ) -> Checking<'a, Decided> {
-    check_service.check(asked, move |answer| {
+    check_service.check(asked, origin.device_token(), move |answer| {
         let response = match tagging {
             Tagging::Never => whole(answer, None, origin),
             Tagging::Compare(headers) => tagged(answer, headers, origin),

@@ -111,10 +111,13 @@ impl Fields {
 
 /// The answer to events that were taken in.
 pub(crate) fn accepted(taken_in: TakenIn) -> Response<Body> {
-    let body = match taken_in.queued {
+    let mut body = match taken_in.queued {
         0 => json!({"accepted": taken_in.accepted, "duplicates": taken_in.duplicates}),
         queued => json!({"queued": queued}),
     };
+    if taken_in.discarded > 0 {
+        body["discarded"] = taken_in.discarded.into();
+    }
     let body = body.to_string();
     let mut response = Response::new(Body::whole(body));
     *response.status_mut() = StatusCode::ACCEPTED;

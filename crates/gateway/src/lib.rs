@@ -5,6 +5,7 @@
 //! know consensus, storage or the admin vocabulary: the server and the edges implement the source, each in its own way.
 //! Start with [`gateway::Gateway`], which answers one request, and [`serve::serve`], which feeds it from a listener.
 
+pub mod admission;
 pub mod body;
 pub mod gateway;
 pub mod limits;
@@ -39,6 +40,7 @@ mod sightings;
 mod snapshot_view;
 mod times;
 
+pub use admission::DeviceToken;
 pub use body::Body;
 pub use gateway::Gateway;
 pub use memory::{Memory, Recall, RegisterWrite, Relayed};

@@ -86,3 +86,5 @@ pub const NEIGHBOURS_OF_FILE_MAX: usize = 16;
 pub const NEIGHBOURS_NAMED_MAX: usize = 4;
 /// How long it is believed that a device has a file.
 pub const NEIGHBOUR_AGE_MAX: Duration = Duration::from_secs(3_600);
+/// Longest `Authorization` value of a device. A longer one counts as missing, so its reports are discarded.
+pub const DEVICE_TOKEN_BYTES_MAX: usize = 2048;

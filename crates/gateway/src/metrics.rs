@@ -44,7 +44,7 @@ pub struct Metrics {
     connections_refused: Counter,
 }
 
-/// What became of install events: `accepted`, `duplicate`, `queued`, or the code with which a request of them was refused.
+/// What became of install events: `accepted`, `duplicate`, `queued`, `discarded`, or the code with which a request of them was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct EventOutcome {
     outcome: &'static str,
@@ -78,7 +78,7 @@ impl Metrics {
         registry.register("tidegate_gateway_shed", "Checks refused because too many were running", this.shed.clone());
         registry.register(
             "tidegate_gateway_events",
-            "Install events taken in, by whether they were new or wait for the cluster, and requests with events that were refused, by error code",
+            "Install events taken in, by whether they were new, were discarded or wait for the cluster, and requests with events that were refused, by error code",
             this.events.clone(),
         );
         registry.register("tidegate_gateway_connections", "Open device connections", this.connections.clone());
@@ -115,6 +115,7 @@ impl Metrics {
         count("accepted", taken_in.accepted);
         count("duplicate", taken_in.duplicates);
         count("queued", taken_in.queued);
+        count("discarded", taken_in.discarded);
     }
 
     /// A request with install events was refused.

@@ -54,7 +54,9 @@ pub(crate) struct ProtocolHandler<'g> {
 impl ProtocolRequest<'_> {
     /// How the device has come here.
     fn origin(&self, handler: &ProtocolHandler<'_>) -> RequestOrigin<'_> {
-        RequestOrigin { has_tls: handler.has_tls, authority: self.authority, headers: self.headers }
+        let is_omaha = matches!(Route::of(self.path), Some((Route::OmahaXml | Route::OmahaJson, _)));
+        let omaha_query = if is_omaha { self.query } else { "" };
+        RequestOrigin { has_tls: handler.has_tls, authority: self.authority, headers: self.headers, omaha_query }
     }
 }
 

@@ -7,6 +7,8 @@ use http::uri::Authority;
 use http::{HeaderMap, Request};
 use tidegate_model::Artifact;
 
+use crate::admission::DeviceToken;
+
 /// What a request says of its way here.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RequestOrigin<'r> {
@@ -15,11 +17,21 @@ pub(crate) struct RequestOrigin<'r> {
     /// Of the address, as HTTP/2 has it.
     pub(crate) authority: Option<&'r str>,
     pub(crate) headers: &'r HeaderMap,
+    /// The query of an Omaha request, which may carry the device token; empty on other routes.
+    pub(crate) omaha_query: &'r str,
 }
 
 impl<'r> RequestOrigin<'r> {
     pub(crate) fn of<B>(request: &'r Request<B>, has_tls: bool) -> Self {
-        Self { has_tls, authority: request.uri().authority().map(Authority::as_str), headers: request.headers() }
+        Self { has_tls, authority: request.uri().authority().map(Authority::as_str), headers: request.headers(), omaha_query: "" }
+    }
+
+    /// The device token that the request carries.
+    pub(crate) fn device_token(&self) -> DeviceToken {
+        match tidegate_dialects::omaha::device_token(self.omaha_query) {
+            Some(secret) => DeviceToken::new(&format!("Bearer {secret}")),
+            None => DeviceToken::from_headers(self.headers),
+        }
     }
 
     /// Scheme and host as the device knows them, also behind a load balancer that says so.

@@ -10,8 +10,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use prost::Message as _;
 use tidegate_eligibility::Request;
-use tidegate_proto::peer::v1::Sighting;
+use tidegate_proto::edge::v1::Sighting;
 
+use crate::admission::DeviceToken;
 use crate::limits::{SIGHTING_SLOTS, SIGHTINGS_BATCH_BYTES_MAX, SIGHTINGS_QUEUE_MAX};
 
 /// Sightings of this process that are not sent yet.
@@ -32,11 +33,12 @@ impl Default for Sightings {
 
 impl Sightings {
     /// Notes the device of a check and the release that it was offered, unless it was noted lately or there is no room.
-    pub fn note(&self, request: &Request<'_>, offered: Option<&str>) {
+    pub fn note(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken) {
         let Some(device) = request.device.filter(|device| !device.is_empty()) else { return };
         let mut hasher = DefaultHasher::new();
         (self.window.load(Ordering::Relaxed), request.product, device, request.attributes, request.tags).hash(&mut hasher);
-        (request.release, request.bundle, request.version, offered).hash(&mut hasher);
+        // With the token, so that an unauthenticated check cannot suppress the device's own.
+        (request.release, request.bundle, request.version, offered, token).hash(&mut hasher);
         let hash = hasher.finish();
         let slot = &self.noted[usize::try_from(hash % SIGHTING_SLOTS as u64).expect("a slot number")];
         if slot.load(Ordering::Relaxed) == hash {
@@ -55,6 +57,7 @@ impl Sightings {
                 bundle: request.bundle.unwrap_or_default().to_owned(),
                 version: request.version.unwrap_or_default().to_owned(),
                 offered: offered.unwrap_or_default().to_owned(),
+                authorization: token.expose().to_owned(),
             });
             slot.store(hash, Ordering::Relaxed);
         }
@@ -102,23 +105,23 @@ mod tests {
         let sightings = Sightings::default();
         let (eu, us) = ([("region", "eu")], [("region", "us")]);
         for _ in 0..3 {
-            sightings.note(&check("d1", &eu), None);
-            sightings.note(&check("", &eu), None);
-            sightings.note(&Request { device: None, ..check("d1", &eu) }, None);
+            sightings.note(&check("d1", &eu), None, &DeviceToken::default());
+            sightings.note(&check("", &eu), None, &DeviceToken::default());
+            sightings.note(&Request { device: None, ..check("d1", &eu) }, None, &DeviceToken::default());
         }
-        sightings.note(&check("d1", &us), None);
-        sightings.note(&check("d2", &eu), None);
-        sightings.note(&check("d2", &eu), Some("r2"));
+        sightings.note(&check("d1", &us), None, &DeviceToken::default());
+        sightings.note(&check("d2", &eu), None, &DeviceToken::default());
+        sightings.note(&check("d2", &eu), Some("r2"), &DeviceToken::default());
         let named = |noted: Vec<Sighting>| {
             let name = |sighting: Sighting| format!("{} {}", sighting.device, sighting.attributes["region"]);
             noted.into_iter().map(name).collect::<Vec<_>>()
         };
         assert_eq!(named(sightings.take(2)), ["d1 eu", "d1 us"]);
         assert_eq!(named(sightings.take(2)), ["d2 eu", "d2 eu"], "it was offered something");
-        sightings.note(&check("d2", &eu), None);
+        sightings.note(&check("d2", &eu), None, &DeviceToken::default());
         assert!(sightings.take(9).is_empty());
         sightings.begin_window();
-        sightings.note(&check("d2", &eu), None);
+        sightings.note(&check("d2", &eu), None, &DeviceToken::default());
         assert_eq!(named(sightings.take(9)), ["d2 eu"]);
     }
 
@@ -126,9 +129,9 @@ mod tests {
     fn beyond_the_bound_sightings_are_lost_and_noted_later() {
         let sightings = Sightings::default();
         let keys: Vec<String> = (0..SIGHTINGS_QUEUE_MAX + 1).map(|number| format!("d{number}")).collect();
-        keys.iter().for_each(|key| sightings.note(&check(key, &[]), None));
+        keys.iter().for_each(|key| sightings.note(&check(key, &[]), None, &DeviceToken::default()));
         assert_eq!(sightings.take(usize::MAX).len(), SIGHTINGS_QUEUE_MAX);
-        sightings.note(&check(&keys[SIGHTINGS_QUEUE_MAX], &[]), None);
+        sightings.note(&check(&keys[SIGHTINGS_QUEUE_MAX], &[]), None, &DeviceToken::default());
         assert_eq!(sightings.take(usize::MAX).len(), 1);
     }
 }

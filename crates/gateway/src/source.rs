@@ -9,7 +9,9 @@ use tidegate_check::Held;
 use tidegate_eligibility::Request;
 use tidegate_model::{Invalid, Outcomes, ReleaseId, Timestamp};
 use tidegate_proto::device::v1::InstallEvent;
+use tidegate_proto::edge::v1::ReportResponse;
 
+use crate::admission::DeviceToken;
 use crate::memory::{Memory, Recall, RegisterWrite, Relayed};
 use crate::payload::{Payload, PayloadUnavailable};
 use crate::status::Status;
@@ -26,6 +28,14 @@ pub struct TakenIn {
     pub duplicates: u32,
     /// Events that are safe here, and will be passed on to the cluster.
     pub queued: u32,
+    /// Events that [`admit`](crate::admission::admit) rejected.
+    pub discarded: u32,
+}
+
+impl From<TakenIn> for ReportResponse {
+    fn from(TakenIn { accepted, duplicates, queued, discarded }: TakenIn) -> Self {
+        Self { accepted, duplicates, queued, discarded }
+    }
 }
 
 /// Why install events were not taken in. Whoever sends them again has them counted once.
@@ -74,7 +84,7 @@ pub trait SnapshotSource: Send + Sync + 'static {
 
     /// A device asked, and its answer is written; it was offered this release, if any. Called once per answered check, after the decision; must neither wait
     /// nor fail, and may forget.
-    fn seen(&self, _request: &Request<'_>, _offered: Option<&str>) {}
+    fn seen(&self, _request: &Request<'_>, _offered: Option<&str>, _token: &DeviceToken) {}
 
     /// What became of the devices that tried a release, by the stage in which each began, for the dashboard. Only nodes know.
     fn outcomes(&self, _release: &ReleaseId) -> BTreeMap<Option<u32>, Outcomes> {
@@ -82,7 +92,7 @@ pub trait SnapshotSource: Send + Sync + 'static {
     }
 
     /// Takes in what devices report of their installations; returns when it is safe.
-    fn record(&self, _events: Vec<InstallEvent>) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
+    fn record(&self, _events: Vec<InstallEvent>, _token: DeviceToken) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
         Box::pin(std::future::ready(Err(EventsRefused::NotTaken)))
     }
 

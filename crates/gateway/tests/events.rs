@@ -14,7 +14,7 @@ fn batch(count: usize) -> String {
 #[tokio::test]
 async fn events_are_answered_with_202_and_counted() {
     let fake = Fake::new();
-    fake.set(|script| script.events = Ok(TakenIn { accepted: 2, duplicates: 1, queued: 0 }));
+    fake.set(|script| script.events = Ok(TakenIn { accepted: 2, duplicates: 1, queued: 0, discarded: 0 }));
     let gateway = gateway(&fake);
     let answer = send(&gateway, Method::POST, "/v1/events", batch(3)).await;
     assert_eq!((answer.status.as_u16(), answer.json()), (202, json!({"accepted": 2, "duplicates": 1})));

@@ -42,7 +42,7 @@ async fn a_machine_with_update_engine_is_offered_what_any_device_is() {
 #[tokio::test]
 async fn what_a_machine_reports_is_taken_in_before_it_is_answered() {
     let fake = Fake::new();
-    fake.set(|script| script.events = Ok(TakenIn { accepted: 2, duplicates: 0, queued: 0 }));
+    fake.set(|script| script.events = Ok(TakenIn { accepted: 2, duplicates: 0, queued: 0, discarded: 0 }));
     let failed =
         r#"<event eventtype="13" eventresult="1"/><event eventtype="3" eventresult="0" errorcode="37"/><event eventtype="99"/>"#;
     let answer = text(&send(&speaking(&fake), Method::POST, "/v1/update", update_engine("os", failed)).await);

@@ -16,6 +16,8 @@ use tidegate_model::{
     Cohort, Command, ControllerStep, Gate, Object, Operation, OperationStatus, Principal, Product, RequestId, Rollout, Spec,
     StepAction, Timestamp,
 };
+use tidegate_proto::device::v1::InstallEvent;
+use tidegate_proto::edge::v1::ReportRequest;
 use tidegate_proto::storage::v1 as storage;
 use tidegate_proto::types::v1 as wire;
 use tidegate_proto::{LogEntry, RecordReader, decode_entry, decode_log_entry, encode_entry, encode_operation, write_record};
@@ -126,6 +128,32 @@ fn operations_are_read() {
     let read: Vec<_> = messages.iter().map(|bytes| decode_log_entry(0, bytes).unwrap()).collect();
     check_text("operations-v1", &read);
     assert_eq!(read, operations.map(LogEntry::Operation));
+}
+
+#[test]
+fn counts_of_discarded_reports_are_read() {
+    let counts = storage::DiscardedReports {
+        product: "os".to_owned(),
+        release: "r1".to_owned(),
+        unauthenticated: 1,
+        decommissioned: 2,
+        unauthenticated_checks: 3,
+        last_device: "d1".to_owned(),
+        last_at_ms: 1_700_000_000_000,
+    };
+    let messages = frozen("discarded-reports-v1", || vec![counts.encode_to_vec()]);
+    check_text("discarded-reports-v1", &[storage::DiscardedReports::decode(messages[0].as_slice()).unwrap()]);
+}
+
+#[test]
+fn queued_reports_are_read_with_and_without_device_tokens() {
+    let report = |authorizations| {
+        let event = InstallEvent { event_id: "e1".to_owned(), device: "d1".to_owned(), ..InstallEvent::default() };
+        ReportRequest { events: vec![event], authorizations, sightings: Vec::new() }.encode_to_vec()
+    };
+    let messages = frozen("queued-reports-v1", || vec![report(Vec::new()), report(vec!["Bearer example".to_owned()])]);
+    let read: Vec<_> = messages.iter().map(|bytes| ReportRequest::decode(bytes.as_slice()).unwrap()).collect();
+    check_text("queued-reports-v1", &read);
 }
 
 /// Steps of the controller came later; a tagged pair of their own holds them.

@@ -21,7 +21,7 @@ use crate::limits::{BACKUPS_MAX, WATCHERS_MAX};
 use crate::payloads::{Checksums, FileState};
 use crate::published::{Published, SnapshotStore};
 use crate::refusal::AdminCallError;
-use crate::steering::Records;
+use crate::steering::{Discards, Records};
 use crate::webhooks::Receivers;
 
 /// What all calls of one node share.
@@ -38,6 +38,8 @@ pub struct Context {
     pub(crate) receivers: Arc<Receivers>,
     /// Devices that asked this node, on their way to the others.
     pub sightings: Sightings,
+    /// Counts of the device reports that this node did not admit.
+    pub(crate) discards: Discards,
     /// What this build knows of commands.
     pub command_versions: CommandVersions,
     /// The seams: the wall clock stamps proposals, randomness makes request ids and seeds.
@@ -83,6 +85,7 @@ impl Context {
             records,
             receivers: Arc::default(),
             sightings: Sightings::default(),
+            discards: Discards::default(),
             command_versions: CommandVersions::of_this_build(),
             platform,
             handle: OnceLock::new(),

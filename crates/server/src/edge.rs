@@ -5,18 +5,17 @@ use std::time::Duration;
 
 use tidegate_distribution::{Batch, FollowError, Origin, Scope, StampedCatalog, Stop};
 use tidegate_eligibility::Stamp;
-use tidegate_gateway::{Gateway, event_rules};
+use tidegate_gateway::{DeviceToken, Gateway};
 use tidegate_platform::Spawner;
 use tidegate_proto::edge::v1::{
     FetchPieceListRequest, FetchPieceListResponse, FetchPieceRequest, FetchPieceResponse, RelayRequest, RelayResponse,
-    ReportRequest, ReportResponse, Sighting,
+    ReportRequest, ReportResponse,
 };
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tonic::{Code, Status};
 
 use crate::context::Context;
 use crate::refusal::AdminCallError;
-use crate::wire;
 
 /// The catalogs of this node, one after the other.
 pub struct Catalogs {
@@ -83,30 +82,15 @@ impl Origin for Catalogs {
     }
 
     async fn report(&self, report: ReportRequest) -> Result<ReportResponse, Status> {
-        let ReportRequest { events, sightings } = report;
-        if !sightings.is_empty() {
-            let sighting = |told: Sighting| wire::Sighting {
-                product: told.product,
-                device: told.device,
-                attributes: told.attributes,
-                tags: told.tags,
-                release: told.release,
-                bundle: told.bundle,
-                version: told.version,
-                offered: told.offered,
-            };
-            let handle = self.context.handle()?;
-            self.context.take_in_sightings(handle, sightings.into_iter().map(sighting).collect()).await;
-        }
+        let ReportRequest { events, sightings, authorizations } = report;
+        self.context.record_device_sightings(sightings).await;
         if events.is_empty() {
             return Ok(ReportResponse::default());
         }
-        if self.context.event_log_in_use().is_none() {
-            return Err(AdminCallError::NoLeader.into());
-        }
-        event_rules::check_senders(self.context.published()?.state.catalog(), &events).map_err(AdminCallError::from)?;
-        let taken_in = self.context.record_events(events).await?;
-        Ok(ReportResponse { accepted: taken_in.accepted, duplicates: taken_in.duplicates, queued: 0 })
+        let mut tokens: Vec<DeviceToken> = authorizations.iter().map(|authorization| DeviceToken::new(authorization)).collect();
+        // Older edges forward no tokens.
+        tokens.resize(events.len(), DeviceToken::default());
+        Ok(self.context.record_device_events(events, |index| &tokens[index]).await?.into())
     }
 
     async fn relay(&self, request: RelayRequest) -> Result<RelayResponse, Status> {

@@ -26,6 +26,10 @@ pub const LEADER_WAIT_MAX: Duration = Duration::from_secs(5);
 pub const OWN_WRITE_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Longest wait for another node's answer about itself.
 pub const PEER_QUESTION_MAX: Duration = Duration::from_secs(2);
+/// How often a node replicates its counts of discarded reports. `rollout status` lags by this much.
+pub const DISCARDS_FLUSH_INTERVAL: Duration = Duration::from_millis(500);
+/// For how long after a discarded report the cluster status lists it, and `doctor` warns.
+pub const DISCARDS_RECENT_MS: i64 = 24 * 3_600_000;
 /// Longest wait for a membership change.
 pub const MEMBERSHIP_WAIT_MAX: Duration = Duration::from_secs(30);
 /// Objects in one page of a list; a larger page size means this.

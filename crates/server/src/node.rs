@@ -229,6 +229,7 @@ impl Node {
         let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);
         let gateway_metrics = tidegate_gateway::Metrics::register(&mut registry);
+        context.discards.register(&mut registry);
         register_certificates(&mut registry, &self.networks);
         let limits = context.config.limits;
         let (checks_in_flight_max, connections_max) = (limits.device_in_flight, limits.device_connections);

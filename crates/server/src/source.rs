@@ -10,8 +10,8 @@ use tidegate_check::{Held, Stop};
 use tidegate_consensus::{MemberStatus, Presence, Role};
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_gateway::{
-    EventsRefused, HeldSnapshot, Member, MemberState, Memory, Payload, PayloadUnavailable, Recall, RegisterWrite, SnapshotSource,
-    Status, TakenIn, event_rules,
+    DeviceToken, EventsRefused, HeldSnapshot, Member, MemberState, Memory, Payload, PayloadUnavailable, Recall, RegisterWrite,
+    SnapshotSource, Status, TakenIn,
 };
 use tidegate_model::{BundleId, DeviceKey, Outcomes, ProductId, ReleaseId, Timestamp};
 use tidegate_platform::freshness::Proof;
@@ -102,24 +102,16 @@ impl SnapshotSource for Source {
         })
     }
 
-    fn seen(&self, request: &Request<'_>, offered: Option<&str>) {
-        self.context.sightings.note(request, offered);
+    fn seen(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken) {
+        self.context.sightings.note(request, offered, token);
     }
 
     fn outcomes(&self, release: &ReleaseId) -> BTreeMap<Option<u32>, Outcomes> {
         self.context.evidence().outcomes(release)
     }
 
-    fn record(&self, events: Vec<InstallEvent>) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
-        Box::pin(async move {
-            // Whoever hears that events were taken in may forget them: so they have to be on disks.
-            if self.context.event_log_in_use().is_none() {
-                return Err(EventsRefused::Unavailable);
-            }
-            event_rules::check_senders(self.context.snapshots.load().state.catalog(), &events)?;
-            let taken_in = self.context.record_events(events).await.map_err(refused)?;
-            Ok(TakenIn { accepted: taken_in.accepted, duplicates: taken_in.duplicates, queued: 0 })
-        })
+    fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
+        Box::pin(async move { self.context.record_device_events(events, |_| &token).await.map_err(refused) })
     }
 
     fn memory(&self, recall: Recall) -> BoxFuture<'_, Option<Box<dyn Memory>>> {

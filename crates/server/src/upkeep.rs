@@ -11,6 +11,7 @@ pub fn start(context: &Arc<Context>) {
     spawner.spawn("digest comparison", Box::pin(verify::watch_digests(Arc::downgrade(context))));
     spawner.spawn("steering", Box::pin(steering::run(Arc::downgrade(context))));
     spawner.spawn("sightings", Box::pin(steering::spread(Arc::downgrade(context))));
+    spawner.spawn("discarded reports", Box::pin(steering::replicate_discards(Arc::downgrade(context))));
     spawner.spawn("webhooks", Box::pin(webhooks::run(Arc::downgrade(context))));
     payloads::spawn_tasks(context);
     spawner.spawn("journal refill", Box::pin(journal::refill(Arc::downgrade(context))));

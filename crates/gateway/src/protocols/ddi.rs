@@ -4,10 +4,9 @@ mod reconcile;
 
 use std::borrow::Cow;
 
-use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
+use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{Method, Response, StatusCode};
 use prost::Message as _;
-use sha2::{Digest as _, Sha256};
 use tidegate_dialects::ddi::action::{self, Heard};
 use tidegate_dialects::ddi::{
     self, Address, ConfigData, Confirmation, DdiAction, DdiAutoConfirm, DdiDevice, Deployment, Feedback, Links, Resource,
@@ -19,6 +18,7 @@ use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
 use self::reconcile::Trigger;
 use super::{ProtocolHandler, ProtocolRequest, event_id, header, respond, tagged};
+use crate::admission::{self, DeviceToken, Discard, Sender};
 use crate::body::Body;
 use crate::memory::{Memory, Recall, RegisterWrite};
 use crate::pages;
@@ -96,24 +96,12 @@ fn admit(
 ) -> Admission {
     let catalog = view.catalog();
     let Some(product) = handler.product(catalog, product.as_str(), Protocol::Ddi) else { return Admission::Unknown };
-    let device = catalog.devices().get(&(product.id.clone(), key.clone()));
-    let of_device = device.and_then(|device| device.body.token_sha256.as_deref());
-    let of_all = product.gateway_token_sha256.as_deref();
-    let shown = header(http.headers, AUTHORIZATION.as_str()).and_then(ddi::token);
-    let is_shown = shown.is_some_and(|(is_shared, secret)| {
-        let wanted = if is_shared { of_all } else { of_device };
-        // Only hashes are compared, so that nothing is learned from how long it takes.
-        wanted == Some(hex(&Sha256::digest(secret.as_bytes())).as_str())
-    });
-    if (of_device.is_some() || of_all.is_some()) && !is_shown {
+    let token = DeviceToken::from_headers(http.headers);
+    if admission::admit(catalog, product.id.as_str(), key.as_str(), Sender::Device(&token)) == Err(Discard::Unauthenticated) {
         return Admission::Refused;
     }
     let sleep_s = product.poll_interval.map_or(SLEEP_S, |interval| interval.as_millis() / 1_000);
     Admission::Admitted { product: product.id.clone(), sleep_s }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// One request of one device.
@@ -224,7 +212,7 @@ impl Device<'_, '_> {
             if let (Heard::Taken { event: Some(kind) }, Some(action)) = (&heard, &device.action) {
                 self.handler
                     .events
-                    .record(vec![self.event(action, *kind, &feedback)])
+                    .record(vec![self.event(action, *kind, &feedback)], DeviceToken::from_headers(self.http.headers))
                     .await
                     .map_err(|refusal| self.later(refusal))?;
             }

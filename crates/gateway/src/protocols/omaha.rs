@@ -86,7 +86,7 @@ async fn decided(
     };
     if !events.is_empty() {
         // What is not taken in now is reported again by the next start of most clients; none of them can be told to repeat it.
-        if let Err(refusal) = handler.events.record(events).await {
+        if let Err(refusal) = handler.events.record(events, http.origin(handler).device_token()).await {
             tracing::warn!(%refusal, "what Omaha clients reported was not taken in");
         }
     }

@@ -14,8 +14,8 @@ use tidegate_check::{Held, Stop};
 use tidegate_eligibility::{Snapshot, Stamp, compile};
 use tidegate_gateway::gateway::Bounds;
 use tidegate_gateway::{
-    Body, EventsRefused, Gateway, HeldSnapshot, Member, MemberState, Memory, Metrics, Recall, RegisterWrite, SnapshotSource,
-    Status, TakenIn,
+    Body, DeviceToken, EventsRefused, Gateway, HeldSnapshot, Member, MemberState, Memory, Metrics, Recall, RegisterWrite,
+    SnapshotSource, Status, TakenIn,
 };
 use tidegate_model::{
     Artifact, Bundle, BundleId, BundleState, Catalog, CatalogChange, Cohort, CohortId, Created, DeviceKey, Digests,
@@ -331,7 +331,7 @@ impl SnapshotSource for Fake {
         })
     }
 
-    fn record(&self, events: Vec<InstallEvent>) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
+    fn record(&self, events: Vec<InstallEvent>, _: DeviceToken) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
         let mut script = self.script.lock().unwrap();
         script.recorded.extend(events);
         Box::pin(std::future::ready(script.events.clone()))

@@ -2342,6 +2342,11 @@ pub struct GetStatusResponse {
     pub supported_version: u32,
     #[prost(uint32, tag = "29")]
     pub cluster_version: u32,
+    /// Cluster-wide totals for the products and releases that had a report discarded in the last 24 hours.
+    #[prost(message, repeated, tag = "40")]
+    pub discarded_reports: ::prost::alloc::vec::Vec<
+        super::super::storage::v1::DiscardedReports,
+    >,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CertificateExpiry {
@@ -5250,6 +5255,9 @@ pub struct RecordInstallEventResponse {
     /// Of the new ones, those that count for no stage that is open.
     #[prost(uint32, tag = "3")]
     pub unattributed: u32,
+    /// Events of decommissioned devices, which do not count.
+    #[prost(uint32, tag = "4")]
+    pub discarded: u32,
 }
 /// Generated client implementations.
 pub mod device_service_client {
@@ -11539,6 +11547,12 @@ pub struct RolloutProgress {
     /// How long they have run it, in minutes, as far as they say.
     #[prost(uint64, tag = "13")]
     pub run_minutes: u64,
+    /// Install events that were discarded for a missing or wrong device token.
+    #[prost(uint64, tag = "14")]
+    pub discarded_unauthenticated: u64,
+    /// Install events that were discarded because the device is decommissioned.
+    #[prost(uint64, tag = "15")]
+    pub discarded_decommissioned: u64,
 }
 /// What became of the devices that began in a stage, as they are now.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -32,6 +32,7 @@ pub struct InstallEvent {
     #[prost(uint32, tag = "11")]
     pub run_minutes: u32,
 }
+/// A device token goes in the `authorization` metadata, as `Bearer TOKEN`.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RecordInstallEventRequest {
     /// At most 500.
@@ -49,6 +50,9 @@ pub struct RecordInstallEventResponse {
     /// Events that an edge which is cut off has on its own disk, and passes on later.
     #[prost(uint32, tag = "3")]
     pub queued: u32,
+    /// Events that do not count: the device token is missing or wrong, or the device is decommissioned.
+    #[prost(uint32, tag = "4")]
+    pub discarded: u32,
 }
 /// What happened on a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]

@@ -73,6 +73,9 @@ pub struct ReportRequest {
     /// Devices that asked for updates. May be lost.
     #[prost(message, repeated, tag = "2")]
     pub sightings: ::prost::alloc::vec::Vec<Sighting>,
+    /// The `Authorization` value that each event came with, in the order of the events. Empty or missing: it had none.
+    #[prost(string, repeated, tag = "3")]
+    pub authorizations: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// A device that asked for an update, and what it said of itself.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -98,6 +101,9 @@ pub struct Sighting {
     /// The release that it was offered; empty: none.
     #[prost(string, tag = "8")]
     pub offered: ::prost::alloc::string::String,
+    /// The `Authorization` value of the check; empty: it had none.
+    #[prost(string, tag = "9")]
+    pub authorization: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReportResponse {
@@ -110,6 +116,9 @@ pub struct ReportResponse {
     /// Events that an edge which is cut off has on its own disk, and passes on later.
     #[prost(uint32, tag = "3")]
     pub queued: u32,
+    /// Events that do not count: the device token is missing or wrong, or the device is decommissioned.
+    #[prost(uint32, tag = "4")]
+    pub discarded: u32,
 }
 /// Names one state of the catalog.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

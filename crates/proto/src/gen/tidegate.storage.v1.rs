@@ -448,6 +448,154 @@ pub struct ReleaseTroubles {
     #[prost(uint64, tag = "7")]
     pub compared: u64,
 }
+/// Register `ddi/PRODUCT/DEVICE`: how far a device has come that speaks hawkBit's protocol.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DdiDevice {
+    /// The newest action.
+    #[prost(message, optional, tag = "1")]
+    pub action: ::core::option::Option<DdiAction>,
+    /// The last one that ended well.
+    #[prost(message, optional, tag = "2")]
+    pub installed: ::core::option::Option<DdiAction>,
+    /// Absent: each update waits for a confirmation that needs one.
+    #[prost(message, optional, tag = "3")]
+    pub auto_confirm: ::core::option::Option<DdiAutoConfirm>,
+    /// It has said what it is since it was last asked.
+    #[prost(bool, tag = "4")]
+    pub has_told: bool,
+    /// What it has said, in the order of the names.
+    #[prost(message, repeated, tag = "5")]
+    pub attributes: ::prost::alloc::vec::Vec<Fact>,
+    /// Set by the first poll, which only asks for the attributes. Any register that exists implies it.
+    #[prost(bool, tag = "6")]
+    pub has_polled: bool,
+}
+/// One update of one device, from the offer to its end.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DdiAction {
+    /// Counts up for each device.
+    #[prost(uint32, tag = "1")]
+    pub id: u32,
+    /// Empty for an override.
+    #[prost(string, tag = "2")]
+    pub release: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub bundle: ::prost::alloc::string::String,
+    #[prost(enumeration = "DdiActionState", tag = "4")]
+    pub state: i32,
+    /// What the device said of it, the newest last.
+    #[prost(string, repeated, tag = "5")]
+    pub messages: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// A user has confirmed the action. If a node drops this field, the user is asked again.
+    #[prost(bool, tag = "6")]
+    pub is_confirmed: bool,
+}
+/// Updates of a device need no confirmation any more.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DdiAutoConfirm {
+    #[prost(string, tag = "1")]
+    pub initiator: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub remark: ::prost::alloc::string::String,
+    #[prost(int64, tag = "3")]
+    pub since_ms: i64,
+}
+/// Register `reboot/GROUP`: who of a group may reboot now.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RebootGroup {
+    /// How many at once; 0: one.
+    #[prost(uint32, tag = "1")]
+    pub slots: u32,
+    #[prost(message, repeated, tag = "2")]
+    pub holders: ::prost::alloc::vec::Vec<RebootHolder>,
+}
+/// A machine that has a slot.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RebootHolder {
+    #[prost(string, tag = "1")]
+    pub id: ::prost::alloc::string::String,
+    #[prost(int64, tag = "2")]
+    pub since_ms: i64,
+}
+/// Register `discarded/PRODUCT/RELEASE`: device reports that were not admitted as evidence.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DiscardedReports {
+    #[prost(string, tag = "1")]
+    pub product: ::prost::alloc::string::String,
+    /// Empty: checks, and events about no known release.
+    #[prost(string, tag = "2")]
+    pub release: ::prost::alloc::string::String,
+    /// Install events with a missing or wrong device token.
+    #[prost(uint64, tag = "3")]
+    pub unauthenticated: u64,
+    /// Install events of decommissioned devices.
+    #[prost(uint64, tag = "4")]
+    pub decommissioned: u64,
+    /// Checks with a missing or wrong device token. They were answered. Repeated checks may count once.
+    #[prost(uint64, tag = "5")]
+    pub unauthenticated_checks: u64,
+    /// The device that the latest one named, and when it arrived.
+    #[prost(string, tag = "6")]
+    pub last_device: ::prost::alloc::string::String,
+    #[prost(int64, tag = "7")]
+    pub last_at_ms: i64,
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum DdiActionState {
+    Unspecified = 0,
+    /// The device may fetch it, and has not asked what it is.
+    Offered = 1,
+    /// Somebody has to confirm it first.
+    Unconfirmed = 2,
+    Retrieved = 3,
+    Downloading = 4,
+    Downloaded = 5,
+    Installing = 6,
+    /// The device is asked to leave it.
+    Canceling = 7,
+    Finished = 8,
+    Failed = 9,
+    Canceled = 10,
+}
+impl DdiActionState {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "DDI_ACTION_STATE_UNSPECIFIED",
+            Self::Offered => "DDI_ACTION_STATE_OFFERED",
+            Self::Unconfirmed => "DDI_ACTION_STATE_UNCONFIRMED",
+            Self::Retrieved => "DDI_ACTION_STATE_RETRIEVED",
+            Self::Downloading => "DDI_ACTION_STATE_DOWNLOADING",
+            Self::Downloaded => "DDI_ACTION_STATE_DOWNLOADED",
+            Self::Installing => "DDI_ACTION_STATE_INSTALLING",
+            Self::Canceling => "DDI_ACTION_STATE_CANCELING",
+            Self::Finished => "DDI_ACTION_STATE_FINISHED",
+            Self::Failed => "DDI_ACTION_STATE_FAILED",
+            Self::Canceled => "DDI_ACTION_STATE_CANCELED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "DDI_ACTION_STATE_UNSPECIFIED" => Some(Self::Unspecified),
+            "DDI_ACTION_STATE_OFFERED" => Some(Self::Offered),
+            "DDI_ACTION_STATE_UNCONFIRMED" => Some(Self::Unconfirmed),
+            "DDI_ACTION_STATE_RETRIEVED" => Some(Self::Retrieved),
+            "DDI_ACTION_STATE_DOWNLOADING" => Some(Self::Downloading),
+            "DDI_ACTION_STATE_DOWNLOADED" => Some(Self::Downloaded),
+            "DDI_ACTION_STATE_INSTALLING" => Some(Self::Installing),
+            "DDI_ACTION_STATE_CANCELING" => Some(Self::Canceling),
+            "DDI_ACTION_STATE_FINISHED" => Some(Self::Finished),
+            "DDI_ACTION_STATE_FAILED" => Some(Self::Failed),
+            "DDI_ACTION_STATE_CANCELED" => Some(Self::Canceled),
+            _ => None,
+        }
+    }
+}
 /// One record.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StateRecord {
@@ -627,129 +775,4 @@ pub struct Operation {
     /// Absent: the action has started. Empty: it succeeded. Otherwise the code that it failed with.
     #[prost(string, optional, tag = "2")]
     pub error_code: ::core::option::Option<::prost::alloc::string::String>,
-}
-/// Register `ddi/PRODUCT/DEVICE`: how far a device has come that speaks hawkBit's protocol.
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct DdiDevice {
-    /// The newest action.
-    #[prost(message, optional, tag = "1")]
-    pub action: ::core::option::Option<DdiAction>,
-    /// The last one that ended well.
-    #[prost(message, optional, tag = "2")]
-    pub installed: ::core::option::Option<DdiAction>,
-    /// Absent: each update waits for a confirmation that needs one.
-    #[prost(message, optional, tag = "3")]
-    pub auto_confirm: ::core::option::Option<DdiAutoConfirm>,
-    /// It has said what it is since it was last asked.
-    #[prost(bool, tag = "4")]
-    pub has_told: bool,
-    /// What it has said, in the order of the names.
-    #[prost(message, repeated, tag = "5")]
-    pub attributes: ::prost::alloc::vec::Vec<Fact>,
-    /// Set by the first poll, which only asks for the attributes. Any register that exists implies it.
-    #[prost(bool, tag = "6")]
-    pub has_polled: bool,
-}
-/// One update of one device, from the offer to its end.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct DdiAction {
-    /// Counts up for each device.
-    #[prost(uint32, tag = "1")]
-    pub id: u32,
-    /// Empty for an override.
-    #[prost(string, tag = "2")]
-    pub release: ::prost::alloc::string::String,
-    #[prost(string, tag = "3")]
-    pub bundle: ::prost::alloc::string::String,
-    #[prost(enumeration = "DdiActionState", tag = "4")]
-    pub state: i32,
-    /// What the device said of it, the newest last.
-    #[prost(string, repeated, tag = "5")]
-    pub messages: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// A user has confirmed the action. If a node drops this field, the user is asked again.
-    #[prost(bool, tag = "6")]
-    pub is_confirmed: bool,
-}
-/// Updates of a device need no confirmation any more.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct DdiAutoConfirm {
-    #[prost(string, tag = "1")]
-    pub initiator: ::prost::alloc::string::String,
-    #[prost(string, tag = "2")]
-    pub remark: ::prost::alloc::string::String,
-    #[prost(int64, tag = "3")]
-    pub since_ms: i64,
-}
-/// Register `reboot/GROUP`: who of a group may reboot now.
-#[derive(Clone, PartialEq, ::prost::Message)]
-pub struct RebootGroup {
-    /// How many at once; 0: one.
-    #[prost(uint32, tag = "1")]
-    pub slots: u32,
-    #[prost(message, repeated, tag = "2")]
-    pub holders: ::prost::alloc::vec::Vec<RebootHolder>,
-}
-/// A machine that has a slot.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct RebootHolder {
-    #[prost(string, tag = "1")]
-    pub id: ::prost::alloc::string::String,
-    #[prost(int64, tag = "2")]
-    pub since_ms: i64,
-}
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
-#[repr(i32)]
-pub enum DdiActionState {
-    Unspecified = 0,
-    /// The device may fetch it, and has not asked what it is.
-    Offered = 1,
-    /// Somebody has to confirm it first.
-    Unconfirmed = 2,
-    Retrieved = 3,
-    Downloading = 4,
-    Downloaded = 5,
-    Installing = 6,
-    /// The device is asked to leave it.
-    Canceling = 7,
-    Finished = 8,
-    Failed = 9,
-    Canceled = 10,
-}
-impl DdiActionState {
-    /// String value of the enum field names used in the ProtoBuf definition.
-    ///
-    /// The values are not transformed in any way and thus are considered stable
-    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
-    pub fn as_str_name(&self) -> &'static str {
-        match self {
-            Self::Unspecified => "DDI_ACTION_STATE_UNSPECIFIED",
-            Self::Offered => "DDI_ACTION_STATE_OFFERED",
-            Self::Unconfirmed => "DDI_ACTION_STATE_UNCONFIRMED",
-            Self::Retrieved => "DDI_ACTION_STATE_RETRIEVED",
-            Self::Downloading => "DDI_ACTION_STATE_DOWNLOADING",
-            Self::Downloaded => "DDI_ACTION_STATE_DOWNLOADED",
-            Self::Installing => "DDI_ACTION_STATE_INSTALLING",
-            Self::Canceling => "DDI_ACTION_STATE_CANCELING",
-            Self::Finished => "DDI_ACTION_STATE_FINISHED",
-            Self::Failed => "DDI_ACTION_STATE_FAILED",
-            Self::Canceled => "DDI_ACTION_STATE_CANCELED",
-        }
-    }
-    /// Creates an enum from field names used in the ProtoBuf definition.
-    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
-        match value {
-            "DDI_ACTION_STATE_UNSPECIFIED" => Some(Self::Unspecified),
-            "DDI_ACTION_STATE_OFFERED" => Some(Self::Offered),
-            "DDI_ACTION_STATE_UNCONFIRMED" => Some(Self::Unconfirmed),
-            "DDI_ACTION_STATE_RETRIEVED" => Some(Self::Retrieved),
-            "DDI_ACTION_STATE_DOWNLOADING" => Some(Self::Downloading),
-            "DDI_ACTION_STATE_DOWNLOADED" => Some(Self::Downloaded),
-            "DDI_ACTION_STATE_INSTALLING" => Some(Self::Installing),
-            "DDI_ACTION_STATE_CANCELING" => Some(Self::Canceling),
-            "DDI_ACTION_STATE_FINISHED" => Some(Self::Finished),
-            "DDI_ACTION_STATE_FAILED" => Some(Self::Failed),
-            "DDI_ACTION_STATE_CANCELED" => Some(Self::Canceled),
-            _ => None,
-        }
-    }
 }

@@ -120,6 +120,7 @@ impl admin::cluster_service_server::ClusterService for Clusters {
             backup_sent_at_ms: Some(context.backup_sent_at_ms.load(Ordering::Relaxed)).filter(|at| *at > 0),
             disk_free_bytes: room.map(|room| room.free),
             disk_bytes: room.map(|room| room.whole),
+            discarded_reports: context.recent_discards(),
             supported_version: context.command_versions.supported(),
             cluster_version: published.state.settings().cluster_version,
         }))

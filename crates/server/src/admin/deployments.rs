@@ -1,8 +1,10 @@
 //! `tidegate.admin.v1.DeploymentService`: three calls for owners of services, made of the same objects as everything else.
 
+use tidegate_gateway::admission::Sender;
 use tidegate_model::{BundleId, Command, PAYLOADS, ProductId, ReleaseId, Transition, Verb};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
+use tidegate_proto::edge::v1::Sighting;
 use tidegate_proto::types::v1 as types;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -11,7 +13,6 @@ use crate::auth::caller;
 use crate::caller::Caller;
 use crate::codec;
 use crate::refusal::AdminCallError;
-use crate::wire::Sighting;
 
 /// The cohort of a service that is new.
 const COHORT: &str = "stable";
@@ -146,9 +147,9 @@ impl admin::deployment_service_server::DeploymentService for Deployments {
             kind: InstallEventKind::Running.into(),
             ..InstallEvent::default()
         };
-        self.0.0.record_events(vec![event]).await?;
+        self.0.0.record_events(vec![event], |_| Sender::Operator).await?;
         let seen = Sighting { product: service, device: machine, version, ..Sighting::default() };
-        self.0.0.take_in_sightings(self.0.0.handle()?, vec![seen]).await;
+        self.0.0.record_operator_sighting(seen).await;
         Ok(Response::new(admin::ReportRunningVersionResponse {}))
     }
 }

@@ -1,5 +1,6 @@
 //! Put, get, list and delete, the same for every kind of object.
 
+use tidegate_gateway::admission::Sender;
 use tidegate_model::{
     BundleId, CohortId, DeviceKey, ExclusionId, HoldId, ObjectKind, ObjectRef, OverrideId, ProductId, ReleaseId,
 };
@@ -165,12 +166,7 @@ object_service! {
         &self,
         request: Request<admin::RecordInstallEventRequest>,
     ) -> Result<Response<admin::RecordInstallEventResponse>, Status> {
-        let taken_in = self.0.0.record_events(request.into_inner().events).await?;
-        Ok(Response::new(admin::RecordInstallEventResponse {
-            accepted: taken_in.accepted,
-            duplicates: taken_in.duplicates,
-            unattributed: taken_in.unattributed,
-        }))
+        Ok(Response::new(self.0.0.record_events(request.into_inner().events, |_| Sender::Operator).await?))
     }
 }
 

@@ -8,6 +8,7 @@ use tidegate_gateway::event_rules;
 use tidegate_model::{BundleId, Catalog, CellState, DeviceKey, Invalid, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1 as device;
+use tidegate_proto::storage::v1::DiscardedReports;
 
 use crate::refusal::AdminCallError;
 use crate::wire;
@@ -115,7 +116,7 @@ pub(crate) fn sightings_in(sightings: Vec<wire::Sighting>, catalog: &Catalog) ->
 }
 
 /// A rollout's progress as callers see it.
-pub(super) fn progress_out(progress: &Progress, node: u64) -> admin::RolloutProgress {
+pub(super) fn progress_out(progress: &Progress, discarded: &DiscardedReports, node: u64) -> admin::RolloutProgress {
     admin::RolloutProgress {
         counts: Some(counts_out(&progress.counts)),
         verdict: progress.verdict.map_or_else(String::new, |verdict| verdict.to_string()),
@@ -130,6 +131,8 @@ pub(super) fn progress_out(progress: &Progress, node: u64) -> admin::RolloutProg
         crashes: progress.troubles.crashes,
         restarts: progress.troubles.restarts,
         run_minutes: progress.troubles.run_minutes,
+        discarded_unauthenticated: discarded.unauthenticated,
+        discarded_decommissioned: discarded.decommissioned,
     }
 }
 

@@ -7,13 +7,16 @@
 //!
 //! [`Sightings`]: tidegate_gateway::Sightings
 
+mod admission;
 mod convert;
+mod discards;
 mod progress;
 mod records;
 mod run;
 mod spread;
 
 pub(crate) use convert::{read_event, sightings_in, write_event};
+pub(crate) use discards::{Discards, replicate_discards};
 pub use records::Records;
 pub use run::run;
 pub use spread::spread;

@@ -35,6 +35,7 @@ impl Context {
         let published = self.published().ok()?;
         let now = Timestamp::from_millis(self.platform.clock.wall_ms());
         let progress = tidegate_controller::explain(&published.state, &self.evidence(), release, now)?;
-        Some(convert::progress_out(&progress, self.config.node))
+        let discarded = self.discards_of(&published.state.catalog().releases().get(release)?.body);
+        Some(convert::progress_out(&progress, &discarded, self.config.node))
     }
 }

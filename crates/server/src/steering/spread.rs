@@ -27,18 +27,16 @@ impl Context {
         if self.event_log_in_use().is_some() { self.records.replicated() } else { self.records.frozen() }
     }
 
-    /// Takes in install events.
-    ///
-    /// # Errors
-    /// One of them is malformed, or no leader took them in.
-    pub async fn record_events(&self, events: Vec<device::InstallEvent>) -> Result<wire::TakenIn, AdminCallError> {
-        let at_ms = self.platform.clock.wall_ms();
-        // Refused here, all of them, before anybody has taken in any.
-        convert::events_in(events.clone(), Timestamp::from_millis(at_ms))?;
+    /// Replicates admitted install events. Fails if no leader takes them.
+    pub(super) async fn replicate_events(
+        &self,
+        events: Vec<device::InstallEvent>,
+        at: Timestamp,
+    ) -> Result<wire::TakenIn, AdminCallError> {
         if let Some(log) = self.event_log_in_use() {
             return log.take_in_events(events).await;
         }
-        let evidence = wire::Evidence { events, at_ms, ..wire::Evidence::default() };
+        let evidence = wire::Evidence { events, at_ms: at.as_millis(), ..wire::Evidence::default() };
         let handle = self.handle()?;
         let leader = handle.leadership().borrow().leader.ok_or(AdminCallError::NoLeader)?;
         let mut taken_in = Err(AdminCallError::NoLeader);
@@ -50,8 +48,9 @@ impl Context {
         taken_in
     }
 
-    /// Takes in which devices asked. Lossy by design: who could not be told hears of them in the next window.
-    pub(crate) async fn take_in_sightings(&self, handle: &Handle, sightings: Vec<wire::Sighting>) {
+    /// Replicates admitted sightings. Lossy by design: a device is noted again in the next window.
+    pub(super) async fn replicate_sightings(&self, sightings: Vec<wire::Sighting>) {
+        let Some(handle) = self.handle().ok().filter(|_| !sightings.is_empty()) else { return };
         let at_ms = self.platform.clock.wall_ms();
         let evidence = wire::Evidence { sightings, at_ms, ..wire::Evidence::default() };
         match self.event_log_in_use() {
@@ -121,10 +120,6 @@ pub async fn spread(context: Weak<Context>) {
             context.sightings.begin_window();
         }
         let sightings = context.sightings.take(SIGHTINGS_PER_BATCH_MAX);
-        if sightings.is_empty() {
-            continue;
-        }
-        let Ok(handle) = context.handle() else { continue };
-        context.take_in_sightings(handle, sightings).await;
+        context.record_device_sightings(sightings).await;
     }
 }

@@ -41,6 +41,7 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
             let tokens = client.tokens().await.ok().map(|answer| answer.tokens.len());
             findings.extend(of_cluster(&nodes, tokens, Timestamp::from_millis(Platform::system().clock.wall_ms())));
             findings.extend(storage(global, &nodes).await);
+            findings.extend(status.discarded_reports.iter().map(super::discards::finding));
             true
         }
         Err(error) => {

@@ -13,6 +13,7 @@ pub mod compare;
 pub mod deltas;
 pub mod deploy;
 pub mod device;
+mod discards;
 pub mod doctor;
 pub mod edge;
 pub mod events;

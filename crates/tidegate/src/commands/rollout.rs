@@ -304,6 +304,13 @@ fn progress(progress: &RolloutProgress) -> Value {
         ("crashes", number(Some(progress.crashes))),
         ("restarts", number(Some(progress.restarts))),
         ("run_hours", number(Some(progress.run_minutes / 60))),
+        (
+            "discarded",
+            map([
+                ("unauthenticated", number(Some(progress.discarded_unauthenticated))),
+                ("decommissioned", number(Some(progress.discarded_decommissioned))),
+            ]),
+        ),
     ])
 }
 
@@ -393,6 +400,7 @@ fn sentences(progress: &RolloutProgress) -> Vec<String> {
     if crashes + restarts + run_minutes > 0 {
         out.push(format!("{crashes} crashes and {restarts} unplanned restarts in {} hours", run_minutes / 60));
     }
+    out.extend(super::discards::status_line(progress));
     out.extend(progress.waits.iter().cloned());
     out
 }

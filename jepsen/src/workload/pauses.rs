@@ -180,7 +180,9 @@ impl Workload for Pauses {
                     let newest = newest[usize::try_from(product).expect("a small number")].load(Ordering::Relaxed);
                     // The release before the newest one was withdrawn.
                     let flag = dice.random_range(newest.max(2) - 1..=newest);
-                    let key = format!("{updater:?}-{}", dice.random_range(0..100));
+                    // A returning hawkBit device would report a cancellation, and the `events` workload counts every event.
+                    let devices = if matches!(updater, Updater::Ddi | Updater::DdiNoVersion) { u64::MAX } else { 100 };
+                    let key = format!("{updater:?}-{}", dice.random_range(0..devices));
                     check(&mut caller, &mut device, &place, updater, (product, flag), &key).await;
                 }
             });

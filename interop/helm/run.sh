@@ -1,4 +1,4 @@
-# Starts real nodes from what helm renders, and follows docs/runbook/kubernetes.md. pod.py stands in for the kubelet, and a hosts
+# Starts real nodes from what helm renders, and follows docs/reference/kubernetes.md. pod.py stands in for the kubelet, and a hosts
 # file in this suite's mount namespace for cluster DNS.
 . "$(dirname "$0")/../lib.sh"
 chart=$repository/packaging/helm

@@ -1,4 +1,4 @@
-# Operations: docs/runbook/kubernetes.md, or `tidegate explain kubernetes`.
+# Operations: docs/reference/kubernetes.md.
 
 # The image built from packaging/container, in a registry that the cluster can reach.
 image: tidegate

@@ -199,6 +199,11 @@ async fn disk_full() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn files_missing() {
+    follow("files-missing.md").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn clock_wrong() {
     follow("clock-wrong.md").await;
 }

@@ -13,7 +13,8 @@ storage:
 # name that devices use, and allow both server and client authentication. Without a secret all traffic is plain text.
 tlsSecret: ""
 # Serve the dashboard, /v1/status and /metrics on port 7700. If false, they are on the device port, where every device can read them.
-statusListener: true
+# Set it to true before you expose the device service. It is off by default so that existing scrape configurations keep working.
+statusListener: false
 resources:
   requests: {cpu: 250m, memory: 256Mi}
 # Additional node settings, as environment variables: TIDEGATE_LOG_LEVEL: debug

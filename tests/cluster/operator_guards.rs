@@ -100,6 +100,14 @@ async fn edges_offer_only_while_their_token_is_valid() {
     reload(&far);
     far.hears(&check, "OFFER_LATEST", PATIENCE).await;
 
+    // An edge that loads an invalid token cannot deliver reports, so it must not live on its old stream.
+    let secret = std::fs::read_to_string(cluster.folder.path().join("edges")).expect("the token was saved");
+    for (content, reason) in [("wrong", "SNAPSHOT_STALE"), (&secret, "OFFER_LATEST")] {
+        write(&cluster, "edges", content);
+        reload(&near);
+        near.hears(&check, reason, PATIENCE).await;
+    }
+
     run(&cluster, &format!("{root} cluster token revoke edges")).await;
     near.hears(&check, "SNAPSHOT_STALE", PATIENCE).await;
     far.hears(&check, "SNAPSHOT_STALE", PATIENCE).await;

@@ -144,6 +144,7 @@ impl<S: Sink> Following<S> {
     /// One stream, until it breaks, or until the upstream has lagged for `stay`. Even the only upstream is left then: its name
     /// may resolve to a healthy node by now.
     async fn session(&mut self, number: usize, taken_in_within: Duration, stay: Duration, ages: &mut Ages) -> StreamError {
+        let mut token_replaced = std::pin::pin!(self.upstreams.authorization.replaced());
         let mut session = match tokio::time::timeout(taken_in_within, self.open(number)).await {
             Ok(Ok(session)) => session,
             Ok(Err(broken)) => return broken,
@@ -157,6 +158,8 @@ impl<S: Sink> Following<S> {
             let silent_at = session.heard_at + SILENCE_MAX;
             tokio::select! {
                 biased;
+                // Reports use the new token at once. If it is invalid, the old stream must not keep the catalog fresh.
+                () = &mut token_replaced => return StreamError::TokenReplaced,
                 message = session.answers.message() => {
                     let message = match message {
                         Ok(Some(message)) => message.message,

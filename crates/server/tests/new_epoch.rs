@@ -173,10 +173,8 @@ async fn a_restored_cluster_goes_on_above_the_old_one_which_stays_outside() {
     let second = start(places.config(2, "fresh", 2)).await;
     calls.cluster().join(admin::JoinRequest { peer_addr }).await.unwrap();
     ready(&second).await;
-    until("the same state", || {
-        second.context().snapshots.load().state.config_version() == node.context().snapshots.load().state.config_version()
-    })
-    .await;
+    until("the same state", || second.context().snapshots.load().state.audit() == node.context().snapshots.load().state.audit())
+        .await;
     assert_eq!(second.context().snapshots.load().state.epoch(), 2);
     assert_eq!(audit(&second).await, audit(&node).await);
     let verified = calls.cluster().verify(admin::VerifyRequest {}).await.unwrap().into_inner();

@@ -169,7 +169,7 @@ async fn checks_without_a_token_are_answered_but_not_recorded() {
         for (device, authorization) in [("no-token", ""), (device, ""), (device, "Bearer shared")] {
             assert_eq!(post(address, "/v1/check", authorization, check_request("app", device, "r0")).await["eligible"], true);
         }
-        let listed = || async { Some(cluster.run(&["device", "list"]).await).filter(|list| list.contains(device)) };
+        let listed = || async { Some(cluster.run(&["device", "list", "--known"]).await).filter(|list| list.contains(device)) };
         let list = wait::until("the last check is recorded", PATIENCE, listed).await;
         assert!(!list.contains("no-token"), "{list}");
     }
@@ -189,6 +189,6 @@ async fn the_agent_sends_its_token_with_checks_and_reports() {
         .spawn()
         .expect("the agent starts");
     wait::until("a report counts", PATIENCE, || async { recorded(&cluster).await.pop() }).await;
-    let is_seen = || async { json_of(&cluster, "device list").await.to_string().contains("kelp").then_some(()) };
+    let is_seen = || async { json_of(&cluster, "device list --known").await.to_string().contains("kelp").then_some(()) };
     wait::until("a check counts", PATIENCE, is_seen).await;
 }

@@ -168,7 +168,7 @@ async fn device_text_cannot_control_the_terminal() {
         "rollout outcomes r1 --by model",
         "check --device d1 --explain",
         "device versions --by model",
-        "device list",
+        "device list --known",
         "device history d1",
         "events tail",
     ] {

@@ -26,7 +26,7 @@ use crate::replicated_state::ReplicatedState;
 const PRINCIPAL: &str = "offline";
 
 /// Where a node stores uploaded files. With a bucket, it copies them from there into the bucket.
-pub const PAYLOADS_FOLDER: &str = "payloads";
+pub const PAYLOADS_FOLDER: &str = crate::payloads::KEPT;
 
 /// How a new epoch begins. The default changes nothing in the state, and copies the files.
 #[derive(Default)]

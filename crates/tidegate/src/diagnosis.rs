@@ -129,7 +129,7 @@ fn reached(node: &Asked) -> Vec<Finding> {
     let Member { id, admin_addr, device_addr, .. } = &node.member;
     let about = format!("node {id}");
     let admin = node.status.as_ref().err().map(|error| {
-        let advice = format!("does the node run, and does a firewall let you through to {admin_addr}?");
+        let advice = format!("{START_NODES}; if it runs, check the firewall for {admin_addr}");
         Finding::problem(&about, format!("cannot be asked at {admin_addr}: {error}"), advice)
     });
     let device = node.device.as_ref().map(|error| {

@@ -80,7 +80,14 @@ release 2.1.0
 boot silent "" "-c 2"
 reports "an outcome counts although a newer release came before the reboot" silent thermo-2.0.0 succeeded
 installs "the newer release follows" 2.1.0
+boot interrupted ""
+installs "another device writes it, and loses power before it switches over" 2.1.0
 change rollout pause thermo-2.1.0
+boot interrupted ""
+finishes
+[ ! -e installed ] || fail "the interrupted device installed a paused release"
+boot interrupted ""
+reports "after the pause it cancels instead of starting over" interrupted thermo-2.1.0 deferred
 boot silent "" "-c 3"
 reports "a failure counts although the pause came before the reboot" silent thermo-2.1.0 failed
 gets_nothing "a paused release is not installed" plain "model=T2 version=2.0.0"

@@ -150,6 +150,37 @@ async fn a_device_that_installed_before_a_pause_can_report_its_outcome() {
 }
 
 #[tokio::test]
+async fn an_installation_that_starts_over_is_decided_again() {
+    let body = json!({"status": {"execution": "proceeding", "result": {"finished": "none", "progress": {"cnt": 0, "of": 1}}}});
+    for is_paused in [true, false] {
+        let fake = Fake::new();
+        let gateway = speaking(&fake);
+        let start = async || send(&gateway, Method::POST, &format!("{DEVICE}/deploymentBase/1/feedback"), body.to_string()).await;
+        first_action(&gateway).await;
+        assert_eq!([start().await.status, start().await.status], [200, 200]);
+        if is_paused {
+            pause(&fake)
+        } else {
+            report_version(&gateway, "9.0.0").await
+        }
+        assert_eq!(link(&gateway).await.unwrap().0, "deploymentBase", "it may have installed");
+        assert_eq!(start().await.status, 410);
+        assert_eq!(link(&gateway).await.unwrap().0, "cancelAction");
+    }
+}
+
+#[tokio::test]
+async fn a_started_action_lists_no_files_of_a_withdrawn_release() {
+    let fake = Fake::new();
+    let gateway = speaking(&fake);
+    let path = first_action(&gateway).await;
+    tell(&gateway, &path, "proceeding", "none").await;
+    let withdrawn = snapshot_of(&[plain("os", [RolloutState::Completed, RolloutState::RolledBack])], 10);
+    fake.set(|script| script.snapshot = Some(withdrawn));
+    assert_eq!(get(&gateway, &path).await.json()["deployment"]["chunks"][0]["artifacts"], json!([]));
+}
+
+#[tokio::test]
 async fn a_reported_version_above_the_installed_release_prevents_a_downgrade() {
     for (reported, is_offered) in [("0.1.0", true), ("v3.0", false)] {
         let gateway = speaking(&Fake::new());

@@ -105,6 +105,13 @@ pub fn retrieve(device: &mut DdiDevice, id: u32) {
     }
 }
 
+/// The device starts an installation over, for example after a power cut. The action depends on an offer again.
+pub fn restart(device: &mut DdiDevice, id: u32) {
+    if let Some(action) = device.action.as_mut().filter(|action| action.id == id && action.state() == State::Installing) {
+        action.set_state(State::Retrieved);
+    }
+}
+
 /// The device says how it gets on with an action.
 pub fn hear(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> Heard {
     let Some(action) = device.action.as_mut().filter(|action| action.id == id) else {

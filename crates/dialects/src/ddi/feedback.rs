@@ -14,6 +14,8 @@ pub struct Feedback {
     pub execution: String,
     /// `success`, `failure` or `none`.
     pub finished: String,
+    /// The report is `proceeding` at step 0 of N: the device is about to install from the beginning.
+    pub is_start: bool,
     /// The client's own code.
     pub code: Option<i64>,
     /// For people.
@@ -96,8 +98,11 @@ impl Feedback {
     pub fn read(body: &[u8]) -> Result<Self, String> {
         let body = read_json(body)?;
         let status = &body["status"];
+        let progress = |name: &str| word(&status["result"]["progress"][name]).parse::<u64>().ok();
+        let execution = word(&status["execution"]);
         let feedback = Self {
-            execution: word(&status["execution"]),
+            is_start: execution == "proceeding" && progress("cnt") == Some(0) && progress("of") > Some(0),
+            execution,
             finished: word(&status["result"]["finished"]),
             code: word(&status["code"]).parse().ok(),
             details: texts(&status["details"]),

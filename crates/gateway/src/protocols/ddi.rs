@@ -136,7 +136,16 @@ impl Device<'_, '_> {
                 let is_there = action::open(&device).is_some_and(|action| action.id == id);
                 Ok(if is_there { self.tagged(ddi::cancel(id)) } else { not_found("no such action") })
             }
-            Resource::DeploymentFeedback(id) => self.hear(id, action::hear).await,
+            Resource::DeploymentFeedback(id) => {
+                // The last chance to stop: SWUpdate downloads nothing if this report is refused, and cancels at its next poll.
+                if Feedback::read(self.http.body).is_ok_and(|feedback| feedback.is_start) {
+                    let found = self.reconcile(Trigger::Start(id)).await?;
+                    if found.deployment.is_none() && action::open(&found.device).is_some_and(|action| action.id == id) {
+                        return Ok(self.taken(&Heard::Gone));
+                    }
+                }
+                self.hear(id, action::hear).await
+            }
             Resource::CancelFeedback(id) => self.hear(id, action::hear_of_cancel).await,
             Resource::ConfigData => self.configure().await,
             Resource::InstalledByName => self.declare().await,

@@ -22,6 +22,8 @@ pub(super) enum Trigger {
     Retrieve(u32),
     /// The device reads another resource of the action with this id.
     Read(u32),
+    /// The device announces that it installs the action with this id from the beginning.
+    Start(u32),
 }
 
 /// The state of a device after a decision.
@@ -68,8 +70,11 @@ impl Device<'_, '_> {
     ) -> Result<Reconciled, Refusal> {
         let catalog = view.catalog();
         let mut after = Reconciled { device: before.clone(), deployment: None, is_deferred: false };
-        if let Trigger::Retrieve(id) | Trigger::Read(id) = trigger {
-            after.deployment = Deployment::started(before, id, catalog, || self.http.origin(self.handler).base_url());
+        if let Trigger::Start(id) = trigger {
+            action::restart(&mut after.device, id);
+        }
+        if let Trigger::Retrieve(id) | Trigger::Read(id) | Trigger::Start(id) = trigger {
+            after.deployment = Deployment::started(&after.device, id, catalog, || self.http.origin(self.handler).base_url());
             if after.deployment.is_some() || action::open(before).is_none_or(|action| action.id != id) {
                 return Ok(after);
             }
@@ -95,7 +100,7 @@ impl Device<'_, '_> {
             view.record(&request, &verdict);
         }
         // A stale node knows nothing against the action: it neither serves nor cancels it.
-        if verdict.reason == Reason::SnapshotStale && action::open(before).is_some_and(action::is_cancelable) {
+        if verdict.reason == Reason::SnapshotStale && action::open(&after.device).is_some_and(action::is_cancelable) {
             return Err(self.busy());
         }
 
@@ -116,7 +121,7 @@ impl Device<'_, '_> {
         if let Trigger::Retrieve(id) = trigger {
             action::retrieve(&mut after.device, id);
         }
-        if let Trigger::Retrieve(id) | Trigger::Read(id) = trigger {
+        if let Trigger::Retrieve(id) | Trigger::Read(id) | Trigger::Start(id) = trigger {
             let action = action::open(&after.device).filter(|action| action.id == id);
             after.deployment = action.zip(offer.as_ref()).and_then(|(action, offer)| Deployment::offered(action, offer));
         }

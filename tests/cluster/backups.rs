@@ -5,11 +5,13 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 use tidegate_harness::cluster::Cluster;
 use tidegate_harness::content::noise;
 use tidegate_harness::object_store::ObjectStore;
 use tidegate_harness::process::Build;
-use tidegate_harness::{binary, wait};
+use tidegate_harness::{binary, http, wait};
+use tidegate_model::Digest;
 use tokio::process::Command;
 
 use crate::ONE_AT_A_TIME;
@@ -162,6 +164,11 @@ async fn a_device_updates_after_total_loss(bucket: Option<ObjectStore>) {
     assert_eq!((&restored["contents"], &restored["files"]), (&contents, &json!(2)));
     site.token_file = Some("new.token");
     site.restart().await;
+    if bucket.is_none() {
+        let path = format!("/v1/payloads/{}", Digest(Sha256::digest(&update).into()));
+        let download = http::fetch(&site.cluster.nodes[2].addresses.device, &path, &[], PATIENCE).await.expect("it responds");
+        assert!(download.body() == &update, "a node serves files as soon as it has joined: {}", download.status());
+    }
     site.fails("--token-file admin.token get product", "UNAUTHENTICATED").await;
     assert!(!site.is_offered("d1").await && !site.is_offered("lab-1").await, "nothing is offered before the review");
     site.run("delete hold epoch-2-pump").await;

@@ -121,20 +121,23 @@ impl Bucket {
         Ok(self.missing(&list, None).await?.is_empty())
     }
 
-    /// Downloads those of `pieces` that are part of a file, and compares each with its SHA-256.
+    /// Downloads the suspect pieces of a file, and returns the first that does not match its SHA-256. If the piece list is gone, that is
+    /// the file itself.
     ///
     /// # Errors
     /// A request failed.
-    pub async fn are_intact(&self, file: ContentId, pieces: &BTreeSet<ContentId>) -> Result<bool, Unavailable> {
-        let Some(list) = self.get_list(file).await? else { return Ok(false) };
-        for piece in pieces {
-            if list.pieces().contains(piece)
-                && self.get(&self.piece_path(*piece)).await?.is_none_or(|bytes| ContentId::of(&bytes) != *piece)
-            {
-                return Ok(false);
+    pub async fn find_corrupt(
+        &self,
+        file: ContentId,
+        is_suspect: impl Fn(ContentId) -> bool,
+    ) -> Result<Option<ContentId>, Unavailable> {
+        let Some(list) = self.get_list(file).await? else { return Ok(Some(file)) };
+        for &piece in list.pieces() {
+            if is_suspect(piece) && self.get(&self.piece_path(piece)).await?.is_none_or(|bytes| ContentId::of(&bytes) != piece) {
+                return Ok(Some(piece));
             }
         }
-        Ok(true)
+        Ok(None)
     }
 
     /// Protects a file from garbage collection, by rewriting its list if that is older than `fresh_ms`. Returns the list, if there is one.

@@ -97,12 +97,19 @@ async fn damage_in_a_bucket_is_repaired_by_a_push_and_fails_no_gate() {
             json!({"event_id": format!("e{index}"), "product": "pump", "device": "d1", "release": "r1", "kind": "failed"});
         let answer = cluster.device(index).report(&json!([failure]), PATIENCE).await.expect("it answers").body;
         assert_eq!(answer["accepted"], 1, "{answer}");
+        if damaged.is_some_and(|bytes| bytes.len() == CONTENT.len()) {
+            // A listing of the bucket does not show the next leader this damage.
+            let next = &cluster.nodes[(cluster.leader().await + 1) % 3];
+            cluster.run(&["cluster", "transfer-leader", "--to", &next.id.to_string()]).await;
+        }
         assert_held_until_pushed(&cluster, &edge).await;
         assert_eq!(store.state().objects[&piece], CONTENT);
     }
 
     store.state().denies_access = true;
     assert_fails(&cluster, &["doctor"], "InvalidAccessKeyId").await;
+    let (_, _, error) = cluster.try_run(&["--timeout", "2", "bundle", "verify", "pump-1.0.0"]).await;
+    assert!(error.contains("error: UNREACHABLE: cannot use s3://"), "{error}");
     edge.hears(&request(), "OFFER_LATEST", PATIENCE).await;
     store.state().denies_access = false;
 

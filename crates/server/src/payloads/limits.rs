@@ -20,3 +20,5 @@ pub(super) const MISSING_LISTED_MAX: usize = 100;
 pub(super) const GC_PASSES_PER_GRACE: u32 = 24;
 /// Objects that are deleted at once. Ownership and the catalog are checked again before the next ones.
 pub(super) const DELETIONS_MAX: usize = 32;
+/// Longest wait of a newly joined node for its connections to the other nodes. After it, the download gets 503.
+pub(super) const JOIN_WAIT_MAX: Duration = Duration::from_secs(10);

@@ -154,9 +154,13 @@ impl Context {
     async fn look_for(&self, file: ContentId) -> Result<Option<FilePresence>, AdminCallError> {
         let suspects = self.findings().suspects.get(&file).cloned().unwrap_or_default();
         let presence = self.holders(about(file)).await?.presence();
+        // A former leader may have held the file for a corrupt piece, and only that leader knew which one.
+        let is_unchecked = !self.findings().presence.contains_key(&file);
+        let is_inherited = is_unchecked && held_files(self.snapshots.load().state.catalog()).contains(&file);
         if let (Some(bucket), Some(FilePresence::Present)) = (self.bucket(), presence)
-            && !bucket.are_intact(file, &suspects).await?
+            && let Some(piece) = bucket.find_corrupt(file, |piece| is_inherited || suspects.contains(&piece)).await?
         {
+            self.findings().suspects.entry(file).or_default().insert(piece);
             return Ok(Some(FilePresence::Missing));
         }
         self.findings().suspects.entry(file).or_default().retain(|piece| !suspects.contains(piece));

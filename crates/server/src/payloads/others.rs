@@ -11,11 +11,12 @@ use tidegate_store::{ContentId, PieceList};
 use tokio::time::Instant;
 
 use super::about;
+use super::limits::JOIN_WAIT_MAX;
 use crate::context::Context;
-use crate::limits::{PEER_QUESTION_MAX, PIECE_PART_WAIT_MAX};
+use crate::limits::{EVENT_RETRY_PAUSE, PEER_QUESTION_MAX, PIECE_PART_WAIT_MAX};
 use crate::wire::{PayloadAnswer, PieceAnswer, PieceQuestion, answer, question};
 
-/// See the module text.
+/// Fetches piece lists and pieces from the other nodes.
 pub(super) struct Others {
     context: Weak<Context>,
     /// Who is asked first: whoever had something last.
@@ -32,6 +33,12 @@ impl Others {
         let unavailable = || Unavailable::Source("this node cannot ask the others now".to_owned());
         let context = self.context.upgrade().ok_or_else(unavailable)?;
         let log = context.event_log().ok_or_else(unavailable)?;
+        // A node serves devices as soon as it has joined the cluster. It joins the event log, which carries files, moments later.
+        let deadline = Instant::now() + JOIN_WAIT_MAX;
+        let is_joining = || !log.status().is_member() && context.handle().is_ok_and(|cluster| cluster.status().members.len() > 1);
+        while is_joining() && Instant::now() < deadline {
+            tokio::time::sleep(EVENT_RETRY_PAUSE).await;
+        }
         let status = log.status();
         let others: Vec<u64> = status.members.iter().map(|line| line.member.id).filter(|node| *node != status.node).collect();
         let first = self.first.load(Ordering::Relaxed);

@@ -1,4 +1,7 @@
-//! `bucket`: which cluster may delete files from the S3 bucket.
+//! `bucket`: which cluster may delete files from the S3 bucket, and whether the bucket works.
+
+use std::pin::pin;
+use std::time::Duration;
 
 use tidegate_client::Client;
 use tidegate_client::admin::v1::AdoptBucketRequest;
@@ -9,6 +12,11 @@ use crate::cli_bundle::Bucket;
 use crate::confirm;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, print, text};
+
+/// How long work on files may take before the bucket is tested.
+const SLOW_AFTER: Duration = Duration::from_secs(5);
+/// Longest wait for that test. After it, the original error stands.
+const DIAGNOSIS_MAX: Duration = Duration::from_secs(15);
 
 /// Runs a command about the bucket.
 pub async fn bucket(client: &Client, output: Output, command: &Bucket) -> Outcome {
@@ -36,6 +44,34 @@ pub async fn bucket(client: &Client, output: Output, command: &Bucket) -> Outcom
     client.adopt_bucket(&AdoptBucketRequest { dry_run: false }).await?;
     note("this cluster owns the bucket now");
     Ok(())
+}
+
+/// Runs work on files, and names the bucket if it is why the work stalls or times out.
+pub async fn diagnosing(client: &Client, work: impl Future<Output = Outcome>) -> Outcome {
+    let failure = async || {
+        let bucket = tokio::time::timeout(DIAGNOSIS_MAX, client.for_files().storage_status())
+            .await
+            .ok()?
+            .ok()?
+            .bucket
+            .filter(|bucket| !bucket.error.is_empty())?;
+        Some(format!("cannot use {}: {}; see `tidegate explain files-missing`", bucket.url, bucket.error))
+    };
+    let mut work = pin!(work);
+    let result = tokio::select! {
+        result = &mut work => result,
+        Some(cause) = async { tokio::time::sleep(SLOW_AFTER).await; failure().await } => {
+            // Another node may still succeed.
+            note(format!("warning: {cause}"));
+            work.await
+        }
+    };
+    match result {
+        Err(Failure::Unreachable(message)) => {
+            Err(Failure::Unreachable(failure().await.map_or(message, |cause| format!("UNREACHABLE: {cause}"))))
+        }
+        result => result,
+    }
 }
 
 async fn status(client: &Client, output: Output) -> Outcome {

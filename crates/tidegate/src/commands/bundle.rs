@@ -54,7 +54,7 @@ pub async fn bundle(client: &Client, output: Output, command: &Bundle) -> Outcom
         }
         Bundle::Lock { cohort, product } => bundle_lock::lock(client, output, cohort, product).await,
         Bundle::Recall { bundle, request } => recall(client, output, read(client, bundle).await?, request).await,
-        Bundle::Verify { bundle } => verify(client, &read(client, bundle).await?).await,
+        Bundle::Verify { bundle } => super::bucket::diagnosing(client, verify(client, &read(client, bundle).await?)).await,
     }
 }
 

@@ -47,6 +47,10 @@ pub async fn upload(client: &Client, file: &LocalFile) -> Outcome {
 
 /// As [`upload`], for any source of pieces.
 pub async fn upload_pieces(client: &Client, file: &Upload<'_>) -> Outcome {
+    super::bucket::diagnosing(client, send_missing(client, file)).await
+}
+
+async fn send_missing(client: &Client, file: &Upload<'_>) -> Outcome {
     let client = client.for_files();
     let missing = client.begin_upload(&file.list).await?;
     let (count, began) = (missing.len(), Instant::now());

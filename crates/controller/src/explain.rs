@@ -3,9 +3,9 @@
 use std::fmt;
 
 use tidegate_machine::{State, SubStatus, sub_status};
-use tidegate_model::{Catalog, CellState, Gate, LATE_TROUBLE, Lack, ReleaseId, RolloutState, Stage, Timestamp};
+use tidegate_model::{Catalog, CellState, Gate, LATE_TROUBLE, Lack, ReleaseId, RolloutState, Stage, StageState, Timestamp};
 
-use crate::device_reports::ClusterReports;
+use crate::device_reports::{ClusterReports, DeviceReports as _};
 use crate::due::Round;
 use crate::fleet::Fleets;
 use crate::gate::{Failure, Verdict};
@@ -79,7 +79,7 @@ pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timesta
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let reports = ClusterReports::new(catalog, health, now);
     let look = Round::new(state, &reports, now);
-    let counted = counted(&look, &view);
+    let counted = counted(&look, &reports, &view);
     let units = judge::units(&view);
     let verdict_of = |domain: Option<&str>| {
         let target = units.iter().find(|target| target.domain == domain)?;
@@ -112,9 +112,12 @@ pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timesta
 }
 
 /// What the last verdict rests on, if it was kept; else what this node has counted, also of a stage that is judged no more.
-fn counted(look: &Round<'_>, view: &RolloutView<'_>) -> StageCounts {
+fn counted(look: &Round<'_>, reports: &ClusterReports<'_>, view: &RolloutView<'_>) -> StageCounts {
     let evidence = &view.rollout().evidence;
-    let mut counted = look.counted(view);
+    // The controller does not count a stage without a gate, but the operator who advances it needs the numbers.
+    let is_under_way = matches!(view.rollout().state, RolloutState::Active | RolloutState::Paused)
+        && view.rollout().stage_state != StageState::Pending;
+    let mut counted = if is_under_way { reports.counted(view) } else { look.counted(view) };
     if !evidence.is_empty() {
         counted.stage.all = evidence.of(None);
         let cells = view.rollout().cells.keys();

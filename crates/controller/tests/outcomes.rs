@@ -4,7 +4,7 @@ use tidegate_controller::EventKind::{Downloading, Failed, Installing, RolledBack
 use tidegate_controller::{OutcomeCounts, count_outcomes};
 use tidegate_model::Gate;
 
-use crate::support::{HOUR, Runner, canary, release_id};
+use crate::support::{HOUR, PUBLISH, Runner, canary, release_id};
 
 #[test]
 fn each_device_counts_once_by_what_it_is_and_ran_before() {
@@ -36,4 +36,13 @@ fn each_device_counts_once_by_what_it_is_and_ran_before() {
     let silent = |before, silent| OutcomeCounts { silent, ..row(&untold, "", before) };
     let tried = OutcomeCounts { succeeded: 2, silent: 2, failed: 1, rolled_back: 1, ..row(&told, "", Some("r0")) };
     assert_eq!(counts, [silent(None, 2), silent(Some("r0"), 1), tried]);
+}
+
+#[test]
+fn the_status_counts_the_devices_of_a_stage_without_a_gate() {
+    let mut runner = Runner::new();
+    runner.act("r1", PUBLISH);
+    runner.sees(0..5, &[]).told(0..3, "r1", Failed);
+    let progress = runner.explain("r1");
+    assert_eq!((progress.known, progress.counts.attempted, progress.counts.failed), (5, 3, 3));
 }

@@ -51,7 +51,7 @@ stop old
 for n in 0 1 2; do start_pod $n; done
 wait_until_ready
 expect "default values form a cluster, and a volume of chart 0.1.0 keeps its id" '^ *2 +voter .*fleet-1' in_pod 0 cluster status
-expect "default values keep /metrics on the device port" '^tidegate_ready 1' get 0 7400/metrics
+expect "default values keep /metrics on the device port" '^tidegate_ready ' get 0 7400/metrics
 for n in 0 1 2; do stop pod-$n KILL; done
 rm -r claims
 

@@ -26,8 +26,10 @@ cat > identities.json << END
 ]}
 END
 mkdir seaweed
-spawn seaweedfs weed -logtostderr server -dir="$work/seaweed" -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false \
-  -master.volumeSizeLimitMB=64 -volume.max=32 -s3 -s3.port=8333 -s3.config="$work/identities.json"
+# SeaweedFS has sockets with fixed names in /tmp, through which it would reach another instance on this machine.
+private_tmp='exec 9< "$(command -v weed)"; mount --bind . /tmp; cd /tmp; exec /proc/self/fd/9 "$@"'
+spawn seaweedfs unshare --mount bash -ec "$private_tmp" weed -logtostderr server -dir=/tmp/seaweed -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false \
+  -master.volumeSizeLimitMB=64 -volume.max=32 -s3 -s3.port=8333 -s3.config=/tmp/identities.json
 wait_for "SeaweedFS creates the bucket" s3 PUT ""
 wait_for "SeaweedFS stores objects" s3 PUT /unrelated -T identities.json
 

@@ -6,11 +6,14 @@ use crate::ONE_AT_A_TIME;
 
 const SHA256_OF_ABC: &str = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
 
-async fn import(cluster: &Cluster, page: &str) {
+async fn import(cluster: &Cluster, page: &str) -> String {
     let path = cluster.folder.path().join("page.json");
     std::fs::write(&path, page).expect("the test's folder can be written");
     let file = path.to_str().expect("it is text");
-    cluster.run(&["import", "hawkbit", file, "--product", "pump", "--url", "https://dl.example/"]).await;
+    let (code, _, notes) =
+        cluster.try_run(&["import", "hawkbit", file, "--product", "pump", "--url", "https://dl.example/"]).await;
+    assert_eq!(code, Some(0), "{notes}");
+    notes
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -39,6 +42,7 @@ async fn an_import_changes_only_the_fields_that_it_carries() {
     cluster.run(&["get", "release", "pump-1.0.0"]).await;
     assert_stored(edited(&"ab".repeat(32))).await;
 
-    import(&cluster, r#"[{"controllerId":"d1","securityToken":"abc"}]"#).await;
+    let notes = import(&cluster, r#"[{"controllerId":"d1","securityToken":"abc"}]"#).await;
+    assert!(notes.contains("device tokens that the import replaces: 1 (first: d1)"), "{notes}");
     assert_stored(edited(SHA256_OF_ABC)).await;
 }

@@ -102,9 +102,12 @@ pub fn begin_epoch(state: &State, new: &NewEpoch) -> Result<(State, Applied), Ep
         Origin::Restored => "restore",
         Origin::Recovered => "recover",
     };
+    let paused = new.precautions.pause_rollouts.then(|| "paused the active rollouts".to_owned());
+    let frozen = new.precautions.freeze.then(|| "froze all products".to_owned());
     let created = new.precautions.admin_token.iter().map(|(name, _)| format!("created token {name}"));
     let revoked = new.precautions.revoked_tokens.iter().map(|name| format!("revoked token {name}"));
-    let reasons: Vec<String> = std::iter::once(new.reason.clone()).chain(created).chain(revoked).collect();
+    let reasons: Vec<String> =
+        std::iter::once(new.reason.clone()).chain(paused).chain(frozen).chain(created).chain(revoked).collect();
     let mut record = AuditRecord {
         number: state.audit.count + 1,
         index,

@@ -93,5 +93,6 @@ fn rollouts_are_paused_as_of_the_backup_and_every_product_is_frozen() {
     let products = old.catalog().products().len();
     assert_eq!(next.catalog().holds().len(), old.catalog().holds().len() + products);
     assert_eq!(applied.audit.objects.len(), paused.len() + products);
+    assert!(applied.audit.reason.unwrap().ends_with("; paused the active rollouts; froze all products"));
     assert_eq!(State::from_parts(next.parts()).unwrap().digest(), next.digest());
 }

@@ -47,7 +47,7 @@ pub struct ReleaseCreate {
     /// How long a stage is watched before the next one opens by itself, such as 24h; left out: `rollout advance` opens it
     #[arg(long, value_name = "DURATION", requires = "stages")]
     pub bake: Option<String>,
-    /// Pause if more than this share of the devices fails
+    /// Pause if more than this share of the devices fails; applies only with --bake
     #[arg(long, value_name = "PERCENT", default_value = "5", requires = "bake")]
     pub max_failure_percent: String,
     /// Devices that must have reported before that is judged, or all of a smaller stage

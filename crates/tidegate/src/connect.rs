@@ -61,3 +61,9 @@ pub fn request_id(client: &Client, given: &cli::RequestId) -> Outcome<RequestId>
         None => Ok(client.request_id()),
     }
 }
+
+/// The endpoint for a member's advertised `HOST:PORT`, with the scheme of `--endpoint`.
+pub fn endpoint_of(global: &Global, address: &str) -> String {
+    let scheme = if global.endpoint.iter().any(|endpoint| endpoint.starts_with("https")) { "https" } else { "http" };
+    format!("{scheme}://{address}")
+}

@@ -83,8 +83,9 @@ fn answered(nodes: &[Asked]) -> impl Iterator<Item = &GetStatusResponse> {
 fn members(nodes: &[Asked]) -> Finding {
     let voters: Vec<&Member> =
         nodes.iter().map(|node| &node.member).filter(|member| member.kind() == MemberKind::Voter).collect();
-    let away: Vec<String> =
-        nodes.iter().filter(|node| node.member.state() == MemberState::Away).map(|node| node.member.id.to_string()).collect();
+    // The cluster takes seconds to notice a stopped node, and does not notice at all without a leader.
+    let is_away = |node: &&Asked| node.member.state() == MemberState::Away || (node.status.is_err() && node.device.is_some());
+    let away: Vec<String> = nodes.iter().filter(is_away).map(|node| node.member.id.to_string()).collect();
     let (count, spare) = (voters.len(), voters.len().saturating_sub(1) / 2);
     if !away.is_empty() {
         return Finding::problem(
@@ -212,6 +213,9 @@ fn versions(nodes: &[Asked]) -> Vec<Finding> {
             format!("nodes run {}", builds.join(" and ")),
             "finish the upgrade: tidegate explain upgrade",
         )
+    } else if answered(nodes).any(|status| status.supported_version != supported) {
+        let found = format!("some nodes support only cluster version {supported}");
+        Finding::warning("versions", found, "finish the upgrade: tidegate explain upgrade")
     } else {
         Finding::fine("versions", format!("all nodes run {}", builds.first().unwrap_or(&"the same")))
     };
@@ -318,6 +322,13 @@ mod tests {
         assert_eq!(of_second(|status| status.disk_free_bytes = Some(5 << 30)), warning("disk of node 2: 5120 MiB free, 5 %"));
         assert_eq!(of_second(|status| status.build = "1.1".to_owned()), warning("versions: nodes run 1.0 and 1.1"));
         assert_eq!(of_second(|status| status.certificates[0].expires_at_ms = NOW - 1)[0].0, Severity::Problem);
+        assert_eq!(
+            of_second(|status| status.supported_version = 6),
+            warning("versions: some nodes support only cluster version 5")
+        );
+        let just_stopped =
+            found(|nodes| (nodes[1].status, nodes[1].device) = (Err("refused".to_owned()), Some("refused".to_owned())));
+        assert_eq!(just_stopped[..1], problem("members: node 2 is unreachable"));
         let soon = of_second(|status| status.certificates[0].expires_at_ms = NOW + 3 * DAY_MS + 5);
         assert!(soon[0].1.starts_with("certificate of node 2, admin: expires in 3 days, at 2027-01-"), "{soon:?}");
     }

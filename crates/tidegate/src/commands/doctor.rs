@@ -74,8 +74,7 @@ fn report(output: Output, findings: Vec<Finding>) {
 
 /// A client for one member, at its advertised address.
 fn client_of(global: &Global, member: &Member) -> Outcome<Client> {
-    let scheme = if global.endpoint.iter().any(|endpoint| endpoint.starts_with("https")) { "https" } else { "http" };
-    connect::client(&Global { endpoint: vec![format!("{scheme}://{}", member.admin_addr)], ..global.clone() })
+    connect::client(&Global { endpoint: vec![connect::endpoint_of(global, &member.admin_addr)], ..global.clone() })
 }
 
 /// Checks the file storage through every reachable node: each has its own bucket credentials.

@@ -115,6 +115,15 @@ async fn changed_records(client: &Client, place: &Place, found: Vec<FoundDevice>
         let record = device.merged(&place.product, before);
         merged.insert(record.key.clone(), record);
     }
+    let has_other_token = |record: &&Device| {
+        stored
+            .get(&record.key)
+            .is_some_and(|stored| stored.body.token_sha256.is_some() && stored.body.token_sha256 != record.token_sha256)
+    };
+    let mut replaced = merged.values().filter(has_other_token);
+    if let Some(first) = replaced.next() {
+        note(format!("warning: device tokens that the import replaces: {} (first: {})", replaced.count() + 1, first.key));
+    }
     let changed = merged.into_values().filter_map(|record| {
         let before = stored.get(&record.key);
         let expected_version = Some(before.map_or(0, |stored| stored.version));

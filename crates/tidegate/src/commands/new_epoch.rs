@@ -159,7 +159,7 @@ fn report(output: Output, config: &Config, flags: &EpochOptions, founded: &NewCl
     if !founded.files_missing.is_empty() {
         note(format!("warning: files not restored: {}", abridged(&founded.files_missing)));
         let unless = config.payload_bucket.as_ref().map(|url| format!("unless {url} still has them, ")).unwrap_or_default();
-        note(format!("  {unless}run `tidegate cluster restore-files` on another backup, or push them again"));
+        note(format!("  {unless}run `tidegate cluster restore-files` on a backup that has them, or push them again"));
     }
     note(format!(
         "start node {} on {}; then start the others on empty folders with cluster.epoch = {}, and join them",

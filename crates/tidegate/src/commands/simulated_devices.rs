@@ -66,7 +66,8 @@ pub async fn simulate(global: &Global, client: &Client, output: Output, argument
     };
     let give_up_at = Instant::now() + time("--for", &arguments.for_at_most)?;
     let mut devices = devices(client, &habits, arguments).await?;
-    let addresses = client.cluster_status().await?.members.into_iter().map(|member| member.device_addr);
+    let addresses =
+        client.cluster_status().await?.members.into_iter().map(|member| connect::endpoint_of(global, &member.device_addr));
     let endpoints = arguments.device_endpoint.clone().unwrap_or_else(|| addresses.collect());
     let listeners = connect::client(&Global { endpoint: endpoints, token_file: None, ..global.clone() })?;
 

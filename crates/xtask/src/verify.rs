@@ -107,11 +107,13 @@ fn none(what: &str, violations: Vec<String>) -> Result<()> {
 /// Cargo cannot be started, or says no.
 pub fn cargo(root: &Path, arguments: &[&str], environment: &[(&str, &str)]) -> Result<()> {
     let program = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let status = Command::new(program)
-        .args(arguments)
-        .envs(environment.iter().copied())
-        .current_dir(root)
-        .status()
-        .context("cannot start cargo")?;
+    let mut command = Command::new(program);
+    // `cargo run` set these for this task. Build scripts that watch them would rebuild what the user has just built.
+    let is_ours = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+    for (name, _) in std::env::vars_os().filter(|(name, _)| is_ours(&name.to_string_lossy())) {
+        command.env_remove(name);
+    }
+    let status =
+        command.args(arguments).envs(environment.iter().copied()).current_dir(root).status().context("cannot start cargo")?;
     if status.success() { Ok(()) } else { bail!("`cargo {}` failed: {status}", arguments.join(" ")) }
 }

@@ -82,9 +82,11 @@ impl Suite {
             let mut admitted = 0;
             for number in 0..10 {
                 let key = key(&format!("d{number}"), place, updater);
+                // The protocol goes first. `/v1/check` reports the device's version, which the cluster learns asynchronously; between
+                // a DDI poll and its fetch, that would cancel the offer of the predecessor.
+                let found = self.check(&case, place, updater, &key, OLD).await;
                 let native = self.check(&case, place, Updater::Native, &key, OLD).await.expect("/v1/check responds");
                 admitted += u32::from(native.is_some());
-                let found = self.check(&case, place, updater, &key, OLD).await;
                 self.judge(&case, updater, &key, found, native.as_deref().filter(|_| updater != Updater::Sparkle));
             }
             assert!((1..10).contains(&admitted), "the sample of {updater:?} must have devices on both sides");

@@ -5,6 +5,7 @@
 //! It must hold no logic of its own. Start with [`Platform`], the bundle that is handed down from `main`.
 
 pub mod access;
+pub mod backoff;
 pub mod causes;
 pub mod clock;
 pub mod connection_workers;
@@ -24,6 +25,7 @@ pub mod vfs;
 
 use std::sync::Arc;
 
+pub use backoff::Backoff;
 pub use causes::causes;
 pub use clock::{BootTime, Clock, SystemClock};
 pub use connection_workers::ConnectionWorker;

@@ -1,0 +1,4 @@
+//! The integration tests of this crate, linked as one binary.
+
+mod folder;
+mod refusals;

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod calls;
+mod compat;
 mod snapshot;
 mod support;
 mod watch;

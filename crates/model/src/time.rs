@@ -69,9 +69,27 @@ fn civil_date(days: i64) -> (i64, i64, i64) {
     (era * 400 + year_of_era + i64::from(month <= 2), month, day)
 }
 
+/// Duration units and their length in milliseconds, largest first.
+const UNITS: [(&str, u64); 5] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
+
 impl Span {
     /// No time at all.
     pub const ZERO: Self = Self(0);
+
+    /// Parses a duration such as `500ms`, `90s` or `2d12h`: integers with the units `d h m s ms`, each at most once, largest
+    /// first. Returns `None` for other text and on overflow. Callers apply their own maximum.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let (mut rest, mut total, mut units) = (text, 0_u64, UNITS.iter());
+        while !rest.is_empty() {
+            let (amount, tail) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit())?);
+            let (unit, tail) = tail.split_at(tail.find(|c: char| c.is_ascii_digit()).unwrap_or(tail.len()));
+            let (_, unit_ms) = units.find(|(name, _)| *name == unit)?;
+            total = total.checked_add(amount.parse::<u64>().ok()?.checked_mul(*unit_ms)?)?;
+            rest = tail;
+        }
+        (!text.is_empty()).then_some(Self(total))
+    }
 
     /// `ms` milliseconds.
     #[must_use]
@@ -110,6 +128,12 @@ impl Span {
     }
 }
 
+impl From<Span> for std::time::Duration {
+    fn from(span: Span) -> Self {
+        Self::from_millis(span.0)
+    }
+}
+
 impl fmt::Display for Span {
     /// Largest unit first, as manifests write it: `2d12h`, `90s` is `1m30s`, sub-second rests as `ms`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -117,7 +141,7 @@ impl fmt::Display for Span {
             return f.write_str("0s");
         }
         let mut rest = self.0;
-        for (unit, ms) in [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)] {
+        for (unit, ms) in UNITS {
             if rest >= ms {
                 write!(f, "{}{unit}", rest / ms)?;
                 rest %= ms;
@@ -136,6 +160,18 @@ mod tests {
         assert_eq!(Span::from_secs(2 * 86_400 + 12 * 3_600).to_string(), "2d12h");
         assert_eq!(Span::from_millis(90_500).to_string(), "1m30s500ms");
         assert_eq!(Span::ZERO.to_string(), "0s");
+    }
+
+    #[test]
+    fn durations_are_integers_with_units_largest_first() {
+        for (text, ms) in [("0s", 0), ("007ms", 7), ("90s", 90_000), ("1m5ms", 60_005), ("1d1h1m1s1ms", 90_061_001)] {
+            assert_eq!(Span::parse(text), Some(Span(ms)), "{text}");
+        }
+        assert_eq!(Span::parse(&Span(u64::MAX).to_string()), Some(Span(u64::MAX)));
+        let overflows = ["18446744073709551615s", "1s18446744073709551615ms", "18446744073709551616ms"];
+        for text in ["", "5", "s", "1m5", "1s1m", "1s1s", "+1s", "1.5s", "1 s", "1S", "1µs"].into_iter().chain(overflows) {
+            assert_eq!(Span::parse(text), None, "{text}");
+        }
     }
 
     #[test]

@@ -5,9 +5,10 @@ use tidegate_consensus::freshness::Sabotage as Freshness;
 use tidegate_model::Command;
 use tidegate_platform::Platform;
 use tidegate_process::logging;
-use tidegate_server::node::TestOverrides;
-use tidegate_server::sabotage::Sabotage as Application;
-use tidegate_server::{CommandVersions, Config, Fragment, Node};
+use tidegate_replica::CommandVersions;
+use tidegate_replica::sabotage::Sabotage as Application;
+use tidegate_server::TestOverrides;
+use tidegate_server::{Config, Fragment, Node};
 use tidegate_store::Sabotage as Log;
 use tokio::sync::oneshot;
 

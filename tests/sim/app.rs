@@ -11,9 +11,9 @@ use tidegate_consensus::{Application, Frozen, InstallError};
 use tidegate_machine::State;
 use tidegate_proto::LogEntry;
 use tidegate_proto::types::v1 as types;
-use tidegate_server::codec;
-use tidegate_server::published::SnapshotStore;
-use tidegate_server::replicated_state::ReplicatedState;
+use tidegate_replica::ReplicatedState;
+use tidegate_replica::SnapshotStore;
+use tidegate_replica::codec;
 
 use crate::world::{Applied, Position, World};
 

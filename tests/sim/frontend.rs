@@ -10,10 +10,8 @@ use tidegate_gateway::SnapshotSource;
 use tidegate_model::Timestamp;
 use tidegate_platform::Io;
 use tidegate_proto::types::v1 as types;
-use tidegate_server::caller::Caller;
-use tidegate_server::refusal::{AdminCallError, Refusal};
-use tidegate_server::source::Source;
-use tidegate_server::{Context, codec};
+use tidegate_replica::{RequestError, codec};
+use tidegate_server::{Services, Source};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::Instant;
 
@@ -59,7 +57,7 @@ pub enum Response {
 pub struct Frontend {
     pub node: u64,
     pub world: Arc<World>,
-    pub context: Arc<Context>,
+    pub services: Arc<Services>,
     pub source: Arc<Source>,
 }
 
@@ -90,30 +88,29 @@ impl Frontend {
     }
 
     async fn write(&self, request_id: &str, command: &[u8]) -> Response {
-        let Ok(published) = self.context.published() else { return Response::Refused };
-        let caller = Caller::identify(&published.state, None).expect("a run has no tokens");
+        let caller = self.services.admin.authenticate(None).expect("a run has no tokens");
         let command = types::Command::decode(command).ok().and_then(|command| codec::command_in(command).ok());
         let command = command.expect("both ends of the connection are the same program");
-        let request = format!("{}/{request_id}", caller.principal);
-        match self.context.write(&caller, request_id, command).await {
+        let request = format!("{}/{request_id}", caller.principal());
+        match self.services.admin.execute(&caller, request_id, command).await {
             Ok(outcome) => {
                 self.world.heard(&request, verdict(Ok(&outcome)), Some(outcome.config_version));
                 Response::Done { config_version: outcome.config_version }
             }
-            Err(Refusal::Rejected(rejection)) => {
+            Err(RequestError::Rejected(rejection)) => {
                 self.world.heard(&request, verdict(Err(&rejection)), None);
                 Response::Rejected
             }
-            Err(Refusal::Call(AdminCallError::UnknownOutcome { .. })) => {
+            Err(RequestError::UnknownOutcome { .. }) => {
                 self.world.count(|counts| counts.unknown += 1);
                 Response::Unknown
             }
-            Err(Refusal::Call(_)) => Response::Refused,
+            Err(_) => Response::Refused,
         }
     }
 
     async fn read(&self) -> Response {
-        match self.context.read_linearizable().await {
+        match self.services.replica.read_linearizable().await {
             Ok(published) => {
                 let state = &published.state;
                 Response::State { config_version: state.config_version(), catalog: state.catalog().digest().0 }

@@ -5,13 +5,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use tidegate_consensus::{Handle, Retention, Service};
+use tidegate_consensus::{Handle, Retention, Service, StartError};
+use tidegate_events::EventState;
 use tidegate_platform::{OsRandom, Platform, Random, SeededRandom};
-use tidegate_server::peer_requests::PeerRequests;
-use tidegate_server::replicated_state::ReplicatedState;
-use tidegate_server::source::Source;
-use tidegate_server::steering::Records;
-use tidegate_server::{Config, Context, Fragment, journal, upkeep};
+use tidegate_replica::{CommandVersions, ReplicatedState};
+use tidegate_server::{Config, Fragment, Launcher, RaftGroup, Services, Wiring};
 use tidegate_store::Journal;
 use tidegate_store::journal::JournalBounds;
 use tidegate_store::testing::FaultVfs;
@@ -38,7 +36,7 @@ pub struct Node {
     pub broken: Broken,
     disk: Mutex<FaultVfs>,
     lives: AtomicU64,
-    context: Mutex<Option<Arc<Context>>>,
+    services: Mutex<Option<Arc<Services>>>,
     hand_over: Notify,
 }
 
@@ -60,7 +58,7 @@ impl Node {
             broken,
             disk: Mutex::new(disk),
             lives: AtomicU64::new(0),
-            context: Mutex::new(None),
+            services: Mutex::new(None),
             hand_over: Notify::new(),
         }
     }
@@ -75,14 +73,14 @@ impl Node {
 
     /// The handle of the living process.
     pub fn handle(&self) -> Option<Handle> {
-        let context = self.context.lock().expect("no panic happens under this lock");
-        context.as_ref()?.handle().ok().cloned()
+        let services = self.services.lock().expect("no panic happens under this lock");
+        Some(services.as_ref()?.replica.consensus.clone())
     }
 
     /// Whether the living process has found its digest to differ, or met an entry that it cannot carry out.
     pub fn is_unsound(&self) -> bool {
-        let context = self.context.lock().expect("no panic happens under this lock");
-        context.as_ref().is_some_and(|context| !context.is_sound())
+        let services = self.services.lock().expect("no panic happens under this lock");
+        services.as_ref().is_some_and(|services| !services.replica.snapshots.is_sound())
     }
 
     /// Ends the process; with a power loss, unsynced bytes and names are lost too.
@@ -92,7 +90,7 @@ impl Node {
             Some(seed) => disk.crash(seed),
             None => disk.kill(),
         };
-        *self.context.lock().expect("no panic happens under this lock") = None;
+        *self.services.lock().expect("no panic happens under this lock") = None;
     }
 
     /// Cuts the power in the middle of one of the next file operations; [`die`](Self::die) has to follow.
@@ -158,33 +156,29 @@ impl Node {
         let life = self.lives.fetch_add(1, Ordering::Relaxed);
         let (platform, config) = (self.platform(life), self.config());
         self.world.began(self.id);
-        // History and audit are lost with each process, and fetched again from the other nodes.
-        let (writer, reader) = journal::open_inline(Journal::in_memory(JournalBounds::initial()));
-        let records = Arc::new(Records::new());
-        let (inner, snapshots) = ReplicatedState::new(config.cluster_id, config.epoch, writer, Arc::clone(&records));
-        let world = Arc::clone(&self.world);
-        let application = Observed { inner, snapshots: Arc::clone(&snapshots), node: self.id, world, applied_index: 0 };
-        let settings = config.consensus_settings(String::new(), String::new());
-        let context = Arc::new(Context::new(config, snapshots, reader, records, platform.clone()));
-        let asks = Arc::new(PeerRequests::new(&context));
-        let started = Service::start_simulated(settings, platform, application, asks, self.broken.freshness, self.broken.log);
-        let service = match started.await {
-            Ok(service) => service,
-            Err(error) => return self.failed(&format!("did not start: {}", with_causes(&error))),
+        let wiring = Wiring {
+            peer_network: Arc::clone(&platform.network),
+            platform,
+            settings: config.consensus_settings(String::new(), String::new()),
+            // History and audit are lost with each process, and fetched again from the other nodes.
+            journal: Journal::in_memory(JournalBounds::initial()),
+            command_versions: CommandVersions::of_this_build(),
+            certificates: Box::new(Vec::new),
         };
-        let handle = service.handle();
-        context.attach(handle.clone());
-        context.set_open(true);
-        upkeep::start(&context);
-        *self.context.lock().expect("no panic happens under this lock") = Some(Arc::clone(&context));
-        let spawner = &context.platform.spawner;
+        let services = match Services::start(&config, wiring, &*self).await {
+            Ok(services) => Arc::new(services),
+            Err(error) => return self.failed(&format!("did not start: {}", tidegate_platform::causes(&error))),
+        };
+        let handle = services.replica.consensus.clone();
+        *self.services.lock().expect("no panic happens under this lock") = Some(Arc::clone(&services));
+        let spawner = &services.replica.platform.spawner;
         spawner.spawn("watch", Box::pin(Arc::clone(&self).watch_leadership(handle.clone())));
         spawner.spawn("hand-over", Box::pin(Arc::clone(&self).hand_over_when_asked(handle.clone())));
-        spawner.spawn("frontend", Box::pin(Arc::clone(&self).open_frontend(Arc::clone(&context))));
+        spawner.spawn("frontend", Box::pin(Arc::clone(&self).open_frontend(Arc::clone(&services))));
         if life == 0 && self.id == 1 {
             self.initialize(&handle).await;
         }
-        let fault = service.failed().await;
+        let fault = services.failed().await;
         self.failed(&fault.to_string());
     }
 
@@ -226,18 +220,28 @@ impl Node {
         }
     }
 
-    async fn open_frontend(self: Arc<Self>, context: Arc<Context>) {
-        let listening = context.platform.network.listen(([0, 0, 0, 0], frontend::PORT).into()).await;
+    async fn open_frontend(self: Arc<Self>, services: Arc<Services>) {
+        let listening = services.replica.platform.network.listen(([0, 0, 0, 0], frontend::PORT).into()).await;
         let mut listener = listening.expect("the port is free on a simulated host");
-        let source = Arc::new(Source::new(Arc::clone(&context)));
-        let frontend = Frontend { node: self.id, world: Arc::clone(&self.world), context: Arc::clone(&context), source };
+        let source = Arc::new(services.source());
+        let frontend = Frontend { node: self.id, world: Arc::clone(&self.world), services: Arc::clone(&services), source };
         while let Ok(accepted) = listener.accept().await {
-            context.platform.spawner.spawn("frontend", Box::pin(frontend.clone().serve(accepted.io)));
+            services.replica.platform.spawner.spawn("frontend", Box::pin(frontend.clone().serve(accepted.io)));
         }
     }
 }
 
-fn with_causes(error: &dyn std::error::Error) -> String {
-    let causes = std::iter::successors(Some(error), |error| error.source());
-    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+impl Launcher for Node {
+    const HAS_THREADS: bool = false;
+
+    async fn start_config(&self, group: RaftGroup<ReplicatedState>) -> Result<Service, StartError> {
+        let RaftGroup { settings, platform, application: inner, peers } = group;
+        let (snapshots, world) = (Arc::clone(inner.snapshots()), Arc::clone(&self.world));
+        let application = Observed { inner, snapshots, node: self.id, world, applied_index: 0 };
+        Service::start_simulated(settings, platform, application, peers, self.broken.freshness, self.broken.log).await
+    }
+
+    async fn start_events(&self, group: RaftGroup<EventState>) -> Result<Service, StartError> {
+        Service::start_simulated(group.settings, group.platform, group.application, group.peers, None, None).await
+    }
 }

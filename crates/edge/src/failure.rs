@@ -33,7 +33,7 @@ pub enum StartFailure {
     Copy(#[from] CopyError),
     /// The folder with the files of bundles cannot be used.
     #[error("cannot open the files of bundles")]
-    Payloads(#[from] tidegate_store::Fault),
+    PieceCache(#[from] tidegate_store::Fault),
     /// The folder cannot be locked.
     #[error("folder {folder} cannot be locked")]
     Lock {

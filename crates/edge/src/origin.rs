@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tidegate_distribution::{Batch, FollowError, Origin, Scope, StampedCatalog, Stop};
 use tidegate_gateway::EventsRefused;
-use tidegate_payloads::Unavailable;
+use tidegate_pieces::Unavailable;
 use tidegate_platform::Spawner;
 use tidegate_proto::edge::v1::{
     FetchPieceListRequest, FetchPieceListResponse, FetchPieceRequest, FetchPieceResponse, RelayRequest, RelayResponse,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use tidegate_payloads::{Source, Unavailable};
+use tidegate_pieces::{Source, Unavailable};
 use tidegate_proto::edge::v1::{FetchPieceListRequest, FetchPieceListResponse, FetchPieceRequest};
 use tidegate_store::{ContentId, PieceList};
 

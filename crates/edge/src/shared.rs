@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use tidegate_distribution::replica::ReplicaError;
 use tidegate_distribution::{Authorization, Scope, Upstreams};
 use tidegate_gateway::{EventsRefused, TakenIn, event_rules};
-use tidegate_payloads::Payloads;
+use tidegate_pieces::PieceCache;
 use tidegate_platform::{Freshness, Network, Platform};
 use tidegate_proto::edge::v1::ReportRequest;
 use tidegate_store::{Fault, PieceStore};
@@ -34,7 +34,7 @@ pub(crate) struct Shared {
     pub(crate) followers: Arc<Semaphore>,
     pub(crate) metrics: Metrics,
     pub(crate) reports: Arc<Reports>,
-    pub(crate) payloads: Arc<Payloads>,
+    pub(crate) payloads: Arc<PieceCache>,
     is_open: AtomicBool,
     is_connected: AtomicBool,
     /// Upstreams that are not believed and why, until one proves an age.
@@ -58,7 +58,7 @@ impl Shared {
         let reports = Arc::new(Reports::new(upstreams, platform.clone(), config.data_dir.join("events")));
         let store = PieceStore::open(Arc::clone(&platform.vfs), &config.data_dir.join("payloads"))?;
         let (source, spawner) = (Arc::new(Upstream(Arc::clone(&reports))), Arc::clone(&platform.spawner));
-        let payloads = Payloads::bounded(store, source, spawner, config.payload_bytes)?;
+        let payloads = PieceCache::bounded(store, source, spawner, config.payload_bytes)?;
         Ok(Self {
             authorization,
             reports,

@@ -32,7 +32,7 @@ use tidegate_store::{ContentId, PieceList};
 pub use self::claim::{Claimant, Claims, Ownership};
 use crate::inventory::Inventory;
 use crate::limits::{BUCKET_CALLS_MAX, BUCKET_HEADS_MAX, BUCKET_RETRIES_MAX};
-use crate::payloads::{Source, Unavailable};
+use tidegate_pieces::{Source, Unavailable};
 
 const PIECES: &str = "pieces";
 const LISTS: &str = "lists";

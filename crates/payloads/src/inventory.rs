@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tidegate_replica::Result;
 use tidegate_store::{ContentId, Fault, PieceList, PieceStore};
 
 /// The piece lists and pieces in one storage location.

@@ -1,18 +1,33 @@
-//! The files that the cluster keeps itself: fetched in pieces, each once however many ask, compared with its name, kept, and read from
-//! there.
+//! The payloads service: the files that the cluster hosts.
 //!
-//! A node and an edge differ in their [`Source`], where they get what they lack, and in how much they keep. This crate must not know
-//! bundles or rollouts: whoever calls it has decided that a file may be read. Start with [`Payloads::open`].
+//! Their bytes never pass through a log: the catalog names a file by its SHA-256, in the `url` of an artifact. Either every node stores all
+//! files, or they are in a shared bucket and nodes cache them. `upload` accepts new files, and a bundle is accepted only once its files are
+//! durable (`availability`). Four tasks run in the background: `repair`, `monitor`, `ownership` and `gc_loop`. This crate knows nothing of
+//! install events. Start with [`Payloads`].
 
-pub mod limits;
-
+mod availability;
 mod bucket;
+mod bucket_sync;
+mod checksums;
+mod findings;
 mod gc;
+mod gc_loop;
 mod inventory;
-mod lru;
+pub mod limits;
+mod monitor;
+mod ownership;
 mod payloads;
+mod peer_requests;
+mod peer_source;
+mod recheck;
+mod repair;
+mod service;
+mod status;
+mod streamed;
+mod transport;
+mod upload;
 
-pub use bucket::{Bucket, Claimant, Claims, Ownership};
-pub use gc::{Collector, Garbage};
-pub use inventory::Inventory;
-pub use payloads::{Fetch, Payload, Payloads, Source, Unavailable};
+pub use payloads::{Payloads, PayloadsConfig, STORE_FOLDER};
+pub use service::OpenError;
+pub use status::FileMetrics;
+pub use streamed::StreamedUpload;

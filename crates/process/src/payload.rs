@@ -5,10 +5,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tidegate_gateway::{Payload, PayloadUnavailable};
-use tidegate_payloads::{Payloads, Unavailable};
+use tidegate_pieces::{PieceCache, Unavailable};
 use tidegate_store::ContentId;
 
-struct Kept(tidegate_payloads::Payload);
+struct Kept(tidegate_pieces::Payload);
 
 impl Payload for Kept {
     fn size(&self) -> u64 {
@@ -36,7 +36,7 @@ impl Payload for Kept {
 ///
 /// # Errors
 /// Nobody can say that now.
-pub async fn open_payload(payloads: &Arc<Payloads>, file: ContentId) -> Result<Option<Arc<dyn Payload>>, PayloadUnavailable> {
+pub async fn open_payload(payloads: &Arc<PieceCache>, file: ContentId) -> Result<Option<Arc<dyn Payload>>, PayloadUnavailable> {
     let payload = payloads.open(file).await.map_err(|error| PayloadUnavailable(error.to_string()))?;
     Ok(payload.map(|payload| Arc::new(Kept(payload)) as Arc<dyn Payload>))
 }

@@ -1,14 +1,15 @@
 //! Forms a new cluster from `cluster.bootstrap`. Only the node listed first does so, and only if no listed node is in a cluster.
 
 use std::collections::BTreeSet;
-use std::sync::Weak;
+use std::sync::Arc;
 
-use tidegate_consensus::Member;
-use tokio::sync::watch;
+use tidegate_admin::Membership;
+use tidegate_consensus::{Handle, Member};
+use tidegate_replica::limits::PEER_QUESTION_MAX;
 use tokio::time::Instant;
 
-use crate::context::Context;
-use crate::limits::{BOOTSTRAP_PAUSE, PEER_QUESTION_MAX, WAITING_NOTICE};
+use crate::config::Config;
+use crate::limits::{BOOTSTRAP_PAUSE, WAITING_NOTICE};
 
 /// What a node outside any cluster waits for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,25 +32,23 @@ impl Waiting {
 }
 
 /// Runs until this node is a member, and logs what it waits for.
-pub(crate) async fn run(weak: Weak<Context>, mut stopping: watch::Receiver<bool>) {
+pub(crate) async fn run(config: Config, handle: Handle, membership: Arc<Membership>) {
     let (mut notice_at, mut cluster_exists) = (Instant::now(), false);
     loop {
-        let Some(context) = weak.upgrade() else { return };
-        let Ok(handle) = context.handle() else { return };
         if handle.status().is_member() {
             return;
         }
-        let peers = &context.config.bootstrap;
-        let waiting = match peers.iter().position(|peer| *peer == context.config.peer_addr()) {
+        let peers = &config.bootstrap;
+        let waiting = match peers.iter().position(|peer| *peer == config.peer_addr()) {
             None if peers.is_empty() => Waiting::Operator,
             Some(0) if !cluster_exists => Waiting::OtherNodes,
             Some(0) | None => Waiting::Join,
             Some(_) => Waiting::FirstNode,
         };
         if waiting == Waiting::OtherNodes
-            && let Some(members) = discover_all(&context).await
+            && let Some(members) = discover_all(&handle, peers).await
         {
-            match context.initialize_with(members).await {
+            match membership.initialize_with(members).await {
                 Ok(_) => return,
                 Err(refusal) if refusal.code() == "ALREADY_INITIALIZED" => {
                     (notice_at, cluster_exists) = (Instant::now(), true);
@@ -62,20 +61,15 @@ pub(crate) async fn run(weak: Weak<Context>, mut stopping: watch::Receiver<bool>
             notice_at = Instant::now() + WAITING_NOTICE;
             tracing::info!(waits_for = waiting.describe(), "this node is in no cluster yet");
         }
-        drop(context);
-        tokio::select! {
-            () = tokio::time::sleep(BOOTSTRAP_PAUSE) => {}
-            _ = stopping.wait_for(|is_stopping| *is_stopping) => return,
-        }
+        tokio::time::sleep(BOOTSTRAP_PAUSE).await;
     }
 }
 
 /// One member per listed address, if all answer. If stale DNS leads two names to one node, it appears twice and initialization
 /// refuses the list, instead of forming a smaller cluster.
-async fn discover_all(context: &Context) -> Option<Vec<Member>> {
-    let handle = context.handle().ok()?;
+async fn discover_all(handle: &Handle, peers: &[String]) -> Option<Vec<Member>> {
     let mut members = Vec::new();
-    for peer in BTreeSet::from_iter(&context.config.bootstrap) {
+    for peer in BTreeSet::from_iter(peers) {
         members.push(handle.discover(peer, Instant::now() + PEER_QUESTION_MAX).await.ok()?);
     }
     Some(members)

@@ -50,17 +50,9 @@ pub enum StartFailure {
     /// Not even an empty journal can be opened.
     #[error("cannot open the journal")]
     Journal(#[from] JournalError),
-    /// The folder with the files of bundles cannot be used.
-    #[error("cannot open the files of bundles")]
-    Payloads(#[from] tidegate_store::Fault),
-    /// The store of objects with the files of bundles cannot be used.
-    #[error("payloads.bucket {url:?}: {rule}")]
-    Bucket {
-        /// Its address.
-        url: String,
-        /// What is wrong with it, or with the variables that belong to it.
-        rule: String,
-    },
+    /// The storage of hosted files cannot be used.
+    #[error(transparent)]
+    Payloads(#[from] tidegate_payloads::OpenError),
     /// Consensus did not start.
     #[error("cannot start consensus")]
     Consensus(#[from] StartError),

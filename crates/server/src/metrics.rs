@@ -3,35 +3,25 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::sync::atomic::AtomicU64;
 
-use prometheus_client::encoding::{EncodeLabelSet, EncodeMetric, MetricEncoder};
+use prometheus_client::encoding::{EncodeMetric, MetricEncoder};
 use prometheus_client::metrics::MetricType;
-use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
+use tidegate_admin::Backups;
 use tidegate_consensus::{Counters, Presence, Role, Status};
-use tidegate_model::Timestamp;
+use tidegate_events::Events;
+use tidegate_payloads::{FileMetrics, Payloads};
+use tidegate_replica::Replica;
 
-use crate::context::Context;
-use crate::payloads::FileMetrics;
 use crate::rollout_metrics::RolloutMetrics;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct RefusalLabels {
-    code: &'static str,
-}
 
 type Level = Gauge<f64, AtomicU64>;
 
 /// Counters and gauges of one node.
 #[derive(Clone, Debug)]
 pub struct Metrics {
-    admin_refused: Family<RefusalLabels, Counter>,
-    admin_seconds: Histogram,
     config_version: Gauge,
     applied_index: Gauge,
     committed_index: Gauge,
@@ -101,12 +91,6 @@ impl Metrics {
     /// Makes the metrics and enters them in `registry`.
     #[must_use]
     pub fn register(registry: &mut Registry) -> Self {
-        // 100 us to 26 s in steps of four.
-        let buckets = (0..10).map(|step| 1e-4 * f64::from(4_u32.pow(step)));
-        let admin_refused = Family::default();
-        let admin_seconds = Histogram::new(buckets);
-        registry.register("tidegate_admin_refused", "Admin calls refused at the door, by code", admin_refused.clone());
-        registry.register("tidegate_admin_seconds", "Time of admin calls until their head", admin_seconds.clone());
         let consensus = ConsensusCounters::register(registry);
         let mut gauge = |name: &str, help: &str| {
             let gauge = Gauge::default();
@@ -143,8 +127,6 @@ impl Metrics {
         let staleness = Level::default();
         registry.register("tidegate_staleness_seconds", "Proven age of the snapshot; -1 if unknown", staleness.clone());
         Self {
-            admin_refused,
-            admin_seconds,
             config_version,
             applied_index,
             committed_index,
@@ -170,42 +152,30 @@ impl Metrics {
         }
     }
 
-    pub(crate) fn admin_refused(&self, code: &'static str) {
-        self.admin_refused.get_or_create(&RefusalLabels { code }).inc();
-    }
-
-    pub(crate) fn admin_answered(&self, took: Duration) {
-        self.admin_seconds.observe(took.as_secs_f64());
-    }
-
     /// Reads everything that is not counted where it happens. Called about once per second.
-    pub(crate) fn refresh(&self, context: &Context) {
-        let published = context.snapshots.load();
+    pub(crate) fn refresh(&self, replica: &Replica, events: &Events, payloads: &Payloads, backups: &Backups) {
+        let published = replica.snapshots.load();
         set(&self.config_version, published.state.config_version());
         set(&self.applied_index, published.state.applied_index());
         set(&self.objects, published.state.catalog().len() as u64);
         set(&self.remembered_requests, published.state.requests().len() as u64);
-        set(&self.journal_lag, published.state.applied_index().saturating_sub(context.journal.applied_to()));
-        self.backup_sent.set(context.backup_sent_at_ms.load(Ordering::Relaxed).div_euclid(1_000));
-        set(&self.ready, u64::from(context.is_ready()));
-        let now = Timestamp::from_millis(context.platform.clock.wall_ms());
-        self.rollouts.refresh(published.state.catalog(), &context.evidence(), now);
-        self.files.refresh(context);
-        set(&self.diverged, u64::from(context.has_diverged()));
-        self.staleness.set(context.staleness().map_or(-1.0, |age| age.as_secs_f64()));
-        if let Ok(handle) = context.handle() {
-            self.of_status(&handle.status());
-            self.consensus.mirror(&handle.counters());
-        }
-        if let Some(log) = context.event_log() {
-            let status = log.status();
-            set(&self.event_log.archive_bytes, log.archive().bytes());
-            let health = context.records.replicated();
-            set(&self.event_log.events, health.arrivals());
-            set(&self.event_log.ids, health.ids_remembered() as u64);
-            set(&self.event_log.applied_index, status.applied_index);
-            set(&self.event_log.leader, u64::from(status.role == Role::Leader));
-        }
+        set(&self.journal_lag, published.state.applied_index().saturating_sub(replica.journal.applied_to()));
+        self.backup_sent.set(backups.last_sent_ms().unwrap_or(0).div_euclid(1_000));
+        set(&self.ready, u64::from(replica.is_ready()));
+        let now = replica.now();
+        self.rollouts.refresh(published.state.catalog(), &events.evidence(), now);
+        self.files.refresh(payloads);
+        set(&self.diverged, u64::from(replica.snapshots.has_diverged()));
+        self.staleness.set(replica.staleness().map_or(-1.0, |age| age.as_secs_f64()));
+        self.of_status(&replica.consensus.status());
+        self.consensus.mirror(&replica.consensus.counters());
+        let status = events.log.status();
+        set(&self.event_log.archive_bytes, events.archive.bytes());
+        let health = events.records.replicated();
+        set(&self.event_log.events, health.arrivals());
+        set(&self.event_log.ids, health.ids_remembered() as u64);
+        set(&self.event_log.applied_index, status.applied_index);
+        set(&self.event_log.leader, u64::from(status.role == Role::Leader));
     }
 
     fn of_status(&self, status: &Status) {

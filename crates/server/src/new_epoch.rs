@@ -12,21 +12,22 @@ use tidegate_consensus::offline::{self, Folder, OfflineError, OfflineState};
 use tidegate_machine::{EpochError, NewEpoch, Origin, Precautions, State, begin_epoch};
 use tidegate_model::{HoldId, Principal, RequestId, Timestamp};
 use tidegate_platform::{OpenMode, Platform, Vfs};
+use tidegate_replica::ReplicatedState;
+use tidegate_replica::backup::{self, BackupError, RequiredFile};
+use tidegate_replica::codec::FrozenState;
+use tidegate_replica::journal::{self, JournalReader, Rows};
+use tidegate_replica::limits::GROUP;
 use tidegate_store::journal::JournalBounds;
 use tidegate_store::{Fault, Journal, JournalError, PieceStore};
 
-use crate::backup::{self, BackupError, RequiredFile};
-use crate::codec::FrozenState;
 use crate::config::Config;
-use crate::journal::{self, JournalReader, Rows};
-use crate::limits::{COPY_BUFFER_BYTES, COPY_DEPTH_MAX, GROUP};
-use crate::replicated_state::ReplicatedState;
+use crate::limits::{COPY_BUFFER_BYTES, COPY_DEPTH_MAX};
 
 /// In whose name a new epoch begins: nobody could be asked for a token.
 const PRINCIPAL: &str = "offline";
 
 /// Where a node stores uploaded files. With a bucket, it copies them from there into the bucket.
-pub const PAYLOADS_FOLDER: &str = crate::payloads::KEPT;
+pub const PAYLOADS_FOLDER: &str = tidegate_payloads::STORE_FOLDER;
 
 /// How a new epoch begins. The default changes nothing in the state, and copies the files.
 #[derive(Default)]
@@ -200,12 +201,13 @@ pub fn remains(platform: &Platform, from: &Path) -> Result<(StoppedNode, State),
 }
 
 fn application_of(folder: &Folder, writer: journal::JournalWriter) -> ReplicatedState {
-    ReplicatedState::new(folder.cluster_id(), folder.epoch(), writer, Arc::default()).0
+    ReplicatedState::new(folder.cluster_id(), folder.epoch(), writer, None)
 }
 
 fn look(folder: &Folder, journal: Journal) -> Result<(StoppedNode, ReplicatedState), NewEpochError> {
     let (writer, _books) = journal::open_inline(journal);
-    let (mut application, snapshots) = ReplicatedState::new(folder.cluster_id(), folder.epoch(), writer, Arc::default());
+    let mut application = application_of(folder, writer);
+    let snapshots = Arc::clone(application.snapshots());
     let left = folder.replay(GROUP, &mut application)?;
     if let Some(reason) = snapshots.poison_reason() {
         return Err(NewEpochError::NotUnderstood { reason: reason.to_owned() });

@@ -9,40 +9,39 @@ use futures_util::future::BoxFuture;
 use tidegate_check::{Held, Stop};
 use tidegate_consensus::{MemberStatus, Presence, Role};
 use tidegate_eligibility::{Request, Snapshot};
+use tidegate_events::{Events, Records};
 use tidegate_gateway::{
     DeviceToken, EventsRefused, HeldSnapshot, Member, MemberState, Memory, Payload, PayloadUnavailable, Recall, RegisterWrite,
     SnapshotSource, Status, TakenIn,
 };
 use tidegate_model::{BundleId, DeviceKey, Outcomes, ProductId, ReleaseId, Timestamp};
+use tidegate_pieces::PieceCache;
 use tidegate_platform::freshness::Proof;
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::storage::v1 as storage;
+use tidegate_replica::{Published, Replica, RequestError};
 use tidegate_store::ContentId;
-use tokio::time::Instant;
-
-use crate::context::Context;
-use crate::limits::PEER_QUESTION_MAX;
-use crate::published::Published;
-use crate::refusal::AdminCallError;
 
 /// This node as the gateway sees it.
 pub struct Source {
-    context: Arc<Context>,
+    replica: Arc<Replica>,
+    events: Arc<Events>,
+    pieces: Arc<PieceCache>,
     node: String,
 }
 
 impl Source {
     /// This node as the gateway sees it.
     #[must_use]
-    pub fn new(context: Arc<Context>) -> Self {
-        let node = context.config.node.to_string();
-        Self { context, node }
+    pub(crate) fn new(replica: Arc<Replica>, events: Arc<Events>, pieces: Arc<PieceCache>) -> Self {
+        let node = replica.config.node.to_string();
+        Self { replica, events, pieces, node }
     }
 }
 
 /// A state held for one check, with the proof that was there before it was loaded.
 struct HeldState<'a> {
-    context: &'a Context,
+    replica: &'a Replica,
     proof: Option<Proof>,
     published: arc_swap::Guard<Arc<Published>>,
 }
@@ -58,85 +57,80 @@ impl Held for HeldState<'_> {
     }
 
     fn max_staleness(&self) -> Option<Duration> {
-        Some(self.context.config.max_staleness)
+        Some(self.replica.config.max_staleness)
     }
 
     fn staleness(&self) -> Option<Duration> {
-        self.context.handle().ok()?.freshness().staleness(self.proof.as_ref()?)
+        self.replica.consensus.freshness().staleness(self.proof.as_ref()?)
     }
 }
 
 impl SnapshotSource for Source {
     fn current(&self) -> Option<HeldSnapshot<'_>> {
-        let context = &*self.context;
-        if !context.is_sound() {
+        let replica = &*self.replica;
+        if !replica.snapshots.is_sound() {
             return None;
         }
         // The proof first: a snapshot that is loaded after it covers it.
-        let handle = context.handle().ok()?;
+        let handle = &replica.consensus;
         let proof = handle.freshness().proof();
         // Without a proof it may be older than what was shown before the node was started again.
         if proof.is_none() && handle.recovering().is_some() {
             return None;
         }
-        let published = context.snapshots.peek();
+        let published = replica.snapshots.peek();
         // Before the first entry there is nothing to decide on.
-        (published.state.applied_index() > 0).then(|| Box::new(HeldState { context, proof, published }) as HeldSnapshot<'_>)
+        (published.state.applied_index() > 0).then(|| Box::new(HeldState { replica, proof, published }) as HeldSnapshot<'_>)
     }
 
     fn decision_now(&self) -> Timestamp {
-        let now = self.context.handle().map(|handle| handle.freshness().decision_wall_ms());
-        Timestamp::from_millis(now.unwrap_or_else(|_| self.context.platform.clock.wall_ms()))
+        self.replica.decision_time()
     }
 
     fn max_staleness(&self) -> Duration {
-        self.context.config.max_staleness
+        self.replica.config.max_staleness
     }
 
     fn ensure_fresh(&self, bound: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            if let Ok(handle) = self.context.handle() {
-                // Whether it worked is read from the clock afterwards.
-                let _is_fresh = handle.freshness().ensure_fresh(bound).await.is_ok();
-            }
+            // Whether it worked is read from the clock afterwards.
+            let _is_fresh = self.replica.consensus.freshness().ensure_fresh(bound).await.is_ok();
         })
     }
 
     fn seen(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken) {
-        self.context.sightings.note(request, offered, token);
+        self.events.sightings.note(request, offered, token);
     }
 
     fn outcomes(&self, release: &ReleaseId) -> BTreeMap<Option<u32>, Outcomes> {
-        self.context.evidence().outcomes(release)
+        self.events.evidence().outcomes(release)
     }
 
     fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
-        Box::pin(async move { self.context.record_device_events(events, |_| &token).await.map_err(refused) })
+        Box::pin(async move { self.events.record_device_events(events, |_| &token).await.map_err(refused) })
     }
 
     fn memory(&self, recall: Recall) -> BoxFuture<'_, Option<Box<dyn Memory>>> {
         Box::pin(async move {
-            let log = self.context.registers_in_use()?;
             match recall {
-                Recall::Recent => log.keep_up().await.ok()?,
-                Recall::Exact => log.catch_up(Instant::now() + PEER_QUESTION_MAX).await.ok()?,
+                Recall::Recent => self.events.sync_registers_recent().await.ok()?,
+                Recall::Exact => self.events.sync_registers().await.ok()?,
             }
-            Some(Box::new(Remembered(Arc::clone(&self.context))) as Box<dyn Memory>)
+            Some(Box::new(Remembered(Arc::clone(&self.events.records))) as Box<dyn Memory>)
         })
     }
 
     fn write_register(&self, write: RegisterWrite) -> BoxFuture<'_, Result<bool, EventsRefused>> {
         let RegisterWrite { key, expected_revision, value } = write;
         let write = storage::RegisterWrite { key, expected_revision, value };
-        Box::pin(async move { self.context.write_register(write).await.map_err(refused) })
+        Box::pin(async move { self.events.write_register(write).await.map_err(refused) })
     }
 
     fn payload(&self, sha256: &str) -> BoxFuture<'_, Result<Option<Arc<dyn Payload>>, PayloadUnavailable>> {
         let file = ContentId::parse(sha256);
         Box::pin(async move {
-            let payloads = self.context.payloads().map_err(|error| PayloadUnavailable(error.to_string()))?;
             let Some(file) = file else { return Ok(None) };
-            tidegate_process::open_payload(payloads, file).await
+            tidegate_process::open_payload(&self.pieces, file).await
         })
     }
 
@@ -145,19 +139,19 @@ impl SnapshotSource for Source {
     }
 
     fn is_ready(&self) -> bool {
-        self.context.is_open()
+        self.replica.is_open()
     }
 
     fn unready(&self) -> Option<String> {
-        self.context.unready()
+        self.replica.unready()
     }
 
     fn status(&self) -> Status {
         let mut alarms = Vec::new();
-        if self.context.has_diverged() {
+        if self.replica.snapshots.has_diverged() {
             alarms.push("the digest of this node differs from another node's: it serves nothing".to_owned());
         }
-        let Ok(handle) = self.context.handle() else { return Status { alarms, ..Status::default() } };
+        let handle = &self.replica.consensus;
         let status = handle.status();
         if status.is_disk_low {
             alarms.push("the disk is nearly full: only emergency writes are taken".to_owned());
@@ -190,29 +184,29 @@ impl SnapshotSource for Source {
 }
 
 /// What this node remembers of devices. Each look is at what is there then.
-struct Remembered(Arc<Context>);
+struct Remembered(Arc<Records>);
 
 impl Memory for Remembered {
     fn runs(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId> {
-        self.0.records.look_at_replicated(|health| health.last_sighting(product, device))?.runs
+        self.0.look_at_replicated(|health| health.last_sighting(product, device))?.runs
     }
 
     fn has_failed(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool {
-        self.0.records.look_at_replicated(|health| health.has_failed(product, device, bundle))
+        self.0.look_at_replicated(|health| health.has_failed(product, device, bundle))
     }
 
     fn register(&self, key: &str) -> (u64, Bytes) {
-        self.0.records.look_at_registers(|registers| registers.get(key))
+        self.0.look_at_registers(|registers| registers.get(key))
     }
 }
 
-fn refused(error: AdminCallError) -> EventsRefused {
+fn refused(error: RequestError) -> EventsRefused {
     match error {
-        AdminCallError::Invalid(fields) => {
+        RequestError::Invalid(fields) => {
             let first = fields.into_iter().next().unwrap_or_default();
             EventsRefused::Invalid { field: first.field, rule: first.rule }
         }
-        AdminCallError::Busy | AdminCallError::DiskLow => EventsRefused::Busy,
+        RequestError::Busy | RequestError::DiskLow => EventsRefused::Busy,
         other => {
             tracing::debug!(error = %other, "events were not taken in");
             EventsRefused::Unavailable

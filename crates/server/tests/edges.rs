@@ -109,7 +109,7 @@ async fn a_follower_keeps_an_equal_catalog_and_hears_its_age() {
         }
     }
     assert_eq!(is_at, version, "the answer comes after everything known when the probe came");
-    assert_eq!(catalog.digest(), node.context().snapshots.load().state.catalog().digest());
+    assert_eq!(catalog.digest(), node.services().replica.snapshots.load().state.catalog().digest());
     drop((ask, stream, client, calls));
     node.shutdown().await;
 }

@@ -48,7 +48,7 @@ impl Cluster {
 
     /// What the running nodes have come to, once it is the same on all of them and has so many events in it.
     async fn evidence(&self, arrivals: u64) -> Vec<HealthRow> {
-        let rows = |node: &Node| node.context().records.replicated().rows().collect::<Vec<_>>();
+        let rows = |node: &Node| node.services().events.records.replicated().rows().collect::<Vec<_>>();
         let mut all = Vec::new();
         until("the same evidence on every node", || {
             all = self.nodes.iter().flatten().map(rows).collect();
@@ -118,12 +118,12 @@ async fn what_an_operator_clears_the_evidence_forgets_and_no_hold_comes_back() {
     calls.record(vec![event(1, InstallEventKind::RolledBackLocally)]).await.unwrap();
     let holds = || {
         let node = cluster.nodes[1].as_ref().unwrap();
-        node.context().snapshots.load().state.catalog().holds().len()
+        node.services().replica.snapshots.load().state.catalog().holds().len()
     };
     until("the memory of the roll-back", || holds() == 1).await;
     let version = || {
         let node = cluster.nodes[0].as_ref().unwrap();
-        let releases = node.context().snapshots.load().state.catalog().releases().clone();
+        let releases = node.services().replica.snapshots.load().state.catalog().releases().clone();
         releases.values().find(|release| release.body.id.as_str() == "r1").unwrap().version
     };
     let clear = types::Transition {

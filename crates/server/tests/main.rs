@@ -1,9 +1,11 @@
 //! Nodes over real files and sockets.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod authorization;
 mod drain;
 mod edges;
 mod encrypted;
+mod event_archive;
 mod event_positions;
 mod events;
 mod new_epoch;

@@ -81,9 +81,9 @@ fn cohort(number: u32) -> types::document::Spec {
 }
 
 async fn audit(node: &Node) -> Vec<String> {
-    let through = node.context().snapshots.load().state.applied_index();
-    node.context().journal.wait_for(through, crate::nodes::DEADLINE).await.unwrap();
-    node.context().journal.audit(None, 1_000).unwrap().into_iter().map(|row| row.action).collect()
+    let through = node.services().replica.snapshots.load().state.applied_index();
+    node.services().replica.journal.wait_for(through, crate::nodes::DEADLINE).await.unwrap();
+    node.services().replica.journal.audit(None, 1_000).unwrap().into_iter().map(|row| row.action).collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -157,12 +157,12 @@ async fn a_restored_cluster_goes_on_above_the_old_one_which_stays_outside() {
 
     // The old second node comes back as it was: it asks to be elected, and nobody listens.
     let old = start(places.config(2, "n2", 1)).await;
-    let handle = node.context().handle().unwrap().clone();
+    let handle = node.services().replica.consensus.clone();
     until("a refused call of the old epoch", || handle.counters().peer_calls_refused > 0).await;
     let peer_addr = format!("127.0.0.1:{}", places.ports[1]);
     let refused = calls.cluster().join(admin::JoinRequest { peer_addr: peer_addr.clone() }).await.unwrap_err();
     assert_eq!(refused.code(), tonic::Code::FailedPrecondition, "{refused:?}");
-    assert!(!old.context().is_ready());
+    assert!(!old.services().replica.is_ready());
     old.shutdown().await;
     // Nor does a new configuration make its folder one of the new epoch.
     let renamed = Node::start(places.config(2, "n2", 2), Platform::system()).await.err().unwrap();
@@ -173,9 +173,11 @@ async fn a_restored_cluster_goes_on_above_the_old_one_which_stays_outside() {
     let second = start(places.config(2, "fresh", 2)).await;
     calls.cluster().join(admin::JoinRequest { peer_addr }).await.unwrap();
     ready(&second).await;
-    until("the same state", || second.context().snapshots.load().state.audit() == node.context().snapshots.load().state.audit())
-        .await;
-    assert_eq!(second.context().snapshots.load().state.epoch(), 2);
+    until("the same state", || {
+        second.services().replica.snapshots.load().state.audit() == node.services().replica.snapshots.load().state.audit()
+    })
+    .await;
+    assert_eq!(second.services().replica.snapshots.load().state.epoch(), 2);
     assert_eq!(audit(&second).await, audit(&node).await);
     let verified = calls.cluster().verify(admin::VerifyRequest {}).await.unwrap().into_inner();
     assert!(verified.agree && verified.nodes.len() == 2, "{verified:?}");
@@ -190,7 +192,7 @@ async fn what_one_node_has_left_becomes_a_cluster_and_the_others_stay_outside() 
     calls.apply(product(2), "").await.unwrap();
     calls.publish("r1").await;
     let last = calls.status().await;
-    let node_3 = running[2].context();
+    let node_3 = &running[2].services().replica;
     until("replication", || node_3.snapshots.load().state.config_version() == last.config_version).await;
     let history = audit(&running[2]).await;
     let platform = Platform::system();
@@ -219,7 +221,7 @@ async fn what_one_node_has_left_becomes_a_cluster_and_the_others_stay_outside() 
 
     // Both others come back: two of three, a majority of the old cluster. They do not get at the new one.
     let olds = vec![start(places.config(1, "n1", 1)).await, start(places.config(2, "n2", 1)).await];
-    let handle = node.context().handle().unwrap().clone();
+    let handle = node.services().replica.consensus.clone();
     until("refused calls of the old epoch", || handle.counters().peer_calls_refused > 0).await;
     calls.apply(vec![cohort(1)], "").await.unwrap();
     assert_eq!(calls.status().await.members.len(), 1);
@@ -235,7 +237,7 @@ async fn what_one_node_has_left_becomes_a_cluster_and_the_others_stay_outside() 
     }
     for node in &fresh {
         ready(node).await;
-        assert_eq!(node.context().snapshots.load().state.epoch(), 2);
+        assert_eq!(node.services().replica.snapshots.load().state.epoch(), 2);
     }
     let verified = calls.cluster().verify(admin::VerifyRequest {}).await.unwrap().into_inner();
     assert!(verified.agree && verified.nodes.len() == 3, "{verified:?}");

@@ -242,7 +242,7 @@ async fn a_watch_resumes_across_a_restart_from_a_snapshot() {
         calls.transition("r1", types::transition::Verb::Disable(types::Unit {})).await.unwrap();
         calls.transition("r1", types::transition::Verb::Enable(types::Unit {})).await.unwrap();
     }
-    crate::nodes::until("a snapshot", || node.context().handle().unwrap().status().snapshot_index > 8).await;
+    crate::nodes::until("a snapshot", || node.services().replica.consensus.status().snapshot_index > 8).await;
     let last = calls.status().await.config_version;
     drop(calls);
     node.shutdown().await;

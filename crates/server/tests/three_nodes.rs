@@ -34,7 +34,7 @@ impl Cluster {
     async fn leader(&self) -> usize {
         let mut leader = None;
         until("a leader", || {
-            leader = self.nodes.iter().position(|node| node.context().handle().unwrap().leadership().borrow().is_here);
+            leader = self.nodes.iter().position(|node| node.services().replica.consensus.leadership().borrow().is_here);
             leader.is_some()
         })
         .await;
@@ -71,7 +71,7 @@ async fn any_node_takes_any_call() {
 
     let version = cluster.calls[leader].status().await.config_version;
     for (node, calls) in cluster.nodes.iter().zip(&cluster.calls) {
-        until("replication", || node.context().snapshots.load().state.config_version() == version).await;
+        until("replication", || node.services().replica.snapshots.load().state.config_version() == version).await;
         assert_eq!(calls.check("r0").await.target_release.as_deref(), Some("r1"));
     }
     let verified = follower.cluster().verify(admin::VerifyRequest {}).await.unwrap().into_inner();
@@ -95,8 +95,8 @@ async fn a_node_joins_by_snapshot_with_its_history_and_leaves() {
         cluster.calls[0].transition("r1", types::transition::Verb::Disable(types::Unit {})).await.unwrap();
         cluster.calls[0].transition("r1", types::transition::Verb::Enable(types::Unit {})).await.unwrap();
     }
-    let first = cluster.nodes[0].context();
-    until("a purged log", || first.handle().unwrap().status().purged_index > 10).await;
+    let first = &cluster.nodes[0].services().replica;
+    until("a purged log", || first.consensus.status().purged_index > 10).await;
 
     let folder = tempfile::tempdir().unwrap();
     let port = free_port();
@@ -106,16 +106,16 @@ async fn a_node_joins_by_snapshot_with_its_history_and_leaves() {
     ready(&node).await;
     let calls = Calls::to(&node).await;
     assert_eq!(calls.status().await.digest, cluster.calls[0].status().await.digest);
-    assert!(node.context().handle().unwrap().counters().snapshots_installed > 0, "the log was purged");
+    assert!(node.services().replica.consensus.counters().snapshots_installed > 0, "the log was purged");
     assert_eq!(calls.check("r0").await.target_release.as_deref(), Some("r1"));
 
     // The rows before the snapshot come from the other node.
     let through = first.snapshots.load().state.applied_index();
-    node.context().journal.wait_for(through, crate::nodes::DEADLINE).await.unwrap();
+    node.services().replica.journal.wait_for(through, crate::nodes::DEADLINE).await.unwrap();
     first.journal.wait_for(through, crate::nodes::DEADLINE).await.unwrap();
-    assert_eq!(node.context().journal.audit(None, 1_000).unwrap(), first.journal.audit(None, 1_000).unwrap());
+    assert_eq!(node.services().replica.journal.audit(None, 1_000).unwrap(), first.journal.audit(None, 1_000).unwrap());
     let release = tidegate_model::ObjectRef::Release(tidegate_model::ReleaseId::new("r1").unwrap());
-    let history = node.context().journal.history(&release, None, 1_000).unwrap();
+    let history = node.services().replica.journal.history(&release, None, 1_000).unwrap();
     assert_eq!(history, first.journal.history(&release, None, 1_000).unwrap());
     assert!(history.len() >= 32, "{}", history.len());
 
@@ -123,7 +123,7 @@ async fn a_node_joins_by_snapshot_with_its_history_and_leaves() {
     let gone = calls.cluster().remove(admin::RemoveRequest { node: 9 }).await.unwrap_err();
     assert_eq!(gone.code(), tonic::Code::FailedPrecondition);
     cluster.calls[0].cluster().remove(admin::RemoveRequest { node: 2 }).await.unwrap();
-    until("one member", || first.handle().unwrap().status().members.len() == 1).await;
+    until("one member", || first.consensus.status().members.len() == 1).await;
     drop(calls);
     node.shutdown().await;
     cluster.stop().await;

@@ -7,13 +7,13 @@ use tonic::{Code, Request, Streaming};
 
 use crate::nodes::{Calls, DEADLINE, config, free_port, product, ready, start};
 
-fn with_token<T>(message: T, secret: &str) -> Request<T> {
+pub fn with_token<T>(message: T, secret: &str) -> Request<T> {
     let mut request = Request::new(message);
     request.metadata_mut().insert("authorization", format!("Bearer {secret}").parse().unwrap());
     request
 }
 
-fn grant(name: &str, role: types::Role, secret: &str) -> admin::PutTokenRequest {
+pub fn grant(name: &str, role: types::Role, secret: &str) -> admin::PutTokenRequest {
     let sha256 = Sha256::digest(secret.as_bytes()).to_vec().into();
     admin::PutTokenRequest { name: name.into(), role: role.into(), sha256, request_id: String::new() }
 }

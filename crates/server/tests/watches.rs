@@ -94,7 +94,7 @@ async fn a_base_and_a_watch_from_its_version_have_no_gap_and_no_duplicate() {
     }
     let last = writing.await.unwrap();
     crate::nodes::until("all nodes are there", || {
-        nodes.iter().all(|node| node.context().snapshots.load().state.config_version() >= last)
+        nodes.iter().all(|node| node.services().replica.snapshots.load().state.config_version() >= last)
     })
     .await;
     let (end, expected) = base(&calls[2]).await;
@@ -134,7 +134,7 @@ async fn a_watch_from_before_what_is_kept_is_told_so() {
         calls.transition("r1", types::transition::Verb::Disable(types::Unit {})).await.unwrap();
         calls.transition("r1", types::transition::Verb::Enable(types::Unit {})).await.unwrap();
     }
-    crate::nodes::until("a snapshot", || node.context().handle().unwrap().status().snapshot_index > 8).await;
+    crate::nodes::until("a snapshot", || node.services().replica.consensus.status().snapshot_index > 8).await;
     let last = calls.status().await.config_version;
     drop(calls);
     node.shutdown().await;

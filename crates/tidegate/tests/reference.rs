@@ -27,7 +27,7 @@ fn every_reason_has_a_line() {
 /// Codes that are written as texts in the shells: whatever looks like a code in a `code()` function there.
 #[test]
 fn every_code_of_the_shells_has_a_page() {
-    let sources = ["../server/src/refusal.rs", "../gateway/src/problem.rs", "../client/src/error.rs"];
+    let sources = ["../replica/src/error.rs", "../gateway/src/problem.rs", "../client/src/error.rs"];
     for source in sources {
         let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(source)).expect("the source is there");
         for line in text.lines().filter(|line| line.contains("=> \"") && !line.contains("Code::")) {

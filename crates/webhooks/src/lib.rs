@@ -1,16 +1,18 @@
-//! Webhooks: what is told to other systems, and how.
+//! The webhooks service: notifies other systems of rollout changes and install events.
 //!
-//! A file names them ([`Webhooks`]). [`changes`] finds out what has happened to a rollout, [`Message`] says it in the form that the
-//! receiver wants, and [`Sender`] signs it and hands it over. Which messages are due, and again after a failure, is no business of this
-//! crate: a node knows that.
+//! A file lists the receivers ([`Webhooks`]). The leader of the event log finds their pending messages (`due`) and sends them in order
+//! (`deliver`). Each receiver's position is stored in the event log, so the next leader resumes there and resends what was in flight, with
+//! the same id. Start with [`Dispatcher`].
 
 mod body;
+mod deliver;
+mod dispatcher;
+mod due;
 mod file;
+mod limits;
 mod news;
 mod send;
 mod signature;
 
-pub use body::{LastFailure, Message, Source};
-pub use file::{FileError, Format, Webhook, Webhooks};
-pub use news::{RolloutNews, changes};
-pub use send::{SendError, Sender};
+pub use dispatcher::Dispatcher;
+pub use file::{FileError, Webhooks};

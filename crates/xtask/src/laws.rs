@@ -110,7 +110,10 @@ pub const LAWS: &[Group] = &[
     (
         "Lifecycle",
         &[
-            ("P-36", "From every state exactly the verbs of the lifecycle table succeed; all others fail with ILLEGAL_TRANSITION."),
+            (
+                "P-36",
+                "From every state exactly the verbs of the lifecycle table succeed; all others fail with ILLEGAL_TRANSITION.",
+            ),
             (
                 "P-37",
                 "After ROLLED_BACK no later config version ever offers that release, as target or as revert (its bundle \

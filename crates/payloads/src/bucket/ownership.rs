@@ -4,7 +4,7 @@ use futures_util::TryStreamExt as _;
 
 use super::claim::{Claim, Claimant, Claims};
 use super::{Bucket, CLAIMS, LISTS, PIECES, failed};
-use crate::payloads::Unavailable;
+use tidegate_pieces::Unavailable;
 
 impl Bucket {
     /// Whether the bucket has no files or pieces.

@@ -479,7 +479,7 @@ impl Config {
             peer_addr: self.peer_addr(),
             admin_addr,
             device_addr,
-            supported_version: crate::SUPPORTED_VERSION,
+            supported_version: tidegate_replica::CommandVersions::of_this_build().supported(),
             max_staleness: self.max_staleness,
             timing: self.timing,
             retention: self.retention,

@@ -56,7 +56,7 @@ pub async fn until(what: &str, mut done: impl FnMut() -> bool) {
 }
 
 pub async fn ready(node: &Node) {
-    until("readiness", || node.context().is_ready()).await;
+    until("readiness", || node.services().replica.is_ready()).await;
 }
 
 pub async fn channel(address: std::net::SocketAddr) -> Channel {

@@ -1,0 +1,110 @@
+//! Objects of any kind: declarative changes, reads for tools, history and export.
+
+use prost::Message;
+use tidegate_consensus::limits::PAYLOAD_BYTES_MAX;
+use tidegate_model::{Command, ObjectRef};
+use tidegate_proto::admin::v1 as admin;
+use tidegate_proto::types::v1 as types;
+use tidegate_replica::{RequestError, Result, codec};
+
+use crate::access::{Action, Admin};
+use crate::caller::Caller;
+use crate::fields::{number_token, page_size};
+use crate::limits::{EXPORT_BUFFER_MAX, STREAM_BYTES_MAX, STREAM_OBJECTS_MAX};
+use crate::pages::Filter;
+use crate::stream::{ResponseStream, spawn_stream};
+
+impl Admin {
+    /// Applies documents atomically.
+    pub async fn apply(&self, caller: &Caller, request: admin::ApplyRequest) -> Result<admin::ApplyResponse> {
+        self.authorize(caller, Action::WriteCatalog)?;
+        refuse_too_large(&request.documents)?;
+        let command = Command::Apply(codec::documents_in(request.documents)?);
+        let outcome = self.submit(caller, &request.request_id, command, request.dry_run).await?;
+        Ok(admin::ApplyResponse {
+            config_version: outcome.config_version,
+            objects: outcome.objects,
+            warnings: outcome.warnings,
+            dry_run: request.dry_run,
+        })
+    }
+
+    /// Executes commands atomically.
+    pub async fn batch(&self, caller: &Caller, request: admin::BatchRequest) -> Result<admin::BatchResponse> {
+        self.authorize(caller, Action::WriteCatalog)?;
+        refuse_too_large(&request.commands)?;
+        let commands: Result<Vec<Command>> = request.commands.into_iter().map(codec::command_in).collect();
+        let command = Command::Batch(commands?);
+        let outcome = self.submit(caller, &request.request_id, command, request.dry_run).await?;
+        Ok(admin::BatchResponse {
+            config_version: outcome.config_version,
+            objects: outcome.objects,
+            warnings: outcome.warnings,
+            dry_run: request.dry_run,
+        })
+    }
+
+    /// Lists the past revisions of an object, newest first.
+    pub async fn get_history(&self, caller: &Caller, request: admin::GetHistoryRequest) -> Result<admin::GetHistoryResponse> {
+        let node = self.authorize(caller, Action::ReadCatalog)?;
+        let reference: ObjectRef = codec::reference_in(request.object)?;
+        let below = number_token(&request.page_token)?;
+        let limit = page_size(request.page_size);
+        let published = node.replica.read(request.consistency).await?;
+        let through = published.state.applied_index();
+        node.replica.journal.wait_for(through, node.replica.config.read_timeout).await?;
+        let journal = node.replica.journal.clone();
+        let mut rows = node.replica.blocking("history read", move || journal.history(&reference, below, limit + 1)).await??;
+        let next_page_token = if rows.len() > limit {
+            rows.truncate(limit);
+            rows.last().map_or_else(String::new, |row| row.index.to_string())
+        } else {
+            String::new()
+        };
+        Ok(admin::GetHistoryResponse { rows, next_page_token, config_version: published.state.config_version() })
+    }
+
+    /// Streams the objects of one config version.
+    pub async fn export(&self, caller: &Caller, request: admin::ExportRequest) -> Result<ResponseStream<admin::ExportResponse>> {
+        let node = self.authorize(caller, Action::ReadCatalog)?;
+        let filter = Filter::of_product(request.product.as_deref())?;
+        let published = node.replica.read(request.consistency).await?;
+        let config_version = published.state.config_version();
+        Ok(spawn_stream(&*node.replica.platform.spawner, "export", EXPORT_BUFFER_MAX, move |responses| async move {
+            let (catalog, mut chunk) = (published.state.catalog(), Chunk::default());
+            for object in catalog.objects().filter(|object| filter.admits(catalog, object)) {
+                if let Some(objects) = chunk.push((&object).into()) {
+                    responses.send(admin::ExportResponse { config_version, objects }).await?;
+                }
+            }
+            // At least one message, so that an empty export reports its config version.
+            responses.send(admin::ExportResponse { config_version, objects: chunk.objects }).await
+        }))
+    }
+}
+
+/// Refuses at once what no entry can hold; the exact size is only known once everything is read and written again, which
+/// takes long for so much. Texts that stand twice may be left out on the way: hence the margin.
+fn refuse_too_large<M: Message>(parts: &[M]) -> Result<()> {
+    let (bytes, max) = (parts.iter().map(M::encoded_len).sum::<usize>(), PAYLOAD_BYTES_MAX);
+    if bytes > 2 * max { Err(RequestError::TooLarge { bytes, max }) } else { Ok(()) }
+}
+
+/// Objects gathered for one message of a stream.
+#[derive(Default)]
+struct Chunk {
+    objects: Vec<types::Object>,
+    bytes: usize,
+}
+
+impl Chunk {
+    /// Adds an object; returns those before it when the message is full.
+    fn push(&mut self, object: types::Object) -> Option<Vec<types::Object>> {
+        let size = object.encoded_len();
+        let is_full = self.objects.len() >= STREAM_OBJECTS_MAX || self.bytes + size > STREAM_BYTES_MAX;
+        let full = (is_full && !self.objects.is_empty()).then(|| std::mem::take(self).objects);
+        self.bytes += size;
+        self.objects.push(object);
+        full
+    }
+}

@@ -1,0 +1,43 @@
+//! Streams a backup while writes continue.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use tidegate_model::OperationStatus;
+use tidegate_proto::admin::v1 as admin;
+use tidegate_replica::limits::{BACKUP_CHUNK_BYTES, BACKUP_CHUNKS_AHEAD};
+use tidegate_replica::{RequestError, Result};
+
+use crate::access::{Action, Admin, Backends};
+use crate::caller::Caller;
+use crate::stream::{ResponseStream, spawn_stream};
+
+impl Admin {
+    /// Streams a backup file with everything that was acknowledged before the call.
+    pub async fn backup(&self, caller: &Caller, _: admin::BackupRequest) -> Result<ResponseStream<admin::BackupResponse>> {
+        let Backends { replica, backups, .. } = self.authorize(caller, Action::Backup)?;
+        let slot = Arc::clone(&backups.slots).try_acquire_owned().map_err(|_| RequestError::Busy)?;
+        replica.read_linearizable().await?;
+        let state = replica.whole().await?.state;
+        let action = format!("backup config version {} from node {}", state.config_version(), replica.config.node);
+        replica.audit(&caller.principal, &action, OperationStatus::Started).await;
+        let mut chunks = tidegate_replica::backup::encode_chunks(replica, state);
+        let (backups, clock) = (Arc::clone(backups), Arc::clone(&replica.platform.clock));
+        Ok(spawn_stream(&*replica.platform.spawner, "backup stream", BACKUP_CHUNKS_AHEAD, move |responses| async move {
+            let _slot = slot;
+            while let Some(bytes) = chunks.recv().await {
+                // One record may be longer than a message.
+                let bytes = Bytes::from(bytes?);
+                for part in bytes.chunks(BACKUP_CHUNK_BYTES) {
+                    responses
+                        .send(admin::BackupResponse { chunk: bytes.slice_ref(part) })
+                        .await
+                        .map_err(|_| RequestError::Busy)?;
+                }
+            }
+            backups.last_sent_ms.store(clock.wall_ms(), Ordering::Relaxed);
+            Ok(())
+        }))
+    }
+}

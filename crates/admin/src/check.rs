@@ -1,0 +1,101 @@
+//! One check on behalf of a device, decided by this node on what it has: what the device would hear, now or, as a
+//! hypothesis, at another instant.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidegate_check::{BadRequest, BorrowedRequest, CheckRequest, Held, NoDecision, Stop, decide};
+use tidegate_eligibility::Snapshot;
+use tidegate_model::{Span, Timestamp};
+use tidegate_platform::Freshness;
+use tidegate_platform::freshness::Proof;
+use tidegate_proto::admin::v1 as admin;
+use tidegate_proto::device::v1 as device;
+use tidegate_replica::{Published, RequestError, Result};
+
+use crate::access::{Action, Admin};
+use crate::caller::Caller;
+use crate::fields::must;
+
+/// What this node has, held for one check with the proof that was there before it was loaded.
+struct HeldState {
+    proof: Option<Proof>,
+    published: Arc<Published>,
+    freshness: Freshness,
+    /// Nothing for a hypothetical check.
+    max_staleness: Option<Duration>,
+}
+
+impl Held for HeldState {
+    fn snapshot(&self) -> &Snapshot {
+        &self.published.snapshot
+    }
+
+    fn stopped(&self, _release: Option<&str>, _bundle: &str) -> Option<Stop> {
+        None
+    }
+
+    fn max_staleness(&self) -> Option<Duration> {
+        self.max_staleness
+    }
+
+    fn staleness(&self) -> Option<Duration> {
+        self.freshness.staleness(self.proof.as_ref()?)
+    }
+}
+
+/// The request within its bounds; an error names the value that was sent.
+pub(super) fn request_in(request: device::CheckRequest) -> Result<CheckRequest> {
+    let sent = request.clone();
+    CheckRequest::try_from(request).map_err(|bad| {
+        let BadRequest::Field { field, rule } = bad else { return RequestError::field("check", "", bad.to_string()) };
+        let value = match field.as_str() {
+            "mode" => sent.mode.to_string(),
+            "group" => sent.group.unwrap_or_default().to_string(),
+            _ => String::new(), // Texts and lists beyond a bound are too long to be repeated.
+        };
+        RequestError::field(field, value, rule)
+    })
+}
+
+/// What is answered if there is no decision.
+pub(super) fn refused(none: NoDecision, product: &str) -> RequestError {
+    match none {
+        NoDecision::InvalidRequest => RequestError::field("check", "", "a field of the request is over its limit"),
+        NoDecision::UnknownProduct => RequestError::UnknownProduct(product.chars().take(64).collect()),
+        NoDecision::NotReady => RequestError::NotReady,
+    }
+}
+
+impl Admin {
+    /// Decides a check on behalf of a device, without recording it.
+    pub async fn check_for_update(
+        &self,
+        caller: &Caller,
+        request: admin::CheckForUpdateRequest,
+    ) -> Result<admin::CheckForUpdateResponse> {
+        let node = self.authorize(caller, Action::ReadCatalog)?;
+        let check = request_in(must("check", request.check)?)?;
+        let freshness = node.replica.consensus.freshness().clone();
+        let max_staleness = request.at_ms.is_none().then_some(node.replica.config.max_staleness);
+        if let Some(bound) = max_staleness {
+            // Whether it worked is judged below, from the clock.
+            let _fresh = freshness.ensure_fresh(bound).await;
+        }
+        // The proof first: a snapshot that is loaded after it covers it.
+        let proof = freshness.proof();
+        let published = node.replica.read_local()?;
+        let now = Timestamp::from_millis(request.at_ms.unwrap_or_else(|| freshness.decision_wall_ms()));
+        let held = HeldState { proof, published, freshness, max_staleness };
+        let decided = decide(&held, &BorrowedRequest::from(&check).as_request(), now, check.explain);
+        let node = node.replica.config.node.to_string();
+        let retry_after_s = |after: Span| after.as_millis().div_ceil(1_000);
+        let answer = decided.answer(&node, check.nonce.as_deref(), retry_after_s);
+        let answer = answer.map_err(|none| refused(none, &check.product))?;
+        Ok(admin::CheckForUpdateResponse {
+            decision: Some((&answer).into()),
+            hypothetical: request.at_ms.is_some(),
+            decided_at_ms: now.as_millis(),
+        })
+    }
+}

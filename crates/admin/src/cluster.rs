@@ -1,0 +1,303 @@
+//! The cluster itself: members, settings, tokens, comparison of nodes.
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use tidegate_check::whole_ms;
+use tidegate_consensus::{AskError, Member, MemberKind, MemberStatus, NotDelivered, Presence, Role, Target};
+use tidegate_model::{Command, Digest, OperationStatus, Principal, SettingsChange, TokenChange};
+use tidegate_platform::access;
+use tidegate_proto::admin::v1 as admin;
+use tidegate_proto::convert;
+use tidegate_proto::peer::v1::{self as wire, change};
+use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::{RequestError, Result, codec};
+use tokio::time::Instant;
+
+use crate::access::{Action, Admin, Backends};
+use crate::caller::Caller;
+use crate::fields::{id, must};
+
+impl Admin {
+    /// Forms a cluster of this node and the given peers.
+    pub async fn init(&self, caller: &Caller, request: admin::InitRequest) -> Result<admin::InitResponse> {
+        let node = self.authorize(caller, Action::ManageCluster)?;
+        let members = node.membership.initialize(&request.peer_addrs).await?;
+        let nodes: Vec<String> = members.iter().map(|member| member.id.to_string()).collect();
+        node.replica
+            .audit(&caller.principal, &format!("init cluster with nodes {}", nodes.join(", ")), OperationStatus::Done)
+            .await;
+        let members = members.iter().map(|member| member_out(member, admin::MemberKind::Voter)).collect();
+        Ok(admin::InitResponse { members })
+    }
+
+    /// Adds a node, and promotes it once it has caught up.
+    pub async fn join(&self, caller: &Caller, request: admin::JoinRequest) -> Result<admin::JoinResponse> {
+        let node = self.authorize(caller, Action::ManageCluster)?;
+        let id = node.membership.join(caller, &request.peer_addr).await?;
+        Ok(admin::JoinResponse { member: node.member(id) })
+    }
+
+    /// Adds a node without a vote.
+    pub async fn add_learner(&self, caller: &Caller, request: admin::AddLearnerRequest) -> Result<admin::AddLearnerResponse> {
+        let node = self.authorize(caller, Action::ManageCluster)?;
+        let kind = change::Kind::AddLearner(request.peer_addr);
+        let id = node.membership.change(caller, kind).await?;
+        Ok(admin::AddLearnerResponse { member: node.member(id) })
+    }
+
+    /// Makes a learner a voter.
+    pub async fn promote(&self, caller: &Caller, request: admin::PromoteRequest) -> Result<admin::PromoteResponse> {
+        let node = self.authorize(caller, Action::ManageCluster)?;
+        node.membership.change(caller, change::Kind::Promote(request.node)).await?;
+        Ok(admin::PromoteResponse {})
+    }
+
+    /// Removes a member.
+    pub async fn remove(&self, caller: &Caller, request: admin::RemoveRequest) -> Result<admin::RemoveResponse> {
+        let node = self.authorize(caller, Action::ManageCluster)?;
+        node.membership.change(caller, change::Kind::Remove(request.node)).await?;
+        Ok(admin::RemoveResponse {})
+    }
+
+    /// Transfers leadership.
+    pub async fn transfer_leader(
+        &self,
+        caller: &Caller,
+        request: admin::TransferLeaderRequest,
+    ) -> Result<admin::TransferLeaderResponse> {
+        let node = self.authorize(caller, Action::ManageCluster)?;
+        let to = request.to.unwrap_or(0);
+        let leader = node.membership.change(caller, change::Kind::Transfer(to)).await?;
+        Ok(admin::TransferLeaderResponse { leader })
+    }
+
+    /// This node's view of the cluster. It needs no quorum.
+    pub async fn get_status(&self, caller: &Caller, _: admin::GetStatusRequest) -> Result<admin::GetStatusResponse> {
+        let node = self.authorize(caller, Action::ReadCluster)?;
+        let status = node.replica.consensus.status();
+        // Also of a node that serves nothing: this is how one finds out why.
+        let published = node.replica.snapshots.load();
+        let expiries = (node.certificates)();
+        let room = access::room(&node.payloads.config.data_dir).ok();
+        let role = match status.role {
+            Role::Leader => admin::NodeRole::Leader,
+            Role::Follower => admin::NodeRole::Follower,
+            Role::Candidate => admin::NodeRole::Candidate,
+            Role::Learner => admin::NodeRole::Learner,
+            Role::Stopped => admin::NodeRole::Stopped,
+        };
+        Ok(admin::GetStatusResponse {
+            node: status.node,
+            store_uuid: format!("{:032x}", status.store_uuid),
+            cluster_id: format!("{:032x}", status.cluster_id),
+            epoch: status.epoch,
+            term: status.term,
+            leader: status.leader,
+            role: role.into(),
+            last_index: status.last_index,
+            committed_index: status.committed_index,
+            applied_index: status.applied_index,
+            snapshot_index: status.snapshot_index,
+            purged_index: status.purged_index,
+            members: status.members.iter().map(member_status_out).collect(),
+            is_disk_low: status.is_disk_low,
+            clock_ahead_ms: status.clock_alarm.map(|alarm| alarm.ahead_ms),
+            config_version: published.state.config_version(),
+            digest: published.snapshot.digest().to_string(),
+            staleness_ms: node.replica.staleness().map(whole_ms),
+            ready: node.replica.is_ready(),
+            build: env!("CARGO_PKG_VERSION").to_owned(),
+            has_diverged: node.replica.snapshots.has_diverged(),
+            poison: node.replica.snapshots.poison_reason().unwrap_or_default().to_owned(),
+            unready: node.replica.unready().unwrap_or_default(),
+            certificates: expiries
+                .into_iter()
+                .map(|(listener, expires_at_ms)| admin::CertificateExpiry { listener: listener.to_owned(), expires_at_ms })
+                .collect(),
+            backup_sent_at_ms: node.backups.last_sent_ms(),
+            disk_free_bytes: room.map(|room| room.free),
+            disk_bytes: room.map(|room| room.whole),
+            discarded_reports: node.events.recent_discards(),
+            supported_version: node.replica.config.command_versions.supported(),
+            cluster_version: published.state.settings().cluster_version,
+        })
+    }
+
+    /// This node's webhook receivers, with their delivery status.
+    pub async fn list_webhooks(&self, caller: &Caller, _: admin::ListWebhooksRequest) -> Result<admin::ListWebhooksResponse> {
+        let node = self.authorize(caller, Action::ReadCluster)?;
+        Ok(admin::ListWebhooksResponse { webhooks: node.webhooks.statuses() })
+    }
+
+    /// The replicated settings.
+    pub async fn get_settings(&self, caller: &Caller, request: admin::GetSettingsRequest) -> Result<admin::GetSettingsResponse> {
+        let node = self.authorize(caller, Action::ReadCluster)?;
+        let published = node.replica.read(request.consistency).await?;
+        let settings = Some(codec::settings_out(published.state.settings()));
+        Ok(admin::GetSettingsResponse { settings, config_version: published.state.config_version() })
+    }
+
+    /// Changes replicated settings.
+    pub async fn update_settings(
+        &self,
+        caller: &Caller,
+        request: admin::UpdateSettingsRequest,
+    ) -> Result<admin::UpdateSettingsResponse> {
+        let node = self.authorize(caller, Action::ManageCluster)?;
+        let change = SettingsChange::from(must("change", request.change)?);
+        let outcome = self.execute(caller, &request.request_id, Command::Settings(change)).await?;
+        let version = node.replica.read_linearizable().await?.state.settings().version;
+        Ok(admin::UpdateSettingsResponse { version, config_version: outcome.config_version, warnings: outcome.warnings })
+    }
+
+    /// Creates or replaces a token.
+    pub async fn put_token(&self, caller: &Caller, request: admin::PutTokenRequest) -> Result<admin::PutTokenResponse> {
+        let node = self.authorize(caller, Action::ManageCluster)?;
+        let name = id("name", &request.name, Principal::new)?;
+        let role = convert::role(request.role).map_err(codec::malformed)?;
+        let hash = digest(&request.sha256)?;
+        let change = TokenChange { name: name.clone(), grant: Some((hash, role)) };
+        let outcome = self.execute(caller, &request.request_id, Command::Token(change)).await?;
+        let published = node.replica.read_linearizable().await?;
+        Ok(admin::PutTokenResponse {
+            version: published.state.tokens().get(&name).map_or(0, |token| token.version),
+            config_version: outcome.config_version,
+            warnings: outcome.warnings,
+        })
+    }
+
+    /// Revokes a token.
+    pub async fn revoke_token(&self, caller: &Caller, request: admin::RevokeTokenRequest) -> Result<admin::RevokeTokenResponse> {
+        self.authorize(caller, Action::ManageCluster)?;
+        let name = id("name", &request.name, Principal::new)?;
+        let change = TokenChange { name, grant: None };
+        let outcome = self.execute(caller, &request.request_id, Command::Token(change)).await?;
+        Ok(admin::RevokeTokenResponse { config_version: outcome.config_version, warnings: outcome.warnings })
+    }
+
+    /// The names and roles of all tokens.
+    pub async fn list_tokens(&self, caller: &Caller, request: admin::ListTokensRequest) -> Result<admin::ListTokensResponse> {
+        let node = self.authorize(caller, Action::ManageCluster)?;
+        let published = node.replica.read(request.consistency).await?;
+        let tokens = published.state.tokens().iter().map(|(name, token)| admin::TokenInfo {
+            name: name.to_string(),
+            role: codec::role_out(token.role).into(),
+            version: token.version,
+        });
+        Ok(admin::ListTokensResponse { tokens: tokens.collect(), config_version: published.state.config_version() })
+    }
+
+    /// Compares the digests of all members at one config version.
+    pub async fn verify(&self, caller: &Caller, _: admin::VerifyRequest) -> Result<admin::VerifyResponse> {
+        let node = self.authorize(caller, Action::ReadCluster)?;
+        // The present config version of this node; the others have it too, or had it a moment ago, or will in one.
+        let published = node.replica.read_linearizable().await?;
+        let config_version = published.state.config_version();
+        let handle = &node.replica.consensus;
+        let members = handle.status().members;
+        // At once: each that is away takes the whole time of a question.
+        let nodes = join_all(members.iter().map(async |member| {
+            let (backends, node) = (node, member.member.id);
+            match backends.digest_of(node, config_version).await {
+                Ok(answer) => admin::NodeDigest {
+                    node,
+                    epoch: answer.epoch,
+                    config_version: answer.config_version,
+                    digest: hex::encode(&answer.digest),
+                    error: if answer.digest.is_empty() { "has no digest of that version".to_owned() } else { String::new() },
+                },
+                Err(error) => admin::NodeDigest { node, error, ..admin::NodeDigest::default() },
+            }
+        }));
+        let nodes = nodes.await;
+        let own = published.snapshot.digest().to_string();
+        let agree = nodes.iter().all(|node| node.error.is_empty() && node.digest == own && node.epoch == published.state.epoch());
+        Ok(admin::VerifyResponse { agree, nodes })
+    }
+}
+
+impl Backends {
+    /// The member with this id as this node's membership records it; on a follower it may not be there yet.
+    fn member(&self, node: u64) -> Option<admin::Member> {
+        let status = self.replica.consensus.status();
+        status.members.iter().find(|member| member.member.id == node).map(member_status_out)
+    }
+
+    async fn digest_of(&self, node: u64, config_version: u64) -> Result<wire::DigestAnswer, String> {
+        let deadline = Instant::now() + PEER_QUESTION_MAX;
+        let handle = &self.replica.consensus;
+        let mut has_broken = false;
+        // A node that lags has not come to that version yet: it is given until the deadline.
+        loop {
+            let question = wire::DigestQuestion { config_version };
+            let request = codec::encode_question(wire::question::Kind::Digest(question));
+            let answer = match handle.ask(Target::Node(node), request, deadline).await {
+                // A connection that broke says nothing of the node; the next one does.
+                Err(AskError::Unknown { .. }) if !has_broken && Instant::now() < deadline => {
+                    has_broken = true;
+                    continue;
+                }
+                answer => answer.map_err(|error| unasked(&error))?,
+            };
+            let Some(wire::answer::Kind::Digest(answer)) = codec::decode_answer(&answer) else {
+                return Err("answered something else".to_owned());
+            };
+            if !answer.digest.is_empty() || Instant::now() + VERIFY_PAUSE >= deadline {
+                return Ok(answer);
+            }
+            tokio::time::sleep(VERIFY_PAUSE).await;
+        }
+    }
+}
+
+/// Why a node could not be asked, for people: a question has no effect that could be unknown.
+fn unasked(error: &AskError) -> String {
+    match error {
+        AskError::Unknown { .. } => "does not answer".to_owned(),
+        AskError::NotDelivered { reason: NotDelivered::Unreachable { .. } } => "cannot be reached".to_owned(),
+        AskError::NotDelivered { .. } | AskError::Refused { .. } => error.to_string(),
+    }
+}
+
+/// Pause between two questions to a node that lags.
+const VERIFY_PAUSE: std::time::Duration = std::time::Duration::from_millis(50);
+
+fn digest(bytes: &Bytes) -> Result<Digest> {
+    let array: Result<[u8; 32], _> = bytes.as_ref().try_into();
+    array.map(Digest).map_err(|_| RequestError::field("sha256", format!("{} bytes", bytes.len()), "must be 32 bytes"))
+}
+
+fn member_out(member: &Member, kind: admin::MemberKind) -> admin::Member {
+    admin::Member {
+        id: member.id,
+        store_uuid: format!("{:032x}", member.store_uuid),
+        peer_addr: member.peer_addr.clone(),
+        admin_addr: member.admin_addr.clone(),
+        device_addr: member.device_addr.clone(),
+        kind: kind.into(),
+        ..admin::Member::default()
+    }
+}
+
+fn member_status_out(status: &MemberStatus) -> admin::Member {
+    let kind = match status.kind {
+        MemberKind::Voter => admin::MemberKind::Voter,
+        MemberKind::Learner => admin::MemberKind::Learner,
+    };
+    let (state, away_since_ms) = match status.presence {
+        Presence::Up => (admin::MemberState::Up, None),
+        Presence::Away { since_ms } => (admin::MemberState::Away, Some(since_ms)),
+        Presence::Unknown => (admin::MemberState::Unspecified, None),
+    };
+    admin::Member {
+        state: state.into(),
+        away_since_ms,
+        why: status.why.clone().unwrap_or_default(),
+        matched_index: status.matched_index,
+        lag: status.lag,
+        supported_version: status.supported_version,
+        wall_offset_ms: status.wall_offset_ms,
+        heard_ago_ms: status.heard_ago.map(whole_ms),
+        ..member_out(&status.member, kind)
+    }
+}

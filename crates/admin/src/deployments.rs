@@ -1,0 +1,156 @@
+//! `tidegate.admin.v1.DeploymentService`: three calls for owners of services, made of the same objects as everything else.
+
+use futures_util::TryStreamExt as _;
+use futures_util::stream::BoxStream;
+use tidegate_gateway::admission::Sender;
+use tidegate_model::{BundleId, Command, PAYLOADS, ProductId, ReleaseId, Transition, Verb};
+use tidegate_proto::admin::v1 as admin;
+use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
+use tidegate_proto::edge::v1::Sighting;
+use tidegate_proto::types::v1 as types;
+use tidegate_replica::{RequestError, Result, codec};
+
+use crate::access::{Action, Admin};
+use crate::caller::Caller;
+use crate::fields::id;
+
+/// The cohort of a service that is new.
+const COHORT: &str = "stable";
+
+fn bundle_id(service: &str, version: &str) -> Result<String> {
+    id("service", service, ProductId::new)?;
+    Ok(id("version", &format!("{service}-{version}"), BundleId::new)?.to_string())
+}
+
+impl Admin {
+    /// The service as a product with one cohort, unless it is there.
+    async fn ensure_product(&self, caller: &Caller, service: &str) -> Result<()> {
+        let product = id("service", service, ProductId::new)?;
+        let published = self.authorize(caller, Action::ReadCatalog)?.replica.read_linearizable().await?;
+        if published.state.catalog().products().contains_key(&product) {
+            return Ok(());
+        }
+        let product = types::Product {
+            id: service.to_owned(),
+            version_scheme: types::VersionScheme::Semver.into(),
+            allow_unregistered: true,
+            default_cohort: Some(COHORT.to_owned()),
+            ..types::Product::default()
+        };
+        let cohort = types::Cohort { id: COHORT.to_owned(), product: service.to_owned(), ..types::Cohort::default() };
+        self.apply_specs(caller, vec![types::document::Spec::Product(product), types::document::Spec::Cohort(cohort)]).await
+    }
+
+    async fn apply_specs(&self, caller: &Caller, specs: Vec<types::document::Spec>) -> Result<()> {
+        self.execute(caller, "", Command::Apply(documents(specs)?)).await?;
+        Ok(())
+    }
+}
+
+fn documents(specs: Vec<types::document::Spec>) -> Result<Vec<tidegate_model::Document>> {
+    codec::documents_in(specs.into_iter().map(|spec| types::Document { expected_version: None, spec: Some(spec) }).collect())
+}
+
+impl Admin {
+    /// Uploads a file as a new version of a service. The first part names both.
+    pub async fn upload_new_payloads(
+        &self,
+        caller: &Caller,
+        mut parts: BoxStream<'static, Result<admin::UploadNewPayloadsRequest>>,
+    ) -> Result<admin::UploadNewPayloadsResponse> {
+        let node = self.authorize(caller, Action::UploadFiles)?;
+        let first = parts.try_next().await?.ok_or_else(|| RequestError::field("service", "", "must be said first"))?;
+        let admin::UploadNewPayloadsRequest { service, version, name, data } = first;
+        let bundle = bundle_id(&service, &version)?;
+        let mut upload = node.payloads.receive().await?;
+        upload.take(data).await?;
+        while let Some(part) = parts.try_next().await? {
+            upload.take(part.data).await?;
+        }
+        let list = upload.finish().await?;
+        let (size, sha256) = (list.size(), list.file().to_string());
+        self.ensure_product(caller, &service).await?;
+        let artifact = types::Artifact {
+            name: if name.is_empty() { service.clone() } else { name },
+            size,
+            sha256: sha256.clone(),
+            url: Some(format!("{PAYLOADS}{sha256}")),
+            ..types::Artifact::default()
+        };
+        let made = types::Bundle {
+            id: bundle.clone(),
+            product: service,
+            version: Some(version),
+            artifacts: vec![artifact],
+            ..types::Bundle::default()
+        };
+        self.apply_specs(caller, vec![types::document::Spec::Bundle(made)]).await?;
+        Ok(admin::UploadNewPayloadsResponse { bundle, sha256, size })
+    }
+
+    /// Publishes an uploaded version to the named machines.
+    pub async fn request_deploy_payload_to_targets(
+        &self,
+        caller: &Caller,
+        request: admin::RequestDeployPayloadToTargetsRequest,
+    ) -> Result<admin::RequestDeployPayloadToTargetsResponse> {
+        let node = self.authorize(caller, Action::WriteCatalog)?;
+        let admin::RequestDeployPayloadToTargetsRequest { service, version, targets, request_id } = request;
+        if targets.is_empty() {
+            return Err(RequestError::field("targets", "", "must name a machine"));
+        }
+        let release = bundle_id(&service, &version)?;
+        let published = node.replica.published()?;
+        let product = id("service", &service, ProductId::new)?;
+        let product = published.state.catalog().products().get(&product);
+        let cohort = product.and_then(|product| product.body.default_cohort.as_ref()).map_or(COHORT, |cohort| cohort.as_str());
+        let spec = types::ReleaseSpec {
+            id: release.clone(),
+            product: service,
+            cohort: cohort.to_owned(),
+            bundle: release.clone(),
+            version_requirement: Some(format!("<{version}")),
+            version: Some(version),
+            ..types::ReleaseSpec::default()
+        };
+        let stage = types::Stage {
+            name: "targets".to_owned(),
+            selector: Some(types::Selector { devices: targets, ..types::Selector::default() }),
+            ..types::Stage::default()
+        };
+        let policy = types::Policy { release: release.clone(), stages: vec![stage], ..types::Policy::default() };
+        let make = documents(vec![types::document::Spec::Release(spec), types::document::Spec::Policy(policy)])?;
+        let publish = Transition {
+            release: id("version", &release, ReleaseId::new)?,
+            expected_version: None,
+            reason: None,
+            // Whoever has the version before keeps it.
+            verb: Verb::Publish { supersede: true, insert_unphased: false },
+        };
+        self.execute(caller, &request_id, Command::Batch(vec![Command::Apply(make), Command::Transition(publish)])).await?;
+        Ok(admin::RequestDeployPayloadToTargetsResponse { release })
+    }
+
+    /// Records the version that a machine runs.
+    pub async fn report_running_version(
+        &self,
+        caller: &Caller,
+        request: admin::ReportRunningVersionRequest,
+    ) -> Result<admin::ReportRunningVersionResponse> {
+        let node = self.authorize(caller, Action::WriteFleet)?;
+        let admin::ReportRunningVersionRequest { machine, service, version } = request;
+        let event = InstallEvent {
+            event_id: node.replica.generate_request_id().to_string(),
+            product: service.clone(),
+            device: machine.clone(),
+            bundle: Some(bundle_id(&service, &version)?),
+            version: Some(version.clone()),
+            kind: InstallEventKind::Running.into(),
+            ..InstallEvent::default()
+        };
+        node.events.record_events(vec![event], |_| Sender::Operator).await?;
+        let seen = Sighting { product: service, device: machine, version, ..Sighting::default() };
+        node.events.record_operator_sighting(seen).await;
+        Ok(admin::ReportRunningVersionResponse {})
+    }
+}

@@ -1,0 +1,171 @@
+//! What devices are there, and what they run, by the evidence of this node.
+
+use std::sync::Arc;
+
+use tidegate_controller::{
+    DeviceFilter, KnownDevice, OutcomeCounts, Scanned, count_outcomes, count_versions, known_device, known_devices,
+};
+use tidegate_model::{CohortId, DeviceKey, ObjectRef, Product, ProductId, ReleaseId, Timestamp};
+use tidegate_proto::admin::v1 as admin;
+use tidegate_replica::limits::PAGE_BYTES_MAX;
+use tidegate_replica::{Published, RequestError, Result};
+
+use crate::access::{Action, Admin, Backends};
+use crate::caller::Caller;
+use crate::fields::{id, page_size};
+use crate::limits::DEVICES_SCANNED_MAX;
+
+impl Admin {
+    /// Lists one page of registered and seen devices.
+    pub async fn list_known_devices(
+        &self,
+        caller: &Caller,
+        request: admin::ListKnownDevicesRequest,
+    ) -> Result<admin::ListKnownDevicesResponse> {
+        let node = self.authorize(caller, Action::ReadFleet)?;
+        let (published, product) = node.product(&request.product, request.consistency).await?;
+        let last = Some(&request.page_token).filter(|token| !token.is_empty());
+        let last = last.map(|key| id("page_token", key, DeviceKey::new)).transpose()?;
+        let filter = DeviceFilter {
+            attributes: request.attributes.into_iter().collect(),
+            tags: request.tags.into_iter().collect(),
+            runs: request.runs.as_deref().map(|release| id("runs", release, ReleaseId::new)).transpose()?,
+        };
+        let (health, size) = (node.events.evidence(), page_size(request.page_size));
+        let page = move || {
+            let scanned = known_devices(published.state.catalog(), &health, &product, last.as_ref(), &filter);
+            page(scanned, size)
+        };
+        node.replica.blocking("known devices", page).await
+    }
+
+    /// Reads one registered or seen device.
+    pub async fn get_known_device(
+        &self,
+        caller: &Caller,
+        request: admin::GetKnownDeviceRequest,
+    ) -> Result<admin::GetKnownDeviceResponse> {
+        let node = self.authorize(caller, Action::ReadFleet)?;
+        let (published, product) = node.product(&request.product, request.consistency).await?;
+        let key = id("key", &request.key, DeviceKey::new)?;
+        let device = known_device(published.state.catalog(), &node.events.evidence(), &product, &key);
+        let device = device.ok_or_else(|| RequestError::not_found(&ObjectRef::Device(product.id, key)))?;
+        Ok(admin::GetKnownDeviceResponse { device: Some(device_out(device)) })
+    }
+
+    /// Counts devices by the release that they run.
+    pub async fn count_versions(
+        &self,
+        caller: &Caller,
+        request: admin::CountVersionsRequest,
+    ) -> Result<admin::CountVersionsResponse> {
+        let node = self.authorize(caller, Action::ReadFleet)?;
+        let (published, product) = node.product(&request.product, request.consistency).await?;
+        let health = node.events.evidence();
+        let as_of_ms = node.replica.platform.clock.wall_ms();
+        let count = move || {
+            let now = count_versions(published.state.catalog(), &health, &product, request.attribute.as_deref());
+            let since = request.since_ms.map(Timestamp::from_millis);
+            let past = since.map(|since| (health.past_versions(&product.id, since), since));
+            let past = past.into_iter().flat_map(|(changes, since)| changes.into_iter().map(move |change| (change, since)));
+            admin::CountVersionsResponse {
+                now: now.into_iter().map(|((runs, value), devices)| count_out(runs.as_ref(), value, devices)).collect(),
+                past: past
+                    .map(|(change, since)| admin::VersionChange {
+                        release: name(change.runs.as_ref()),
+                        // The hour that goes on has not ended.
+                        at_ms: change.at().max(since).as_millis().min(as_of_ms),
+                        devices: change.devices,
+                    })
+                    .collect(),
+                as_of_ms,
+            }
+        };
+        node.replica.blocking("versions", count).await
+    }
+
+    /// Counts a release's install outcomes.
+    pub async fn count_outcomes(
+        &self,
+        caller: &Caller,
+        request: admin::CountOutcomesRequest,
+    ) -> Result<admin::CountOutcomesResponse> {
+        let node = self.authorize(caller, Action::ReadFleet)?;
+        let release = id("release", &request.release, ReleaseId::new)?;
+        let published = node.read(request.consistency).await?;
+        let (health, now) = (node.events.evidence(), node.replica.now());
+        let of = release.clone();
+        let count = move || count_outcomes(published.state.catalog(), &health, &of, request.attribute.as_deref(), now);
+        let counted = node.replica.blocking("outcomes", count).await?;
+        let counted = counted.ok_or_else(|| RequestError::not_found(&ObjectRef::Release(release)))?;
+        Ok(admin::CountOutcomesResponse {
+            outcomes: counted.counts.into_iter().map(outcomes_out).collect(),
+            codes: counted.codes.into_iter().map(|(code, count, is_new)| admin::CodeCount { code, count, is_new }).collect(),
+        })
+    }
+}
+
+impl Backends {
+    /// A state that is as fresh as the caller asked for, and evidence that is.
+    async fn read(&self, consistency: i32) -> Result<Arc<Published>> {
+        let published = self.replica.read(consistency).await?;
+        if self.events.uses_log() {
+            self.events.read_barrier(consistency).await?;
+        }
+        Ok(published)
+    }
+
+    /// The product that a question is about, in a state that is as fresh as the caller asked for.
+    async fn product(&self, product: &str, consistency: i32) -> Result<(Arc<Published>, Product)> {
+        let product = id("product", product, ProductId::new)?;
+        let published = self.read(consistency).await?;
+        let Some(stored) = published.state.catalog().products().get(&product) else {
+            return Err(RequestError::not_found(&ObjectRef::Product(product)));
+        };
+        let product = stored.body.clone();
+        Ok((published, product))
+    }
+}
+
+fn page<'a>(devices: impl Iterator<Item = Scanned<'a>>, size: usize) -> admin::ListKnownDevicesResponse {
+    let (mut page, mut bytes) = (admin::ListKnownDevicesResponse::default(), 0);
+    for (number, scanned) in devices.enumerate() {
+        page.next_page_token = scanned.key.to_string();
+        if let Some(device) = scanned.device {
+            let device = device_out(device);
+            bytes += prost::Message::encoded_len(&device);
+            page.devices.push(device);
+        }
+        if page.devices.len() == size || bytes >= PAGE_BYTES_MAX || number + 1 == DEVICES_SCANNED_MAX {
+            return page;
+        }
+    }
+    page.next_page_token.clear();
+    page
+}
+
+fn device_out(device: KnownDevice) -> admin::KnownDevice {
+    admin::KnownDevice {
+        key: device.key.to_string(),
+        registered: device.is_registered,
+        cohort: device.cohort.as_ref().map(CohortId::to_string).unwrap_or_default(),
+        runs: name(device.runs.as_ref()),
+        seen_at_ms: device.seen_at.map(Timestamp::as_millis),
+        attributes: device.attributes.into_iter().collect(),
+        tags: device.tags.into_iter().collect(),
+    }
+}
+
+fn outcomes_out(counts: OutcomeCounts) -> admin::OutcomeCounts {
+    let OutcomeCounts { stage, value, before, offered, downloading, installing, succeeded, failed, rolled_back, silent } = counts;
+    let (stage, before) = (stage.unwrap_or_default(), name(before.as_ref()));
+    admin::OutcomeCounts { stage, value, before, offered, downloading, installing, succeeded, failed, rolled_back, silent }
+}
+
+fn name(release: Option<&ReleaseId>) -> String {
+    release.map(ReleaseId::to_string).unwrap_or_default()
+}
+
+fn count_out(runs: Option<&ReleaseId>, value: String, devices: u64) -> admin::VersionCount {
+    admin::VersionCount { release: name(runs), value, devices }
+}

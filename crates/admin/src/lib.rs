@@ -1,0 +1,34 @@
+//! Every read and write of an operator, as methods of [`Admin`].
+//!
+//! Each method takes a [`Caller`] and reaches the node's services only through one authorization function (`access`). Requests and
+//! responses are the plain structs of `tidegate.admin.v1`. This crate knows no transport: gRPC and HTTP are adapters in `tidegate-api`.
+
+mod access;
+mod apply;
+mod audit;
+mod backup;
+mod backup_state;
+mod caller;
+mod check;
+mod cluster;
+mod deployments;
+mod events;
+mod fields;
+mod fleet_check;
+mod kinds;
+mod known_devices;
+pub mod limits;
+mod membership;
+mod objects;
+mod pages;
+mod payloads;
+mod reboots;
+mod rollout;
+mod stream;
+mod watch;
+
+pub use access::{Action, Admin, Backends, CertificateExpiries};
+pub use backup_state::Backups;
+pub use caller::Caller;
+pub use membership::Membership;
+pub use stream::ResponseStream;

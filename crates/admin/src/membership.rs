@@ -1,0 +1,198 @@
+//! Membership and leadership on behalf of administrators: carried out on the leader, whichever node is asked, once.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidegate_consensus::{AskRefused, ChangeError, Handle, Member, Target};
+use tidegate_events::Events;
+use tidegate_proto::peer::v1::{self as wire, change};
+use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::peer::Router;
+use tidegate_replica::{Replica, RequestError, Result, codec};
+use tokio::time::Instant;
+
+use crate::caller::Caller;
+use crate::limits::{MEMBERS_MAX, MEMBERSHIP_WAIT_MAX};
+
+/// Pause between two looks at a learner that catches up.
+const CATCH_UP_PAUSE: Duration = Duration::from_millis(100);
+
+/// Changes the members of both Raft groups together.
+pub struct Membership {
+    replica: Arc<Replica>,
+    events: Arc<Events>,
+    peer_addr: String,
+}
+
+impl Membership {
+    /// Starts to handle forwarded changes. `peer_addr` is this node's own.
+    #[must_use]
+    pub fn start(replica: Arc<Replica>, events: Arc<Events>, peer_addr: String, peers: &Router) -> Arc<Self> {
+        let membership = Arc::new(Self { replica, events, peer_addr });
+        peers.add(&membership, |membership: Arc<Self>, request| async move {
+            match request {
+                wire::question::Kind::Change(change) => Ok(membership.change_forwarded(change).await?),
+                other => Err(other.into()),
+            }
+        });
+        membership
+    }
+
+    /// Makes a cluster of the nodes at these peer addresses; this node is one of them, named or not.
+    ///
+    /// # Errors
+    /// One of them cannot be reached or belongs to another cluster, or this node has a cluster already.
+    pub(crate) async fn initialize(&self, peer_addrs: &[String]) -> Result<Vec<Member>> {
+        if peer_addrs.len() > MEMBERS_MAX {
+            let rule = format!("must name <= {MEMBERS_MAX} nodes");
+            return Err(RequestError::field("peer_addrs", peer_addrs.len().to_string(), rule));
+        }
+        let handle = &self.replica.consensus;
+        if handle.status().is_member() {
+            return Err(ChangeError::AlreadyInitialized { node: handle.node() }.into());
+        }
+        let deadline = Instant::now() + PEER_QUESTION_MAX;
+        let mut members: Vec<Member> = Vec::new();
+        let own = self.peer_addr.clone();
+        for peer_addr in std::iter::once(&own).chain(peer_addrs.iter().filter(|addr| **addr != own)) {
+            let member = handle.discover(peer_addr, deadline).await?;
+            if members.iter().all(|known| known.id != member.id) {
+                members.push(member);
+            }
+        }
+        self.initialize_with(members).await
+    }
+
+    /// Forms both Raft groups from these members.
+    pub async fn initialize_with(&self, mut members: Vec<Member>) -> Result<Vec<Member>> {
+        let handle = &self.replica.consensus;
+        members.sort();
+        handle.initialize(members.clone()).await?;
+        tracing::info!(voters = members.len(), "cluster initialized");
+        self.events.found(handle).await;
+        Ok(members)
+    }
+
+    /// Takes a node in: as a learner, and as a voter once it has caught up.
+    ///
+    /// # Errors
+    /// Why not; after a time-out the node may have stayed a learner.
+    pub(crate) async fn join(&self, caller: &Caller, peer_addr: &str) -> Result<u64> {
+        self.replica
+            .audited(&caller.principal, &format!("join node at {peer_addr}"), self.add_and_promote(caller, peer_addr))
+            .await
+    }
+
+    async fn add_and_promote(&self, caller: &Caller, peer_addr: &str) -> Result<u64> {
+        let deadline = Instant::now() + MEMBERSHIP_WAIT_MAX;
+        let node = self.change_on_leader(caller, change::Kind::AddLearner(peer_addr.to_owned())).await?;
+        loop {
+            match self.change_on_leader(caller, change::Kind::Promote(node)).await {
+                Err(refusal) if refusal.code() == "NOT_CAUGHT_UP" && Instant::now() < deadline => {
+                    tokio::time::sleep(CATCH_UP_PAUSE).await;
+                }
+                other => return other,
+            }
+        }
+    }
+
+    /// Carries out one change on the leader; returns the node that it is about.
+    ///
+    /// # Errors
+    /// Why not, or that the outcome is unknown.
+    pub(crate) async fn change(&self, caller: &Caller, kind: change::Kind) -> Result<u64> {
+        let action = match &kind {
+            change::Kind::AddLearner(peer_addr) => format!("add learner at {peer_addr}"),
+            change::Kind::Promote(node) => format!("promote node {node}"),
+            change::Kind::Remove(node) => format!("remove node {node}"),
+            change::Kind::Transfer(0) => "transfer leadership".to_owned(),
+            change::Kind::Transfer(node) => format!("transfer leadership to node {node}"),
+        };
+        self.replica.audited(&caller.principal, &action, self.change_on_leader(caller, kind)).await
+    }
+
+    async fn change_on_leader(&self, caller: &Caller, kind: change::Kind) -> Result<u64> {
+        let handle = &self.replica.consensus;
+        let deadline = Instant::now() + MEMBERSHIP_WAIT_MAX;
+        if handle.leadership().borrow().is_here {
+            return self.change_here(handle, &kind, deadline).await;
+        }
+        let question = wire::Change { principal: caller.principal.to_string(), kind: Some(kind) };
+        let request = codec::encode_question(wire::question::Kind::Change(question));
+        let answer = handle.ask(Target::Leader, request, deadline).await.map_err(|error| {
+            let refusal = RequestError::of_ask(&error, "");
+            if refusal.code() == "UNKNOWN_OUTCOME" { RequestError::UnknownChange } else { refusal }
+        })?;
+        match codec::decode_answer(&answer) {
+            Some(wire::answer::Kind::Changed(node)) => Ok(node),
+            Some(wire::answer::Kind::Refused(refused)) => Err(codec::refusal_in(refused, "")),
+            Some(_) | None => Err(RequestError::UnknownChange),
+        }
+    }
+
+    /// Answers a change that another node forwarded.
+    pub(crate) async fn change_forwarded(&self, change: wire::Change) -> Result<wire::answer::Kind, AskRefused> {
+        let kind = change.kind.ok_or_else(|| AskRefused::Invalid { reason: "no change".to_owned() })?;
+        let handle = &self.replica.consensus;
+        match self.change_here(handle, &kind, Instant::now() + MEMBERSHIP_WAIT_MAX).await {
+            Ok(node) => Ok(wire::answer::Kind::Changed(node)),
+            Err(RequestError::NoLeader) => {
+                let leader = handle.leadership().borrow().leader;
+                Err(AskRefused::NotLeader { leader })
+            }
+            Err(refusal) => Ok(wire::answer::Kind::Refused(codec::refusal_out(refusal))),
+        }
+    }
+
+    /// The event log has the same members, one change behind at most: it would lose its majority with members that are gone before it has
+    /// others in their place.
+    async fn change_here(&self, handle: &Handle, kind: &change::Kind, deadline: Instant) -> Result<u64> {
+        let log = Some(&self.events).filter(|events| events.uses_log() && events.log.status().leader.is_some());
+        if let (Some(log), change::Kind::Remove(node)) = (log, kind)
+            && !log.has_voters_of(handle, *node)
+        {
+            let sentence = "the event log still follows the last change of members".to_owned();
+            return Err(RequestError::Membership { code: "CHANGE_IN_PROGRESS", sentence });
+        }
+        let changed = carry_out(handle, kind, deadline).await?;
+        match (log, kind) {
+            (Some(log), change::Kind::Promote(node)) if !log.has_voter(*node) => {
+                let sentence = format!("node {node} is a voter, and the event log has not taken it in yet");
+                Err(RequestError::Membership { code: "NOT_CAUGHT_UP", sentence })
+            }
+            (Some(log), change::Kind::Remove(node)) => {
+                log.remove_member(*node, deadline).await;
+                Ok(changed)
+            }
+            _ => Ok(changed), // Nothing that the event log has to follow now.
+        }
+    }
+}
+
+async fn carry_out(handle: &Handle, kind: &change::Kind, deadline: Instant) -> Result<u64> {
+    match kind {
+        change::Kind::AddLearner(peer_addr) => {
+            let member = handle.discover(peer_addr, Instant::now() + PEER_QUESTION_MAX).await?;
+            let node = member.id;
+            handle.add_learner(member, deadline).await?;
+            tracing::info!(node, %peer_addr, "learner added");
+            Ok(node)
+        }
+        change::Kind::Promote(node) => {
+            handle.promote(*node, deadline).await?;
+            tracing::info!(node, "learner promoted");
+            Ok(*node)
+        }
+        change::Kind::Remove(node) => {
+            handle.remove(*node, deadline).await?;
+            tracing::info!(node, "member removed");
+            Ok(*node)
+        }
+        change::Kind::Transfer(to) => {
+            let to = (*to != 0).then_some(*to);
+            let leader = handle.transfer_leader(to, deadline).await?;
+            tracing::info!(leader, "leadership transferred");
+            Ok(leader)
+        }
+    }
+}

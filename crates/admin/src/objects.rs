@@ -1,0 +1,58 @@
+//! Commands and single objects: what the operations of all kinds are built on.
+
+use tidegate_model::{Command, Object, ObjectRef, RequestId};
+use tidegate_proto::types::v1 as types;
+use tidegate_replica::{RequestError, Result, Write, codec};
+
+use crate::access::{Action, Admin, Backends};
+use crate::caller::Caller;
+use crate::fields::id;
+
+impl Admin {
+    /// Executes a command. An empty `request_id` is generated; a repeated one returns the first result.
+    pub async fn execute(&self, caller: &Caller, request_id: &str, command: Command) -> Result<types::Outcome> {
+        let (node, write) = self.prepare(caller, request_id, command)?;
+        node.events.clear_evidence(&write).await?;
+        node.replica.write(write).await
+    }
+
+    /// Executes a command, or with `is_dry_run` only returns the result that it would have now.
+    pub async fn submit(&self, caller: &Caller, request_id: &str, command: Command, is_dry_run: bool) -> Result<types::Outcome> {
+        if !is_dry_run {
+            return self.execute(caller, request_id, command).await;
+        }
+        let (node, write) = self.prepare(caller, request_id, command)?;
+        node.replica.dry_run(write).await
+    }
+
+    /// Reads one object, with the config version of the read.
+    pub async fn get(&self, caller: &Caller, reference: &ObjectRef, consistency: i32) -> Result<(Object, u64)> {
+        let published = self.authorize(caller, Action::ReadCatalog)?.replica.read(consistency).await?;
+        let object = published.state.catalog().get(reference).ok_or_else(|| RequestError::not_found(reference))?;
+        Ok((object, published.state.config_version()))
+    }
+
+    /// Creates or updates one object. Returns its own outcome and that of the command.
+    pub(crate) async fn put(
+        &self,
+        caller: &Caller,
+        document: types::Document,
+        request_id: &str,
+    ) -> Result<(types::ObjectOutcome, types::Outcome)> {
+        let documents = codec::documents_in(vec![document])?;
+        let reference = documents.first().map(|document| (&document.spec.reference(&caller.principal)).into());
+        let outcome = self.execute(caller, request_id, Command::Apply(documents)).await?;
+        let own = outcome.objects.iter().find(|object| object.object == reference).or(outcome.objects.first());
+        Ok((own.cloned().unwrap_or_default(), outcome))
+    }
+
+    fn prepare(&self, caller: &Caller, request_id: &str, command: Command) -> Result<(&Backends, Write)> {
+        let node = self.authorize(caller, Action::Execute(&command))?;
+        let request_id = if request_id.is_empty() {
+            node.replica.generate_request_id()
+        } else {
+            id("request_id", request_id, RequestId::new)?
+        };
+        Ok((node, Write { principal: caller.principal.clone(), auth_epoch: caller.auth_epoch, request_id, command }))
+    }
+}

@@ -1,0 +1,111 @@
+//! Lists in bounded pages, in the order of the catalog's keys.
+//!
+//! A page token is the name of the last object seen, so that a page can be fetched from any node and after any change.
+
+use prost::Message;
+use tidegate_model::{BundleId, Catalog, CohortId, Object, ObjectKind, ObjectRef, ProductId};
+use tidegate_proto::types::v1 as types;
+use tidegate_replica::limits::PAGE_BYTES_MAX;
+use tidegate_replica::{Replica, RequestError, Result, codec};
+
+use crate::fields::{id, page_size};
+
+/// Which objects of a kind.
+#[derive(Clone, Debug, Default)]
+pub struct Filter {
+    product: Option<ProductId>,
+    cohort: Option<CohortId>,
+    bundle: Option<BundleId>,
+}
+
+impl Filter {
+    /// Those of a product, if one is named.
+    ///
+    /// # Errors
+    /// It is no id.
+    pub fn of_product(product: Option<&str>) -> Result<Self> {
+        let product = product.map(|text| id("product", text, ProductId::new)).transpose()?;
+        Ok(Self { product, ..Self::default() })
+    }
+
+    /// Of those, the ones of a cohort, if one is named.
+    ///
+    /// # Errors
+    /// It is no id.
+    pub fn of_cohort(self, cohort: Option<&str>) -> Result<Self> {
+        let cohort = cohort.map(|text| id("cohort", text, CohortId::new)).transpose()?;
+        Ok(Self { cohort, ..self })
+    }
+
+    /// Evidence for a bundle, if one is named.
+    ///
+    /// # Errors
+    /// It is no id.
+    pub fn of_bundle(bundle: Option<&str>) -> Result<Self> {
+        let bundle = bundle.map(|text| id("bundle", text, BundleId::new)).transpose()?;
+        Ok(Self { bundle, ..Self::default() })
+    }
+
+    /// Whether the object is one of those.
+    #[must_use]
+    pub fn admits(&self, catalog: &Catalog, object: &Object) -> bool {
+        let product = || catalog.product_of(object);
+        if self.product.is_some() && product() != self.product {
+            return false;
+        }
+        let is_in_cohort = |wanted: &CohortId| match object {
+            Object::Release(release) => release.body.cohort == *wanted,
+            Object::Device(device) => device.body.cohort.as_ref() == Some(wanted),
+            _ => true, // Kinds without a cohort are not narrowed by one.
+        };
+        let is_of_bundle = |wanted: &BundleId| match object {
+            Object::Attestation(attestation) => attestation.body.bundle == *wanted,
+            _ => true, // Likewise.
+        };
+        self.cohort.as_ref().is_none_or(is_in_cohort) && self.bundle.as_ref().is_none_or(is_of_bundle)
+    }
+}
+
+/// One page of a kind, the token of the next page, and the config version of the read.
+pub(crate) async fn list_page(
+    replica: &Replica,
+    kind: ObjectKind,
+    filter: &Filter,
+    size: u32,
+    token: &str,
+    consistency: i32,
+) -> Result<(Vec<types::Object>, String, u64)> {
+    let last = token_in(kind, token)?;
+    let published = replica.read(consistency).await?;
+    let (catalog, count_max) = (published.state.catalog(), page_size(size));
+    let (mut objects, mut bytes, mut next) = (Vec::new(), 0, String::new());
+    let mut last_shown: Option<ObjectRef> = None;
+    for object in catalog.objects_after(kind, last.as_ref()).filter(|object| filter.admits(catalog, object)) {
+        let shown = codec::object_out(&object);
+        let size = shown.encoded_len();
+        if objects.len() == count_max || (bytes + size > PAGE_BYTES_MAX && !objects.is_empty()) {
+            next = last_shown.as_ref().map(token_out).unwrap_or_default();
+            break;
+        }
+        bytes += size;
+        last_shown = Some(object.reference());
+        objects.push(shown);
+    }
+    Ok((objects, next, published.state.config_version()))
+}
+
+fn token_out(reference: &ObjectRef) -> String {
+    hex::encode(codec::reference_out(reference).encode_to_vec())
+}
+
+fn token_in(kind: ObjectKind, token: &str) -> Result<Option<ObjectRef>> {
+    if token.is_empty() {
+        return Ok(None);
+    }
+    let broken =
+        || RequestError::field("page_token", token.chars().take(64).collect::<String>(), "must come from an answer of this list");
+    let bytes = hex::decode(token).map_err(|_| broken())?;
+    let reference = types::ObjectRef::decode(&bytes[..]).map_err(|_| broken())?;
+    let reference = ObjectRef::try_from(reference).map_err(|_| broken())?;
+    if reference.kind() == kind { Ok(Some(reference)) } else { Err(broken()) }
+}

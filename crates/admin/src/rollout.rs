@@ -1,0 +1,119 @@
+//! Policies, the moves of a lifecycle, and where a rollout stands.
+
+use tidegate_machine::lifecycle;
+use tidegate_model::{Command, Object, ObjectRef, Policy, Ppm, ReleaseId, RolloutState, Timestamp, Transition, Verb};
+use tidegate_proto::admin::v1 as admin;
+use tidegate_proto::types::v1 as types;
+use tidegate_replica::{Published, RequestError, Result, codec};
+
+use crate::access::{Action, Admin, Backends};
+use crate::caller::Caller;
+use crate::fields::{id, must};
+
+impl Admin {
+    /// Publishes, pauses, resumes or otherwise moves a rollout.
+    pub async fn transition_rollout_state(
+        &self,
+        caller: &Caller,
+        request: admin::TransitionRolloutStateRequest,
+    ) -> Result<admin::TransitionRolloutStateResponse> {
+        let node = self.authorize(caller, Action::WriteCatalog)?;
+        let transition = Transition::try_from(must("transition", request.transition)?).map_err(codec::malformed)?;
+        let reference = codec::reference_out(&ObjectRef::Release(transition.release.clone()));
+        let release = transition.release.clone();
+        let (is_pause, action) = (transition.verb == Verb::Pause, lifecycle::Action::of(&transition.verb));
+        let command = Command::Transition(transition);
+        let mut outcome = self.execute(caller, &request.request_id, command).await?;
+        if is_pause {
+            outcome.warnings.extend(node.copies_paused(&release));
+        }
+        let own = outcome.objects.iter().find(|object| object.object.as_ref() == Some(&reference));
+        Ok(admin::TransitionRolloutStateResponse {
+            version: own.map_or(0, |object| object.version),
+            config_version: outcome.config_version,
+            state: node.state_after(&release, action).into(),
+            objects: outcome.objects,
+            warnings: outcome.warnings,
+        })
+    }
+
+    /// The state and progress of a rollout.
+    pub async fn get_rollout_status(
+        &self,
+        caller: &Caller,
+        request: admin::GetRolloutStatusRequest,
+    ) -> Result<admin::GetRolloutStatusResponse> {
+        let node = self.authorize(caller, Action::ReadCatalog)?;
+        let release = id("release", &request.release, ReleaseId::new)?;
+        let published = node.replica.read(request.consistency).await?;
+        let now = node.replica.decision_time();
+        let mut status = status(&published, &release, now)?;
+        status.progress = node.events.progress(&release).await;
+        Ok(status)
+    }
+}
+
+impl Backends {
+    /// A pause stops what the release was handed on as, which nothing else in the answer says.
+    fn copies_paused(&self, release: &ReleaseId) -> Option<types::Warning> {
+        let copies = tidegate_eligibility::copies(self.replica.snapshots.load().state.catalog(), release);
+        let names: Vec<_> = copies.iter().map(ToString::to_string).collect();
+        (!names.is_empty()).then(|| types::Warning {
+            code: "COPIES_PAUSED".to_owned(),
+            object: Some(codec::reference_out(&ObjectRef::Release(release.clone()))),
+            message: format!("its copies are not offered either until it is resumed: {}", names.join(", ")),
+        })
+    }
+
+    /// The lifecycle state that a transition led to: the rollout may have moved on since, and a repeated request hears the same
+    /// again. What leaves the state alone says the one that this node shows; a release that is gone has none.
+    fn state_after(&self, release: &ReleaseId, action: lifecycle::Action) -> types::RolloutState {
+        if let Some(state) = lifecycle::state_after(action) {
+            return state_out(state);
+        }
+        if action == lifecycle::Action::Discard {
+            return types::RolloutState::Unspecified;
+        }
+        let published = self.replica.snapshots.load();
+        let release = published.state.catalog().releases().get(release);
+        release.map_or(types::RolloutState::Unspecified, |stored| state_out(stored.body.rollout.state))
+    }
+}
+
+fn state_out(state: RolloutState) -> types::RolloutState {
+    match state {
+        RolloutState::Draft => types::RolloutState::Draft,
+        RolloutState::Active => types::RolloutState::Active,
+        RolloutState::Paused => types::RolloutState::Paused,
+        RolloutState::RolledBack => types::RolloutState::RolledBack,
+        RolloutState::Completed => types::RolloutState::Completed,
+    }
+}
+
+fn status(published: &Published, release: &ReleaseId, now: Timestamp) -> Result<admin::GetRolloutStatusResponse> {
+    let catalog = published.state.catalog();
+    let reference = ObjectRef::Release(release.clone());
+    let Some(stored) = catalog.releases().get(release) else {
+        return Err(RequestError::not_found(&reference));
+    };
+    let own_policy = catalog.policies().get(release).cloned();
+    let policy = own_policy.as_ref().map_or_else(|| Policy::implicit(release.clone()), |stored| stored.body.clone());
+    let body = &stored.body;
+    let index = usize::try_from(body.rollout.stage_index).unwrap_or(usize::MAX);
+    let stage = policy.stages.get(index);
+    let exposure = stage.map(|stage| &stage.exposure);
+    let is_running = body.rollout.state == RolloutState::Active;
+    Ok(admin::GetRolloutStatusResponse {
+        release: Some(codec::object_out(&Object::Release(stored.clone()))),
+        policy: own_policy.map(|policy| codec::object_out(&Object::Policy(policy))),
+        sub_status: tidegate_machine::sub_status(body, now).map_or("", |status| status.as_str()).to_owned(),
+        stage: stage.map_or_else(String::new, |stage| stage.name.clone()),
+        stage_count: u32::try_from(policy.stages.len()).unwrap_or(u32::MAX),
+        share_ppm: exposure.filter(|_| is_running).and_then(|exposure| body.share(exposure, now)).map(Ppm::get),
+        next_change_at_ms: exposure.and_then(|exposure| body.next_step_at(exposure, now)).map(Timestamp::as_millis),
+        is_latest: body.linked && body.next.is_none(),
+        config_version: published.state.config_version(),
+        as_of_ms: now.as_millis(),
+        progress: None,
+    })
+}

@@ -1,0 +1,147 @@
+//! This node as the origin of what edges follow and programs fetch; what is said to them is in `tidegate-distribution`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidegate_distribution::{Batch, FollowError, Origin, Scope, StampedCatalog, Stop};
+use tidegate_eligibility::Stamp;
+use tidegate_events::Events;
+use tidegate_gateway::{DeviceToken, Gateway};
+use tidegate_payloads::Payloads;
+use tidegate_platform::Spawner;
+use tidegate_proto::edge::v1::{
+    FetchPieceListRequest, FetchPieceListResponse, FetchPieceRequest, FetchPieceResponse, RelayRequest, RelayResponse,
+    ReportRequest, ReportResponse,
+};
+use tidegate_replica::{ErrorClass, Replica, RequestError, Result};
+use tokio::sync::{OwnedSemaphorePermit, watch};
+use tonic::Status;
+
+use crate::status::to_status;
+
+/// The catalogs of this node, one after the other.
+pub struct EdgeOrigin {
+    replica: Arc<Replica>,
+    events: Arc<Events>,
+    payloads: Arc<Payloads>,
+    scope: Scope,
+    /// A member of the cluster holds every stop that it knows of.
+    stops: watch::Sender<Arc<[Stop]>>,
+    closing: watch::Receiver<bool>,
+    /// Answers devices that ask by way of an edge.
+    gateway: Gateway,
+}
+
+impl EdgeOrigin {
+    /// Those of this node, until `closing` turns true.
+    #[must_use]
+    pub fn new(
+        replica: Arc<Replica>,
+        events: Arc<Events>,
+        payloads: Arc<Payloads>,
+        gateway: Gateway,
+        closing: watch::Receiver<bool>,
+    ) -> Self {
+        Self { replica, events, payloads, scope: Scope::default(), stops: watch::Sender::new(Arc::new([])), closing, gateway }
+    }
+}
+
+impl Origin for EdgeOrigin {
+    fn cluster_id(&self) -> u128 {
+        self.replica.config.cluster_id
+    }
+
+    fn scope(&self) -> &Scope {
+        &self.scope
+    }
+
+    fn present(&self) -> Result<StampedCatalog, FollowError> {
+        let published = self.replica.read_local().map_err(refused)?;
+        let state = &published.state;
+        let stamp = Stamp { config_version: state.config_version(), epoch: state.epoch(), applied_index: state.applied_index() };
+        Ok(StampedCatalog { stamp, catalog: state.catalog().clone(), roots: published.roots.clone() })
+    }
+
+    fn recent(&self, config_version: u64) -> Option<Vec<Batch>> {
+        self.replica.snapshots.recent_since(config_version)
+    }
+
+    async fn since(&self, config_version: u64) -> Result<Vec<Batch>, FollowError> {
+        self.replica.changes.since(config_version).await.map_err(refused)
+    }
+
+    fn versions(&self) -> watch::Receiver<(u64, u64)> {
+        self.replica.snapshots.versions()
+    }
+
+    fn stops(&self) -> watch::Receiver<Arc<[Stop]>> {
+        self.stops.subscribe()
+    }
+
+    fn closing(&self) -> watch::Receiver<bool> {
+        self.closing.clone()
+    }
+
+    fn staleness(&self) -> Option<Duration> {
+        self.replica.staleness()
+    }
+
+    fn decision_time_ms(&self) -> i64 {
+        self.replica.decision_time().as_millis()
+    }
+
+    async fn report(&self, report: ReportRequest) -> Result<ReportResponse, Status> {
+        let ReportRequest { events, sightings, authorizations } = report;
+        self.events.record_device_sightings(sightings).await;
+        if events.is_empty() {
+            return Ok(ReportResponse::default());
+        }
+        let mut tokens: Vec<DeviceToken> = authorizations.iter().map(|authorization| DeviceToken::new(authorization)).collect();
+        // Older edges forward no tokens.
+        tokens.resize(events.len(), DeviceToken::default());
+        Ok(self.events.record_device_events(events, |index| &tokens[index]).await.map_err(to_status)?.into())
+    }
+
+    async fn relay(&self, request: RelayRequest) -> Result<RelayResponse, Status> {
+        Ok(self.gateway.answer_relayed(request.into()).await.into())
+    }
+
+    async fn piece_list(&self, request: FetchPieceListRequest) -> Result<FetchPieceListResponse, Status> {
+        let list = self.payloads.served_payload(&request.sha256).await.map_err(to_status)?;
+        Ok(FetchPieceListResponse { size: list.size(), piece_bytes: list.piece_bytes(), pieces: list.ids().into() })
+    }
+
+    async fn piece(&self, request: FetchPieceRequest) -> Result<FetchPieceResponse, Status> {
+        Ok(FetchPieceResponse { data: self.payloads.piece_for_edge(&request).await.map_err(to_status)? })
+    }
+
+    fn slot(&self) -> Result<OwnedSemaphorePermit, FollowError> {
+        self.replica.watcher_slot().map_err(refused)
+    }
+
+    fn spawner(&self) -> &dyn Spawner {
+        self.replica.platform.spawner.as_ref()
+    }
+
+    fn status(&self, refused: FollowError) -> Status {
+        let message = refused.to_string();
+        to_status(match refused {
+            FollowError::NotReady => self.replica.not_ready_error(),
+            FollowError::Behind { .. } => RequestError::NotServing { why: message },
+            FollowError::Busy => RequestError::Busy,
+            FollowError::Gone { from, floor } => RequestError::Compacted { from, floor },
+            FollowError::Field { field, value, rule } => RequestError::field(field, value, rule),
+            FollowError::Other { code, .. } => RequestError::Relayed { code, message, class: ErrorClass::Internal },
+        })
+    }
+}
+
+/// What a door of this node means to a follower.
+fn refused(error: RequestError) -> FollowError {
+    match error {
+        RequestError::NotReady | RequestError::NotServing { .. } => FollowError::NotReady,
+        RequestError::Busy => FollowError::Busy,
+        RequestError::Compacted { from, floor } => FollowError::Gone { from, floor },
+        other => FollowError::Other { code: other.code().to_owned(), message: other.to_string() },
+    }
+}

@@ -1,0 +1,6 @@
+//! Every limit of this crate, with what happens when it is reached.
+
+/// Largest message that the admin listener reads; a larger one is refused.
+pub const ADMIN_MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Largest message of an upload; a larger one is refused.
+pub const UPLOAD_MESSAGE_BYTES_MAX: usize = tidegate_payloads::limits::PIECE_BYTES as usize + 64 * 1024;

@@ -1,0 +1,56 @@
+//! Keeps the evidence in step with commands: an operator can clear a device's failures.
+
+use tidegate_machine::State;
+use tidegate_machine::settings::EVENT_LOG;
+use tidegate_model::{Catalog, CatalogChange, Command, DeviceKey, Release, Transition, Verb};
+use tidegate_proto::peer::v1::Evidence;
+use tidegate_proto::storage::v1::Clearance;
+use tidegate_replica::{ApplyObserver, RequestError, Result, Write};
+
+use crate::events::Events;
+use crate::records::Records;
+
+impl Events {
+    /// Removes from the evidence what `write` clears. This must succeed before the write, or the controller would hold the device again.
+    pub async fn clear_evidence(&self, write: &Write) -> Result<()> {
+        let mut clearances = Vec::new();
+        for_each_cleared(&write.command, self.replica.snapshots.peek().state.catalog(), &mut |release, device| {
+            let (product, bundle) = (release.product.to_string(), release.bundle.to_string());
+            clearances.push(Clearance { product, device: device.to_string(), bundle });
+        });
+        if clearances.is_empty() || !self.uses_log() {
+            return Ok(());
+        }
+        match self.replica.dry_run(write.clone()).await {
+            // The write gets the same rejection, or its remembered result.
+            Err(RequestError::Rejected(_)) => return Ok(()),
+            result => result?,
+        };
+        if self.replica.whole().await?.state.requests().get(&write.principal, &write.request_id).is_none() {
+            self.take_in(Evidence { clearances, ..Evidence::default() }).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Maintains the in-memory evidence. The event log depends on nothing but its own entries.
+impl ApplyObserver for Records {
+    fn applied(&self, state: &State, command: &Command, changes: &[CatalogChange]) {
+        if state.settings().cluster_version < EVENT_LOG {
+            self.learn(changes, state.log_time());
+            for_each_cleared(command, state.catalog(), &mut |release, device| {
+                self.clear(&release.product, device, &release.bundle)
+            });
+        }
+    }
+}
+
+fn for_each_cleared(command: &Command, catalog: &Catalog, visit: &mut impl FnMut(&Release, &DeviceKey)) {
+    if let Command::Batch(commands) = command {
+        commands.iter().for_each(|command| for_each_cleared(command, catalog, visit));
+    } else if let Command::Transition(Transition { release, verb: Verb::Clear { device }, .. }) = command
+        && let Some(stored) = catalog.releases().get(release)
+    {
+        visit(&stored.body, device);
+    }
+}

@@ -1,0 +1,435 @@
+//! Entries and snapshot records of the event log as bytes, and back. What cannot be read is named; nothing is guessed or skipped.
+
+use std::io;
+
+use bytes::Bytes;
+use prost::Message as _;
+use tidegate_consensus::{Frozen, InstallError};
+use tidegate_controller::health::rows::{CodeRow, HealthRow, Moment, Outcome, SeenRow, Trial};
+use tidegate_controller::{Attribution, Ending, Event, Finished, Health, Sighting, Troubles, VersionChange};
+use tidegate_model::{BundleId, CohortId, DeviceKey, Invalid, Outcomes, ProductId, ReleaseId, Timestamp};
+use tidegate_proto::device::v1::InstallEventKind;
+use tidegate_proto::storage::v1 as storage;
+use tidegate_proto::storage::v1::event_state_record::Kind;
+use tidegate_replica::Result;
+
+use crate::convert::read_event;
+use crate::limits::EVENT_IDS_PER_RECORD;
+use crate::records::WebhookStates;
+use crate::registers::Registers;
+
+/// Layout of the entries and records that this build writes, and the newest that it reads.
+const FORMAT: u32 = 1;
+
+/// An entry as it is applied.
+pub(crate) struct Entry {
+    pub(crate) at: Timestamp,
+    pub(crate) events: Vec<(Event, Option<Attribution>)>,
+    pub(crate) sightings: Vec<Sighting>,
+    pub(crate) clearances: Vec<(ProductId, DeviceKey, BundleId)>,
+    pub(crate) finished: Vec<Finished>,
+    pub(crate) webhooks: Vec<storage::WebhookState>,
+    pub(crate) registers: Vec<storage::RegisterWrite>,
+}
+
+/// The number and age of a layout, in the entry that is being made.
+pub(crate) fn entry_of(at: Timestamp) -> storage::EventLogEntry {
+    storage::EventLogEntry {
+        format: FORMAT,
+        min_reader: FORMAT,
+        proposed_at_ms: at.as_millis(),
+        ..storage::EventLogEntry::default()
+    }
+}
+
+fn readable(format: u32, min_reader: u32) -> Result<(), String> {
+    if format == 0 || min_reader > FORMAT {
+        return Err(format!("format {format} asks for a reader of {min_reader}, this build reads {FORMAT}"));
+    }
+    Ok(())
+}
+
+fn wrong(invalid: Invalid) -> String {
+    invalid.to_string()
+}
+
+/// Reads an entry.
+pub(crate) fn entry_in(payload: &[u8]) -> Result<Entry, String> {
+    let entry = storage::EventLogEntry::decode(payload).map_err(|error| error.to_string())?;
+    readable(entry.format, entry.min_reader)?;
+    let at = Timestamp::from_millis(entry.proposed_at_ms);
+    let attributions = entry.attributions.into_iter().map(attribution_in).collect::<Result<Vec<_>, String>>()?;
+    let event = |taken_in: storage::TakenInEvent| {
+        let event = read_event(taken_in.event.ok_or("an event is missing")?, at).map_err(wrong)?;
+        let about = match usize::try_from(taken_in.about).unwrap_or(usize::MAX).checked_sub(1) {
+            None => None,
+            Some(number) => Some(attributions.get(number).cloned().ok_or("an attribution is missing")?),
+        };
+        Ok((event, about))
+    };
+    Ok(Entry {
+        at,
+        events: entry.events.into_iter().map(event).collect::<Result<_, String>>()?,
+        sightings: entry.sightings.into_iter().map(sighting_in).collect::<Result<_, String>>()?,
+        clearances: entry.clearances.iter().map(clearance_in).collect::<Result<_, String>>()?,
+        finished: entry.finished.iter().map(finished_in).collect::<Result<_, String>>()?,
+        webhooks: entry.webhooks,
+        registers: entry.registers,
+    })
+}
+
+pub(crate) fn attribution_out(about: &Attribution) -> storage::Attribution {
+    let Attribution { release, cohort, bundle, stage } = about;
+    storage::Attribution { release: release.to_string(), cohort: cohort.to_string(), bundle: bundle.to_string(), stage: *stage }
+}
+
+fn attribution_in(about: storage::Attribution) -> Result<Attribution, String> {
+    Ok(Attribution {
+        release: ReleaseId::new(&about.release).map_err(wrong)?,
+        cohort: CohortId::new(&about.cohort).map_err(wrong)?,
+        bundle: BundleId::new(&about.bundle).map_err(wrong)?,
+        stage: about.stage,
+    })
+}
+
+pub(crate) fn sighting_out(sighting: Sighting) -> storage::SeenDevice {
+    seen_out(SeenRow {
+        product: sighting.product,
+        device: sighting.device,
+        at: Timestamp::from_millis(0),
+        attributes: sighting.attributes.into_iter().collect(),
+        tags: sighting.tags,
+        runs: sighting.runs,
+        offered: sighting.offered,
+    })
+}
+
+fn sighting_in(seen: storage::SeenDevice) -> Result<Sighting, String> {
+    let SeenRow { product, device, attributes, tags, runs, offered, .. } = seen_in(seen)?;
+    Ok(Sighting { product, device, attributes: attributes.into_iter().collect(), tags, runs, offered })
+}
+
+fn clearance_in(clearance: &storage::Clearance) -> Result<(ProductId, DeviceKey, BundleId), String> {
+    Ok((
+        ProductId::new(&clearance.product).map_err(wrong)?,
+        DeviceKey::new(&clearance.device).map_err(wrong)?,
+        BundleId::new(&clearance.bundle).map_err(wrong)?,
+    ))
+}
+
+pub(crate) fn finished_out(finished: &Finished) -> storage::FinishedRelease {
+    storage::FinishedRelease { release: finished.release.to_string(), is_deleted: finished.is_deleted }
+}
+
+fn finished_in(finished: &storage::FinishedRelease) -> Result<Finished, String> {
+    Ok(Finished { release: ReleaseId::new(&finished.release).map_err(wrong)?, is_deleted: finished.is_deleted })
+}
+
+/// The evidence frozen at one entry; shares everything with the living one.
+pub(crate) struct FrozenEvents {
+    pub(crate) health: Health,
+    pub(crate) webhooks: WebhookStates,
+    pub(crate) registers: Registers,
+    pub(crate) log_time: Timestamp,
+    pub(crate) cluster_id: u128,
+    pub(crate) epoch: u64,
+}
+
+impl Frozen for FrozenEvents {
+    fn write(&self, sink: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()> {
+        let mut write = |kind: Kind| sink(&storage::EventStateRecord { kind: Some(kind) }.encode_to_vec());
+        let mut ids = Vec::new();
+        for row in self.health.rows() {
+            if let HealthRow::Id(id) = row {
+                ids.extend_from_slice(&id);
+                if ids.len() >= EVENT_IDS_PER_RECORD * id.len() {
+                    write(Kind::Ids(storage::EventIds { ids: std::mem::take(&mut ids).into() }))?;
+                }
+                continue;
+            }
+            write(self.row_out(row))?;
+        }
+        self.webhooks.values().try_for_each(|state| write(Kind::Webhook(state.clone())))?;
+        self.registers.rows().try_for_each(|register| write(Kind::Register(register)))?;
+        if ids.is_empty() { Ok(()) } else { write(Kind::Ids(storage::EventIds { ids: ids.into() })) }
+    }
+}
+
+impl FrozenEvents {
+    fn row_out(&self, row: HealthRow) -> Kind {
+        match row {
+            HealthRow::Arrivals(arrivals) => Kind::Meta(storage::EventStateMeta {
+                format: FORMAT,
+                min_reader: FORMAT,
+                cluster_id: Bytes::copy_from_slice(&self.cluster_id.to_be_bytes()),
+                epoch: self.epoch,
+                log_time_ms: self.log_time.as_millis(),
+                arrivals,
+            }),
+            HealthRow::Id(id) => Kind::Ids(storage::EventIds { ids: Bytes::copy_from_slice(&id) }),
+            HealthRow::Seen(seen) => Kind::Seen(seen_out(seen)),
+            HealthRow::RollBack(product, bundle, device) => Kind::RollBack(storage::RollBack {
+                product: product.to_string(),
+                bundle: bundle.to_string(),
+                device: device.to_string(),
+            }),
+            HealthRow::Release(release, product, bundle) => Kind::Release(storage::AttemptedRelease {
+                release: release.to_string(),
+                product: product.to_string(),
+                bundle: bundle.to_string(),
+            }),
+            HealthRow::Code(release, row) => Kind::Code(code_out(&release, row)),
+            HealthRow::Trial(release, device, trial) => Kind::Attempt(attempt_out(&release, &device, trial)),
+            HealthRow::Troubles(release, troubles) => {
+                let (hours, millionths) = troubles.hours.into_iter().unzip();
+                Kind::Troubles(storage::ReleaseTroubles {
+                    release: release.to_string(),
+                    crashes: troubles.crashes,
+                    restarts: troubles.restarts,
+                    run_minutes: troubles.run_minutes,
+                    compared: troubles.compared,
+                    hours,
+                    millionths,
+                })
+            }
+            HealthRow::Forgotten(release, stage, counted) => Kind::Forgotten(storage::ForgottenAttempts {
+                release: release.to_string(),
+                stage,
+                attempted: counted.attempted,
+                succeeded: counted.succeeded,
+                failed: counted.failed,
+                rolled_back: counted.rolled_back,
+                running: counted.running,
+            }),
+            HealthRow::Version(change) => Kind::Version(storage::VersionDevices {
+                product: change.product.to_string(),
+                release: text(change.runs.as_ref()),
+                hour: change.hour,
+                devices: change.devices,
+            }),
+        }
+    }
+}
+
+/// What a snapshot holds.
+pub(crate) struct Installed {
+    pub(crate) health: Health,
+    pub(crate) webhooks: WebhookStates,
+    pub(crate) registers: Registers,
+    pub(crate) log_time: Timestamp,
+}
+
+/// Reads what [`FrozenEvents`] wrote, of the cluster `cluster_id`.
+pub(crate) fn read_events(
+    records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>,
+    cluster_id: u128,
+) -> Result<Installed, InstallError> {
+    let (mut health, mut webhooks, mut log_time) = (Health::new(), WebhookStates::new(), None);
+    let mut registers = Registers::default();
+    for (number, record) in (0_u64..).zip(records) {
+        let record = record.map_err(InstallError::Read)?;
+        let broken = |reason: String| InstallError::Record { number, reason };
+        let record = storage::EventStateRecord::decode(&record[..]).map_err(|error| broken(error.to_string()))?;
+        let kind = record.kind.ok_or_else(|| broken("record of a kind that this build does not know".to_owned()))?;
+        if let Kind::Meta(meta) = &kind {
+            log_time = Some(meta_in(meta, cluster_id).map_err(broken)?);
+        } else if log_time.is_none() {
+            return Err(broken("no meta record came before it".to_owned()));
+        }
+        match kind {
+            Kind::Webhook(state) => drop(webhooks.insert(state.id.clone(), state)),
+            Kind::Register(register) => registers.restore(register),
+            evidence => {
+                rows_in(evidence).and_then(|rows| rows.into_iter().try_for_each(|row| health.restore(row))).map_err(broken)?
+            }
+        }
+    }
+    let log_time = log_time.ok_or_else(|| InstallError::State { reason: "there is no meta record".to_owned() })?;
+    Ok(Installed { health, webhooks, registers, log_time })
+}
+
+fn meta_in(meta: &storage::EventStateMeta, cluster_id: u128) -> Result<Timestamp, String> {
+    readable(meta.format, meta.min_reader)?;
+    if meta.cluster_id[..] != cluster_id.to_be_bytes() {
+        return Err("state of another cluster".to_owned());
+    }
+    Ok(Timestamp::from_millis(meta.log_time_ms))
+}
+
+fn rows_in(kind: Kind) -> Result<Vec<HealthRow>, String> {
+    Ok(vec![match kind {
+        // It is no evidence.
+        Kind::Webhook(_) | Kind::Register(_) => return Ok(Vec::new()),
+        Kind::Meta(meta) => HealthRow::Arrivals(meta.arrivals),
+        Kind::Ids(ids) => {
+            let (whole, rest) = ids.ids.as_chunks::<16>();
+            if !rest.is_empty() {
+                return Err(format!("ids of {} bytes must have 16 bytes each", ids.ids.len()));
+            }
+            return Ok(whole.iter().map(|id| HealthRow::Id(*id)).collect());
+        }
+        Kind::Seen(seen) => HealthRow::Seen(seen_in(seen)?),
+        Kind::RollBack(row) => {
+            let product = ProductId::new(&row.product).map_err(wrong)?;
+            HealthRow::RollBack(product, BundleId::new(&row.bundle).map_err(wrong)?, device_in(&row.device)?)
+        }
+        Kind::Release(row) => {
+            let release = ReleaseId::new(&row.release).map_err(wrong)?;
+            let product = ProductId::new(&row.product).map_err(wrong)?;
+            HealthRow::Release(release, product, BundleId::new(&row.bundle).map_err(wrong)?)
+        }
+        Kind::Code(code) => HealthRow::Code(ReleaseId::new(&code.release).map_err(wrong)?, code_in(code)?),
+        Kind::Attempt(attempt) => {
+            let (release, device) = (ReleaseId::new(&attempt.release).map_err(wrong)?, device_in(&attempt.device)?);
+            HealthRow::Trial(release, device, trial_in(attempt)?)
+        }
+        Kind::Troubles(told) => {
+            if told.hours.len() != told.millionths.len() {
+                return Err(format!("{} hours must have a number each, not {}", told.hours.len(), told.millionths.len()));
+            }
+            let release = ReleaseId::new(&told.release).map_err(wrong)?;
+            let storage::ReleaseTroubles { crashes, restarts, run_minutes, compared, hours, millionths, .. } = told;
+            let hours = hours.into_iter().zip(millionths).collect();
+            HealthRow::Troubles(release, Troubles { crashes, restarts, run_minutes, compared, hours })
+        }
+        Kind::Forgotten(forgotten) => {
+            let counted = Outcomes {
+                attempted: forgotten.attempted,
+                succeeded: forgotten.succeeded,
+                failed: forgotten.failed,
+                rolled_back: forgotten.rolled_back,
+                running: forgotten.running,
+                silent: 0,
+            };
+            HealthRow::Forgotten(ReleaseId::new(&forgotten.release).map_err(wrong)?, forgotten.stage, counted)
+        }
+        Kind::Version(version) => HealthRow::Version(VersionChange {
+            product: ProductId::new(&version.product).map_err(wrong)?,
+            runs: release_in(&version.release)?,
+            hour: version.hour,
+            devices: version.devices,
+        }),
+    }])
+}
+
+/// The text of a release; empty: none.
+fn text(release: Option<&ReleaseId>) -> String {
+    release.map(ReleaseId::to_string).unwrap_or_default()
+}
+
+/// A release, unless the text is empty.
+fn release_in(release: &str) -> Result<Option<ReleaseId>, String> {
+    Some(release).filter(|release| !release.is_empty()).map(ReleaseId::new).transpose().map_err(wrong)
+}
+
+fn device_in(device: &str) -> Result<DeviceKey, String> {
+    DeviceKey::new(device).map_err(wrong)
+}
+
+fn seen_out(seen: SeenRow) -> storage::SeenDevice {
+    let attributes = seen.attributes.into_iter().map(|(name, value)| storage::Fact { name, value });
+    storage::SeenDevice {
+        product: seen.product.to_string(),
+        device: seen.device.to_string(),
+        at_ms: seen.at.as_millis(),
+        attributes: attributes.collect(),
+        tags: seen.tags.into_iter().collect(),
+        runs: text(seen.runs.as_ref()),
+        offered: text(seen.offered.as_ref()),
+    }
+}
+
+fn seen_in(seen: storage::SeenDevice) -> Result<SeenRow, String> {
+    Ok(SeenRow {
+        product: ProductId::new(&seen.product).map_err(wrong)?,
+        device: device_in(&seen.device)?,
+        at: Timestamp::from_millis(seen.at_ms),
+        attributes: seen.attributes.into_iter().map(|fact| (fact.name, fact.value)).collect(),
+        tags: seen.tags.into_iter().collect(),
+        runs: release_in(&seen.runs)?,
+        offered: release_in(&seen.offered)?,
+    })
+}
+
+fn moment_out(moment: Moment) -> Option<storage::Moment> {
+    Some(storage::Moment { at_ms: moment.at.as_millis(), arrival: moment.arrival })
+}
+
+fn moment_in(moment: Option<storage::Moment>) -> Result<Moment, String> {
+    let moment = moment.ok_or("a moment is missing")?;
+    Ok(Moment { at: Timestamp::from_millis(moment.at_ms), arrival: moment.arrival })
+}
+
+fn code_out(release: &ReleaseId, row: CodeRow) -> storage::FailureCode {
+    let reporters = row
+        .reporters
+        .into_iter()
+        .map(|(stage, devices)| storage::Reporters { stage, devices: devices.iter().map(DeviceKey::to_string).collect() });
+    storage::FailureCode {
+        release: release.to_string(),
+        code: row.code,
+        count: row.count,
+        first: moment_out(row.first),
+        reporters: reporters.collect(),
+    }
+}
+
+fn code_in(code: storage::FailureCode) -> Result<CodeRow, String> {
+    let reporters = |told: storage::Reporters| {
+        let devices = told.devices.iter().map(|device| device_in(device)).collect::<Result<_, String>>()?;
+        Ok((told.stage, devices))
+    };
+    Ok(CodeRow {
+        code: code.code,
+        count: code.count,
+        first: moment_in(code.first)?,
+        reporters: code.reporters.into_iter().map(reporters).collect::<Result<_, String>>()?,
+    })
+}
+
+fn attempt_out(release: &ReleaseId, device: &DeviceKey, trial: Trial) -> storage::Attempt {
+    let outcome = |outcome: Outcome| storage::AttemptOutcome {
+        ending: match outcome.ending {
+            Ending::Succeeded => InstallEventKind::Succeeded,
+            Ending::Failed => InstallEventKind::Failed,
+            Ending::RolledBack => InstallEventKind::RolledBackLocally,
+        }
+        .into(),
+        at_ms: outcome.at.as_millis(),
+        taken_in: moment_out(outcome.taken_in),
+        stage: outcome.stage,
+    };
+    storage::Attempt {
+        release: release.to_string(),
+        device: device.to_string(),
+        first_in: trial.first_in,
+        attempted_in: trial.attempted_in,
+        outcomes: trial.outcomes.into_iter().map(outcome).collect(),
+        failures_ms: trial.failures.into_iter().map(Timestamp::as_millis).collect(),
+        heard_at_ms: trial.heard_at.map(Timestamp::as_millis),
+        before: text(trial.before.as_ref()),
+        is_downloading: trial.is_downloading,
+    }
+}
+
+fn trial_in(attempt: storage::Attempt) -> Result<Trial, String> {
+    let outcome = |outcome: storage::AttemptOutcome| {
+        let ending = match InstallEventKind::try_from(outcome.ending) {
+            Ok(InstallEventKind::Succeeded) => Ending::Succeeded,
+            Ok(InstallEventKind::Failed) => Ending::Failed,
+            Ok(InstallEventKind::RolledBackLocally) => Ending::RolledBack,
+            Ok(_) | Err(_) => return Err(format!("an attempt cannot end with {}", outcome.ending)),
+        };
+        let at = Timestamp::from_millis(outcome.at_ms);
+        Ok(Outcome { ending, at, taken_in: moment_in(outcome.taken_in)?, stage: outcome.stage })
+    };
+    Ok(Trial {
+        first_in: attempt.first_in,
+        attempted_in: attempt.attempted_in,
+        outcomes: attempt.outcomes.into_iter().map(outcome).collect::<Result<_, String>>()?,
+        failures: attempt.failures_ms.into_iter().map(Timestamp::from_millis).collect(),
+        heard_at: attempt.heard_at_ms.map(Timestamp::from_millis),
+        before: release_in(&attempt.before)?,
+        is_downloading: attempt.is_downloading,
+    })
+}

@@ -1,0 +1,171 @@
+//! Between wire and evidence. A malformed event refuses its batch; a malformed sighting says nothing and is left out.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use tidegate_controller::{CellProgress, Counts, Event, EventKind, Progress, Sighting, StageProgress, ToldRelease};
+use tidegate_gateway::event_rules;
+use tidegate_model::{BundleId, Catalog, CellState, DeviceKey, Invalid, ProductId, ReleaseId, Timestamp};
+use tidegate_proto::admin::v1 as admin;
+use tidegate_proto::device::v1 as device;
+use tidegate_proto::peer::v1 as wire;
+use tidegate_proto::storage::v1::DiscardedReports;
+use tidegate_replica::{RequestError, Result};
+
+/// Reads install events taken in at `at`.
+///
+/// # Errors
+/// [`RequestError::Invalid`], with the number of the first malformed one.
+pub(crate) fn events_in(events: Vec<device::InstallEvent>, at: Timestamp) -> Result<Vec<Event>> {
+    event_rules::check(&events)?;
+    events.into_iter().map(|event| read_event(event, at).map_err(RequestError::from)).collect()
+}
+
+/// Reads an event that was taken in at `at`, now or long ago: what it may hold was judged then.
+pub(crate) fn read_event(event: device::InstallEvent, at: Timestamp) -> Result<Event, Invalid> {
+    let invalid = |field: &'static str| move |invalid: Invalid| Invalid { field: field.to_owned(), ..invalid };
+    let no_kind =
+        |kind: i32| Invalid { field: "kind".to_owned(), value: kind.to_string(), rule: "must be a kind of event".to_owned() };
+    Ok(Event {
+        product: ProductId::new(&event.product).map_err(invalid("product"))?,
+        device: DeviceKey::new(&event.device).map_err(invalid("device"))?,
+        release: event.release.as_deref().map(ReleaseId::new).transpose().map_err(invalid("release"))?,
+        bundle: event.bundle.as_deref().map(BundleId::new).transpose().map_err(invalid("bundle"))?,
+        kind: kind_in(event.kind).ok_or_else(|| no_kind(event.kind))?,
+        at: event.at_ms.map_or(at, Timestamp::from_millis),
+        event_id: event.event_id,
+        version: event.version,
+        code: event.code,
+        message: event.message,
+        run_minutes: event.run_minutes,
+    })
+}
+
+/// The way back, for an event that a node has found out by itself.
+pub(crate) fn write_event(event: Event) -> device::InstallEvent {
+    device::InstallEvent {
+        event_id: event.event_id,
+        product: event.product.to_string(),
+        device: event.device.to_string(),
+        release: event.release.map(|release| release.to_string()),
+        bundle: event.bundle.map(|bundle| bundle.to_string()),
+        version: event.version,
+        kind: kind_out(event.kind).into(),
+        at_ms: Some(event.at.as_millis()),
+        code: event.code,
+        message: event.message,
+        run_minutes: event.run_minutes,
+    }
+}
+
+fn kind_out(kind: EventKind) -> device::InstallEventKind {
+    match kind {
+        EventKind::Offered => device::InstallEventKind::Offered,
+        EventKind::Downloading => device::InstallEventKind::Downloading,
+        EventKind::Installing => device::InstallEventKind::Installing,
+        EventKind::Rebooting => device::InstallEventKind::Rebooting,
+        EventKind::Succeeded => device::InstallEventKind::Succeeded,
+        EventKind::Failed => device::InstallEventKind::Failed,
+        EventKind::RolledBackLocally => device::InstallEventKind::RolledBackLocally,
+        EventKind::Deferred => device::InstallEventKind::Deferred,
+        EventKind::Running => device::InstallEventKind::Running,
+        EventKind::Crashed => device::InstallEventKind::Crashed,
+        EventKind::Restarted => device::InstallEventKind::Restarted,
+    }
+}
+
+fn kind_in(kind: i32) -> Option<EventKind> {
+    Some(match device::InstallEventKind::try_from(kind).ok()? {
+        device::InstallEventKind::Unspecified => return None,
+        device::InstallEventKind::Offered => EventKind::Offered,
+        device::InstallEventKind::Downloading => EventKind::Downloading,
+        device::InstallEventKind::Installing => EventKind::Installing,
+        device::InstallEventKind::Rebooting => EventKind::Rebooting,
+        device::InstallEventKind::Succeeded => EventKind::Succeeded,
+        device::InstallEventKind::Failed => EventKind::Failed,
+        device::InstallEventKind::RolledBackLocally => EventKind::RolledBackLocally,
+        device::InstallEventKind::Deferred => EventKind::Deferred,
+        device::InstallEventKind::Running => EventKind::Running,
+        device::InstallEventKind::Crashed => EventKind::Crashed,
+        device::InstallEventKind::Restarted => EventKind::Restarted,
+    })
+}
+
+/// Reads sightings; those with names that nothing can have are left out.
+pub(crate) fn sightings_in(sightings: Vec<wire::Sighting>, catalog: &Catalog) -> Vec<Sighting> {
+    // Most devices say the same few things, and a version is looked for in all releases.
+    let mut found: BTreeMap<_, Option<ReleaseId>> = BTreeMap::new();
+    let sighting = |sighting: wire::Sighting| {
+        let product = ProductId::new(&sighting.product).ok()?;
+        let wire::Sighting { release, bundle, version, .. } = &sighting;
+        let runs = match found.entry((product.clone(), release.clone(), bundle.clone(), version.clone())) {
+            Entry::Occupied(known) => known.get().clone(),
+            Entry::Vacant(new) => new.insert(ToldRelease { release, bundle, version }.find(catalog, &product)).clone(),
+        };
+        Some(Sighting {
+            product,
+            device: DeviceKey::new(&sighting.device).ok()?,
+            attributes: sighting.attributes,
+            tags: sighting.tags.into_iter().collect(),
+            runs,
+            offered: ReleaseId::new(&sighting.offered).ok(),
+        })
+    };
+    sightings.into_iter().filter_map(sighting).collect()
+}
+
+/// A rollout's progress as callers see it.
+pub(crate) fn progress_out(progress: &Progress, discarded: &DiscardedReports, node: u64) -> admin::RolloutProgress {
+    admin::RolloutProgress {
+        counts: Some(counts_out(&progress.counts)),
+        verdict: progress.verdict.map_or_else(String::new, |verdict| verdict.to_string()),
+        cells: progress.cells.iter().map(cell_out).collect(),
+        known: progress.known,
+        admitted: progress.admitted as u64,
+        new_codes: progress.new_codes.iter().cloned().collect(),
+        waits: progress.waits.clone(),
+        next_at_ms: progress.next_at.map(Timestamp::as_millis),
+        node: node.to_string(),
+        stages: progress.stages.iter().map(stage_out).collect(),
+        crashes: progress.troubles.crashes,
+        restarts: progress.troubles.restarts,
+        run_minutes: progress.troubles.run_minutes,
+        discarded_unauthenticated: discarded.unauthenticated,
+        discarded_decommissioned: discarded.decommissioned,
+    }
+}
+
+fn stage_out(stage: &StageProgress) -> admin::StageProgress {
+    admin::StageProgress {
+        name: stage.name.clone(),
+        counts: Some(counts_out(&stage.outcomes)),
+        excluded_ppm: stage.excluded_percent.map(|percent| (percent * 1e4).round() as u32),
+    }
+}
+
+fn cell_out(cell: &CellProgress) -> admin::CellProgress {
+    let state = match cell.state {
+        CellState::Closed => "CLOSED",
+        CellState::Open => "OPEN",
+        CellState::Settled => "SETTLED",
+        CellState::Passed => "PASSED",
+        CellState::Failed => "FAILED",
+    };
+    admin::CellProgress {
+        domain: cell.domain.clone(),
+        state: state.to_owned(),
+        counts: Some(counts_out(&cell.counts)),
+        verdict: cell.verdict.map_or_else(String::new, |verdict| verdict.to_string()),
+    }
+}
+
+fn counts_out(counts: &Counts) -> admin::RolloutCounts {
+    admin::RolloutCounts {
+        attempted: counts.attempted,
+        succeeded: counts.succeeded,
+        failed: counts.failed,
+        rolled_back: counts.rolled_back,
+        running: counts.running,
+        silent: counts.silent,
+    }
+}

@@ -1,0 +1,87 @@
+//! Counts the reports that this node discards, until `discards` replicates the counts.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard};
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::registry::Registry;
+use tidegate_gateway::admission::Discard;
+use tidegate_model::{ReleaseId, Timestamp};
+use tidegate_proto::device::v1::InstallEvent;
+use tidegate_proto::edge::v1::Sighting;
+use tidegate_proto::storage::v1::DiscardedReports;
+
+pub(crate) const KEY_PREFIX: &str = "discarded/";
+
+type Labels = [(&'static str, &'static str); 2];
+const UNAUTHENTICATED_EVENT: Labels = [("kind", "event"), ("reason", "unauthenticated")];
+const DECOMMISSIONED_EVENT: Labels = [("kind", "event"), ("reason", "decommissioned")];
+const UNAUTHENTICATED_CHECK: Labels = [("kind", "check"), ("reason", "unauthenticated")];
+
+/// The reports that this node discarded.
+#[derive(Default)]
+pub(crate) struct Discards {
+    /// Counts that are not replicated yet, by register key.
+    pending: Mutex<BTreeMap<String, DiscardedReports>>,
+    metric: Family<Labels, Counter>,
+}
+
+impl Discards {
+    /// Registers the metric. Its series start at zero, so that `increase` sees the first discard.
+    pub(crate) fn register(&self, registry: &mut Registry) {
+        for labels in [UNAUTHENTICATED_EVENT, DECOMMISSIONED_EVENT, UNAUTHENTICATED_CHECK] {
+            self.metric.get_or_create(&labels).inc_by(0);
+        }
+        registry.register("tidegate_reports_discarded", "Device reports not admitted as evidence", self.metric.clone());
+    }
+
+    pub(crate) fn count_event(&self, event: &InstallEvent, release: Option<&ReleaseId>, reason: Discard, now: Timestamp) {
+        let mut counts = zero(&event.product, release, &event.device, now);
+        let (count, labels) = match reason {
+            Discard::Unauthenticated => (&mut counts.unauthenticated, UNAUTHENTICATED_EVENT),
+            Discard::Decommissioned => (&mut counts.decommissioned, DECOMMISSIONED_EVENT),
+        };
+        *count = 1;
+        self.metric.get_or_create(&labels).inc();
+        self.add(counts);
+    }
+
+    pub(crate) fn count_check(&self, sighting: &Sighting, now: Timestamp) {
+        self.metric.get_or_create(&UNAUTHENTICATED_CHECK).inc();
+        self.add(DiscardedReports { unauthenticated_checks: 1, ..zero(&sighting.product, None, &sighting.device, now) });
+    }
+
+    pub(crate) fn add(&self, counts: DiscardedReports) {
+        let mut pending = self.pending();
+        let total = pending.entry(key(&counts.product, &counts.release)).or_default();
+        *total = sum(std::mem::take(total), counts);
+    }
+
+    pub(crate) fn pending(&self) -> MutexGuard<'_, BTreeMap<String, DiscardedReports>> {
+        self.pending.lock().expect("no panic happens under this lock")
+    }
+}
+
+pub(crate) fn key(product: &str, release: &str) -> String {
+    format!("{KEY_PREFIX}{product}/{release}")
+}
+
+fn zero(product: &str, release: Option<&ReleaseId>, device: &str, now: Timestamp) -> DiscardedReports {
+    DiscardedReports {
+        product: product.to_owned(),
+        release: release.map(ToString::to_string).unwrap_or_default(),
+        last_device: device.to_owned(),
+        last_at_ms: now.as_millis(),
+        ..DiscardedReports::default()
+    }
+}
+
+pub(crate) fn sum(a: DiscardedReports, b: DiscardedReports) -> DiscardedReports {
+    DiscardedReports {
+        unauthenticated: a.unauthenticated + b.unauthenticated,
+        decommissioned: a.decommissioned + b.decommissioned,
+        unauthenticated_checks: a.unauthenticated_checks + b.unauthenticated_checks,
+        ..std::cmp::max_by_key(a, b, |counts| counts.last_at_ms)
+    }
+}

@@ -1,0 +1,80 @@
+//! Counts discarded device reports for `rollout status`, `doctor` and the metrics.
+//!
+//! Each node counts in memory and periodically adds its counts to registers of the event log, so a flood of bad reports costs one write per
+//! release and interval. Keys are products and releases of the catalog, never names that a device chose. The totals are diagnostics: a crash
+//! can lose one interval, and a retried write can count one twice.
+
+use std::sync::Arc;
+
+use prost::Message as _;
+use tidegate_model::{Catalog, Release};
+use tidegate_proto::storage::v1::{DiscardedReports, RegisterWrite};
+
+use crate::discard_counter::{KEY_PREFIX, key, sum};
+use crate::events::Events;
+use crate::limits::{DISCARDS_FLUSH_INTERVAL, DISCARDS_RECENT_MS};
+
+impl Events {
+    /// The cluster-wide totals of one release.
+    pub(crate) fn discards_of(&self, release: &Release) -> DiscardedReports {
+        self.stored_discards(&key(release.product.as_str(), release.id.as_str())).1
+    }
+
+    /// The cluster-wide totals that grew recently.
+    pub fn recent_discards(&self) -> Vec<DiscardedReports> {
+        let since_ms = self.replica.platform.clock.wall_ms() - DISCARDS_RECENT_MS;
+        self.all_discards().into_iter().filter(|total| total.last_at_ms >= since_ms).collect()
+    }
+
+    fn all_discards(&self) -> Vec<DiscardedReports> {
+        let registers = self.records.registers();
+        registers.beginning(KEY_PREFIX).filter_map(|(_, value)| DiscardedReports::decode(value.clone()).ok()).collect()
+    }
+
+    /// Revision and content of a register.
+    fn stored_discards(&self, key: &str) -> (u64, DiscardedReports) {
+        let (revision, value) = self.records.look_at_registers(|registers| registers.get(key));
+        (revision, DiscardedReports::decode(value).unwrap_or_default())
+    }
+
+    /// Adds the pending counts to their registers. Counts that lose a race or find no leader stay pending.
+    async fn flush_discards(&self) {
+        let pending = std::mem::take(&mut *self.discards.pending());
+        for (key, counts) in pending {
+            let (expected_revision, stored) = self.stored_discards(&key);
+            let value = sum(stored, counts.clone()).encode_to_vec().into();
+            if self.write_register(RegisterWrite { key, expected_revision, value }).await != Ok(true) {
+                self.discards.add(counts);
+            }
+        }
+    }
+
+    /// Deletes the totals of deleted products and releases. Only the leader does, because its catalog does not lag.
+    async fn prune_discards(&self) {
+        if !self.replica.is_leader() || !self.replica.is_fresh() {
+            return;
+        }
+        for total in self.all_discards() {
+            if is_orphan(&total, self.replica.snapshots.load().state.catalog()) {
+                let key = key(&total.product, &total.release);
+                let write = RegisterWrite { expected_revision: self.stored_discards(&key).0, key, ..RegisterWrite::default() };
+                // The next interval retries.
+                let _is_deleted = self.write_register(write).await == Ok(true);
+            }
+        }
+    }
+}
+
+/// Replicates this node's counts.
+pub(crate) async fn replicate_discards(service: Arc<Events>) {
+    loop {
+        tokio::time::sleep(DISCARDS_FLUSH_INTERVAL).await;
+        service.flush_discards().await;
+        service.prune_discards().await;
+    }
+}
+
+fn is_orphan(total: &DiscardedReports, catalog: &Catalog) -> bool {
+    let has_release = total.release.is_empty() || catalog.releases().get(total.release.as_str()).is_some();
+    !has_release || catalog.products().get(total.product.as_str()).is_none()
+}

@@ -1,0 +1,85 @@
+//! The handle of the events service.
+
+use std::sync::Arc;
+
+use prometheus_client::registry::Registry;
+use tidegate_consensus::Handle;
+use tidegate_controller::Health;
+use tidegate_gateway::Sightings;
+use tidegate_machine::settings::{EVENT_LOG, PROTOCOLS};
+use tidegate_proto::peer::v1::Evidence;
+use tidegate_proto::storage::v1::RegisterWrite;
+use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::{Replica, RequestError, Result};
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+use crate::archive::EventArchive;
+use crate::batch::{Outgoing, Waiting};
+use crate::discard_counter::Discards;
+use crate::limits::RECALL_AGE_MAX;
+use crate::records::Records;
+use crate::registers;
+
+/// Records and reads install events, sightings and registers, from any node.
+pub struct Events {
+    /// The Raft group of the event log.
+    pub log: Handle,
+    /// The state that this node has applied.
+    pub records: Arc<Records>,
+    /// Past events, by position.
+    pub archive: Arc<EventArchive>,
+    /// Devices that checked on this node and are not replicated yet.
+    pub sightings: Sightings,
+    pub(crate) replica: Arc<Replica>,
+    pub(crate) discards: Discards,
+    /// Waits to be forwarded to the leader.
+    pub(crate) outgoing: mpsc::Sender<Outgoing>,
+    /// On the leader: waits to be proposed.
+    pub(crate) incoming: mpsc::Sender<Waiting>,
+}
+
+impl Events {
+    /// Whether the cluster version lets the cluster use the event log.
+    #[must_use]
+    pub fn uses_log(&self) -> bool {
+        self.replica.cluster_version() >= EVENT_LOG
+    }
+
+    /// What this node knows about devices.
+    #[must_use]
+    pub fn evidence(&self) -> Health {
+        if self.uses_log() { self.records.replicated() } else { self.records.frozen() }
+    }
+
+    /// Registers the counters of discarded reports.
+    pub fn register_metrics(&self, registry: &mut Registry) {
+        self.discards.register(registry);
+    }
+
+    /// Waits until the registers have every write that was acknowledged [`RECALL_AGE_MAX`] ago. Usually they do, at no cost.
+    pub async fn sync_registers_recent(&self) -> Result<()> {
+        self.replica.require_version(PROTOCOLS)?;
+        self.log.freshness().ensure_fresh(RECALL_AGE_MAX).await.map(drop).map_err(|_| RequestError::NotConfirmed)
+    }
+
+    /// Waits until the registers have every write that was acknowledged before the call.
+    pub async fn sync_registers(&self) -> Result<()> {
+        self.replica.require_version(PROTOCOLS)?;
+        self.log.read_index(Instant::now() + PEER_QUESTION_MAX).await?;
+        Ok(())
+    }
+
+    /// Compare-and-set of a register; `false` on a conflict. After an error the write may still take effect.
+    pub async fn write_register(&self, write: RegisterWrite) -> Result<bool> {
+        self.replica.require_version(PROTOCOLS)?;
+        let response = self.take_in(Evidence { registers: vec![write], ..Evidence::default() }).await?;
+        match response.answers.last() {
+            Some(&registers::answer::WRITTEN) => Ok(true),
+            Some(&registers::answer::CHANGED) => Ok(false),
+            Some(_) => Err(RequestError::Busy),
+            // An older build leads the log, or its response was lost.
+            None => Err(RequestError::NoLeader),
+        }
+    }
+}

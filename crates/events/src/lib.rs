@@ -1,0 +1,45 @@
+//! The events service: what devices report, and the loop that acts on it.
+//!
+//! Reports are replicated by the event log, a Raft group with its own leader, directory and thread, so that neither checks nor
+//! configuration writes wait for them. An event is acknowledged once a majority has it on disk, and counts once.
+//!
+//! Any node admits an event (`admission`) and forwards it in a batch (`forward`). The leader attributes it to a rollout and proposes it
+//! (`propose`). Every node applies it to its evidence (`state`) and appends it to its `archive`. On the leader of the configuration,
+//! `control_loop` proposes the steps that `tidegate-controller` derives from the evidence. Clusters whose version predates the event log
+//! keep evidence in memory only (`replicate`). Start with [`Events`].
+
+mod admission;
+mod archive;
+mod backfill;
+mod batch;
+mod blocks;
+mod clearances;
+mod codec;
+mod control_loop;
+mod convert;
+mod discard_counter;
+mod discards;
+mod events;
+mod forward;
+mod json;
+pub mod limits;
+mod members;
+mod peer_requests;
+mod progress;
+mod propose;
+mod read;
+mod records;
+mod registers;
+mod replicate;
+mod retention;
+mod service;
+mod state;
+#[cfg(test)]
+mod tests;
+
+pub use events::Events;
+pub use json::write_event_json;
+pub use read::{Page, check_filter};
+pub use records::Records;
+pub use service::{EventsBuilder, EventsConfig};
+pub use state::EventState;

@@ -1,0 +1,32 @@
+//! Deletes archived events that are too old, or whose disk space the logs need.
+
+use std::sync::Arc;
+
+use tokio::time::MissedTickBehavior;
+
+use crate::events::Events;
+use crate::limits::{ARCHIVE_TRIM_TICKS, ARCHIVE_UPKEEP_INTERVAL};
+
+/// Removes old events. While the disk has no room for the logs, the archive gives them its own.
+pub(crate) async fn run(service: Arc<Events>) {
+    let mut ticks = tokio::time::interval(ARCHIVE_UPKEEP_INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    for tick in 0_u64.. {
+        ticks.tick().await;
+        let is_disk_low = service.replica.consensus.status().is_disk_low || service.log.status().is_disk_low;
+        let is_time = tick.is_multiple_of(ARCHIVE_TRIM_TICKS);
+        if !is_disk_low && !is_time {
+            continue;
+        }
+        let (archive, now_ms) = (Arc::clone(&service.archive), service.replica.platform.clock.wall_ms());
+        let work = move || {
+            if is_time {
+                archive.store.trim(now_ms);
+            }
+            is_disk_low && archive.store.give_room()
+        };
+        if service.replica.blocking("event archive upkeep", work).await == Ok(true) {
+            tracing::warn!("the disk is nearly full: the oldest events are removed");
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Starts the service: its state, its Raft settings, its peer handlers and its background tasks.
+
+use std::sync::Arc;
+
+use tidegate_consensus::{Handle, Retention, Settings, Timing};
+use tidegate_platform::spawn::Task;
+use tidegate_platform::{Platform, Spawner};
+use tidegate_replica::peer::Router;
+use tidegate_replica::{Replica, TaskGroup};
+use tidegate_store::ArchiveBounds;
+use tokio::sync::mpsc;
+use tracing::{Instrument as _, Span};
+
+use crate::archive::EventArchive;
+use crate::events::Events;
+use crate::limits::{EVENT_GROUP, EVENT_LOG_ENTRIES, EVENT_LOG_ENTRIES_KEPT, EVENT_LOG_SEGMENT_BYTES, EVENT_REQUESTS_MAX};
+use crate::records::Records;
+use crate::state::{EventState, Growth};
+use crate::{archive, backfill, control_loop, discards, forward, members, peer_requests, propose, replicate, retention};
+
+/// Settings of the events service.
+#[derive(Clone, Copy, Debug)]
+pub struct EventsConfig {
+    /// How many past events each node retains.
+    pub archive: ArchiveBounds,
+    /// Writes the archive while applying, instead of on a thread. The simulation has no threads.
+    pub is_archive_inline: bool,
+}
+
+/// The service before its Raft group runs.
+pub struct EventsBuilder {
+    /// The settings to start the group with.
+    pub settings: Settings,
+    /// The platform to start it with.
+    pub platform: Platform,
+    replica: Arc<Replica>,
+    records: Arc<Records>,
+    archive: Arc<EventArchive>,
+    growth: Arc<Growth>,
+}
+
+impl EventsBuilder {
+    /// Opens the archive and returns the application of the group. `base` has the settings of the configuration's group, and
+    /// `platform.network` is the event log's share of the peer port.
+    #[must_use]
+    pub fn open(
+        config: EventsConfig,
+        replica: Arc<Replica>,
+        records: Arc<Records>,
+        base: &Settings,
+        platform: Platform,
+    ) -> (Self, EventState) {
+        let (settings, growth) = (settings(base), Arc::new(Growth::default()));
+        let (writer, archive) = archive::open(&settings, config.archive, config.is_archive_inline, &platform);
+        let state = EventState::new(&settings, Arc::clone(&records), Arc::clone(&replica.snapshots), Arc::clone(&growth), writer);
+        let spawner = Arc::new(InSpan { spawner: platform.spawner, span: tracing::info_span!("event_log") });
+        (Self { settings, platform: Platform { spawner, ..platform }, replica, records, archive, growth }, state)
+    }
+
+    /// Starts the service on its running group. `config_peers` and `log_peers` route the requests of the two groups.
+    #[must_use]
+    pub fn start(self, log: Handle, config_peers: &Router, log_peers: &Router, tasks: &TaskGroup) -> Arc<Events> {
+        let Self { replica, records, archive, growth, .. } = self;
+        let (outgoing, to_forward) = mpsc::channel(EVENT_REQUESTS_MAX);
+        let (incoming, to_propose) = mpsc::channel(EVENT_REQUESTS_MAX);
+        let (sightings, discards) = Default::default();
+        let events = Arc::new(Events { log, records, archive, sightings, replica, discards, outgoing, incoming });
+        config_peers.add(&events, peer_requests::handle_config_group);
+        log_peers.add(&events, peer_requests::handle_log_group);
+        let handle = || Arc::clone(&events);
+        tasks.spawn("event forwarding", forward::forward(handle(), to_forward));
+        tasks.spawn("event proposals", propose::gather(handle(), to_propose));
+        tasks.spawn("event log members", members::keep_members(handle(), growth));
+        tasks.spawn("event backfill", backfill::fetch(handle()));
+        tasks.spawn("event retention", retention::run(handle()));
+        tasks.spawn("sightings", replicate::spread(handle()));
+        tasks.spawn("discarded reports", discards::replicate_discards(handle()));
+        tasks.spawn("controller", control_loop::run(handle()));
+        events
+    }
+}
+
+/// Settings of the event log's group, from those of the configuration's. A new leader may be slower to come: events are sent again.
+fn settings(settings: &Settings) -> Settings {
+    let Timing { heartbeat, election_min, election_max, quorum_loss_probe, probe } = settings.timing;
+    let max_staleness = election_max * 16;
+    Settings {
+        group: EVENT_GROUP,
+        data_dir: settings.data_dir.join("events"),
+        max_staleness,
+        timing: Timing {
+            heartbeat: heartbeat * 2,
+            election_min: election_min * 2,
+            election_max: election_max * 2,
+            quorum_loss_probe: quorum_loss_probe * 2,
+            probe: (probe * 5).min(max_staleness / 4),
+        },
+        retention: Retention {
+            snapshot_entries: EVENT_LOG_ENTRIES,
+            log_entries_kept: EVENT_LOG_ENTRIES_KEPT,
+            segment_bytes: EVENT_LOG_SEGMENT_BYTES,
+        },
+        ..settings.clone()
+    }
+}
+
+/// Has the log say that what it tells is about this group.
+struct InSpan {
+    spawner: Arc<dyn Spawner>,
+    span: Span,
+}
+
+impl Spawner for InSpan {
+    fn spawn(&self, name: &'static str, task: Task) {
+        self.spawner.spawn(name, Box::pin(task.instrument(self.span.clone())));
+    }
+
+    fn spawn_blocking(&self, name: &'static str, work: Box<dyn FnOnce() + Send + 'static>) {
+        let span = self.span.clone();
+        self.spawner.spawn_blocking(name, Box::new(move || span.in_scope(work)));
+    }
+}

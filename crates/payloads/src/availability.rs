@@ -1,0 +1,144 @@
+//! Which nodes have a file, and that no bundle is ready without its files.
+
+use futures_util::future::{BoxFuture, join_all};
+use tidegate_consensus::MemberKind;
+use tidegate_controller::FilePresence;
+use tidegate_model::{BundleState, Command, PAYLOADS, Spec};
+use tidegate_proto::peer::v1::{PayloadQuestion, answer, question};
+use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::{Precondition, RequestError, Result};
+use tidegate_store::ContentId;
+use tokio::time::Instant;
+
+use crate::payloads::{Payloads, about, id};
+
+/// Where a file is.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Holders {
+    /// Voters that have all of it on disk.
+    pub(crate) nodes: Vec<u64>,
+    /// As many make a majority.
+    pub(crate) needed: usize,
+    /// Voters that answered.
+    answered: usize,
+}
+
+impl Holders {
+    pub(crate) fn are_enough(&self) -> bool {
+        self.nodes.len() >= self.needed
+    }
+
+    /// A stored file is on a majority, so it is missing only if a majority answers and none of them has it. Between that and a majority of
+    /// holders there is no result: nodes that come and go cannot make a hold flap.
+    pub(crate) fn presence(&self) -> Option<FilePresence> {
+        if self.are_enough() {
+            return Some(FilePresence::Present);
+        }
+        (self.nodes.is_empty() && self.answered >= self.needed).then_some(FilePresence::Missing)
+    }
+}
+
+impl Precondition for Payloads {
+    fn check<'a>(&'a self, command: &'a Command) -> BoxFuture<'a, Result<()>> {
+        Box::pin(self.check_payloads(command))
+    }
+}
+
+impl Payloads {
+    /// The holders of a file that every voter can serve.
+    pub(crate) fn all_voters(&self) -> Result<Holders> {
+        let status = self.replica.consensus.status();
+        let voters = status.members.iter().filter(|line| line.kind == MemberKind::Voter).map(|line| line.member.id);
+        let nodes: Vec<u64> = voters.collect();
+        Ok(Holders { needed: nodes.len() / 2 + 1, answered: nodes.len(), nodes })
+    }
+
+    /// Which voters have every piece of a file. If the question has its list, the others start to fetch it.
+    pub(crate) async fn holders(&self, question: PayloadQuestion) -> Result<Holders> {
+        let voters = self.all_voters()?;
+        if let Some((bucket, file)) = self.bucket.as_ref().zip(id(&question.file)) {
+            return Ok(if bucket.is_complete(file).await? { voters } else { Holders { nodes: Vec::new(), ..voters } });
+        }
+        let deadline = Instant::now() + PEER_QUESTION_MAX;
+        let ask = async |node: u64| {
+            let answer = if node == self.replica.config.node {
+                self.payload_for_another(question.clone()).await
+            } else {
+                match self.transport.request(node, question::Kind::Payload(question.clone()), deadline).await? {
+                    answer::Kind::Payload(answer) => answer,
+                    _ => return None,
+                }
+            };
+            Some((!answer.list.is_empty()).then_some(node))
+        };
+        let answers: Vec<Option<u64>> =
+            join_all(voters.nodes.iter().map(|node| ask(*node))).await.into_iter().flatten().collect();
+        Ok(Holders { answered: answers.len(), nodes: answers.into_iter().flatten().collect(), ..voters })
+    }
+
+    /// Whether a majority has the files of each bundle that a command makes ready, if the cluster is to keep them.
+    async fn check_payloads(&self, command: &Command) -> Result<()> {
+        for (bundle, sha256) in self.files_made_ready(command)? {
+            let file = ContentId::parse(&sha256).ok_or_else(|| RequestError::field("sha256", &*sha256, "is no SHA-256"))?;
+            if let Some(bucket) = self.bucket.as_ref() {
+                bucket.retain(file, self.fresh_ms(2)).await?;
+            }
+            let Holders { nodes, needed, .. } = self.holders(about(file)).await?;
+            if nodes.len() < needed {
+                return Err(RequestError::NotAvailable { bundle, file: sha256, nodes, needed });
+            }
+        }
+        Ok(())
+    }
+
+    /// The files of new bundles, each with its bundle. What is ready already was looked at then.
+    fn files_made_ready(&self, command: &Command) -> Result<Vec<(String, String)>> {
+        let mut files = Vec::new();
+        match command {
+            Command::Batch(commands) => {
+                for command in commands {
+                    files.extend(self.files_made_ready(command)?);
+                }
+            }
+            Command::Apply(documents) => {
+                for document in documents {
+                    let Spec::Bundle(bundle) = &document.spec else { continue };
+                    let is_ready = || {
+                        let published = self.replica.snapshots.peek();
+                        let known = published.state.catalog().bundles().get(&bundle.id).map(|known| known.body.state);
+                        known == Some(BundleState::Ready)
+                    };
+                    for (number, artifact) in bundle.artifacts.iter().enumerate() {
+                        let url = artifact.url.as_deref().filter(|url| url.starts_with(PAYLOADS));
+                        if let Some(url) = url.filter(|_| !artifact.is_kept()) {
+                            let rule = format!("must be {PAYLOADS}{}, the artifact's own sha256", artifact.sha256);
+                            return Err(RequestError::field(format!("artifacts[{number}].url"), url, rule));
+                        }
+                        if url.is_some() && bundle.state == BundleState::Ready && !is_ready() {
+                            files.push((bundle.id.to_string(), artifact.sha256.clone()));
+                        }
+                    }
+                }
+            }
+            Command::Transition(_)
+            | Command::Delete(_)
+            | Command::Settings(_)
+            | Command::Token(_)
+            | Command::ControllerStep(_) => {}
+        }
+        Ok(files)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unreachable_nodes_neither_lose_a_file_nor_bring_it_back() {
+        let presence = |nodes: &[u64], answered| Holders { nodes: nodes.to_vec(), needed: 2, answered }.presence();
+        assert_eq!(presence(&[1, 2], 2), Some(FilePresence::Present));
+        assert_eq!([presence(&[1], 1), presence(&[1], 2), presence(&[1], 3), presence(&[], 1)], [None; 4]);
+        assert_eq!([presence(&[], 2), presence(&[], 3)], [Some(FilePresence::Missing); 2]);
+    }
+}

@@ -1,0 +1,107 @@
+//! Files in a store of objects that all nodes share.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tidegate_replica::Result;
+use tidegate_store::{ContentId, PieceList, PieceStore};
+
+use crate::bucket::Bucket;
+use crate::monitor::held_files;
+use crate::payloads::{Payloads, STORE_FOLDER};
+
+impl Payloads {
+    /// The Unix time that lies `quarters` quarters of the grace period back. Objects written since then are not deleted soon.
+    pub(crate) fn fresh_ms(&self, quarters: u32) -> i64 {
+        let age = self.config.gc_grace * quarters / 4;
+        self.replica.platform.clock.wall_ms().saturating_sub(i64::try_from(age.as_millis()).unwrap_or(i64::MAX))
+    }
+
+    /// Has others have a piece that has come here: the store that all share, or the other nodes.
+    pub(crate) async fn spread(&self, piece: ContentId, bytes: Bytes) -> Result<()> {
+        match self.bucket.as_ref() {
+            Some(bucket) => bucket.put(piece, bytes).await?,
+            None => self.pass_on(piece, u32::try_from(bytes.len()).unwrap_or(u32::MAX)).await,
+        }
+        Ok(())
+    }
+
+    /// Completes a file whose pieces make it up.
+    pub(crate) async fn complete(&self, list: &PieceList) -> Result<()> {
+        match self.bucket.as_ref() {
+            Some(bucket) => bucket.put_list(list).await?,
+            None => self.pieces.obtain(list).await?,
+        }
+        Ok(())
+    }
+
+    /// Numbers of the pieces that an upload has to write. The others are safe from garbage collection for a while.
+    pub(crate) async fn pieces_to_upload(&self, bucket: &Bucket, list: &PieceList) -> Result<Vec<u32>> {
+        if !self.retain_list(bucket, list).await? {
+            return Ok(bucket.missing(list, Some(self.fresh_ms(2))).await?);
+        }
+        let missing = bucket.missing(list, None).await?;
+        // Complete and yet held: a piece is corrupt, and its size does not show which.
+        let is_corrupt = missing.is_empty() && held_files(self.replica.published()?.state.catalog()).contains(&list.file());
+        Ok(if is_corrupt { (0..).take(list.pieces().len()).collect() } else { missing })
+    }
+
+    /// Whether the bucket has exactly this list, which then protects its pieces from garbage collection.
+    pub(crate) async fn retain_list(&self, bucket: &Bucket, list: &PieceList) -> Result<bool> {
+        Ok(bucket.retain(list.file(), self.fresh_ms(2)).await?.as_ref() == Some(list))
+    }
+
+    /// Copies wanted files into the bucket that this node has from local storage or a restore: each once, and again after it was lost.
+    /// `copied` remembers each file with whether it was held.
+    pub(crate) async fn copy_to_bucket(
+        &self,
+        bucket: &Bucket,
+        wanted: &BTreeSet<ContentId>,
+        copied: &mut BTreeSet<(ContentId, bool)>,
+    ) -> Result<()> {
+        let (vfs, folder) = (Arc::clone(&self.replica.platform.vfs), self.config.data_dir.join(STORE_FOLDER));
+        if !vfs.exists(&folder).unwrap_or(false) {
+            return Ok(());
+        }
+        let own = self.pieces.on_disk(move |_| PieceStore::open(vfs, &folder).map(Arc::new)).await?;
+        let held = held_files(self.replica.published()?.state.catalog());
+        copied.retain(|(file, was_held)| wanted.contains(file) && *was_held == held.contains(file));
+        for file in wanted {
+            let attempt = (*file, held.contains(file));
+            if !copied.contains(&attempt) {
+                self.copy_file(&own, bucket, *file).await?;
+                copied.insert(attempt);
+            }
+        }
+        Ok(())
+    }
+
+    async fn copy_file(&self, own: &Arc<PieceStore>, bucket: &Bucket, file: ContentId) -> Result<()> {
+        let (payloads, store) = (&self.pieces, Arc::clone(own));
+        let list = payloads.on_disk(move |_| store.list(file)).await;
+        let list = list.inspect_err(|error| tracing::warn!(%file, %error, "cannot read a piece list on the disk"));
+        let Ok(Some(list)) = list else { return Ok(()) };
+        self.ensure_claim().await?;
+        let pieces = self.pieces_to_upload(bucket, &list).await?;
+        if pieces.is_empty() && self.retain_list(bucket, &list).await? {
+            return Ok(());
+        }
+        for number in pieces {
+            let (store, piece, length) = (Arc::clone(own), list.pieces()[number as usize], list.piece_len(number));
+            let read = payloads.on_disk(move |_| {
+                let mut bytes = vec![0; usize::try_from(length).unwrap_or(0)];
+                let is_it =
+                    store.len(piece)? == Some(length) && store.read(piece, 0, &mut bytes)? && ContentId::of(&bytes) == piece;
+                Ok(is_it.then_some(bytes))
+            });
+            // Another node may have it.
+            let Some(bytes) = read.await? else { return Ok(()) };
+            bucket.put(piece, bytes.into()).await?;
+        }
+        bucket.put_list(&list).await?;
+        tracing::info!(%file, bytes = list.size(), "copied a file from the disk into the bucket");
+        self.report_upload(file).await;
+        Ok(())
+    }
+}

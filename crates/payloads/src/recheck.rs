@@ -1,0 +1,85 @@
+//! A node that notices a lost or repaired file asks the leader to check it at once.
+//!
+//! A failing download waits for that. So the bundle is held before the device can report a failure, which would count against the release.
+
+use std::sync::{Arc, OnceLock, Weak};
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use tidegate_consensus::Target;
+use tidegate_pieces::{Source, Unavailable};
+use tidegate_proto::peer::v1::{PayloadAnswer, RecheckFile, question};
+use tidegate_replica::{Result, codec};
+use tidegate_store::{ContentId, PieceList};
+use tokio::time::Instant;
+
+use crate::limits::RECHECK_WAIT_MAX;
+use crate::payloads::{Payloads, id, wanted};
+
+/// A source that reports its losses to the leader.
+pub(crate) struct Reporting<S>(pub(crate) S, pub(crate) Arc<OnceLock<Weak<Payloads>>>);
+
+impl<S: Source> Source for Reporting<S> {
+    fn list(&self, file: ContentId) -> BoxFuture<'_, Result<Option<PieceList>, Unavailable>> {
+        self.0.list(file)
+    }
+
+    fn part(&self, piece: ContentId, from: u64, piece_bytes: u64) -> BoxFuture<'_, Result<Bytes, Unavailable>> {
+        self.0.part(piece, from, piece_bytes)
+    }
+
+    fn distrust(&self) {
+        self.0.distrust();
+    }
+
+    fn report_loss(&self, content: ContentId) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            if let Some(service) = self.1.get().and_then(Weak::upgrade) {
+                service.report_loss(content).await;
+            }
+        })
+    }
+}
+
+impl Payloads {
+    /// Reports a file or piece that cannot be read.
+    pub(crate) async fn report_loss(&self, content: ContentId) {
+        self.request_recheck(RecheckFile { content: Bytes::copy_from_slice(&content.0), is_uploaded: false }).await;
+    }
+
+    /// Reports a finished upload, which may have repaired a bundle.
+    pub(crate) async fn report_upload(&self, file: ContentId) {
+        if wanted(self.replica.snapshots.load().state.catalog()).contains(&file) {
+            self.request_recheck(RecheckFile { content: Bytes::copy_from_slice(&file.0), is_uploaded: true }).await;
+        }
+    }
+
+    /// Best effort: the leader may be unreachable, or run a build that does not know the request.
+    async fn request_recheck(&self, request: RecheckFile) {
+        let deadline = Instant::now() + RECHECK_WAIT_MAX;
+        let recheck = async {
+            if self.leads() {
+                self.recheck_file(request).await;
+            } else {
+                let question = codec::encode_question(question::Kind::RecheckFile(request));
+                self.replica.consensus.ask(Target::Leader, question, deadline).await.ok()?;
+            }
+            // Makes the changed hold visible here.
+            self.replica.read_linearizable().await.ok()
+        };
+        drop(tokio::time::timeout_at(deadline, recheck).await);
+    }
+
+    /// Handles a report on the leader.
+    pub(crate) async fn recheck_file(&self, request: RecheckFile) -> PayloadAnswer {
+        let check = async {
+            match id(&request.content).filter(|_| self.leads()) {
+                Some(file) if request.is_uploaded => self.check_upload(file).await,
+                Some(content) => self.check_loss(content).await,
+                None => {}
+            }
+        };
+        let _is_done = tokio::time::timeout(RECHECK_WAIT_MAX, check).await.is_ok();
+        PayloadAnswer::default()
+    }
+}

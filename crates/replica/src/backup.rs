@@ -1,0 +1,124 @@
+//! Backups: sent while writes go on, and read back.
+//!
+//! A backup is the published state, which never changes, so it is consistent whatever is written meanwhile. It begins
+//! behind a read barrier and so holds everything acknowledged before the call. Sending needs a thread, for the state is
+//! encoded as it goes; the reader's pace bounds how far ahead that thread is.
+
+mod files;
+
+use std::io;
+use std::path::Path;
+
+use tidegate_consensus::{Frozen as _, InstallError};
+use tidegate_machine::State;
+use tidegate_platform::Vfs;
+use tidegate_store::{BackupEncoder, ClusterId, Fault};
+use tokio::sync::mpsc;
+
+use crate::codec::{FrozenState, read_state};
+use crate::error::{RequestError, Result};
+use crate::limits::{BACKUP_CHUNK_BYTES, BACKUP_CHUNKS_AHEAD, GROUP};
+use crate::replica::Replica;
+
+pub use self::files::{FILES_FOLDER, RequiredFile, files_of};
+pub use tidegate_store::{BackupFile, BackupHeader, BackupReader, ContentId, PieceList, PieceStore};
+
+/// Encodes `state` as a backup file on a thread of its own, which ends when the receiver is dropped.
+pub fn encode_chunks(replica: &Replica, state: State) -> mpsc::Receiver<Result<Vec<u8>>> {
+    let cluster_id = replica.config.cluster_id;
+    let header = BackupHeader {
+        group: u64::from(GROUP),
+        cluster: ClusterId(cluster_id.to_be_bytes()),
+        epoch: state.epoch(),
+        config_version: state.config_version(),
+        applied_index: state.applied_index(),
+        taken_at_ms: u64::try_from(replica.platform.clock.wall_ms()).unwrap_or(0),
+        build: env!("CARGO_PKG_VERSION").to_owned(),
+    };
+    let (made, chunks) = mpsc::channel(BACKUP_CHUNKS_AHEAD);
+    let work = move || encode(&header, &FrozenState::new(state, cluster_id), &made);
+    replica.platform.spawner.spawn_blocking("backup", Box::new(work));
+    chunks
+}
+
+fn encode(header: &BackupHeader, state: &FrozenState, made: &mpsc::Sender<Result<Vec<u8>>>) {
+    let gone = |_| io::Error::other("the reader is gone");
+    let work = || -> io::Result<()> {
+        let mut encoder = BackupEncoder::begin(header).map_err(io::Error::other)?;
+        state.write(&mut |record| {
+            encoder.record(record).map_err(io::Error::other)?;
+            if encoder.ready_bytes() >= BACKUP_CHUNK_BYTES {
+                made.blocking_send(Ok(encoder.take())).map_err(gone)?;
+            }
+            Ok(())
+        })?;
+        made.blocking_send(Ok(encoder.finish())).map_err(gone)
+    };
+    if let Err(error) = work() {
+        tracing::warn!(%error, "a backup was not sent to its end");
+        // If the reader is gone, nobody wants to know.
+        let _is_wanted = made.blocking_send(Err(RequestError::NotReady)).is_ok();
+    }
+}
+
+/// Why a file is no backup that can be used.
+#[derive(Debug, thiserror::Error)]
+pub enum BackupError {
+    /// It cannot be read, is damaged, is cut short, or a newer build wrote it; names the place.
+    #[error(transparent)]
+    Unreadable(#[from] Fault),
+    /// The file is whole, and its records do not make a state.
+    #[error("{path} does not hold a state")]
+    NoState {
+        /// The file.
+        path: String,
+        /// What is wrong with it.
+        #[source]
+        source: InstallError,
+    },
+    /// The header says something else than the records.
+    #[error("{path} names {field} {header} in its header, its records have {found}")]
+    Contradiction {
+        /// The file.
+        path: String,
+        /// What differs.
+        field: &'static str,
+        /// According to the header.
+        header: u64,
+        /// According to the records.
+        found: u64,
+    },
+}
+
+/// Reads a whole backup: every checksum, every record, and that they make a state with the digest that it had.
+///
+/// # Errors
+/// The first thing that is wrong.
+pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<(BackupHeader, State), BackupError> {
+    let mut reader = BackupReader::open(vfs, path)?;
+    let header = reader.header().clone();
+    let mut fault = None;
+    let mut records = reader.by_ref().map(|record| {
+        record.map_err(|error| {
+            let told = io::Error::other(error.to_string());
+            fault = Some(error);
+            told
+        })
+    });
+    let state = read_state(&mut records, u128::from_be_bytes(header.cluster.0));
+    let name = path.display().to_string();
+    if let Some(fault) = fault {
+        return Err(fault.into());
+    }
+    let state = state.map_err(|source| BackupError::NoState { path: name.clone(), source })?;
+    for (field, said, found) in [
+        ("epoch", header.epoch, state.epoch()),
+        ("config version", header.config_version, state.config_version()),
+        ("applied index", header.applied_index, state.applied_index()),
+    ] {
+        if said != found {
+            return Err(BackupError::Contradiction { path: name, field, header: said, found });
+        }
+    }
+    Ok((header, state))
+}

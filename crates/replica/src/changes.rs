@@ -1,0 +1,71 @@
+//! Past changes of the catalog, for watches, edges and webhooks.
+//!
+//! The newest changes are in memory. Older ones are named by the replicated change table, and their content is in the history. Anything
+//! else is `COMPACTED`: a reader never sees a gap, nor the content of another config version.
+
+use std::sync::Arc;
+
+use tidegate_distribution::Batch;
+use tidegate_model::CatalogChange;
+use tidegate_platform::Spawner;
+
+use crate::error::{RequestError, Result};
+use crate::journal::JournalReader;
+use crate::limits::{HISTORY_SCAN_MAX, JOURNAL_LINGER, WATCH_CATCH_UP_MAX};
+use crate::published::SnapshotStore;
+use crate::tasks::run_blocking;
+
+/// Reads the changes after a config version.
+#[derive(Clone)]
+pub struct ChangeFeed {
+    /// Holds the newest changes.
+    pub snapshots: Arc<SnapshotStore>,
+    /// Holds the content of older ones.
+    pub journal: JournalReader,
+    /// Runs the reads from disk.
+    pub spawner: Arc<dyn Spawner>,
+}
+
+impl ChangeFeed {
+    /// Changes after `from`, oldest first: all of them if they are in memory, else the next ones out of the history.
+    ///
+    /// # Errors
+    /// They are no longer kept, or cannot be read.
+    pub async fn since(&self, from: u64) -> Result<Vec<Batch>> {
+        match self.snapshots.recent_since(from) {
+            Some(batches) => Ok(batches),
+            None => self.older_changes(from).await,
+        }
+    }
+
+    /// The next changes that are older than what lies in memory, with their content from the history.
+    async fn older_changes(&self, from: u64) -> Result<Vec<Batch>> {
+        let published = self.snapshots.load();
+        let floor = self.snapshots.recent_floor();
+        let journal = self.journal.clone();
+        // Rows are written a little later than entries are applied. Where they are missing for longer, the answer says so.
+        let _is_written = journal.wait_for(published.state.applied_index(), JOURNAL_LINGER * 4).await.is_ok();
+        let read = move || {
+            let compacted = || RequestError::Compacted { from, floor };
+            let rows = published.state.changes().since(from);
+            let rows = rows.map_err(|error| RequestError::Compacted { from, floor: error.floor })?;
+            let mut batches = Vec::new();
+            for (config_version, names) in rows.take(WATCH_CATCH_UP_MAX).take_while(|(version, _)| *version <= floor) {
+                let mut changes = Vec::with_capacity(names.len());
+                for name in names.iter() {
+                    let versions = journal.history(name, None, HISTORY_SCAN_MAX)?;
+                    let row = versions.into_iter().find(|row| row.config_version == config_version);
+                    let change = row.and_then(|row| row.change).ok_or_else(compacted)?;
+                    changes.push(CatalogChange::try_from(change).map_err(|_| RequestError::Journal)?);
+                }
+                batches.push(Batch::bare(config_version, changes.into()));
+            }
+            // Nothing named between here and the floor: nothing changed, and memory has the rest.
+            if batches.is_empty() {
+                batches.push(Batch::bare(floor, Arc::new([])));
+            }
+            Ok(batches)
+        };
+        run_blocking(&*self.spawner, "watch catch-up", read).await?
+    }
+}

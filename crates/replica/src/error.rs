@@ -1,0 +1,384 @@
+//! The error type of all requests to a node, with its stable codes. Adapters translate it into gRPC statuses and HTTP problems.
+
+use tidegate_consensus::{AskError, AskRefused, ChangeError, DiscoverError, ProposeError, ReadError};
+use tidegate_model::{Invalid, Role};
+use tidegate_pieces::Unavailable;
+use tidegate_proto::types::v1::{FieldViolation, ObjectRef, Rejection};
+
+/// The result of a request to a node.
+pub type Result<T, E = RequestError> = std::result::Result<T, E>;
+
+/// Why a request failed.
+#[derive(Clone, Debug, PartialEq, thiserror::Error)]
+pub enum RequestError {
+    /// The state machine rejected the command. A retry with the same request id gets the same rejection.
+    #[error("{}", .0.message)]
+    Rejected(Box<Rejection>),
+    /// No credentials, or none that are known.
+    #[error("{0}")]
+    Unauthenticated(Unauthenticated),
+    /// The caller's role is too low.
+    #[error("{principal} has role {} and needs {}", role_name(*.has), role_name(*.needs))]
+    Forbidden {
+        /// The caller.
+        principal: String,
+        /// What it may do.
+        has: Role,
+        /// What the call needs.
+        needs: Role,
+    },
+    /// The request itself is malformed.
+    #[error("{}", fields_sentence(.0))]
+    Invalid(Vec<FieldViolation>),
+    /// There is no such object.
+    #[error("{0} does not exist")]
+    NotFound(String, Option<Box<ObjectRef>>),
+    /// There is no such product to check for.
+    #[error("product {0:?} does not exist")]
+    UnknownProduct(String),
+    /// Nobody leads at the moment, or the leader cannot be reached; nothing was done.
+    #[error("no leader can be reached, nothing was done")]
+    NoLeader,
+    /// It may have taken effect, now or later, or not.
+    #[error("the outcome is unknown: repeat the call with request id {request_id} to learn it")]
+    UnknownOutcome {
+        /// The request id to repeat the call with.
+        request_id: String,
+    },
+    /// It may have taken effect; a membership change has no request id.
+    #[error("the outcome is unknown: look at the cluster's status")]
+    UnknownChange,
+    /// Too much is under way; nothing was done.
+    #[error("too many calls are under way, nothing was done")]
+    Busy,
+    /// The disk is nearly full.
+    #[error("the disk is nearly full: only pause, withdraw, disable and delete are taken")]
+    DiskLow,
+    /// The leader's clock is off.
+    #[error("the leader's clock is {ahead_ms} ms ahead of a majority, must be within {max_ms} ms")]
+    ClockSkewed {
+        /// How far ahead.
+        ahead_ms: i64,
+        /// The bound.
+        max_ms: u64,
+    },
+    /// The command does not fit an entry.
+    #[error("command of {bytes} bytes must be <= {max} bytes")]
+    TooLarge {
+        /// Its size.
+        bytes: usize,
+        /// The bound.
+        max: usize,
+    },
+    /// The command is of a kind that came with a later version of the cluster.
+    #[error("this command needs cluster version {needed}, the cluster is at {current}")]
+    ClusterTooOld {
+        /// The version that brought the kind.
+        needed: u32,
+        /// The cluster's version.
+        current: u32,
+    },
+    /// The cluster is to be raised to a version that a member does not understand, as far as is known.
+    #[error("cluster version {wanted} must be <= what every member supports, which of node {node} {}", known(.supported.as_ref()))]
+    MemberTooOld {
+        /// The member.
+        node: u64,
+        /// The version asked for.
+        wanted: u32,
+        /// What the member supports, if it was heard.
+        supported: Option<u32>,
+    },
+    /// A bundle is to be ready whose files the cluster is to have, and does not.
+    #[error("file {file} of bundle {bundle} is on {} of the {needed} nodes that must have it", .nodes.len())]
+    NotAvailable {
+        /// The bundle.
+        bundle: String,
+        /// SHA-256 of the file.
+        file: String,
+        /// Nodes that have all of it.
+        nodes: Vec<u64>,
+        /// As many make a majority.
+        needed: usize,
+    },
+    /// A linearizable read was not confirmed in time.
+    #[error("no majority confirmed the read in time")]
+    NotConfirmed,
+    /// Changes from there on are no longer kept, or the watcher fell behind.
+    #[error("changes from {from} on are no longer kept, must be >= {floor}")]
+    Compacted {
+        /// What was asked for.
+        from: u64,
+        /// The oldest config version to resume from.
+        floor: u64,
+    },
+    /// Events after a position are no longer kept.
+    #[error("events after position {after} are no longer kept, the oldest that is kept has position {oldest}")]
+    EventsCompacted {
+        /// What was asked for.
+        after: u64,
+        /// Position of the oldest event.
+        oldest: u64,
+    },
+    /// This node lacks the next events, and those that may have them do not answer.
+    #[error("this node does not have the events after position {after}, and no other node answers")]
+    EventsElsewhere {
+        /// What was asked for.
+        after: u64,
+    },
+    /// The rows asked for are being rebuilt.
+    #[error("history and audit of this node are being rebuilt")]
+    Rebuilding,
+    /// The rows cannot be read.
+    #[error("history and audit of this node cannot be read")]
+    Journal,
+    /// The node cannot serve now: it starts, drains or has failed.
+    #[error("this node does not serve now")]
+    NotReady,
+    /// The same, with the reason.
+    #[error("this node does not serve now: {why}")]
+    NotServing {
+        /// What it lacks.
+        why: String,
+    },
+    /// A membership change is not possible.
+    #[error("{sentence}")]
+    Membership {
+        /// Stable code.
+        code: &'static str,
+        /// What is in the way.
+        sentence: String,
+    },
+    /// Another node cannot be reached or is another cluster's.
+    #[error("{0}")]
+    Discover(DiscoverError),
+    /// Another node refused a forwarded call, and said why in its own words.
+    #[error("{message}")]
+    Relayed {
+        /// The code it gave.
+        code: String,
+        /// What it said.
+        message: String,
+        /// Its class.
+        class: ErrorClass,
+    },
+}
+
+/// The canonical status codes of `google.rpc.Code`. Nodes exchange their numbers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+#[allow(missing_docs, reason = "defined by google.rpc.Code")]
+pub enum ErrorClass {
+    Unknown = 2,
+    InvalidArgument = 3,
+    NotFound = 5,
+    AlreadyExists = 6,
+    PermissionDenied = 7,
+    ResourceExhausted = 8,
+    FailedPrecondition = 9,
+    Aborted = 10,
+    OutOfRange = 11,
+    Internal = 13,
+    Unavailable = 14,
+    Unauthenticated = 16,
+}
+
+/// What is wrong with the credentials.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Unauthenticated {
+    /// None were sent.
+    #[error("a bearer token is needed")]
+    Missing,
+    /// Not of the form `Bearer TOKEN`.
+    #[error("authorization must be `Bearer TOKEN`")]
+    Malformed,
+    /// No such token.
+    #[error("the token is not known")]
+    Unknown,
+}
+
+impl RequestError {
+    /// One malformed field.
+    #[must_use]
+    pub fn field(field: impl Into<String>, value: impl Into<String>, rule: impl Into<String>) -> Self {
+        let (field, value, rule) = (field.into(), value.into(), rule.into());
+        Self::Invalid(vec![FieldViolation { field, value, rule, ..FieldViolation::default() }])
+    }
+
+    /// An object that does not exist.
+    #[must_use]
+    pub fn not_found(object: &tidegate_model::ObjectRef) -> Self {
+        Self::NotFound(object.to_string(), Some(Box::new(object.into())))
+    }
+
+    /// The class, from which adapters derive their status code.
+    #[must_use]
+    pub fn class(&self) -> ErrorClass {
+        match self {
+            Self::Rejected(rejection) => match rejection.code.as_str() {
+                "NOT_FOUND" => ErrorClass::NotFound,
+                "ALREADY_EXISTS" => ErrorClass::AlreadyExists,
+                "CONFLICT" => ErrorClass::Aborted,
+                "INVALID_OBJECT" => ErrorClass::InvalidArgument,
+                "FORBIDDEN" => ErrorClass::PermissionDenied,
+                "REQUEST_TABLE_FULL" => ErrorClass::ResourceExhausted,
+                // Every other code says that the state does not allow it now: lifecycle, guards, graph, request ids.
+                _ => ErrorClass::FailedPrecondition,
+            },
+            Self::Unauthenticated(_) => ErrorClass::Unauthenticated,
+            Self::Forbidden { .. } => ErrorClass::PermissionDenied,
+            Self::Invalid(_) | Self::TooLarge { .. } => ErrorClass::InvalidArgument,
+            Self::NotFound(..) | Self::UnknownProduct(_) => ErrorClass::NotFound,
+            Self::UnknownOutcome { .. } | Self::UnknownChange => ErrorClass::Unknown,
+            Self::Busy | Self::DiskLow => ErrorClass::ResourceExhausted,
+            Self::NoLeader
+            | Self::ClockSkewed { .. }
+            | Self::Rebuilding
+            | Self::EventsElsewhere { .. }
+            | Self::NotReady
+            | Self::NotServing { .. }
+            | Self::NotConfirmed => ErrorClass::Unavailable,
+            Self::Compacted { .. } | Self::EventsCompacted { .. } => ErrorClass::OutOfRange,
+            Self::Journal => ErrorClass::Internal,
+            Self::Membership { .. } | Self::ClusterTooOld { .. } | Self::MemberTooOld { .. } | Self::NotAvailable { .. } => {
+                ErrorClass::FailedPrecondition
+            }
+            Self::Discover(DiscoverError::Unreachable { .. }) => ErrorClass::Unavailable,
+            Self::Discover(DiscoverError::OtherCluster { .. }) => ErrorClass::FailedPrecondition,
+            Self::Relayed { class, .. } => *class,
+        }
+    }
+
+    /// The stable code that callers see.
+    #[must_use]
+    pub fn code(&self) -> &str {
+        match self {
+            Self::Rejected(rejection) => &rejection.code,
+            Self::Unauthenticated(_) => "UNAUTHENTICATED",
+            Self::Forbidden { .. } => "FORBIDDEN",
+            Self::Invalid(_) => "INVALID_REQUEST",
+            Self::NotFound(..) => "NOT_FOUND",
+            Self::UnknownProduct(_) => "UNKNOWN_PRODUCT",
+            Self::NoLeader => "NO_LEADER",
+            Self::UnknownOutcome { .. } | Self::UnknownChange => "UNKNOWN_OUTCOME",
+            Self::Busy => "BUSY",
+            Self::DiskLow => "DISK_LOW",
+            Self::ClockSkewed { .. } => "CLOCK_SKEWED",
+            Self::TooLarge { .. } => "TOO_LARGE",
+            Self::ClusterTooOld { .. } => "CLUSTER_TOO_OLD",
+            Self::MemberTooOld { .. } => "MEMBER_TOO_OLD",
+            Self::NotAvailable { .. } => "NOT_AVAILABLE",
+            Self::NotConfirmed => "NOT_CONFIRMED",
+            Self::Compacted { .. } | Self::EventsCompacted { .. } => "COMPACTED",
+            Self::Rebuilding | Self::EventsElsewhere { .. } => "REBUILDING",
+            Self::Journal => "JOURNAL_UNREADABLE",
+            Self::NotReady | Self::NotServing { .. } => "NOT_READY",
+            Self::Membership { code, .. } => code,
+            Self::Discover(DiscoverError::Unreachable { .. }) => "UNREACHABLE",
+            Self::Discover(DiscoverError::OtherCluster { .. }) => "OTHER_CLUSTER",
+            Self::Relayed { code, .. } => code,
+        }
+    }
+}
+
+impl From<Invalid> for RequestError {
+    fn from(invalid: Invalid) -> Self {
+        Self::field(invalid.field, invalid.value, invalid.rule)
+    }
+}
+
+impl RequestError {
+    /// What became of a proposal that has no result.
+    #[must_use]
+    pub fn of_proposal(error: &ProposeError, request_id: &str) -> Self {
+        match error {
+            ProposeError::NotLeader { .. } => RequestError::NoLeader,
+            ProposeError::UnknownOutcome => RequestError::UnknownOutcome { request_id: request_id.to_owned() },
+            ProposeError::TooLarge { bytes, max } => RequestError::TooLarge { bytes: *bytes, max: *max },
+            ProposeError::Busy { .. } => RequestError::Busy,
+            ProposeError::DiskLow => RequestError::DiskLow,
+            ProposeError::ClockSkewed { ahead_ms, max_ms } => RequestError::ClockSkewed { ahead_ms: *ahead_ms, max_ms: *max_ms },
+            ProposeError::Stopped => RequestError::NotReady,
+        }
+    }
+
+    /// What became of a forwarded write that has no answer.
+    #[must_use]
+    pub fn of_ask(error: &AskError, request_id: &str) -> Self {
+        match error {
+            AskError::NotDelivered { .. } => RequestError::NoLeader,
+            AskError::Refused { refused, .. } => match refused {
+                AskRefused::NotLeader { .. } => RequestError::NoLeader,
+                AskRefused::Busy => RequestError::Busy,
+                AskRefused::Invalid { reason } => RequestError::field("request", "", reason.clone()),
+            },
+            AskError::Unknown { .. } => RequestError::UnknownOutcome { request_id: request_id.to_owned() },
+        }
+    }
+}
+
+impl From<Unavailable> for RequestError {
+    fn from(error: Unavailable) -> Self {
+        match error {
+            Unavailable::Full => Self::DiskLow,
+            Unavailable::Missing(piece) | Unavailable::Wrong(piece) => Self::NotFound(format!("piece {piece}"), None),
+            other => Self::NotServing { why: other.to_string() },
+        }
+    }
+}
+
+impl From<ReadError> for RequestError {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::NoLeader => RequestError::NoLeader,
+            ReadError::NotConfirmed | ReadError::Behind { .. } => RequestError::NotConfirmed,
+            ReadError::Busy => RequestError::Busy,
+            ReadError::Stopped => RequestError::NotReady,
+        }
+    }
+}
+
+impl From<DiscoverError> for RequestError {
+    fn from(error: DiscoverError) -> Self {
+        RequestError::Discover(error)
+    }
+}
+
+impl From<ChangeError> for RequestError {
+    fn from(error: ChangeError) -> Self {
+        let code = match &error {
+            ChangeError::NotLeader { .. } => return RequestError::NoLeader,
+            ChangeError::UnknownOutcome => return RequestError::UnknownChange,
+            ChangeError::Stopped => return RequestError::NotReady,
+            ChangeError::AlreadyInitialized { .. } => "ALREADY_INITIALIZED",
+            ChangeError::InvalidMembers { .. } => "INVALID_MEMBERS",
+            ChangeError::NoMember { .. } => "NO_MEMBER",
+            ChangeError::IdTaken { .. } => "NODE_ID_TAKEN",
+            ChangeError::NotCaughtUp { .. } => "NOT_CAUGHT_UP",
+            ChangeError::MajorityAtRisk { .. } => "MAJORITY_AT_RISK",
+            ChangeError::InProgress => "CHANGE_IN_PROGRESS",
+            ChangeError::NotTakenOver => "NOT_TAKEN_OVER",
+        };
+        RequestError::Membership { code, sentence: error.to_string() }
+    }
+}
+
+fn role_name(role: Role) -> &'static str {
+    match role {
+        Role::Backup => "backup",
+        Role::Read => "read",
+        Role::Operate => "operate",
+        Role::Admin => "admin",
+    }
+}
+
+fn known(supported: Option<&u32>) -> String {
+    supported.map_or_else(|| "is not known".to_owned(), |version| format!("is {version}"))
+}
+
+fn fields_sentence(fields: &[FieldViolation]) -> String {
+    let one = |field: &FieldViolation| format!("{}: {:?} {}", field.field, field.value, field.rule);
+    match fields {
+        [] => "the request is malformed".to_owned(),
+        [first] => one(first),
+        [first, rest @ ..] => format!("{} (and {} more)", one(first), rest.len()),
+    }
+}

@@ -1,0 +1,40 @@
+//! This node's replica of the configuration: the state machine under Raft, its published snapshots, and the history and audit journal.
+//!
+//! `tidegate-machine` decides what a command does; this crate forwards, proposes and reads. It knows nothing of callers' roles, install
+//! events or hosted files. Start with [`Replica`] for requests and [`ReplicatedState`] for log entries.
+
+mod authorship;
+mod backfill;
+pub mod backup;
+mod changes;
+pub mod codec;
+mod command_versions;
+mod error;
+mod initial_version;
+pub mod journal;
+pub mod limits;
+mod operation_audit;
+pub mod peer;
+mod peer_requests;
+mod published;
+mod read;
+mod readiness;
+mod replica;
+mod replicated_state;
+pub mod sabotage;
+mod selectors;
+mod service;
+mod tasks;
+mod verify;
+mod windows;
+mod write;
+
+pub use changes::ChangeFeed;
+pub use command_versions::CommandVersions;
+pub use error::{ErrorClass, RequestError, Result, Unauthenticated};
+pub use published::{Published, SnapshotStore};
+pub use read::is_linearizable;
+pub use replica::{Precondition, Replica, ReplicaConfig};
+pub use replicated_state::{ApplyObserver, ReplicatedState};
+pub use tasks::TaskGroup;
+pub use write::Write;

@@ -1,0 +1,104 @@
+//! Audit records for operator actions that are not commands: membership changes, backups, reboot slots.
+//!
+//! Such an action cannot be atomic with its record. So it is recorded before it runs, and again with its result: an action that is
+//! interrupted, or removes the node that runs it, still leaves the first record. A record that cannot be committed never blocks the
+//! action, which may be what repairs the cluster; it goes to the node's log instead.
+
+use tidegate_consensus::{AskError, AskRefused, Priority, ProposeError, Target};
+use tidegate_machine::limits::AUDIT_REASON_CHARS_MAX;
+use tidegate_machine::settings::DETAILED_AUDIT;
+use tidegate_model::{Operation, OperationStatus, Principal};
+use tidegate_proto::LogEntry;
+use tidegate_proto::peer::v1::{answer, question};
+use tidegate_proto::types::v1 as types;
+use tokio::time::Instant;
+
+use crate::codec;
+use crate::error::Result;
+use crate::limits::{PEER_QUESTION_MAX, WRITE_RETRY_PAUSE};
+use crate::replica::Replica;
+
+impl Replica {
+    /// Runs `work` and records its start and result. `action` is a verb with its objects, such as `remove node 3`.
+    pub async fn audited<T>(&self, principal: &Principal, action: &str, work: impl Future<Output = Result<T>>) -> Result<T> {
+        let started = self.operation(principal, action, OperationStatus::Started);
+        self.record_operation(&started).await;
+        let result = work.await;
+        let status = match &result {
+            Ok(_) => OperationStatus::Done,
+            Err(refusal) => OperationStatus::Failed(refusal.code().to_owned()),
+        };
+        self.record_operation(&Operation { status, ..started }).await;
+        result
+    }
+
+    /// Writes a single record, for an action of which this node knows only the start or only the end.
+    pub async fn audit(&self, principal: &Principal, action: &str, status: OperationStatus) {
+        self.record_operation(&self.operation(principal, action, status)).await;
+    }
+
+    /// Commits an operation that another node sent to the leader.
+    pub(crate) async fn operation_forwarded(&self, entry: &[u8]) -> Result<answer::Kind, AskRefused> {
+        let Ok(LogEntry::Operation(operation)) = codec::decode_entry(entry) else {
+            return Err(AskRefused::Invalid { reason: "the entry is not an operation".to_owned() });
+        };
+        self.propose_operation(operation).await?;
+        Ok(answer::Kind::Result(types::Result::default()))
+    }
+
+    fn operation(&self, principal: &Principal, action: &str, status: OperationStatus) -> Operation {
+        Operation {
+            proposed_at: self.now(),
+            principal: principal.clone(),
+            request_id: self.generate_request_id(),
+            action: action.chars().take(AUDIT_REASON_CHARS_MAX).collect(),
+            status,
+        }
+    }
+
+    async fn record_operation(&self, operation: &Operation) {
+        if let Err(error) = self.send_to_leader(operation).await {
+            let Operation { principal, action, status, .. } = operation;
+            tracing::warn!(%principal, action, ?status, %error, "operator action is missing from the audit log");
+        }
+    }
+
+    /// Retries only while the record was certainly not proposed, as during an election.
+    async fn send_to_leader(&self, operation: &Operation) -> Result<(), AskRefused> {
+        let no_leader = || AskRefused::NotLeader { leader: None };
+        let handle = &self.consensus;
+        let deadline = Instant::now() + PEER_QUESTION_MAX;
+        loop {
+            let result = if handle.leadership().borrow().is_here {
+                self.propose_operation(operation.clone()).await
+            } else {
+                let request = codec::encode_question(question::Kind::Operation(codec::encode_operation(operation)));
+                handle.ask(Target::Leader, request, deadline).await.map(drop).map_err(|error| match error {
+                    AskError::Refused { refused, .. } => refused,
+                    AskError::NotDelivered { .. } => no_leader(),
+                    AskError::Unknown { .. } => AskRefused::Invalid { reason: error.to_string() },
+                })
+            };
+            if !matches!(result, Err(AskRefused::NotLeader { .. })) || Instant::now() >= deadline {
+                return result;
+            }
+            tokio::time::sleep(WRITE_RETRY_PAUSE).await;
+        }
+    }
+
+    async fn propose_operation(&self, mut operation: Operation) -> Result<(), AskRefused> {
+        let handle = &self.consensus;
+        let deadline = Instant::now() + PEER_QUESTION_MAX;
+        self.begin(handle, deadline).await;
+        if self.cluster_version() < DETAILED_AUDIT {
+            return Err(AskRefused::Invalid { reason: format!("the record needs cluster version {DETAILED_AUDIT}") });
+        }
+        // Log time follows the leader's clock alone.
+        operation.proposed_at = self.now();
+        match handle.propose(codec::encode_operation(&operation), Priority::Emergency, deadline).await {
+            Ok(_) => Ok(()),
+            Err(ProposeError::NotLeader { leader }) => Err(AskRefused::NotLeader { leader }),
+            Err(error) => Err(AskRefused::Invalid { reason: error.to_string() }),
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! The replica's peer requests: forwarded writes and audit records, digests, and journal rows.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tidegate_consensus::AskRefused;
+use tidegate_proto::peer::v1::{DigestAnswer, DigestQuestion, RowsQuestion, answer, question};
+
+use crate::codec;
+use crate::journal::JournalReader;
+use crate::peer::Handled;
+use crate::replica::Replica;
+
+pub(crate) async fn handle(replica: Arc<Replica>, request: question::Kind) -> Handled {
+    Ok(match request {
+        question::Kind::Write(write) => replica.write_forwarded(write).await?,
+        question::Kind::Operation(entry) => replica.operation_forwarded(&entry).await?,
+        question::Kind::Digest(request) => answer::Kind::Digest(digest(&replica, request)),
+        question::Kind::Rows(request) => {
+            let journal = replica.journal.clone();
+            replica.blocking("rows read", move || rows_answer(&journal, request)).await.map_err(|_| AskRefused::Busy)?
+        }
+        other => return Err(other.into()),
+    })
+}
+
+fn digest(replica: &Replica, question: DigestQuestion) -> DigestAnswer {
+    let published = replica.snapshots.load();
+    let epoch = published.state.epoch();
+    let present = published.state.config_version();
+    if question.config_version == 0 || question.config_version == present {
+        let digest = Bytes::copy_from_slice(&published.snapshot.digest().0);
+        return DigestAnswer { epoch, config_version: present, digest };
+    }
+    let digest = replica.snapshots.digest_at(question.config_version);
+    let digest = digest.map_or_else(Bytes::new, |digest| Bytes::copy_from_slice(&digest.0));
+    DigestAnswer { epoch, config_version: question.config_version, digest }
+}
+
+/// Rows of the journal for another node. Blocks on the disk.
+fn rows_answer(journal: &JournalReader, question: RowsQuestion) -> answer::Kind {
+    match journal.rows(question.from_index, question.to_index) {
+        Ok(rows) => answer::Kind::Rows(rows),
+        Err(error) => answer::Kind::Refused(codec::refusal_out(error)),
+    }
+}

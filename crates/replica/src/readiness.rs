@@ -1,0 +1,172 @@
+//! Whether this node answers update checks, and if not, why: one sentence for `/readyz`, `cluster status`, refusals and the
+//! other nodes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidegate_consensus::{Presence, Recovering, Status};
+
+use crate::error::{RequestError, Result};
+use crate::published::Published;
+use crate::replica::Replica;
+
+impl Replica {
+    /// The newest state for whoever asks without a barrier. It is never older than what anybody was shown here before, in an
+    /// earlier life of the node neither.
+    ///
+    /// # Errors
+    /// The node does not know that yet, or nothing that it has may be shown.
+    pub fn read_local(&self) -> Result<Arc<Published>> {
+        // Before the state is loaded: a later one is no older.
+        if self.consensus.recovering().is_some() { Err(self.not_ready_error()) } else { self.published() }
+    }
+
+    /// Why this node answers no checks now; nothing if it does.
+    #[must_use]
+    pub fn unready(&self) -> Option<String> {
+        if self.snapshots.has_diverged() {
+            return Some("diverged: its digest differs from the leader's at the same config version".to_owned());
+        }
+        if let Some(reason) = self.snapshots.poison_reason() {
+            return Some(format!("stopping: {reason}"));
+        }
+        let handle = &self.consensus;
+        if !self.is_open() {
+            return Some("draining".to_owned());
+        }
+        let proof = Proof { age: self.staleness(), age_max: self.config.max_staleness };
+        if handle.recovering().is_none() && proof.is_enough() {
+            return None;
+        }
+        Some(reason(&handle.status(), handle.recovering(), proof))
+    }
+
+    /// The refusal of a node that does not serve, with its reason.
+    pub fn not_ready_error(&self) -> RequestError {
+        self.unready().map_or(RequestError::NotReady, |why| RequestError::NotServing { why })
+    }
+}
+
+/// The newest proof of freshness.
+#[derive(Clone, Copy)]
+struct Proof {
+    age: Option<Duration>,
+    age_max: Duration,
+}
+
+impl Proof {
+    fn is_enough(self) -> bool {
+        self.age.is_some_and(|age| age <= self.age_max)
+    }
+}
+
+/// What a node that runs lacks.
+fn reason(status: &Status, recovering: Option<Recovering>, proof: Proof) -> String {
+    // A node that has just been started knows its log before it knows the members.
+    if !status.is_member() && recovering.is_none() {
+        return "in no cluster yet".to_owned();
+    }
+    let obstacle = obstacle(status);
+    let applied = status.applied_index;
+    match (recovering, proof.age) {
+        (Some(Recovering { last_index, .. }), _) if applied < last_index => {
+            format!("starting: has applied {applied} of {last_index} entries: {obstacle}")
+        }
+        (Some(_), _) => format!("starting: nobody has confirmed yet that it has everything: {obstacle}"),
+        (None, Some(age)) => format!("no proof of freshness for {} s: {obstacle}", age.as_secs()),
+        (None, None) => format!("no proof of freshness: {obstacle}"),
+    }
+}
+
+/// What stands in the way of a proof of freshness.
+fn obstacle(status: &Status) -> String {
+    match status.leader {
+        None => "no leader".to_owned(),
+        Some(leader) if leader == status.node => "no majority answers it, the leader".to_owned(),
+        Some(_) if status.applied_index < status.committed_index => {
+            format!("{} entries are still to be applied", status.committed_index - status.applied_index)
+        }
+        Some(leader) => {
+            let line = status.members.iter().find(|line| line.member.id == leader);
+            // Until there is another, the last leader counts as the leader.
+            match line.filter(|line| matches!(line.presence, Presence::Away { .. })).and_then(|line| line.why.as_deref()) {
+                Some(why) => format!("no leader, node {leader} {why}"),
+                None => format!("waits for node {leader}, the leader"),
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tidegate_consensus::{Member, MemberKind, MemberStatus, Role};
+
+    use super::*;
+
+    fn line(id: u64) -> MemberStatus {
+        MemberStatus {
+            member: Member { id, ..Member::default() },
+            kind: MemberKind::Voter,
+            matched_index: None,
+            lag: None,
+            supported_version: None,
+            wall_offset_ms: None,
+            heard_ago: None,
+            presence: Presence::Up,
+            why: None,
+        }
+    }
+
+    fn away(id: u64) -> MemberStatus {
+        let why = Some("refuses connections".to_owned());
+        MemberStatus { presence: Presence::Away { since_ms: 0 }, why, ..line(id) }
+    }
+
+    fn status(leader: Option<u64>, applied_index: u64, committed_index: u64) -> Status {
+        Status {
+            node: 1,
+            store_uuid: 0,
+            cluster_id: 0,
+            epoch: 1,
+            term: 1,
+            leader,
+            role: Role::Follower,
+            last_index: committed_index,
+            committed_index,
+            applied_index,
+            snapshot_index: 0,
+            purged_index: 0,
+            members: vec![line(1)],
+            is_disk_low: false,
+            clock_alarm: None,
+        }
+    }
+
+    #[test]
+    fn a_node_says_what_it_lacks() {
+        let proof = |age_s: Option<u64>| Proof { age: age_s.map(Duration::from_secs), age_max: Duration::from_secs(5) };
+        let starting = |last_index| Some(Recovering { last_index, needs_others: true });
+        let cases = [
+            (status(None, 5, 5), starting(9), None, "starting: has applied 5 of 9 entries: no leader"),
+            (
+                status(Some(2), 9, 9),
+                starting(9),
+                None,
+                "starting: nobody has confirmed yet that it has everything: waits for node 2, the leader",
+            ),
+            (status(None, 9, 9), None, Some(7), "no proof of freshness for 7 s: no leader"),
+            (status(Some(1), 9, 9), None, Some(8), "no proof of freshness for 8 s: no majority answers it, the leader"),
+            (status(Some(2), 5, 9), None, None, "no proof of freshness: 4 entries are still to be applied"),
+            (Status { members: Vec::new(), ..status(None, 0, 0) }, None, None, "in no cluster yet"),
+            (
+                Status { members: vec![away(2)], ..status(Some(2), 9, 9) },
+                starting(9),
+                None,
+                "starting: nobody has confirmed yet that it has everything: no leader, node 2 refuses connections",
+            ),
+        ];
+        for (status, recovering, age_s, expected) in cases {
+            assert_eq!(reason(&status, recovering, proof(age_s)), expected);
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! The handle of the replica, shared by all services of a node.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use tidegate_consensus::Handle;
+use tidegate_model::{Command, RequestId, Timestamp};
+use tidegate_platform::Platform;
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, watch};
+use tokio::time::Instant;
+
+use crate::changes::ChangeFeed;
+use crate::command_versions::CommandVersions;
+use crate::error::{RequestError, Result};
+use crate::journal::JournalReader;
+use crate::limits::WATCHERS_MAX;
+use crate::published::{Published, SnapshotStore};
+use crate::tasks::run_blocking;
+
+/// The settings that the replica and its users need.
+#[derive(Clone, Debug)]
+pub struct ReplicaConfig {
+    /// This node's id.
+    pub node: u64,
+    /// The cluster's id.
+    pub cluster_id: u128,
+    /// The cluster's name.
+    pub cluster_name: String,
+    /// The oldest state that may answer a check.
+    pub max_staleness: Duration,
+    /// Timeout of a linearizable read.
+    pub read_timeout: Duration,
+    /// Timeout of a write.
+    pub write_timeout: Duration,
+    /// The commands that this build supports.
+    pub command_versions: CommandVersions,
+}
+
+/// A condition outside the replicated state that the leader checks before it proposes a command.
+pub trait Precondition: Send + Sync {
+    /// Fails if the command must not be proposed now.
+    fn check<'a>(&'a self, command: &'a Command) -> BoxFuture<'a, Result<()>>;
+}
+
+/// Reads and writes the configuration, from any node.
+pub struct Replica {
+    /// The settings.
+    pub config: ReplicaConfig,
+    /// The Raft group of the configuration.
+    pub consensus: Handle,
+    /// The applied state.
+    pub snapshots: Arc<SnapshotStore>,
+    /// History and audit.
+    pub journal: JournalReader,
+    /// Past changes of the catalog.
+    pub changes: ChangeFeed,
+    /// Clock, randomness, files, sockets and tasks.
+    pub platform: Platform,
+    /// Weak, because its implementation holds the replica.
+    pub(crate) precondition: OnceLock<Weak<dyn Precondition>>,
+    /// Held while a new cluster gets its initial version.
+    pub(crate) beginning: Mutex<()>,
+    watchers: Arc<Semaphore>,
+    /// Set once all services run, cleared when draining.
+    is_open: AtomicBool,
+    /// When pending writes give up during shutdown.
+    drain_deadline: watch::Sender<Option<Instant>>,
+}
+
+impl Replica {
+    /// Wraps a running Raft group. It accepts no write until [`start`](Self::start).
+    #[must_use]
+    pub fn new(
+        config: ReplicaConfig,
+        consensus: Handle,
+        snapshots: Arc<SnapshotStore>,
+        journal: JournalReader,
+        platform: Platform,
+    ) -> Arc<Self> {
+        let changes =
+            ChangeFeed { snapshots: Arc::clone(&snapshots), journal: journal.clone(), spawner: Arc::clone(&platform.spawner) };
+        Arc::new(Self {
+            config,
+            consensus,
+            snapshots,
+            journal,
+            changes,
+            platform,
+            precondition: OnceLock::new(),
+            beginning: Mutex::new(()),
+            watchers: Arc::new(Semaphore::new(WATCHERS_MAX)),
+            is_open: AtomicBool::new(false),
+            drain_deadline: watch::Sender::new(None),
+        })
+    }
+
+    /// The newest state, however stale. Fails if the node has diverged or met an entry that it cannot apply.
+    pub fn published(&self) -> Result<Arc<Published>> {
+        if self.snapshots.is_sound() { Ok(self.snapshots.load()) } else { Err(self.not_ready_error()) }
+    }
+
+    /// The newest state, including the results that it remembers for request ids.
+    pub async fn whole(&self) -> Result<Published> {
+        self.published()?;
+        self.snapshots.whole().await.ok_or(RequestError::NotReady)
+    }
+
+    /// The cluster version, which decides the features that all members support.
+    #[must_use]
+    pub fn cluster_version(&self) -> u32 {
+        self.snapshots.peek().state.settings().cluster_version
+    }
+
+    /// Fails if the cluster version is below `needed`.
+    pub fn require_version(&self, needed: u32) -> Result<()> {
+        let current = self.cluster_version();
+        if current < needed { Err(RequestError::ClusterTooOld { needed, current }) } else { Ok(()) }
+    }
+
+    /// Whether this node believes that it is the leader.
+    #[must_use]
+    pub fn is_leader(&self) -> bool {
+        self.consensus.leadership().borrow().is_here
+    }
+
+    /// Whether this node accepts traffic.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        self.is_open.load(Ordering::Acquire) && self.snapshots.is_sound()
+    }
+
+    /// Opens the node for traffic, or closes it.
+    pub fn set_open(&self, is_open: bool) {
+        self.is_open.store(is_open, Ordering::Release);
+    }
+
+    /// Makes writes that are still pending at `deadline` fail with an unknown outcome.
+    pub fn drain_writes(&self, deadline: Instant) {
+        self.drain_deadline.send_replace(Some(deadline));
+    }
+
+    /// Resolves at the deadline of [`drain_writes`](Self::drain_writes).
+    pub(crate) async fn drained(&self) {
+        let deadline = self.drain_deadline.subscribe().wait_for(Option::is_some).await.ok().and_then(|deadline| *deadline);
+        tokio::time::sleep_until(deadline.expect("the replica owns the sender")).await;
+    }
+
+    /// The proven age of the published state.
+    #[must_use]
+    pub fn staleness(&self) -> Option<Duration> {
+        self.consensus.freshness().current_staleness()
+    }
+
+    /// Whether the published state is within the staleness bound.
+    #[must_use]
+    pub fn is_fresh(&self) -> bool {
+        self.staleness().is_some_and(|age| age <= self.config.max_staleness)
+    }
+
+    /// Whether the node would answer a check now.
+    #[must_use]
+    pub fn is_ready(&self) -> bool {
+        self.is_open() && self.is_fresh()
+    }
+
+    /// This node's wall clock.
+    #[must_use]
+    pub fn now(&self) -> Timestamp {
+        Timestamp::from_millis(self.platform.clock.wall_ms())
+    }
+
+    /// The time for decisions, which does not follow one node's clock alone.
+    #[must_use]
+    pub fn decision_time(&self) -> Timestamp {
+        Timestamp::from_millis(self.consensus.freshness().decision_wall_ms())
+    }
+
+    /// A permit for one watch, tail or following edge. Fails if all are taken.
+    pub fn watcher_slot(&self) -> Result<OwnedSemaphorePermit> {
+        Arc::clone(&self.watchers).try_acquire_owned().map_err(|_| RequestError::Busy)
+    }
+
+    /// Runs `work`, which may block or burn CPU, off the async threads.
+    pub async fn blocking<T: Send + 'static>(&self, name: &'static str, work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
+        run_blocking(&*self.platform.spawner, name, work).await
+    }
+
+    /// A request id for a caller that sent none.
+    #[must_use]
+    pub fn generate_request_id(&self) -> RequestId {
+        let text = format!("auto-{:016x}{:016x}", self.platform.random.u64(), self.platform.random.u64());
+        RequestId::new(&text).expect("letters, digits and a dash, 37 bytes")
+    }
+}

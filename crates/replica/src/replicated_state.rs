@@ -1,0 +1,470 @@
+//! The replicated application: the state machine and the compiled snapshot behind consensus' `Application`.
+//!
+//! Entries come in log order on one task. What they do is decided by `tidegate-machine`; this file carries their results
+//! to the proposer, to readers ([`SnapshotStore`]) and to the journal ([`JournalWriter`]), and nothing else.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use prost::Message;
+use tidegate_consensus::{Application, Frozen, InstallError};
+use tidegate_distribution::{Batch, Roots};
+use tidegate_eligibility::{Snapshot, Stamp};
+use tidegate_machine::{Genesis, State};
+use tidegate_model::{CatalogChange, Command, Object, ObjectRef, ProductId};
+use tidegate_proto::LogEntry;
+use tidegate_proto::types::v1 as types;
+
+use crate::codec::{self, FrozenState};
+use crate::command_versions::CommandVersions;
+use crate::journal::{JournalWriter, Rows};
+use crate::limits::PUBLISHED_AT_ONCE_MAX;
+use crate::published::{Published, SnapshotStore};
+use crate::sabotage::Breakage;
+#[cfg(any(test, feature = "testing"))]
+use {crate::sabotage::Sabotage, tidegate_platform::Clock};
+
+/// Follows the log on the thread of consensus, so it must be quick.
+pub trait ApplyObserver: Send + Sync {
+    /// Called after each successful command, with the state that it led to.
+    fn applied(&self, state: &State, command: &Command, changes: &[CatalogChange]);
+}
+
+/// State machine, compiler and what follows from them.
+pub struct ReplicatedState {
+    state: State,
+    /// What the catalog hashed to when it was published last.
+    roots: Roots,
+    snapshot: Snapshot,
+    snapshots: Arc<SnapshotStore>,
+    journal: JournalWriter,
+    observer: Option<Arc<dyn ApplyObserver>>,
+    cluster_id: u128,
+    command_versions: CommandVersions,
+    breakage: Breakage,
+    /// Whether the answers lie in the snapshot store, where they would have to be copied to be written to.
+    has_lent: bool,
+    /// Changes since the last publication, in order.
+    changes: Vec<CatalogChange>,
+    /// The same, by config version.
+    batches: Vec<Batch>,
+    /// The products that they were in.
+    touched: BTreeSet<Option<ProductId>>,
+}
+
+impl ReplicatedState {
+    /// The state before the first entry.
+    #[must_use]
+    pub fn new(cluster_id: u128, epoch: u64, journal: JournalWriter, observer: Option<Arc<dyn ApplyObserver>>) -> Self {
+        let state = State::new(Genesis { version_base: 0, epoch, bare_signatures: false });
+        let snapshot = compile_anew(&state);
+        let snapshots = Arc::new(SnapshotStore::new(state.clone(), snapshot.clone()));
+        let roots = Roots::of(state.catalog());
+        let (changes, batches, touched) = (Vec::new(), Vec::new(), BTreeSet::new());
+        let command_versions = CommandVersions::of_this_build();
+        let has_lent = true;
+        Self {
+            state,
+            roots,
+            snapshot,
+            snapshots,
+            journal,
+            observer,
+            cluster_id,
+            command_versions,
+            breakage: Breakage::default(),
+            has_lent,
+            changes,
+            batches,
+            touched,
+        }
+    }
+
+    /// The same with the knowledge of another build.
+    #[cfg(any(test, feature = "testing"))]
+    #[must_use]
+    pub fn knowing(self, command_versions: CommandVersions) -> Self {
+        Self { command_versions, ..self }
+    }
+
+    /// The same, broken on purpose; `clock` is this node's own.
+    #[cfg(any(test, feature = "testing"))]
+    #[must_use]
+    pub fn broken(self, sabotage: Option<Sabotage>, clock: Arc<dyn Clock>) -> Self {
+        Self { breakage: Breakage { chosen: sabotage.map(|sabotage| (sabotage, clock)) }, ..self }
+    }
+
+    /// Where the state is published.
+    #[must_use]
+    pub fn snapshots(&self) -> &Arc<SnapshotStore> {
+        &self.snapshots
+    }
+
+    /// The state after the last entry, published or not.
+    #[must_use]
+    pub fn state(&self) -> &State {
+        &self.state
+    }
+
+    /// The way to the journal, for what is no entry of this log.
+    pub fn journal(&mut self) -> &mut JournalWriter {
+        &mut self.journal
+    }
+
+    /// Nothing here may hold the state of before meanwhile: what is held has to be copied where it changes.
+    fn carry_out(&mut self, index: u64, entry: &tidegate_model::Entry) -> types::Result {
+        if std::mem::take(&mut self.has_lent) {
+            self.snapshots.take_back();
+        }
+        let applied = tidegate_machine::apply(&mut self.state, index, entry);
+        let at = self.state.config_version();
+        if !applied.changes.is_empty() {
+            self.changes.extend(applied.changes.iter().cloned());
+            let replaced = applied.replaced.iter().map(|replaced| &replaced.product);
+            let changes = Arc::clone(&applied.changes);
+            let batch = Batch::after(at, changes, replaced.clone(), self.state.catalog());
+            self.touched.extend(replaced.chain(batch.products()).cloned());
+            self.batches.push(batch);
+        }
+        if let (Some(observer), Ok(_)) = (&self.observer, &applied.result) {
+            observer.applied(&self.state, &entry.command, &applied.changes);
+        }
+        let result = codec::result_out(&applied.result);
+        self.journal.write(Rows::of(applied, at, *self.state.settings()));
+        result
+    }
+}
+
+impl ReplicatedState {
+    /// Shows the answers until the next entry; a table that is shared is not copied.
+    fn lend(&mut self) {
+        self.snapshots.lend(self.state.applied_index(), self.state.requests().clone());
+        self.has_lent = true;
+    }
+
+    /// Why this build must not go on with such a state: what it holds may have a meaning that only later builds know.
+    fn reason_beyond(&self, state: &State) -> Option<String> {
+        let (version, supported) = (state.settings().cluster_version, self.command_versions.supported());
+        (version > supported)
+            .then(|| format!("the cluster is at cluster version {version}, this build supports up to {supported}"))
+    }
+}
+
+impl Application for ReplicatedState {
+    fn apply(&mut self, index: u64, payload: &[u8]) -> Bytes {
+        if self.snapshots.poison_reason().is_some() {
+            return Bytes::new();
+        }
+        match codec::decode_entry(payload) {
+            Ok(LogEntry::Operation(operation)) => {
+                self.journal.write(Rows::audit_only(tidegate_machine::record_operation(&mut self.state, index, operation)));
+                Bytes::new()
+            }
+            Ok(LogEntry::Command(entry)) if !self.command_versions.understands(&entry.command) => {
+                let supported = self.command_versions.supported();
+                self.snapshots.poison(format!(
+                    "log entry {index} cannot be carried out by this build: its command came after cluster version {supported}"
+                ));
+                Bytes::new()
+            }
+            Ok(LogEntry::Command(mut entry)) => {
+                self.breakage.spoil(&mut self.state, &mut entry);
+                let result = self.carry_out(index, &entry);
+                if let Some(reason) = self.reason_beyond(&self.state) {
+                    self.snapshots.poison(reason);
+                    return Bytes::new();
+                }
+                result.encode_to_vec().into()
+            }
+            // Skipping it would make this node differ from the others: it stops, and nothing it has is served.
+            Err(error) => {
+                let source = std::error::Error::source(&error).map_or_else(String::new, |source| format!(": {source}"));
+                self.snapshots.poison(format!("log entry {index} cannot be carried out by this build: {error}{source}"));
+                Bytes::new()
+            }
+        }
+    }
+
+    fn is_publishing_long(&self) -> bool {
+        // What everything in a product is judged by may have changed.
+        let is_of_product = |change: &CatalogChange| {
+            matches!(change, CatalogChange::Put(Object::Product(_)) | CatalogChange::Remove(ObjectRef::Product(_)))
+        };
+        self.changes.len() > PUBLISHED_AT_ONCE_MAX || self.changes.iter().any(is_of_product)
+    }
+
+    fn publish(&mut self, applied_index: u64) {
+        if self.snapshots.poison_reason().is_some() {
+            return;
+        }
+        if applied_index > self.state.applied_index() {
+            tidegate_machine::skip(&mut self.state, applied_index);
+        }
+        let changes = std::mem::take(&mut self.changes);
+        self.roots.bring_to(self.state.catalog(), &std::mem::take(&mut self.touched));
+        let stamp = stamp(&self.state);
+        self.snapshot = tidegate_eligibility::compile(&self.snapshot, self.state.catalog(), &changes, stamp);
+        let (state, snapshot, roots) = (self.state.without_answers(), self.snapshot.clone(), self.roots.clone());
+        let mut batches = std::mem::take(&mut self.batches);
+        if let Some(last) = batches.last_mut() {
+            last.vouch(roots.clone());
+        }
+        self.snapshots.publish(Published { state, snapshot, roots }, batches);
+        self.lend();
+        self.journal.reached(applied_index);
+    }
+
+    fn freeze(&self) -> Box<dyn Frozen> {
+        Box::new(self.journal.recorded(FrozenState::new(self.state.clone(), self.cluster_id), self.state.applied_index()))
+    }
+
+    fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {
+        let state = codec::read_state(records, self.cluster_id)?;
+        if let Some(reason) = self.reason_beyond(&state) {
+            self.snapshots.poison(reason);
+            return Ok(());
+        }
+        let snapshot = compile_anew(&state);
+        self.journal.jumped(state.applied_index());
+        self.changes.clear();
+        self.batches.clear();
+        self.touched.clear();
+        self.roots = Roots::of(state.catalog());
+        let shown = state.without_answers();
+        self.snapshots.replace(Published { state: shown, snapshot: snapshot.clone(), roots: self.roots.clone() });
+        self.state = state;
+        self.snapshot = snapshot;
+        self.lend();
+        Ok(())
+    }
+}
+
+fn stamp(state: &State) -> Stamp {
+    Stamp { config_version: state.config_version(), epoch: state.epoch(), applied_index: state.applied_index() }
+}
+
+fn compile_anew(state: &State) -> Snapshot {
+    let changes: Vec<CatalogChange> = state.catalog().objects().map(CatalogChange::Put).collect();
+    tidegate_eligibility::compile(&Snapshot::empty(), state.catalog(), &changes, stamp(state))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use futures_util::FutureExt as _;
+    use tidegate_model::{Digest, Entry, Principal, RequestId, Seed, SettingsChange, Timestamp};
+    use tidegate_platform::BootTime;
+    use tidegate_store::Journal;
+    use tidegate_store::journal::JournalBounds;
+
+    use super::*;
+    use crate::journal;
+
+    fn application() -> (ReplicatedState, Arc<SnapshotStore>) {
+        let (writer, _books) = journal::open_inline(Journal::in_memory(JournalBounds::initial()));
+        let application = ReplicatedState::new(1, 1, writer, None);
+        let snapshots = Arc::clone(application.snapshots());
+        (application, snapshots)
+    }
+
+    fn payload(request_id: &str, command: Command) -> Bytes {
+        codec::encode_entry(&Entry {
+            proposed_at: Timestamp::from_secs(1_700_000_000),
+            principal: Principal::new("anonymous").unwrap(),
+            auth_epoch: 0,
+            request_id: RequestId::new(request_id).unwrap(),
+            seed: Seed([1; 32]),
+            command,
+        })
+    }
+
+    fn product(id: &str) -> Command {
+        let product =
+            types::Product { id: id.into(), version_scheme: types::VersionScheme::Semver.into(), ..types::Product::default() };
+        let document = types::Document { expected_version: None, spec: Some(types::document::Spec::Product(product)) };
+        Command::Apply(vec![document.try_into().unwrap()])
+    }
+
+    /// What a snapshot of this state holds.
+    fn records(source: &ReplicatedState) -> impl Iterator<Item = io::Result<Vec<u8>>> {
+        let mut records = Vec::new();
+        let mut keep = |record: &[u8]| {
+            records.push(Ok(record.to_vec()));
+            Ok(())
+        };
+        source.freeze().write(&mut keep).unwrap();
+        records.into_iter()
+    }
+
+    #[tokio::test]
+    async fn only_what_may_compile_much_is_published_away_from_consensus() {
+        let (mut application, _shelf) = application();
+        assert!(!application.is_publishing_long());
+        application.apply(2, &payload("a", product("os")));
+        assert!(application.is_publishing_long(), "everything in a product is judged by it");
+        application.publish(2);
+        assert!(!application.is_publishing_long());
+        application.apply(3, &payload("b", Command::Settings(SettingsChange::default())));
+        assert!(!application.is_publishing_long());
+        application.changes =
+            vec![CatalogChange::Remove(ObjectRef::Hold(tidegate_model::HoldId::new("h").unwrap())); PUBLISHED_AT_ONCE_MAX + 1];
+        assert!(application.is_publishing_long(), "many changes are many");
+    }
+
+    #[tokio::test]
+    async fn readers_see_a_batch_when_it_is_published_and_not_before() {
+        let (mut application, snapshots) = application();
+        application.apply(2, &payload("a", product("os")));
+        application.apply(3, &payload("b", Command::Settings(SettingsChange::default())));
+        assert_eq!(snapshots.load().state.applied_index(), 0);
+        assert!(snapshots.load().snapshot.product("os").is_none());
+
+        application.publish(4);
+        let published = snapshots.load();
+        assert_eq!((published.state.applied_index(), published.state.config_version()), (4, 2));
+        let stamp = published.snapshot.stamp();
+        assert_eq!((stamp.applied_index, stamp.config_version), (4, 2));
+        assert!(published.snapshot.product("os").is_some());
+        assert_eq!(published.snapshot.digest(), published.state.catalog().digest());
+        assert_eq!(snapshots.digest_at(2), Some(published.snapshot.digest()));
+        let batches = snapshots.recent_since(0).unwrap();
+        assert_eq!(batches.iter().map(|batch| batch.config_version).collect::<Vec<_>>(), [2]);
+    }
+
+    #[tokio::test]
+    async fn remembered_answers_are_shown_between_batches_to_those_who_wait() {
+        let (mut application, snapshots) = application();
+        let (who, first) = (Principal::new("anonymous").unwrap(), RequestId::new("a").unwrap());
+        application.apply(1, &payload("a", product("os")));
+        // Within a batch they are not there; who waits for them has them at its end.
+        let mut waiting = Box::pin(snapshots.whole());
+        assert!((&mut waiting).now_or_never().is_none());
+        application.publish(1);
+        let whole = waiting.await.unwrap();
+        assert!(whole.state.requests().get(&who, &first).is_some());
+        assert_eq!(whole.state.digest(), application.state().digest());
+        // Others see how many there are, and hold none of them.
+        let shown = snapshots.load();
+        assert_eq!((shown.state.requests().len(), shown.state.requests().iter().count()), (1, 0));
+        assert_eq!(shown.state.digest(), application.state().digest());
+
+        application.apply(2, &payload("b", product("app")));
+        assert_eq!(whole.state.requests().len(), 1, "what was shown does not change");
+        application.publish(2);
+        assert_eq!(snapshots.whole().await.unwrap().state.requests().iter().count(), 2);
+
+        application.apply(3, &payload("c", product("other")));
+        let mut waiting = Box::pin(snapshots.whole());
+        assert!((&mut waiting).now_or_never().is_none());
+        snapshots.poison("an entry of another build".to_owned());
+        assert!(waiting.await.is_none(), "nobody waits for what will not come");
+    }
+
+    #[tokio::test]
+    async fn an_entry_of_a_newer_build_stops_everything_and_is_not_skipped() {
+        let (mut application, snapshots) = application();
+        application.apply(1, &payload("a", product("os")));
+        application.publish(1);
+        // A command that this build does not know is an empty one to it.
+        let mut envelope =
+            <tidegate_proto::storage::v1::EntryEnvelope as Message>::decode(&payload("b", product("b"))[..]).unwrap();
+        envelope.command = Some(types::Command { op: None });
+        assert!(application.apply(2, &envelope.encode_to_vec()).is_empty());
+        assert!(application.apply(3, &payload("c", product("c"))).is_empty());
+        application.publish(3);
+
+        let reason = snapshots.poison_reason().unwrap();
+        assert!(reason.starts_with("log entry 2 cannot be carried out by this build: "), "{reason}");
+        assert_eq!(snapshots.when_poisoned().await, reason);
+        assert_eq!(snapshots.load().state.applied_index(), 1, "nothing after it was applied or shown");
+        assert!(snapshots.load().snapshot.product("c").is_none());
+    }
+
+    #[tokio::test]
+    async fn a_build_older_than_the_cluster_stops_before_it_shows_anything() {
+        let earlier = CommandVersions::of_another_build(0, |_| 0);
+        let refused = "the cluster is at cluster version 1, this build supports up to 0";
+        let (mut source, _) = application();
+        source.apply(1, &payload("a", product("os")));
+        source.publish(1);
+        let (target, by_snapshot) = application();
+        target.knowing(earlier).install(&mut records(&source)).unwrap();
+        let (target, by_log) = application();
+        let mut target = target.knowing(earlier);
+        target.apply(1, &payload("a", product("os")));
+        target.publish(1);
+        for snapshots in [by_snapshot, by_log] {
+            assert_eq!(snapshots.poison_reason().unwrap(), refused);
+            assert!(snapshots.load().snapshot.product("os").is_none());
+        }
+
+        let (target, snapshots) = application();
+        let mut target = target.knowing(CommandVersions::of_another_build(1, |_| 2));
+        assert!(target.apply(7, &payload("a", product("os"))).is_empty());
+        let reason = snapshots.poison_reason().unwrap();
+        assert_eq!(reason, "log entry 7 cannot be carried out by this build: its command came after cluster version 1");
+    }
+
+    /// A clock that stands still.
+    struct Stopped(i64);
+
+    impl Clock for Stopped {
+        fn boot(&self) -> BootTime {
+            BootTime(std::time::Duration::ZERO)
+        }
+
+        fn wall_ms(&self) -> i64 {
+            self.0
+        }
+    }
+
+    /// What a node comes to that is asked for a product and, under the same id, asked again; and its two answers.
+    fn asked_twice(sabotage: Option<Sabotage>, wall_ms: i64) -> (Digest, [Bytes; 2]) {
+        let (application, _shelf) = application();
+        let mut application = application.broken(sabotage, Arc::new(Stopped(wall_ms)));
+        let answers = [1, 2].map(|index| application.apply(index, &payload("a", product("os"))));
+        (application.state().digest(), answers)
+    }
+
+    #[test]
+    fn nodes_come_to_one_state_unless_they_look_at_their_own_clocks() {
+        let states = |sabotage| [1_800_000_000_000, 1_800_000_000_001].map(|wall_ms| asked_twice(sabotage, wall_ms).0);
+        let [first, second] = states(None);
+        assert_eq!(first, second);
+        let [first, second] = states(Some(Sabotage::ApplyReadsClock));
+        assert_ne!(first, second);
+    }
+
+    #[test]
+    fn a_repeated_request_is_answered_from_memory_unless_its_id_is_ignored() {
+        let (_, [first, second]) = asked_twice(None, 0);
+        assert_eq!(first, second);
+        let (_, [first, second]) = asked_twice(Some(Sabotage::RequestIdIgnored), 0);
+        assert_ne!(first, second, "what is there already is not created again");
+    }
+
+    #[tokio::test]
+    async fn an_installed_state_replaces_everything_and_watchers_start_anew() {
+        let (mut source, _) = application();
+        source.apply(1, &payload("a", product("os")));
+        source.apply(2, &payload("b", product("app")));
+        source.publish(2);
+
+        let (mut target, snapshots) = application();
+        target.apply(1, &payload("x", product("other")));
+        target.publish(1);
+        target.install(&mut records(&source)).unwrap();
+        let published = snapshots.load();
+        assert_eq!(published.state.digest(), source.state.digest());
+        assert_eq!(published.snapshot.digest(), source.snapshot.digest());
+        assert!(published.snapshot.product("other").is_none());
+        assert!(snapshots.recent_since(1).is_none(), "what led here is not known");
+        assert!(snapshots.recent_since(2).unwrap().is_empty());
+
+        let before = snapshots.load().state.digest();
+        target.install(&mut std::iter::once(Ok(vec![1, 2, 3]))).unwrap_err();
+        assert_eq!(snapshots.load().state.digest(), before, "all or nothing");
+    }
+}

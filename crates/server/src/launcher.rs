@@ -1,0 +1,82 @@
+//! Runs each Raft group on a thread of its own.
+
+use tidegate_consensus::{Service, StartError};
+use tidegate_events::EventState;
+use tidegate_platform::RuntimeThread;
+use tidegate_replica::{CommandVersions, ReplicatedState};
+
+use crate::services::{Launcher, RaftGroup};
+
+pub(crate) struct RaftThreads {
+    config: RuntimeThread,
+    /// Has a lower priority, so that the configuration never waits for events.
+    events: RuntimeThread,
+    pub(crate) overrides: TestOverrides,
+}
+
+impl RaftThreads {
+    pub(crate) fn start(overrides: TestOverrides) -> std::io::Result<Self> {
+        Ok(Self { config: RuntimeThread::start("consensus")?, events: RuntimeThread::start_behind_others("events")?, overrides })
+    }
+}
+
+impl Launcher for RaftThreads {
+    const HAS_THREADS: bool = true;
+
+    async fn start_config(&self, group: RaftGroup<ReplicatedState>) -> Result<Service, StartError> {
+        let RaftGroup { settings, platform, application, peers } = group;
+        #[cfg(feature = "testing")]
+        let starting = {
+            let TestOverrides { freshness, log, application: sabotage, command_versions } = self.overrides;
+            let application = application.knowing(command_versions).broken(sabotage, platform.clock.clone());
+            Service::start_sabotaged(settings, platform, application, peers, freshness, log)
+        };
+        #[cfg(not(feature = "testing"))]
+        let starting = Service::start(settings, platform, application, peers);
+        self.config.run(starting).await
+    }
+
+    async fn start_events(&self, group: RaftGroup<EventState>) -> Result<Service, StartError> {
+        let RaftGroup { settings, platform, application, peers } = group;
+        #[cfg(feature = "testing")]
+        let application = {
+            let mut application = application;
+            application.counts_duplicates =
+                self.overrides.application == Some(tidegate_replica::sabotage::Sabotage::EventsCountAgain);
+            application
+        };
+        self.events.run(Service::start(settings, platform, application, peers)).await
+    }
+}
+
+/// How a node differs from the product: not at all, in every real build.
+#[derive(Clone, Copy)]
+pub struct TestOverrides {
+    /// Freshness broken on purpose.
+    #[cfg(feature = "testing")]
+    pub freshness: Option<tidegate_consensus::freshness::Sabotage>,
+    /// The log broken on purpose.
+    #[cfg(feature = "testing")]
+    pub log: Option<tidegate_store::Sabotage>,
+    /// The application broken on purpose.
+    #[cfg(feature = "testing")]
+    pub application: Option<tidegate_replica::sabotage::Sabotage>,
+    /// What the node knows of commands.
+    pub command_versions: CommandVersions,
+}
+
+impl TestOverrides {
+    /// The product as it is.
+    #[must_use]
+    pub const fn none() -> Self {
+        Self {
+            #[cfg(feature = "testing")]
+            freshness: None,
+            #[cfg(feature = "testing")]
+            log: None,
+            #[cfg(feature = "testing")]
+            application: None,
+            command_versions: CommandVersions::of_this_build(),
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! Starts the services of a node and gives each the handles that it uses. Production and the simulation share this wiring.
+
+use std::sync::Arc;
+
+use tidegate_admin::{Admin, Backends, Backups, CertificateExpiries, Membership};
+use tidegate_consensus::{Service, Settings, StartError};
+use tidegate_events::{EventState, Events, EventsBuilder, EventsConfig, Records};
+use tidegate_payloads::{Payloads, PayloadsConfig};
+use tidegate_platform::{Platform, shared_port};
+use tidegate_replica::peer::Router;
+use tidegate_replica::{CommandVersions, Replica, ReplicaConfig, ReplicatedState, TaskGroup, journal};
+use tidegate_store::Journal;
+use tidegate_webhooks::{Dispatcher, Webhooks};
+
+use crate::config::Config;
+use crate::failure::{Failure, StartFailure};
+use crate::source::Source;
+
+/// The running services of a node, without its listeners. Dropping it cancels their background tasks.
+pub struct Services {
+    /// The configuration.
+    pub replica: Arc<Replica>,
+    /// Device reports.
+    pub events: Arc<Events>,
+    /// Hosted files.
+    pub payloads: Arc<Payloads>,
+    /// The operations of operators.
+    pub admin: Arc<Admin>,
+    /// The members of both Raft groups.
+    pub membership: Arc<Membership>,
+    pub(crate) webhooks: Arc<Dispatcher>,
+    pub(crate) backups: Arc<Backups>,
+    config_group: Service,
+    event_group: Service,
+    pub(crate) tasks: TaskGroup,
+}
+
+/// What the services are built from, besides the configuration.
+pub struct Wiring {
+    /// Clock, randomness, files, sockets and tasks.
+    pub platform: Platform,
+    /// The network of the peer port.
+    pub peer_network: Arc<dyn tidegate_platform::Network>,
+    /// The settings of the configuration's Raft group.
+    pub settings: Settings,
+    /// History and audit.
+    pub journal: Journal,
+    /// The commands that this build supports.
+    pub command_versions: CommandVersions,
+    /// For the node's status.
+    pub certificates: CertificateExpiries,
+}
+
+/// What a Raft group is started with.
+pub struct RaftGroup<A> {
+    /// Its settings.
+    pub settings: Settings,
+    /// The platform, with the group's share of the peer port.
+    pub platform: Platform,
+    /// Applies its entries.
+    pub application: A,
+    /// Handles the requests of peers.
+    pub peers: Arc<Router>,
+}
+
+/// Starts the two Raft groups: on threads in production, on one deterministic runtime in the simulation.
+pub trait Launcher {
+    /// Without threads, the journal and the event archive are written while applying.
+    const HAS_THREADS: bool;
+
+    /// Starts the group of the configuration.
+    fn start_config(&self, group: RaftGroup<ReplicatedState>) -> impl Future<Output = Result<Service, StartError>>;
+
+    /// Starts the group of the event log.
+    fn start_events(&self, group: RaftGroup<EventState>) -> impl Future<Output = Result<Service, StartError>>;
+}
+
+impl Services {
+    /// Recovers both logs and starts all services.
+    pub async fn start<L: Launcher>(config: &Config, wiring: Wiring, launcher: &L) -> Result<Self, StartFailure> {
+        let Wiring { platform, peer_network, settings, journal, command_versions, certificates } = wiring;
+        let receivers = config.webhooks_file.as_ref().map(|file| Webhooks::read(&*platform.vfs, file)).transpose()?;
+        let tasks = TaskGroup::new(Arc::clone(&platform.spawner));
+        let home = if L::HAS_THREADS { Arc::new(tidegate_platform::HomeSpawner::here()) } else { Arc::clone(&platform.spawner) };
+        let (config_peers, log_peers) = (Router::new(Arc::clone(&home)), Router::new(home));
+        let (config_network, log_network) = shared_port::share(peer_network);
+        let with_network = |network| Platform { network, ..platform.clone() };
+
+        let (writer, journal) =
+            if L::HAS_THREADS { journal::open(journal, &*platform.spawner) } else { journal::open_inline(journal) };
+        let records = Arc::new(Records::default());
+        let application = ReplicatedState::new(config.cluster_id, config.epoch, writer, Some(records.clone()));
+        let (snapshots, peers) = (Arc::clone(application.snapshots()), Arc::clone(&config_peers));
+        let settings = Settings { supported_version: command_versions.supported(), ..settings };
+        let group = RaftGroup { settings: settings.clone(), platform: with_network(config_network), application, peers };
+        let config_group = launcher.start_config(group).await?;
+        let replica =
+            Replica::new(replica_config(config, command_versions), config_group.handle(), snapshots, journal, platform.clone());
+        let payloads = Payloads::open(payloads_config(config), Arc::clone(&replica))?;
+        // Recovering the event log can take long. If this node is elected meanwhile, it must execute a forwarded pause.
+        replica.start(payloads.clone(), &config_peers, &tasks);
+
+        let events_config = EventsConfig { archive: config.event_archive, is_archive_inline: !L::HAS_THREADS };
+        let (events, application) =
+            EventsBuilder::open(events_config, Arc::clone(&replica), records, &settings, with_network(log_network));
+        let (settings, platform, peers) = (events.settings.clone(), events.platform.clone(), Arc::clone(&log_peers));
+        let event_group = launcher.start_events(RaftGroup { settings, platform, application, peers }).await?;
+        let events = events.start(event_group.handle(), &config_peers, &log_peers, &tasks);
+        payloads.start(event_group.handle(), [&config_peers, &log_peers], &tasks);
+        let webhooks = Dispatcher::start(receivers.unwrap_or_default(), Arc::clone(&replica), Arc::clone(&events), &tasks);
+        let membership = Membership::start(Arc::clone(&replica), Arc::clone(&events), config.peer_addr(), &config_peers);
+        let backups = Arc::new(Backups::default());
+        let admin = Arc::new(Admin::new(Backends {
+            replica: Arc::clone(&replica),
+            events: Arc::clone(&events),
+            payloads: Arc::clone(&payloads),
+            webhooks: Arc::clone(&webhooks),
+            membership: Arc::clone(&membership),
+            backups: Arc::clone(&backups),
+            certificates,
+        }));
+        replica.set_open(true);
+        Ok(Self { replica, events, payloads, admin, membership, webhooks, backups, config_group, event_group, tasks })
+    }
+
+    /// This node as the gateway sees it.
+    #[must_use]
+    pub fn source(&self) -> Source {
+        Source::new(Arc::clone(&self.replica), Arc::clone(&self.events), Arc::clone(&self.payloads.pieces))
+    }
+
+    /// The address of the peer listener.
+    #[must_use]
+    pub fn peer_addr(&self) -> std::net::SocketAddr {
+        self.config_group.local_addr()
+    }
+
+    /// Resolves when a service cannot continue.
+    pub async fn failed(&self) -> Failure {
+        tokio::select! {
+            fault = self.config_group.failed() => Failure::Consensus(fault),
+            fault = self.event_group.failed() => Failure::EventLog(fault),
+            reason = self.replica.snapshots.when_poisoned() => Failure::NotUnderstood { reason },
+        }
+    }
+
+    /// Stops the background tasks, then both Raft groups.
+    pub async fn shutdown(self) {
+        drop(self.tasks);
+        tokio::join!(self.event_group.shutdown(), self.config_group.shutdown());
+    }
+}
+
+fn replica_config(config: &Config, command_versions: CommandVersions) -> ReplicaConfig {
+    ReplicaConfig {
+        node: config.node,
+        cluster_id: config.cluster_id,
+        cluster_name: config.cluster_name.clone(),
+        max_staleness: config.max_staleness,
+        read_timeout: config.limits.read_timeout,
+        write_timeout: config.limits.write_timeout,
+        command_versions,
+    }
+}
+
+fn payloads_config(config: &Config) -> PayloadsConfig {
+    PayloadsConfig {
+        data_dir: config.data_dir.clone(),
+        bucket: config.payload_bucket.clone(),
+        cache_bytes: config.payload_cache_bytes,
+        gc_grace: config.payload_gc_grace,
+    }
+}

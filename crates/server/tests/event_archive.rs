@@ -1,0 +1,59 @@
+//! A node whose archive has gaps, in a cluster.
+use tidegate_proto::admin::v1 as admin;
+use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
+
+use tidegate_events::Events;
+use tidegate_server::Node;
+
+use crate::nodes::{Calls, config, free_port, product, ready, start, until};
+
+fn log(node: &Node) -> &Events {
+    &node.services().events
+}
+
+fn events(numbers: std::ops::Range<u64>) -> Vec<InstallEvent> {
+    let event = |number: u64| InstallEvent {
+        event_id: format!("e{number}"),
+        product: "os".to_owned(),
+        device: format!("d{number}"),
+        release: Some("r1".to_owned()),
+        kind: InstallEventKind::Running.into(),
+        ..InstallEvent::default()
+    };
+    numbers.map(event).collect()
+}
+
+/// What it was sent as part of a snapshot, or has lost, a node has from the others: at once for whoever asks, and soon on its own disk.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_lacks_old_events_answers_with_those_of_others_and_fetches_them() {
+    let (folders, ports) = ([tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()], [free_port(), free_port()]);
+    let peers = ports.map(|port| format!("127.0.0.1:{port}")).join(",");
+    let more = [("cluster.bootstrap", peers.as_str())];
+    let settings = |number: usize| config(number as u64 + 1, folders[number].path(), ports[number], &more);
+    let (first, second) = tokio::join!(start(settings(0)), start(settings(1)));
+    tokio::join!(ready(&first), ready(&second));
+    let calls = Calls::to(&first).await;
+    calls.apply(product(2), "").await.unwrap();
+    for batch in 0..10 {
+        assert_eq!(calls.record(events(batch * 100..batch * 100 + 100)).await.unwrap().accepted, 100);
+    }
+    until("all events on the second node", || log(&second).archive.newest() == 1_000).await;
+    log(&second).log.build_snapshot().await;
+    until("a snapshot of the second node", || log(&second).log.status().snapshot_index > 0).await;
+    second.shutdown().await;
+    std::fs::remove_dir_all(folders[1].path().join("events/archive")).unwrap();
+
+    let second = start(settings(1)).await;
+    ready(&second).await;
+    until("what the snapshot says", || log(&second).archive.newest() == 1_000).await;
+    let request = admin::ListEventsRequest { after: Some(250), page_size: 10, ..admin::ListEventsRequest::default() };
+    let list = |calls: Calls| {
+        let mut events = admin::event_service_client::EventServiceClient::new(calls.channel);
+        async move { events.list_events(request).await.unwrap().into_inner() }
+    };
+    let page = list(Calls::to(&second).await).await;
+    assert_eq!(page.events.iter().map(|event| event.position).collect::<Vec<_>>(), (251..=260).collect::<Vec<_>>());
+    until("all events in its own archive", || log(&second).archive.store.first_missing(1..1_001).is_none()).await;
+    first.shutdown().await;
+    second.shutdown().await;
+}

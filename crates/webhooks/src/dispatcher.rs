@@ -1,0 +1,43 @@
+//! The handle of the webhooks service.
+
+use std::sync::Arc;
+
+use tidegate_events::Events;
+use tidegate_proto::admin::v1 as admin;
+use tidegate_replica::Replica;
+use tokio::sync::watch;
+
+use crate::file::{Webhook, Webhooks};
+use crate::news::RolloutNews;
+
+/// Delivers webhooks while this node leads the event log.
+pub struct Dispatcher {
+    pub(crate) replica: Arc<Replica>,
+    pub(crate) events: Arc<Events>,
+    pub(crate) configured: watch::Sender<Arc<Webhooks>>,
+}
+
+impl Dispatcher {
+    /// Replaces the receivers.
+    pub fn configure(&self, webhooks: Webhooks) {
+        self.configured.send_replace(Arc::new(webhooks));
+    }
+
+    /// Each webhook of this node's file with its state. Of addresses only the host is shown: what follows it is often a secret.
+    pub fn statuses(&self) -> Vec<admin::WebhookStatus> {
+        let configured = Arc::clone(&self.configured.borrow());
+        configured.webhooks.iter().map(|webhook| self.status(webhook)).collect()
+    }
+
+    fn status(&self, webhook: &Webhook) -> admin::WebhookStatus {
+        let (scheme, host) = (webhook.url.scheme_str().unwrap_or_default(), webhook.url.host().unwrap_or_default());
+        let news = webhook.news.iter().copied().map(RolloutNews::as_str);
+        admin::WebhookStatus {
+            id: webhook.id.clone(),
+            receiver: format!("{scheme}://{host}"),
+            events: news.chain(webhook.has_device_events.then_some("device.events")).map(str::to_owned).collect(),
+            product: webhook.product.clone(),
+            state: self.events.records.webhook_state(&webhook.id),
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! What a webhook has not been told yet: news of rollouts from the changes of the catalog, and events from their archive.
+
+use tidegate_events::limits::{EVENT_PAGE_DEFAULT, EVENT_PAGE_SCAN_MAX};
+use tidegate_events::{Page, write_event_json};
+use tidegate_model::{CatalogChange, Object, ObjectRef, Release, Rollout, Timestamp};
+use tidegate_proto::admin::v1::{EventFilter, RecordedEvent};
+use tidegate_proto::device::v1::InstallEventKind;
+use tidegate_proto::storage::v1::WebhookState;
+use tidegate_proto::types::v1::change;
+use tidegate_replica::limits::HISTORY_SCAN_MAX;
+use tidegate_replica::{RequestError, Result};
+
+use crate::body::{LastFailure, Message, Source};
+use crate::dispatcher::Dispatcher;
+use crate::file::Webhook;
+use crate::news::{RolloutNews, changes};
+
+/// Messages, and how far everything was told once they are delivered.
+#[derive(Debug, Default)]
+pub(super) struct Due {
+    pub(super) messages: Vec<Message>,
+    pub(super) config_version: u64,
+    pub(super) event_position: u64,
+}
+
+/// A release at one config version.
+struct Version {
+    at: Timestamp,
+    former: Option<Rollout>,
+}
+
+impl Dispatcher {
+    /// Where a webhook begins that was never told anything.
+    pub(super) fn webhook_begins(&self, id: &str, config_version: u64) -> Result<WebhookState> {
+        Ok(WebhookState {
+            id: id.to_owned(),
+            config_version,
+            event_position: self.events.newest_position()?,
+            ..WebhookState::default()
+        })
+    }
+
+    /// The next messages for a webhook; none although `Due` is further on if nothing of it concerned it.
+    pub(super) async fn webhook_due(&self, webhook: &Webhook, state: &WebhookState) -> Result<Due> {
+        let (config_version, event_position) = (state.config_version, state.event_position);
+        let mut due = Due { messages: Vec::new(), config_version, event_position };
+        let published = self.replica.published()?;
+        let source = Source { cluster: self.replica.config.cluster_name.clone(), epoch: published.state.epoch() };
+        if published.state.config_version() > due.config_version {
+            self.rollout_news(webhook, &source, &mut due).await?;
+        }
+        if webhook.has_device_events {
+            self.device_events(webhook, &source, &mut due).await?;
+        } else {
+            due.event_position = self.events.newest_position()?;
+        }
+        Ok(due)
+    }
+
+    async fn rollout_news(&self, webhook: &Webhook, source: &Source, due: &mut Due) -> Result<()> {
+        let batches = match self.replica.changes.since(due.config_version).await {
+            Ok(batches) => batches,
+            Err(RequestError::Compacted { from, floor }) => {
+                tracing::warn!(webhook = webhook.id, from, floor, "changes that the webhook was not told of are no longer kept");
+                due.config_version = floor;
+                return Ok(());
+            }
+            Err(error) => return Err(error),
+        };
+        for batch in batches {
+            for change in batch.changes.iter() {
+                let CatalogChange::Put(Object::Release(stored)) = change else { continue };
+                let release = &stored.body;
+                if webhook.product.as_deref().is_some_and(|product| product != release.product.as_str()) {
+                    continue;
+                }
+                let Version { at, former } = self.version(release, batch.config_version).await?;
+                let Some(news) = changes(former.as_ref(), &release.rollout).filter(|news| webhook.news.contains(news)) else {
+                    continue;
+                };
+                let last_failure = if news == RolloutNews::Failed { self.last_failure(release).await } else { None };
+                let stage = self.stage_of(release);
+                let (about, when) = ((release, stage.as_str()), (batch.config_version, at));
+                due.messages.push(Message::of_rollout(webhook, source, news, about, when, last_failure.as_ref()));
+            }
+            due.config_version = batch.config_version;
+        }
+        Ok(())
+    }
+
+    /// When a release became what it is at this config version, and what it was before.
+    async fn version(&self, release: &Release, config_version: u64) -> Result<Version> {
+        let reference = ObjectRef::Release(release.id.clone());
+        // Rows are written a little later than entries are applied.
+        self.replica
+            .journal
+            .wait_for(self.replica.snapshots.load().state.applied_index(), self.replica.config.read_timeout)
+            .await?;
+        let (journal, now_ms) = (self.replica.journal.clone(), self.replica.platform.clock.wall_ms());
+        let read = move || {
+            let rows = journal.history(&reference, None, HISTORY_SCAN_MAX)?;
+            let own = rows.iter().find(|row| row.config_version == config_version);
+            let at = Timestamp::from_millis(own.map_or(now_ms, |row| row.at_ms));
+            let former = rows.into_iter().find(|row| row.config_version < config_version);
+            let former = match former.and_then(|row| row.change).and_then(|change| change.kind) {
+                Some(change::Kind::Put(object)) => Object::try_from(object).ok(),
+                Some(change::Kind::Remove(_)) | None => None,
+            };
+            let former = match former {
+                Some(Object::Release(stored)) => Some(stored.body.rollout.clone()),
+                _ => None, // Deleted before, or made with this version.
+            };
+            Ok(Version { at, former })
+        };
+        self.replica.blocking("webhook history", read).await?
+    }
+
+    fn stage_of(&self, release: &Release) -> String {
+        let published = self.replica.snapshots.load();
+        let policy = published.state.catalog().policies().get(&release.id);
+        let index = usize::try_from(release.rollout.stage_index).unwrap_or(usize::MAX);
+        policy.and_then(|policy| policy.body.stages.get(index)).map(|stage| stage.name.clone()).unwrap_or_default()
+    }
+
+    /// What a device that failed said last, if that is not long ago.
+    async fn last_failure(&self, release: &Release) -> Option<LastFailure> {
+        let filter = EventFilter {
+            product: Some(release.product.to_string()),
+            release: Some(release.id.to_string()),
+            kind: InstallEventKind::Failed.into(),
+            ..EventFilter::default()
+        };
+        let begin = self.events.newest_position().ok()?.saturating_sub(EVENT_PAGE_SCAN_MAX);
+        let page = match self.events.events_after(Some(begin), &filter, usize::MAX).await {
+            Err(RequestError::EventsCompacted { oldest, .. }) => {
+                self.events.events_after(Some(oldest - 1), &filter, usize::MAX).await.ok()?
+            }
+            page => page.ok()?,
+        };
+        let event = page.events.into_iter().next_back()?.event?;
+        Some(LastFailure { device: event.device, code: event.code, message: event.message })
+    }
+
+    async fn device_events(&self, webhook: &Webhook, source: &Source, due: &mut Due) -> Result<()> {
+        let filter = EventFilter { product: webhook.product.clone(), ..EventFilter::default() };
+        let after = due.event_position;
+        let Page { events, next } = match self.events.events_after(Some(after), &filter, EVENT_PAGE_DEFAULT).await {
+            Ok(page) => page,
+            Err(RequestError::EventsCompacted { oldest, .. }) => {
+                tracing::warn!(webhook = webhook.id, after, oldest, "events that the webhook was not told of are no longer kept");
+                due.event_position = oldest - 1;
+                return Ok(());
+            }
+            Err(error) => return Err(error),
+        };
+        due.event_position = next;
+        if let (Some(first), Some(last)) = (events.first(), events.last()) {
+            let (places, at) = ((first.position, last.position), Timestamp::from_millis(last.taken_in_at_ms));
+            let events: Vec<String> = events.iter().map(event_to_json).collect();
+            due.messages.push(Message::of_devices(webhook, source, places, at, &events));
+        }
+        Ok(())
+    }
+}
+
+fn event_to_json(event: &RecordedEvent) -> String {
+    let mut json = String::new();
+    write_event_json(&mut json, event);
+    json
+}

@@ -1,4 +1,4 @@
-//! Objects of any kind: declarative changes, reads for tools, history and export.
+//! Apply, batch, history and export, for objects of any kind.
 
 use prost::Message;
 use tidegate_consensus::limits::PAYLOAD_BYTES_MAX;
@@ -72,7 +72,7 @@ impl Admin {
         let config_version = published.state.config_version();
         Ok(spawn_stream(&*node.replica.platform.spawner, "export", EXPORT_BUFFER_MAX, move |responses| async move {
             let (catalog, mut chunk) = (published.state.catalog(), Chunk::default());
-            for object in catalog.objects().filter(|object| filter.admits(catalog, object)) {
+            for object in catalog.objects().filter(|object| filter.matches(catalog, object)) {
                 if let Some(objects) = chunk.push((&object).into()) {
                     responses.send(admin::ExportResponse { config_version, objects }).await?;
                 }
@@ -83,14 +83,14 @@ impl Admin {
     }
 }
 
-/// Refuses at once what no entry can hold; the exact size is only known once everything is read and written again, which
-/// takes long for so much. Texts that stand twice may be left out on the way: hence the margin.
+/// Rejects early what cannot fit a log entry, because the exact size requires a slow conversion. That may drop repeated strings,
+/// hence the margin.
 fn refuse_too_large<M: Message>(parts: &[M]) -> Result<()> {
     let (bytes, max) = (parts.iter().map(M::encoded_len).sum::<usize>(), PAYLOAD_BYTES_MAX);
     if bytes > 2 * max { Err(RequestError::TooLarge { bytes, max }) } else { Ok(()) }
 }
 
-/// Objects gathered for one message of a stream.
+/// The objects of one streamed message.
 #[derive(Default)]
 struct Chunk {
     objects: Vec<types::Object>,

@@ -1,4 +1,4 @@
-//! The audit trail: who asked for what, when, and what became of it.
+//! Reads the audit log.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ impl Admin {
         let journal = node.replica.journal.clone();
         let scan = move || {
             let (mut rows, mut scanned) = (Vec::new(), 0);
-            // A page looks at a bounded number of records, however few of them are asked for.
+            // A page scans a bounded number of records, however few match.
             while rows.len() < limit && scanned < AUDIT_SCAN_MAX {
                 let slice = journal.audit(below, PAGE_OBJECTS_MAX)?;
                 if slice.is_empty() {
@@ -56,8 +56,8 @@ impl Admin {
     ) -> Result<ResponseStream<admin::TailAuditResponse>> {
         let node = self.authorize(caller, Action::ReadAudit)?;
         let slot = node.replica.watcher_slot()?;
-        // Subscribed before the backlog is read: a record may come twice then, and is shown once.
-        let mut news = node.replica.journal.subscribe();
+        // Subscribing before reading the backlog loses no record. Duplicates are skipped below.
+        let mut records = node.replica.journal.subscribe();
         let backlog = usize::try_from(request.backlog).unwrap_or(usize::MAX).min(PAGE_OBJECTS_MAX);
         let journal = node.replica.journal.clone();
         let mut rows = node.replica.blocking("audit read", move || journal.audit(None, backlog)).await??;
@@ -67,7 +67,7 @@ impl Admin {
             loop {
                 let row = match backlog.next() {
                     Some(row) => row,
-                    None => match news.recv().await {
+                    None => match records.recv().await {
                         Ok(row) if row.number > last => Arc::unwrap_or_clone(row),
                         Ok(_) => continue,
                         Err(RecvError::Closed) => return Ok(()),

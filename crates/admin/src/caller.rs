@@ -1,7 +1,7 @@
-//! Who is calling, and what they may do.
+//! Identifies callers by their bearer token.
 //!
-//! While the cluster has no token everybody is `anonymous` with every right; the configuration sees to it that this is
-//! reachable on loopback only, unless asked for by name. Applying a command judges again, on the state of the log.
+//! While the cluster has no token, every caller is `anonymous` with the admin role. The configuration limits that to loopback
+//! unless the operator opts out.
 
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq;
@@ -15,19 +15,13 @@ use crate::limits::TOKEN_BYTES_MAX;
 /// An authenticated caller. Only [`Admin::authenticate`](crate::Admin::authenticate) creates one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Caller {
-    /// Name of its token, or `anonymous`.
     pub(crate) principal: Principal,
-    /// What it may do.
     pub(crate) role: Role,
-    /// Generation of the credentials at which it was looked up.
+    /// The generation of the tokens at authentication.
     pub(crate) auth_epoch: u64,
 }
 
 impl Caller {
-    /// Looks up the bearer of an `authorization` header.
-    ///
-    /// # Errors
-    /// [`RequestError::Unauthenticated`].
     pub(crate) fn identify(state: &State, authorization: Option<&[u8]>) -> Result<Self> {
         let auth_epoch = state.auth_epoch();
         if state.tokens().is_empty() {
@@ -37,9 +31,9 @@ impl Caller {
         let header = authorization.ok_or(RequestError::Unauthenticated(Unauthenticated::Missing))?;
         let secret = bearer(header).ok_or(RequestError::Unauthenticated(Unauthenticated::Malformed))?;
         let hash: [u8; 32] = Sha256::digest(secret).into();
-        // Every token is compared, each in constant time: how long it takes tells nothing about any of them.
+        // Every token is compared in constant time, so the timing reveals nothing.
         let mut found = None;
-        // A token cannot have the controller's name; were one there all the same, nobody could come in by it.
+        // The state machine rejects tokens named after the controller; this is a second guard.
         for (name, token) in state.tokens().iter().filter(|(name, _)| name.as_str() != CONTROLLER) {
             if bool::from(token.hash.0.ct_eq(&hash)) {
                 found = Some(Self { principal: name.clone(), role: token.role, auth_epoch });

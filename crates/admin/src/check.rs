@@ -1,5 +1,4 @@
-//! One check on behalf of a device, decided by this node on what it has: what the device would hear, now or, as a
-//! hypothesis, at another instant.
+//! A check on behalf of a device, decided on this node's snapshot: now, or hypothetically at another time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,18 +14,18 @@ use tidegate_replica::{Published, RequestError, Result};
 
 use crate::access::{Action, Admin};
 use crate::caller::Caller;
-use crate::fields::must;
+use crate::fields::required;
 
-/// What this node has, held for one check with the proof that was there before it was loaded.
-struct HeldState {
+/// A snapshot, with the freshness proof that was read before it.
+struct ProvenSnapshot {
     proof: Option<Proof>,
     published: Arc<Published>,
     freshness: Freshness,
-    /// Nothing for a hypothetical check.
+    /// `None` for a hypothetical check.
     max_staleness: Option<Duration>,
 }
 
-impl Held for HeldState {
+impl Held for ProvenSnapshot {
     fn snapshot(&self) -> &Snapshot {
         &self.published.snapshot
     }
@@ -44,8 +43,8 @@ impl Held for HeldState {
     }
 }
 
-/// The request within its bounds; an error names the value that was sent.
-pub(super) fn request_in(request: device::CheckRequest) -> Result<CheckRequest> {
+/// Validates a request. An error quotes the offending value.
+pub(super) fn parse_check(request: device::CheckRequest) -> Result<CheckRequest> {
     let sent = request.clone();
     CheckRequest::try_from(request).map_err(|bad| {
         let BadRequest::Field { field, rule } = bad else { return RequestError::field("check", "", bad.to_string()) };
@@ -58,8 +57,8 @@ pub(super) fn request_in(request: device::CheckRequest) -> Result<CheckRequest> 
     })
 }
 
-/// What is answered if there is no decision.
-pub(super) fn refused(none: NoDecision, product: &str) -> RequestError {
+/// The error for a check without a decision.
+pub(super) fn no_decision_error(none: NoDecision, product: &str) -> RequestError {
     match none {
         NoDecision::InvalidRequest => RequestError::field("check", "", "a field of the request is over its limit"),
         NoDecision::UnknownProduct => RequestError::UnknownProduct(product.chars().take(64).collect()),
@@ -75,23 +74,23 @@ impl Admin {
         request: admin::CheckForUpdateRequest,
     ) -> Result<admin::CheckForUpdateResponse> {
         let node = self.authorize(caller, Action::ReadCatalog)?;
-        let check = request_in(must("check", request.check)?)?;
+        let check = parse_check(required("check", request.check)?)?;
         let freshness = node.replica.consensus.freshness().clone();
         let max_staleness = request.at_ms.is_none().then_some(node.replica.config.max_staleness);
         if let Some(bound) = max_staleness {
-            // Whether it worked is judged below, from the clock.
+            // The decision checks the resulting staleness.
             let _fresh = freshness.ensure_fresh(bound).await;
         }
         // The proof first: a snapshot that is loaded after it covers it.
         let proof = freshness.proof();
         let published = node.replica.read_local()?;
         let now = Timestamp::from_millis(request.at_ms.unwrap_or_else(|| freshness.decision_wall_ms()));
-        let held = HeldState { proof, published, freshness, max_staleness };
+        let held = ProvenSnapshot { proof, published, freshness, max_staleness };
         let decided = decide(&held, &BorrowedRequest::from(&check).as_request(), now, check.explain);
         let node = node.replica.config.node.to_string();
         let retry_after_s = |after: Span| after.as_millis().div_ceil(1_000);
         let answer = decided.answer(&node, check.nonce.as_deref(), retry_after_s);
-        let answer = answer.map_err(|none| refused(none, &check.product))?;
+        let answer = answer.map_err(|none| no_decision_error(none, &check.product))?;
         Ok(admin::CheckForUpdateResponse {
             decision: Some((&answer).into()),
             hypothetical: request.at_ms.is_some(),

@@ -1,4 +1,4 @@
-//! The cluster itself: members, settings, tokens, comparison of nodes.
+//! Members, status, settings, tokens, and the comparison of digests.
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use crate::access::{Action, Admin, Backends};
 use crate::caller::Caller;
-use crate::fields::{id, must};
+use crate::fields::{id, required};
 
 impl Admin {
     /// Forms a cluster of this node and the given peers.
@@ -75,7 +75,7 @@ impl Admin {
     pub async fn get_status(&self, caller: &Caller, _: admin::GetStatusRequest) -> Result<admin::GetStatusResponse> {
         let node = self.authorize(caller, Action::ReadCluster)?;
         let status = node.replica.consensus.status();
-        // Also of a node that serves nothing: this is how one finds out why.
+        // An unhealthy node responds too: this is how operators find the cause.
         let published = node.replica.snapshots.load();
         let expiries = (node.certificates)();
         let room = access::room(&node.payloads.config.data_dir).ok();
@@ -144,7 +144,7 @@ impl Admin {
         request: admin::UpdateSettingsRequest,
     ) -> Result<admin::UpdateSettingsResponse> {
         let node = self.authorize(caller, Action::ManageCluster)?;
-        let change = SettingsChange::from(must("change", request.change)?);
+        let change = SettingsChange::from(required("change", request.change)?);
         let outcome = self.execute(caller, &request.request_id, Command::Settings(change)).await?;
         let version = node.replica.read_linearizable().await?.state.settings().version;
         Ok(admin::UpdateSettingsResponse { version, config_version: outcome.config_version, warnings: outcome.warnings })
@@ -190,12 +190,12 @@ impl Admin {
     /// Compares the digests of all members at one config version.
     pub async fn verify(&self, caller: &Caller, _: admin::VerifyRequest) -> Result<admin::VerifyResponse> {
         let node = self.authorize(caller, Action::ReadCluster)?;
-        // The present config version of this node; the others have it too, or had it a moment ago, or will in one.
+        // Other nodes have this config version, had it recently, or will have it soon.
         let published = node.replica.read_linearizable().await?;
         let config_version = published.state.config_version();
         let handle = &node.replica.consensus;
         let members = handle.status().members;
-        // At once: each that is away takes the whole time of a question.
+        // Concurrently, because each unreachable node takes the full timeout.
         let nodes = join_all(members.iter().map(async |member| {
             let (backends, node) = (node, member.member.id);
             match backends.digest_of(node, config_version).await {
@@ -204,7 +204,11 @@ impl Admin {
                     epoch: answer.epoch,
                     config_version: answer.config_version,
                     digest: hex::encode(&answer.digest),
-                    error: if answer.digest.is_empty() { "has no digest of that version".to_owned() } else { String::new() },
+                    error: if answer.digest.is_empty() {
+                        "has no digest of that config version".to_owned()
+                    } else {
+                        String::new()
+                    },
                 },
                 Err(error) => admin::NodeDigest { node, error, ..admin::NodeDigest::default() },
             }
@@ -217,7 +221,7 @@ impl Admin {
 }
 
 impl Backends {
-    /// The member with this id as this node's membership records it; on a follower it may not be there yet.
+    /// A follower may not know a new member yet.
     fn member(&self, node: u64) -> Option<admin::Member> {
         let status = self.replica.consensus.status();
         status.members.iter().find(|member| member.member.id == node).map(member_status_out)
@@ -227,31 +231,31 @@ impl Backends {
         let deadline = Instant::now() + PEER_QUESTION_MAX;
         let handle = &self.replica.consensus;
         let mut has_broken = false;
-        // A node that lags has not come to that version yet: it is given until the deadline.
+        // A lagging node has until the deadline to reach the version.
         loop {
             let question = wire::DigestQuestion { config_version };
             let request = codec::encode_question(wire::question::Kind::Digest(question));
             let answer = match handle.ask(Target::Node(node), request, deadline).await {
-                // A connection that broke says nothing of the node; the next one does.
+                // A broken connection may be an old one: retry once on a new one.
                 Err(AskError::Unknown { .. }) if !has_broken && Instant::now() < deadline => {
                     has_broken = true;
                     continue;
                 }
-                answer => answer.map_err(|error| unasked(&error))?,
+                answer => answer.map_err(|error| describe_failure(&error))?,
             };
             let Some(wire::answer::Kind::Digest(answer)) = codec::decode_answer(&answer) else {
-                return Err("answered something else".to_owned());
+                return Err("sent an unexpected response".to_owned());
             };
-            if !answer.digest.is_empty() || Instant::now() + VERIFY_PAUSE >= deadline {
+            if !answer.digest.is_empty() || Instant::now() + VERIFY_RETRY_DELAY >= deadline {
                 return Ok(answer);
             }
-            tokio::time::sleep(VERIFY_PAUSE).await;
+            tokio::time::sleep(VERIFY_RETRY_DELAY).await;
         }
     }
 }
 
-/// Why a node could not be asked, for people: a question has no effect that could be unknown.
-fn unasked(error: &AskError) -> String {
+/// Describes a failed read-only request, for which an unknown outcome is just a missing response.
+fn describe_failure(error: &AskError) -> String {
     match error {
         AskError::Unknown { .. } => "does not answer".to_owned(),
         AskError::NotDelivered { reason: NotDelivered::Unreachable { .. } } => "cannot be reached".to_owned(),
@@ -259,8 +263,8 @@ fn unasked(error: &AskError) -> String {
     }
 }
 
-/// Pause between two questions to a node that lags.
-const VERIFY_PAUSE: std::time::Duration = std::time::Duration::from_millis(50);
+/// Delay between requests to a lagging node.
+const VERIFY_RETRY_DELAY: std::time::Duration = std::time::Duration::from_millis(50);
 
 fn digest(bytes: &Bytes) -> Result<Digest> {
     let array: Result<[u8; 32], _> = bytes.as_ref().try_into();

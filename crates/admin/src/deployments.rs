@@ -1,4 +1,4 @@
-//! `tidegate.admin.v1.DeploymentService`: three calls for owners of services, made of the same objects as everything else.
+//! Upload, deploy and report: shortcuts for service owners, built from ordinary objects.
 
 use futures_util::TryStreamExt as _;
 use futures_util::stream::BoxStream;
@@ -14,7 +14,7 @@ use crate::access::{Action, Admin};
 use crate::caller::Caller;
 use crate::fields::id;
 
-/// The cohort of a service that is new.
+/// The cohort of a new service.
 const COHORT: &str = "stable";
 
 fn bundle_id(service: &str, version: &str) -> Result<String> {
@@ -23,7 +23,7 @@ fn bundle_id(service: &str, version: &str) -> Result<String> {
 }
 
 impl Admin {
-    /// The service as a product with one cohort, unless it is there.
+    /// Creates the service's product and cohort unless the product exists.
     async fn ensure_product(&self, caller: &Caller, service: &str) -> Result<()> {
         let product = id("service", service, ProductId::new)?;
         let published = self.authorize(caller, Action::ReadCatalog)?.replica.read_linearizable().await?;
@@ -59,7 +59,8 @@ impl Admin {
         mut parts: BoxStream<'static, Result<admin::UploadNewPayloadsRequest>>,
     ) -> Result<admin::UploadNewPayloadsResponse> {
         let node = self.authorize(caller, Action::UploadFiles)?;
-        let first = parts.try_next().await?.ok_or_else(|| RequestError::field("service", "", "must be said first"))?;
+        let first =
+            parts.try_next().await?.ok_or_else(|| RequestError::field("service", "", "must be set in the first message"))?;
         let admin::UploadNewPayloadsRequest { service, version, name, data } = first;
         let bundle = bundle_id(&service, &version)?;
         let mut upload = node.payloads.receive().await?;
@@ -124,7 +125,7 @@ impl Admin {
             release: id("version", &release, ReleaseId::new)?,
             expected_version: None,
             reason: None,
-            // Whoever has the version before keeps it.
+            // Machines that have the previous version keep it.
             verb: Verb::Publish { supersede: true, insert_unphased: false },
         };
         self.execute(caller, &request_id, Command::Batch(vec![Command::Apply(make), Command::Transition(publish)])).await?;

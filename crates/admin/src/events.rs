@@ -1,4 +1,4 @@
-//! What devices reported, read back in order: a page at a time, or as it comes.
+//! Lists, tails and records install events.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What many devices would hear at many instants, decided on one snapshot away from the async threads.
+//! Checks for many devices and instants, decided on one snapshot off the async threads.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use tidegate_replica::{RequestError, Result};
 
 use crate::access::{Action, Admin};
 use crate::caller::Caller;
-use crate::check::{refused, request_in};
+use crate::check::{no_decision_error, parse_check};
 use crate::limits::FLEET_CHECKS_MAX;
 
 impl Admin {
@@ -33,7 +33,7 @@ impl Admin {
                 if device.product.is_empty() {
                     device.product.clone_from(&product);
                 }
-                request_in(device)
+                parse_check(device)
             });
             let requests = named.collect::<Result<Vec<CheckRequest>>>()?;
             let borrowed: Vec<_> = requests.iter().map(BorrowedRequest::from).collect();
@@ -46,7 +46,7 @@ impl Admin {
     }
 }
 
-/// What tells one answer from another: reason, release, bundle, and when to ask again.
+/// What distinguishes decisions: reason, release, bundle, and the next eligible time.
 type Answer<'s> = (&'static str, Option<&'s str>, Option<&'s str>, Option<i64>);
 
 fn instant(snapshot: &Snapshot, devices: &[Request<'_>], at_ms: i64) -> Result<admin::FleetInstant> {
@@ -56,7 +56,7 @@ fn instant(snapshot: &Snapshot, devices: &[Request<'_>], at_ms: i64) -> Result<a
     let mut answer_of_device = Vec::with_capacity(devices.len());
     for request in devices {
         let decision = told(tidegate_eligibility::decide_plain(snapshot, request, now));
-        let decision = decision.map_err(|none| refused(none, request.product))?;
+        let decision = decision.map_err(|none| no_decision_error(none, request.product))?;
         let release = decision.target.and_then(|target| target.release).map(ReleaseId::as_str);
         let bundle = decision.target.map(|target| target.bundle.id.as_str());
         let next = decision.next_eligible_at.map(Timestamp::as_millis);

@@ -10,7 +10,7 @@ use tidegate_replica::{Result, codec};
 
 use crate::access::{Action, Admin};
 use crate::caller::Caller;
-use crate::fields::{id, must};
+use crate::fields::{id, required};
 use crate::pages::{Filter, list_page};
 
 macro_rules! put {
@@ -18,7 +18,7 @@ macro_rules! put {
         /// Creates or updates one object.
         pub async fn $name(&self, caller: &Caller, request: admin::$request) -> Result<admin::$response> {
             self.authorize(caller, Action::WriteCatalog)?;
-            let spec = types::document::Spec::$kind(must(stringify!($field).trim_start_matches("r#"), request.$field)?);
+            let spec = types::document::Spec::$kind(required(stringify!($field).trim_start_matches("r#"), request.$field)?);
             let document = types::Document { expected_version: request.expected_version, spec: Some(spec) };
             let (own, types::Outcome { config_version, warnings, .. }) = self.put(caller, document, &request.request_id).await?;
             Ok(admin::$response { version: own.version, effect: own.effect, config_version, warnings })

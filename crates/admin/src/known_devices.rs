@@ -1,4 +1,4 @@
-//! What devices are there, and what they run, by the evidence of this node.
+//! Fleet queries: which devices exist and what they run, from this node's evidence.
 
 use std::sync::Arc;
 
@@ -73,7 +73,7 @@ impl Admin {
                 past: past
                     .map(|(change, since)| admin::VersionChange {
                         release: name(change.runs.as_ref()),
-                        // The hour that goes on has not ended.
+                        // The current hour ends in the future.
                         at_ms: change.at().max(since).as_millis().min(as_of_ms),
                         devices: change.devices,
                     })
@@ -106,7 +106,7 @@ impl Admin {
 }
 
 impl Backends {
-    /// A state that is as fresh as the caller asked for, and evidence that is.
+    /// Waits until both the catalog and the evidence have the requested consistency.
     async fn read(&self, consistency: i32) -> Result<Arc<Published>> {
         let published = self.replica.read(consistency).await?;
         if self.events.uses_log() {
@@ -115,7 +115,7 @@ impl Backends {
         Ok(published)
     }
 
-    /// The product that a question is about, in a state that is as fresh as the caller asked for.
+    /// Reads a product with the requested consistency.
     async fn product(&self, product: &str, consistency: i32) -> Result<(Arc<Published>, Product)> {
         let product = id("product", product, ProductId::new)?;
         let published = self.read(consistency).await?;

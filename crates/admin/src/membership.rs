@@ -1,4 +1,4 @@
-//! Membership and leadership on behalf of administrators: carried out on the leader, whichever node is asked, once.
+//! Membership changes and leadership transfers. Any node accepts them, and the leader executes them once.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,10 +12,10 @@ use tidegate_replica::{Replica, RequestError, Result, codec};
 use tokio::time::Instant;
 
 use crate::caller::Caller;
-use crate::limits::{MEMBERS_MAX, MEMBERSHIP_WAIT_MAX};
+use crate::limits::{MEMBERS_MAX, MEMBERSHIP_TIMEOUT};
 
-/// Pause between two looks at a learner that catches up.
-const CATCH_UP_PAUSE: Duration = Duration::from_millis(100);
+/// Delay between attempts to promote a learner that is catching up.
+const PROMOTE_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Changes the members of both Raft groups together.
 pub struct Membership {
@@ -38,10 +38,7 @@ impl Membership {
         membership
     }
 
-    /// Makes a cluster of the nodes at these peer addresses; this node is one of them, named or not.
-    ///
-    /// # Errors
-    /// One of them cannot be reached or belongs to another cluster, or this node has a cluster already.
+    /// Forms a cluster of this node and those at `peer_addrs`. All must be reachable and in no cluster.
     pub(crate) async fn initialize(&self, peer_addrs: &[String]) -> Result<Vec<Member>> {
         if peer_addrs.len() > MEMBERS_MAX {
             let rule = format!("must name <= {MEMBERS_MAX} nodes");
@@ -73,10 +70,7 @@ impl Membership {
         Ok(members)
     }
 
-    /// Takes a node in: as a learner, and as a voter once it has caught up.
-    ///
-    /// # Errors
-    /// Why not; after a time-out the node may have stayed a learner.
+    /// Adds a learner, and promotes it once it has caught up. After a timeout it may remain a learner.
     pub(crate) async fn join(&self, caller: &Caller, peer_addr: &str) -> Result<u64> {
         self.replica
             .audited(&caller.principal, &format!("join node at {peer_addr}"), self.add_and_promote(caller, peer_addr))
@@ -84,22 +78,19 @@ impl Membership {
     }
 
     async fn add_and_promote(&self, caller: &Caller, peer_addr: &str) -> Result<u64> {
-        let deadline = Instant::now() + MEMBERSHIP_WAIT_MAX;
+        let deadline = Instant::now() + MEMBERSHIP_TIMEOUT;
         let node = self.change_on_leader(caller, change::Kind::AddLearner(peer_addr.to_owned())).await?;
         loop {
             match self.change_on_leader(caller, change::Kind::Promote(node)).await {
-                Err(refusal) if refusal.code() == "NOT_CAUGHT_UP" && Instant::now() < deadline => {
-                    tokio::time::sleep(CATCH_UP_PAUSE).await;
+                Err(error) if error.code() == "NOT_CAUGHT_UP" && Instant::now() < deadline => {
+                    tokio::time::sleep(PROMOTE_RETRY_DELAY).await;
                 }
                 other => return other,
             }
         }
     }
 
-    /// Carries out one change on the leader; returns the node that it is about.
-    ///
-    /// # Errors
-    /// Why not, or that the outcome is unknown.
+    /// Executes and audits one change. Returns the id of the affected node.
     pub(crate) async fn change(&self, caller: &Caller, kind: change::Kind) -> Result<u64> {
         let action = match &kind {
             change::Kind::AddLearner(peer_addr) => format!("add learner at {peer_addr}"),
@@ -113,15 +104,15 @@ impl Membership {
 
     async fn change_on_leader(&self, caller: &Caller, kind: change::Kind) -> Result<u64> {
         let handle = &self.replica.consensus;
-        let deadline = Instant::now() + MEMBERSHIP_WAIT_MAX;
+        let deadline = Instant::now() + MEMBERSHIP_TIMEOUT;
         if handle.leadership().borrow().is_here {
-            return self.change_here(handle, &kind, deadline).await;
+            return self.execute_on_leader(handle, &kind, deadline).await;
         }
         let question = wire::Change { principal: caller.principal.to_string(), kind: Some(kind) };
         let request = codec::encode_question(wire::question::Kind::Change(question));
         let answer = handle.ask(Target::Leader, request, deadline).await.map_err(|error| {
-            let refusal = RequestError::of_ask(&error, "");
-            if refusal.code() == "UNKNOWN_OUTCOME" { RequestError::UnknownChange } else { refusal }
+            let error = RequestError::of_ask(&error, "");
+            if error.code() == "UNKNOWN_OUTCOME" { RequestError::UnknownChange } else { error }
         })?;
         match codec::decode_answer(&answer) {
             Some(wire::answer::Kind::Changed(node)) => Ok(node),
@@ -130,34 +121,33 @@ impl Membership {
         }
     }
 
-    /// Answers a change that another node forwarded.
+    /// Executes a change that another node forwarded.
     pub(crate) async fn change_forwarded(&self, change: wire::Change) -> Result<wire::answer::Kind, AskRefused> {
         let kind = change.kind.ok_or_else(|| AskRefused::Invalid { reason: "no change".to_owned() })?;
         let handle = &self.replica.consensus;
-        match self.change_here(handle, &kind, Instant::now() + MEMBERSHIP_WAIT_MAX).await {
+        match self.execute_on_leader(handle, &kind, Instant::now() + MEMBERSHIP_TIMEOUT).await {
             Ok(node) => Ok(wire::answer::Kind::Changed(node)),
             Err(RequestError::NoLeader) => {
                 let leader = handle.leadership().borrow().leader;
                 Err(AskRefused::NotLeader { leader })
             }
-            Err(refusal) => Ok(wire::answer::Kind::Refused(codec::refusal_out(refusal))),
+            Err(error) => Ok(wire::answer::Kind::Refused(codec::refusal_out(error))),
         }
     }
 
-    /// The event log has the same members, one change behind at most: it would lose its majority with members that are gone before it has
-    /// others in their place.
-    async fn change_here(&self, handle: &Handle, kind: &change::Kind, deadline: Instant) -> Result<u64> {
+    /// The event log may lag by at most one change. Otherwise it could lose its quorum before it has the replacements.
+    async fn execute_on_leader(&self, handle: &Handle, kind: &change::Kind, deadline: Instant) -> Result<u64> {
         let log = Some(&self.events).filter(|events| events.uses_log() && events.log.status().leader.is_some());
         if let (Some(log), change::Kind::Remove(node)) = (log, kind)
             && !log.has_voters_of(handle, *node)
         {
-            let sentence = "the event log still follows the last change of members".to_owned();
+            let sentence = "the event log has not applied the last membership change yet".to_owned();
             return Err(RequestError::Membership { code: "CHANGE_IN_PROGRESS", sentence });
         }
-        let changed = carry_out(handle, kind, deadline).await?;
+        let changed = execute_change(handle, kind, deadline).await?;
         match (log, kind) {
             (Some(log), change::Kind::Promote(node)) if !log.has_voter(*node) => {
-                let sentence = format!("node {node} is a voter, and the event log has not taken it in yet");
+                let sentence = format!("node {node} is a voter, but has not joined the event log yet");
                 Err(RequestError::Membership { code: "NOT_CAUGHT_UP", sentence })
             }
             (Some(log), change::Kind::Remove(node)) => {
@@ -169,7 +159,7 @@ impl Membership {
     }
 }
 
-async fn carry_out(handle: &Handle, kind: &change::Kind, deadline: Instant) -> Result<u64> {
+async fn execute_change(handle: &Handle, kind: &change::Kind, deadline: Instant) -> Result<u64> {
     match kind {
         change::Kind::AddLearner(peer_addr) => {
             let member = handle.discover(peer_addr, Instant::now() + PEER_QUESTION_MAX).await?;

@@ -1,4 +1,4 @@
-//! Lists in bounded pages, in the order of the catalog's keys.
+//! Paginates objects in key order.
 //!
 //! A page token is the name of the last object seen, so that a page can be fetched from any node and after any change.
 
@@ -6,11 +6,11 @@ use prost::Message;
 use tidegate_model::{BundleId, Catalog, CohortId, Object, ObjectKind, ObjectRef, ProductId};
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::limits::PAGE_BYTES_MAX;
-use tidegate_replica::{Replica, RequestError, Result, codec};
+use tidegate_replica::{Replica, RequestError, Result};
 
 use crate::fields::{id, page_size};
 
-/// Which objects of a kind.
+/// Selects objects of one kind.
 #[derive(Clone, Debug, Default)]
 pub struct Filter {
     product: Option<ProductId>,
@@ -19,36 +19,23 @@ pub struct Filter {
 }
 
 impl Filter {
-    /// Those of a product, if one is named.
-    ///
-    /// # Errors
-    /// It is no id.
     pub fn of_product(product: Option<&str>) -> Result<Self> {
         let product = product.map(|text| id("product", text, ProductId::new)).transpose()?;
         Ok(Self { product, ..Self::default() })
     }
 
-    /// Of those, the ones of a cohort, if one is named.
-    ///
-    /// # Errors
-    /// It is no id.
     pub fn of_cohort(self, cohort: Option<&str>) -> Result<Self> {
         let cohort = cohort.map(|text| id("cohort", text, CohortId::new)).transpose()?;
         Ok(Self { cohort, ..self })
     }
 
-    /// Evidence for a bundle, if one is named.
-    ///
-    /// # Errors
-    /// It is no id.
     pub fn of_bundle(bundle: Option<&str>) -> Result<Self> {
         let bundle = bundle.map(|text| id("bundle", text, BundleId::new)).transpose()?;
         Ok(Self { bundle, ..Self::default() })
     }
 
-    /// Whether the object is one of those.
     #[must_use]
-    pub fn admits(&self, catalog: &Catalog, object: &Object) -> bool {
+    pub fn matches(&self, catalog: &Catalog, object: &Object) -> bool {
         let product = || catalog.product_of(object);
         if self.product.is_some() && product() != self.product {
             return false;
@@ -75,16 +62,16 @@ pub(crate) async fn list_page(
     token: &str,
     consistency: i32,
 ) -> Result<(Vec<types::Object>, String, u64)> {
-    let last = token_in(kind, token)?;
+    let last = parse_token(kind, token)?;
     let published = replica.read(consistency).await?;
     let (catalog, count_max) = (published.state.catalog(), page_size(size));
     let (mut objects, mut bytes, mut next) = (Vec::new(), 0, String::new());
     let mut last_shown: Option<ObjectRef> = None;
-    for object in catalog.objects_after(kind, last.as_ref()).filter(|object| filter.admits(catalog, object)) {
-        let shown = codec::object_out(&object);
+    for object in catalog.objects_after(kind, last.as_ref()).filter(|object| filter.matches(catalog, object)) {
+        let shown = types::Object::from(&object);
         let size = shown.encoded_len();
         if objects.len() == count_max || (bytes + size > PAGE_BYTES_MAX && !objects.is_empty()) {
-            next = last_shown.as_ref().map(token_out).unwrap_or_default();
+            next = last_shown.as_ref().map(encode_token).unwrap_or_default();
             break;
         }
         bytes += size;
@@ -94,16 +81,21 @@ pub(crate) async fn list_page(
     Ok((objects, next, published.state.config_version()))
 }
 
-fn token_out(reference: &ObjectRef) -> String {
-    hex::encode(codec::reference_out(reference).encode_to_vec())
+fn encode_token(reference: &ObjectRef) -> String {
+    hex::encode(types::ObjectRef::from(reference).encode_to_vec())
 }
 
-fn token_in(kind: ObjectKind, token: &str) -> Result<Option<ObjectRef>> {
+fn parse_token(kind: ObjectKind, token: &str) -> Result<Option<ObjectRef>> {
     if token.is_empty() {
         return Ok(None);
     }
-    let broken =
-        || RequestError::field("page_token", token.chars().take(64).collect::<String>(), "must come from an answer of this list");
+    let broken = || {
+        RequestError::field(
+            "page_token",
+            token.chars().take(64).collect::<String>(),
+            "must come from a previous page of this list",
+        )
+    };
     let bytes = hex::decode(token).map_err(|_| broken())?;
     let reference = types::ObjectRef::decode(&bytes[..]).map_err(|_| broken())?;
     let reference = ObjectRef::try_from(reference).map_err(|_| broken())?;

@@ -1,4 +1,4 @@
-//! Who may reboot now, for operators: the same registers that machines ask by FleetLock.
+//! Reboot slots for operators. Machines use the same registers through FleetLock.
 
 use prost::Message as _;
 use tidegate_dialects::fleet_lock::{self, RebootGroup, SLOTS_MAX};
@@ -9,9 +9,9 @@ use tidegate_replica::{RequestError, Result};
 use crate::access::{Action, Admin, Backends};
 use crate::caller::Caller;
 
-/// Where the registers of groups begin.
-const REGISTERS: &str = "reboot/";
-/// Attempts to change a group, while machines change it too.
+/// Key prefix of the groups' registers.
+const KEY_PREFIX: &str = "reboot/";
+/// Compare-and-set attempts on a contended group. Then `BUSY`.
 const ATTEMPTS_MAX: usize = 16;
 
 impl Admin {
@@ -49,20 +49,19 @@ impl Admin {
 }
 
 impl Backends {
-    /// All groups in which somebody has asked, in the order of their names.
+    /// All groups that were ever used, by name.
     async fn reboots(&self) -> Result<Vec<admin::RebootGroup>> {
         self.events.sync_registers().await?;
         let registers = self.events.records.registers();
-        let groups = registers.beginning(REGISTERS).filter_map(|(key, value)| {
+        let groups = registers.beginning(KEY_PREFIX).filter_map(|(key, value)| {
             let group = RebootGroup::decode(value.clone()).ok()?;
             let slots = u32::try_from(fleet_lock::slots(&group)).unwrap_or(u32::MAX);
             let reboots = group.holders.into_iter().map(|holder| admin::Reboot { id: holder.id, since_ms: holder.since_ms });
-            Some(admin::RebootGroup { name: key[REGISTERS.len()..].to_owned(), slots, reboots: reboots.collect() })
+            Some(admin::RebootGroup { name: key[KEY_PREFIX.len()..].to_owned(), slots, reboots: reboots.collect() })
         });
         Ok(groups.collect())
     }
 
-    /// Sets how many machines of a group may reboot at once.
     async fn set_reboot_slots(&self, name: &str, slots: u32) -> Result<()> {
         if !(1..=SLOTS_MAX).contains(&slots) {
             return Err(RequestError::field("slots", slots.to_string(), format!("must be 1 to {SLOTS_MAX}")));
@@ -74,7 +73,6 @@ impl Backends {
         .await
     }
 
-    /// Takes a slot back.
     async fn release_reboot(&self, name: &str, id: &str) -> Result<()> {
         self.change_reboots(name, |group| {
             let before = group.holders.len();
@@ -93,7 +91,7 @@ impl Backends {
         if !fleet_lock::is_group(name) {
             return Err(RequestError::field("group", name, "must be letters, digits, dots and hyphens"));
         }
-        let key = format!("{REGISTERS}{name}");
+        let key = format!("{KEY_PREFIX}{name}");
         for _ in 0..ATTEMPTS_MAX {
             self.events.sync_registers().await?;
             let (expected_revision, value) = self.events.records.look_at_registers(|registers| registers.get(&key));

@@ -1,4 +1,4 @@
-//! Policies, the moves of a lifecycle, and where a rollout stands.
+//! Lifecycle transitions and the status of a rollout.
 
 use tidegate_machine::lifecycle;
 use tidegate_model::{Command, Object, ObjectRef, Policy, Ppm, ReleaseId, RolloutState, Timestamp, Transition, Verb};
@@ -8,7 +8,7 @@ use tidegate_replica::{Published, RequestError, Result, codec};
 
 use crate::access::{Action, Admin, Backends};
 use crate::caller::Caller;
-use crate::fields::{id, must};
+use crate::fields::{id, required};
 
 impl Admin {
     /// Publishes, pauses, resumes or otherwise moves a rollout.
@@ -18,8 +18,8 @@ impl Admin {
         request: admin::TransitionRolloutStateRequest,
     ) -> Result<admin::TransitionRolloutStateResponse> {
         let node = self.authorize(caller, Action::WriteCatalog)?;
-        let transition = Transition::try_from(must("transition", request.transition)?).map_err(codec::malformed)?;
-        let reference = codec::reference_out(&ObjectRef::Release(transition.release.clone()));
+        let transition = Transition::try_from(required("transition", request.transition)?).map_err(codec::malformed)?;
+        let reference = types::ObjectRef::from(&ObjectRef::Release(transition.release.clone()));
         let release = transition.release.clone();
         let (is_pause, action) = (transition.verb == Verb::Pause, lifecycle::Action::of(&transition.verb));
         let command = Command::Transition(transition);
@@ -54,19 +54,19 @@ impl Admin {
 }
 
 impl Backends {
-    /// A pause stops what the release was handed on as, which nothing else in the answer says.
+    /// Warns that a pause also stops the release's promoted copies.
     fn copies_paused(&self, release: &ReleaseId) -> Option<types::Warning> {
         let copies = tidegate_eligibility::copies(self.replica.snapshots.load().state.catalog(), release);
         let names: Vec<_> = copies.iter().map(ToString::to_string).collect();
         (!names.is_empty()).then(|| types::Warning {
             code: "COPIES_PAUSED".to_owned(),
-            object: Some(codec::reference_out(&ObjectRef::Release(release.clone()))),
+            object: Some(types::ObjectRef::from(&ObjectRef::Release(release.clone()))),
             message: format!("its copies are not offered either until it is resumed: {}", names.join(", ")),
         })
     }
 
-    /// The lifecycle state that a transition led to: the rollout may have moved on since, and a repeated request hears the same
-    /// again. What leaves the state alone says the one that this node shows; a release that is gone has none.
+    /// The state that a transition led to. It is derived from the action, so that a retry gets the same response after the
+    /// rollout has moved on. Actions that keep the state report the current one; a discarded release has none.
     fn state_after(&self, release: &ReleaseId, action: lifecycle::Action) -> types::RolloutState {
         if let Some(state) = lifecycle::state_after(action) {
             return state_out(state);
@@ -104,8 +104,8 @@ fn status(published: &Published, release: &ReleaseId, now: Timestamp) -> Result<
     let exposure = stage.map(|stage| &stage.exposure);
     let is_running = body.rollout.state == RolloutState::Active;
     Ok(admin::GetRolloutStatusResponse {
-        release: Some(codec::object_out(&Object::Release(stored.clone()))),
-        policy: own_policy.map(|policy| codec::object_out(&Object::Policy(policy))),
+        release: Some(types::Object::from(&Object::Release(stored.clone()))),
+        policy: own_policy.map(|policy| types::Object::from(&Object::Policy(policy))),
         sub_status: tidegate_machine::sub_status(body, now).map_or("", |status| status.as_str()).to_owned(),
         stage: stage.map_or_else(String::new, |stage| stage.name.clone()),
         stage_count: u32::try_from(policy.stages.len()).unwrap_or(u32::MAX),

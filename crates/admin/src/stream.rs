@@ -6,7 +6,7 @@ use tidegate_platform::Spawner;
 use tidegate_replica::{RequestError, Result};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::limits::WATCH_STALL_MAX;
+use crate::limits::STREAM_STALL_TIMEOUT;
 
 /// The responses of a streaming operation. An error is always the last item.
 pub type ResponseStream<T> = BoxStream<'static, Result<T>>;
@@ -15,10 +15,10 @@ pub type ResponseStream<T> = BoxStream<'static, Result<T>>;
 pub(crate) struct Responses<T>(mpsc::Sender<T>);
 
 impl<T> Responses<T> {
-    /// Fails if the reader leaves the buffer full for [`WATCH_STALL_MAX`].
+    /// Fails if the reader leaves the buffer full for [`STREAM_STALL_TIMEOUT`].
     pub(crate) async fn send(&self, response: T) -> Result<()> {
         let stalled = |_| RequestError::NotServing { why: "the client stopped reading the stream".to_owned() };
-        self.0.send_timeout(response, WATCH_STALL_MAX).await.map_err(stalled)
+        self.0.send_timeout(response, STREAM_STALL_TIMEOUT).await.map_err(stalled)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Changes as they happen: complete, in order, resumable from any node.
+//! Watches: catalog changes in order, without gaps, resumable on any node.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ impl Admin {
     /// Streams the changes after a config version.
     pub async fn watch(&self, caller: &Caller, request: admin::WatchRequest) -> Result<ResponseStream<admin::WatchResponse>> {
         let node = self.authorize(caller, Action::ReadCatalog)?;
-        let wanted = Wanted::new(&request)?;
+        let filter = WatchFilter::new(&request)?;
         let slot = node.replica.watcher_slot()?;
         let published = node.replica.read_local()?;
         let epoch = published.state.epoch();
@@ -30,29 +30,29 @@ impl Admin {
             0 => published.state.config_version(),
             from => from,
         };
-        let mut follower = Follower { feed: node.replica.changes.clone(), epoch, at: from };
+        let mut cursor = Cursor { feed: node.replica.changes.clone(), epoch, at: from };
         Ok(spawn_stream(&*node.replica.platform.spawner, "watch", WATCH_BUFFER_MAX, move |responses| async move {
             let _slot = slot;
-            follow(&mut follower, &wanted, &responses).await
+            follow(&mut cursor, &filter, &responses).await
         }))
     }
 }
 
-/// Which changes a watcher wants.
-struct Wanted {
+/// Selects the changes of one watch.
+struct WatchFilter {
     kinds: BTreeSet<ObjectKind>,
     product: Option<ProductId>,
 }
 
-impl Wanted {
+impl WatchFilter {
     fn new(request: &admin::WatchRequest) -> Result<Self> {
         let kinds = request.kinds.iter().map(|kind| object_kind(*kind)).collect::<Result<_, _>>();
         let product = request.product.as_deref().map(|text| id("product", text, ProductId::new)).transpose()?;
         Ok(Self { kinds: kinds.map_err(codec::malformed)?, product })
     }
 
-    /// Of a removed object the product may no longer be known: then it is passed on rather than missed.
-    fn admits(&self, published: &Published, change: &CatalogChange) -> bool {
+    /// The product of a deleted object may be unknown. Such a change is sent rather than missed.
+    fn matches(&self, published: &Published, change: &CatalogChange) -> bool {
         let reference = change.reference();
         let is_kind = self.kinds.is_empty() || self.kinds.contains(&reference.kind());
         let product = published.state.catalog().product_named(&reference);
@@ -60,39 +60,36 @@ impl Wanted {
     }
 }
 
-async fn follow(follower: &mut Follower, wanted: &Wanted, sender: &Responses<admin::WatchResponse>) -> Result<()> {
-    let epoch = follower.epoch;
-    let begin = admin::WatchResponse { epoch, config_version: follower.at, ..admin::WatchResponse::default() };
-    sender.send(begin).await.map_err(|_| follower.too_slow())?;
+async fn follow(cursor: &mut Cursor, filter: &WatchFilter, sender: &Responses<admin::WatchResponse>) -> Result<()> {
+    let epoch = cursor.epoch;
+    let begin = admin::WatchResponse { epoch, config_version: cursor.at, ..admin::WatchResponse::default() };
+    sender.send(begin).await.map_err(|_| cursor.too_slow())?;
     loop {
-        for batch in follower.next().await? {
-            let published = follower.feed.snapshots.load();
+        for batch in cursor.next().await? {
+            let published = cursor.feed.snapshots.load();
             let changes: Vec<_> =
-                batch.changes.iter().filter(|change| wanted.admits(&published, change)).map(Into::into).collect();
+                batch.changes.iter().filter(|change| filter.matches(&published, change)).map(Into::into).collect();
             let count = changes.len().div_ceil(WATCH_CHANGES_MAX);
             for (number, part) in changes.chunks(WATCH_CHANGES_MAX).enumerate() {
                 let is_partial = number + 1 < count;
                 let config_version = batch.config_version;
                 let message = admin::WatchResponse { epoch, config_version, changes: part.to_vec(), is_partial };
-                sender.send(message).await.map_err(|_| follower.too_slow())?;
+                sender.send(message).await.map_err(|_| cursor.too_slow())?;
             }
         }
     }
 }
 
-/// Follows the changes of this node from a config version on.
-struct Follower {
+/// A position in this node's changes.
+struct Cursor {
     feed: ChangeFeed,
     epoch: u64,
-    /// Everything up to here has been given out.
+    /// The last config version returned.
     at: u64,
 }
 
-impl Follower {
-    /// Waits for changes after the last ones given out; never empty.
-    ///
-    /// # Errors
-    /// They are no longer kept, or the node serves no more.
+impl Cursor {
+    /// Waits for the next changes. Fails if they are compacted or the node has stopped serving.
     async fn next(&mut self) -> Result<Vec<Batch>> {
         let mut versions = self.feed.snapshots.versions();
         loop {
@@ -139,16 +136,16 @@ mod tests {
         let change = CatalogChange::Remove(ObjectRef::Product(ProductId::new("os").unwrap()));
         let batches = (1..20).map(|config_version| Batch::bare(config_version, Arc::new([change.clone()])));
         snapshots.publish(Published::clone(&snapshots.load()), batches.collect());
-        let mut follower = Follower { feed: ChangeFeed { snapshots, journal, spawner: Arc::new(TokioSpawner) }, epoch: 1, at: 0 };
+        let mut cursor = Cursor { feed: ChangeFeed { snapshots, journal, spawner: Arc::new(TokioSpawner) }, epoch: 1, at: 0 };
         let (slot, released) = tokio::sync::oneshot::channel::<()>();
         let started = tokio::time::Instant::now();
         let stream = spawn_stream(&TokioSpawner, "watch", 4, move |responses| async move {
             let _slot = slot;
-            follow(&mut follower, &Wanted { kinds: BTreeSet::new(), product: None }, &responses).await
+            follow(&mut cursor, &WatchFilter { kinds: BTreeSet::new(), product: None }, &responses).await
         });
 
         released.await.unwrap_err();
-        assert_eq!(started.elapsed(), crate::limits::WATCH_STALL_MAX);
+        assert_eq!(started.elapsed(), crate::limits::STREAM_STALL_TIMEOUT);
         let items = stream.map(|item| item.map(|response| response.config_version).map_err(|error| error.code().to_owned()));
         assert_eq!(items.collect::<Vec<_>>().await, [Ok(0), Ok(1), Ok(2), Ok(3), Err("COMPACTED".to_owned())]);
     }

@@ -1,4 +1,4 @@
-//! This node as the origin of what edges follow and programs fetch; what is said to them is in `tidegate-distribution`.
+//! Connects this node to the snapshot service of `tidegate-distribution`, which edges follow and SDK clients fetch from.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,21 +19,21 @@ use tonic::Status;
 
 use crate::status::to_status;
 
-/// The catalogs of this node, one after the other.
+/// This node as the upstream of edges.
 pub struct EdgeOrigin {
     replica: Arc<Replica>,
     events: Arc<Events>,
     payloads: Arc<Payloads>,
     scope: Scope,
-    /// A member of the cluster holds every stop that it knows of.
+    /// Always empty: a member's catalog already contains every stop.
     stops: watch::Sender<Arc<[Stop]>>,
     closing: watch::Receiver<bool>,
-    /// Answers devices that ask by way of an edge.
+    /// Serves device requests that edges relay.
     gateway: Gateway,
 }
 
 impl EdgeOrigin {
-    /// Those of this node, until `closing` turns true.
+    /// Serves until `closing` turns true.
     #[must_use]
     pub fn new(
         replica: Arc<Replica>,
@@ -136,7 +136,6 @@ impl Origin for EdgeOrigin {
     }
 }
 
-/// What a door of this node means to a follower.
 fn refused(error: RequestError) -> FollowError {
     match error {
         RequestError::NotReady | RequestError::NotServing { .. } => FollowError::NotReady,

@@ -1,4 +1,4 @@
-//! Answers of the admin listener to whoever speaks plain HTTP.
+//! Plain HTTP responses of the admin listener.
 
 use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderValue, Response, StatusCode};
@@ -6,8 +6,8 @@ use tidegate_check::{Problem, ProblemField};
 use tidegate_replica::{ErrorClass, RequestError};
 use tonic::body::Body;
 
-/// A whole answer, which nobody may keep.
-pub(crate) fn whole(status: StatusCode, media_type: &'static str, body: String) -> Response<Body> {
+/// A response that must not be cached.
+pub(crate) fn uncached(status: StatusCode, media_type: &'static str, body: String) -> Response<Body> {
     let mut response = Response::new(Body::new(axum::body::Body::from(body)));
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
@@ -15,7 +15,7 @@ pub(crate) fn whole(status: StatusCode, media_type: &'static str, body: String) 
     response
 }
 
-/// A refusal for whoever speaks plain HTTP.
+/// An error as a problem document.
 pub(crate) fn problem(refusal: &RequestError) -> Response<Body> {
     let (status, title) = match refusal.class() {
         ErrorClass::Unauthenticated => (StatusCode::UNAUTHORIZED, "no known credentials"),
@@ -43,7 +43,7 @@ pub(crate) fn problem(refusal: &RequestError) -> Response<Body> {
         _ => Vec::new(), // No other error is about a parameter.
     };
     let problem = Problem { status: status.as_u16(), code: refusal.code(), title, detail: &detail, fields: &fields };
-    let mut response = whole(status, Problem::MEDIA_TYPE, problem.to_json());
+    let mut response = uncached(status, Problem::MEDIA_TYPE, problem.to_json());
     if matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
         response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
     }

@@ -4,12 +4,12 @@
 
 mod dispatch;
 mod edge;
-mod event_page;
 mod grpc;
+mod http_events;
+mod http_manifests;
 mod http_response;
 mod limits;
 mod listen;
-mod manifest_pages;
 mod metrics;
 mod open_api;
 mod routes;

@@ -1,4 +1,4 @@
-//! `GET /openapi.json` of the admin listener: what it answers over plain HTTP.
+//! `GET /openapi.json`: the description of the admin listener's HTTP endpoints.
 
 use std::sync::Arc;
 
@@ -6,11 +6,10 @@ use axum::routing::{MethodRouter, get};
 use http::StatusCode;
 use tidegate_admin::Admin;
 
-use crate::http_response::whole;
+use crate::http_response::uncached;
 
 pub(crate) const DOCUMENT: &str = include_str!("../assets/openapi.json");
 
-/// The document, for the router of the admin listener.
 pub(crate) fn route() -> MethodRouter<Arc<Admin>> {
-    get(|| async { whole(StatusCode::OK, "application/json", DOCUMENT.to_owned()) })
+    get(|| async { uncached(StatusCode::OK, "application/json", DOCUMENT.to_owned()) })
 }

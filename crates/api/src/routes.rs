@@ -9,7 +9,7 @@ use tidegate_admin::{Action, Admin};
 
 use crate::grpc::{Rpc, decode, encode};
 use crate::limits::{ADMIN_MESSAGE_BYTES_MAX, UPLOAD_MESSAGE_BYTES_MAX};
-use crate::{event_page, manifest_pages, open_api};
+use crate::{http_events, http_manifests, open_api};
 
 /// How a path is served and authorized.
 #[derive(Clone, Copy)]
@@ -41,9 +41,9 @@ pub(crate) const ENDLESS: &[&str] = &[
 /// The HTTP endpoints.
 pub(crate) fn endpoints() -> [(&'static str, Action<'static>, MethodRouter<Arc<Admin>>); 4] {
     [
-        ("/v1/apply", Action::WriteCatalog, manifest_pages::apply_route()),
-        ("/v1/objects", Action::ReadCatalog, manifest_pages::objects_route()),
-        ("/v1/events", Action::ReadFleet, event_page::route()),
+        ("/v1/apply", Action::WriteCatalog, http_manifests::apply_route()),
+        ("/v1/objects", Action::ReadCatalog, http_manifests::objects_route()),
+        ("/v1/events", Action::ReadFleet, http_events::route()),
         ("/openapi.json", Action::ReadCluster, open_api::route()),
     ]
 }

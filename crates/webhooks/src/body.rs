@@ -1,4 +1,4 @@
-//! What a message says: a CloudEvent in JSON, or a line of text.
+//! Message bodies: a CloudEvent in JSON, or a line of text.
 
 use tidegate_check::json_writer as json;
 use tidegate_model::{Release, Timestamp};
@@ -7,43 +7,39 @@ use tidegate_platform::escape;
 use crate::file::{DEVICE_EVENTS, Format, Webhook};
 use crate::news::RolloutNews;
 
-/// Who says it.
+/// The sender of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Source {
     /// Name of the cluster.
     pub cluster: String,
-    /// Its epoch: after a restore the same numbers mean something else.
+    /// Its epoch. Config versions and positions can repeat after a restore.
     pub epoch: u64,
 }
 
-/// What a device last told of a release that failed.
+/// A device's failure report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LastFailure {
-    /// The device.
     pub device: String,
-    /// Its code.
     pub code: String,
-    /// Its words.
     pub message: String,
 }
 
 /// A message, ready to be signed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// The same whenever it is sent, so that a receiver can tell a repetition.
+    /// The same in every retry, so that receivers can deduplicate.
     pub id: String,
-    /// What it is about, in a word.
+    /// The event type.
     pub kind: &'static str,
-    /// Release or products that it is about.
+    /// The release, or `devices`.
     pub subject: String,
-    /// When it happened.
+    /// When the event happened.
     pub at: Timestamp,
-    /// As it is sent.
     pub body: String,
 }
 
 impl Message {
-    /// Tells what happened to a rollout with the entry that made `config_version`.
+    /// The message for a rollout's change at `config_version`.
     #[must_use]
     pub fn of_rollout(
         webhook: &Webhook,
@@ -54,19 +50,19 @@ impl Message {
         last_failure: Option<&LastFailure>,
     ) -> Self {
         let id = format!("{}-{config_version}-{}", source.epoch, release.id);
-        let words = escape::chat_line(&words(news, release, stage, last_failure));
+        let summary = escape::chat_line(&summary(news, release, stage, last_failure));
         let body = match webhook.format {
-            Format::Text => text(&words),
+            Format::Text => text(&summary),
             Format::CloudEvent => event(source, &id, news.as_str(), release.id.as_str(), at, |out| {
                 rollout(out, release, stage, config_version, last_failure);
                 json::field(out, "text");
-                json::text(out, &words);
+                json::text(out, &summary);
             }),
         };
         Self { id, kind: news.as_str(), subject: release.id.to_string(), at, body }
     }
 
-    /// Hands on what devices reported: `events` are JSON objects, the first at `first`, the last at `last`.
+    /// The message for the install events at positions `first` to `last`, each a JSON object.
     #[must_use]
     pub fn of_devices(webhook: &Webhook, source: &Source, (first, last): (u64, u64), at: Timestamp, events: &[String]) -> Self {
         let id = format!("{}-events-{first}-{last}", source.epoch);
@@ -81,10 +77,10 @@ impl Message {
     }
 }
 
-fn text(words: &str) -> String {
+fn text(summary: &str) -> String {
     let mut out = String::new();
     json::open(&mut out, "text");
-    json::text(&mut out, words);
+    json::text(&mut out, summary);
     out.push('}');
     out
 }
@@ -147,20 +143,22 @@ fn rollout(out: &mut String, release: &Release, stage: &str, config_version: u64
     }
 }
 
-/// One line for people.
-fn words(news: RolloutNews, release: &Release, stage: &str, last_failure: Option<&LastFailure>) -> String {
-    let mut words = format!("{} {}: {} {}", release.product, release.cohort, release.id, news.words());
+/// One human-readable line.
+fn summary(news: RolloutNews, release: &Release, stage: &str, last_failure: Option<&LastFailure>) -> String {
+    let mut summary = format!("{} {}: {} {}", release.product, release.cohort, release.id, news.summary());
     if !stage.is_empty() && news != RolloutNews::Completed {
-        words.push_str(&format!(", stage {stage}"));
+        summary.push_str(&format!(", stage {stage}"));
     }
     let reason = &release.rollout.reason;
     if !reason.is_empty() {
-        words.push_str(&format!(" ({reason})"));
+        summary.push_str(&format!(" ({reason})"));
     }
     if let Some(LastFailure { device, code, message }) = last_failure {
-        let told: Vec<&str> = [code, message].into_iter().map(String::as_str).filter(|text| !text.is_empty()).collect();
-        words
-            .push_str(&format!("; {device} said last: {}", if told.is_empty() { "nothing".to_owned() } else { told.join(": ") }));
+        let details: Vec<&str> = [code, message].into_iter().map(String::as_str).filter(|text| !text.is_empty()).collect();
+        summary.push_str(&format!(
+            "; {device} said last: {}",
+            if details.is_empty() { "nothing".to_owned() } else { details.join(": ") }
+        ));
     }
-    words
+    summary
 }

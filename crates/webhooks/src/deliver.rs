@@ -1,4 +1,4 @@
-//! Hands messages over, each webhook for itself and in order, while this node leads the event log.
+//! Delivers messages while this node leads the event log: in order for each receiver, and independently of other receivers.
 
 use std::sync::Arc;
 
@@ -17,8 +17,7 @@ use crate::dispatcher::Dispatcher;
 use crate::due::Due;
 use crate::file::{Webhook, Webhooks};
 use crate::limits::{
-    WEBHOOK_GIVES_UP_AFTER, WEBHOOK_LOOK, WEBHOOK_PARKED_MAX, WEBHOOK_PAUSE_MAX, WEBHOOK_PAUSE_MIN, WEBHOOK_STATE_INTERVAL,
-    WEBHOOK_TRIES_MIN,
+    ATTEMPTS_MIN, CHECKPOINT_INTERVAL, MESSAGE_AGE_MAX, PARKED_MAX, POLL_INTERVAL, RETRY_DELAY_MAX, RETRY_DELAY_MIN,
 };
 use crate::send::{SendError, Sender};
 
@@ -56,7 +55,7 @@ async fn deliver_all(dispatcher: &Dispatcher, webhooks: &Webhooks) {
         Ok(sender) => sender,
         Err(error) => {
             let error = causes(&error);
-            return tracing::error!(error, "webhooks cannot be sent: set `ca` in their file to the authorities of the receivers");
+            return tracing::error!(error, "cannot send webhooks: set `ca` in the webhooks file to the receivers' CA");
         }
     };
     join_all(webhooks.webhooks.iter().map(|webhook| deliver(dispatcher, &sender, webhook))).await;
@@ -64,68 +63,74 @@ async fn deliver_all(dispatcher: &Dispatcher, webhooks: &Webhooks) {
 
 /// Delivers to one receiver.
 async fn deliver(dispatcher: &Dispatcher, sender: &Sender, webhook: &Webhook) {
-    let mut state = begin(dispatcher, webhook).await;
+    let mut state = resume(dispatcher, webhook).await;
     let mut written_at = Instant::now();
     loop {
-        let Due { messages, config_version, event_position } = match dispatcher.webhook_due(webhook, &state).await {
+        let Due { messages, config_version, event_position } = match dispatcher.pending(webhook, &state).await {
             Ok(due) => due,
             Err(error) => {
-                tracing::debug!(webhook = webhook.id, %error, "what the webhook is to be told cannot be read yet");
-                sleep(WEBHOOK_LOOK).await;
+                tracing::debug!(webhook = webhook.id, %error, "cannot read pending webhook messages yet");
+                sleep(POLL_INTERVAL).await;
                 continue;
             }
         };
         for message in &messages {
-            hand_over(dispatcher, sender, webhook, message, &mut state).await;
+            send_with_retries(dispatcher, sender, webhook, message, &mut state).await;
         }
         let has_moved = (config_version, event_position) != (state.config_version, state.event_position);
         (state.config_version, state.event_position) = (config_version, event_position);
-        if !messages.is_empty() || has_moved && written_at.elapsed() >= WEBHOOK_STATE_INTERVAL {
-            write(dispatcher, &state).await;
+        if !messages.is_empty() || has_moved && written_at.elapsed() >= CHECKPOINT_INTERVAL {
+            checkpoint(dispatcher, &state).await;
             written_at = Instant::now();
         }
         if messages.is_empty() {
-            sleep(WEBHOOK_LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 }
 
-/// Where to go on: as the event log has it once everything is there that was written before this node led it. Who was never told
-/// anything is told what happens from now on; a new cluster has no event log before the first write.
-async fn begin(dispatcher: &Dispatcher, webhook: &Webhook) -> WebhookState {
+/// The receiver's stored position, read after a barrier. A new receiver starts at the present. This retries, because a new
+/// cluster has no event log before its first write.
+async fn resume(dispatcher: &Dispatcher, webhook: &Webhook) -> WebhookState {
     let began_at = dispatcher.replica.snapshots.load().state.config_version();
     loop {
         if dispatcher.events.read_barrier(Consistency::Linearizable.into()).await.is_ok() {
             if let Some(state) = dispatcher.events.records.webhook_state(&webhook.id) {
                 return state;
             }
-            if let Ok(state) = dispatcher.webhook_begins(&webhook.id, began_at) {
-                write(dispatcher, &state).await;
+            if let Ok(state) = dispatcher.initial_state(&webhook.id, began_at) {
+                checkpoint(dispatcher, &state).await;
                 return state;
             }
         }
-        sleep(WEBHOOK_LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Sends a message until it is taken or given up.
-async fn hand_over(dispatcher: &Dispatcher, sender: &Sender, webhook: &Webhook, message: &Message, state: &mut WebhookState) {
-    let (mut backoff, mut tries, mut refusals) = (Backoff::new(WEBHOOK_PAUSE_MIN, WEBHOOK_PAUSE_MAX), 0, 0);
+/// Retries a message until it is delivered or parked.
+async fn send_with_retries(
+    dispatcher: &Dispatcher,
+    sender: &Sender,
+    webhook: &Webhook,
+    message: &Message,
+    state: &mut WebhookState,
+) {
+    let (mut backoff, mut attempts, mut refusals) = (Backoff::new(RETRY_DELAY_MIN, RETRY_DELAY_MAX), 0, 0);
     loop {
         let now = dispatcher.replica.now();
         let Err(SendError { reason, is_final, retry_after }) = sender.send(webhook, message, now).await else {
             (state.failing_since_ms, state.error) = (None, String::new());
             return;
         };
-        (tries, refusals) = (tries + 1, refusals + u32::from(is_final));
+        (attempts, refusals) = (attempts + 1, refusals + u32::from(is_final));
         state.failing_since_ms.get_or_insert_with(|| now.as_millis());
         if state.error != reason {
-            tracing::warn!(webhook = webhook.id, message = message.id, reason, "a webhook does not take its message");
+            tracing::warn!(webhook = webhook.id, message = message.id, reason, "webhook delivery failed");
             state.error.clone_from(&reason);
-            write(dispatcher, state).await;
+            checkpoint(dispatcher, state).await;
         }
-        if is_given_up(tries, refusals, now.since(message.at)) {
-            tracing::error!(webhook = webhook.id, message = message.id, reason, "the message was given up");
+        if should_park(attempts, refusals, now.since(message.at)) {
+            tracing::error!(webhook = webhook.id, message = message.id, reason, "parked an undeliverable webhook message");
             park(state, message, now, reason);
             return;
         }
@@ -133,13 +138,13 @@ async fn hand_over(dispatcher: &Dispatcher, sender: &Sender, webhook: &Webhook, 
     }
 }
 
-/// A message that is refused for good, or has become old. What waited behind others for long has its tries, too.
-fn is_given_up(tries: u32, refusals: u32, age: Span) -> bool {
-    refusals >= WEBHOOK_TRIES_MIN || tries >= WEBHOOK_TRIES_MIN && age >= WEBHOOK_GIVES_UP_AFTER
+/// Whether a message was permanently rejected or has expired. Even an old message gets its minimum of attempts.
+fn should_park(attempts: u32, refusals: u32, age: Span) -> bool {
+    refusals >= ATTEMPTS_MIN || attempts >= ATTEMPTS_MIN && age >= MESSAGE_AGE_MAX
 }
 
 fn park(state: &mut WebhookState, message: &Message, now: Timestamp, error: String) {
-    if state.parked.len() >= WEBHOOK_PARKED_MAX {
+    if state.parked.len() >= PARKED_MAX {
         state.parked.remove(0);
     }
     state.parked.push(ParkedMessage {
@@ -151,10 +156,10 @@ fn park(state: &mut WebhookState, message: &Message, now: Timestamp, error: Stri
     });
 }
 
-/// Writes a state into the event log; if that fails, the next one does. What the next leader does not know it sends again.
-async fn write(dispatcher: &Dispatcher, state: &WebhookState) {
+/// Stores the position, best effort: the next leader resends what follows the last stored one.
+async fn checkpoint(dispatcher: &Dispatcher, state: &WebhookState) {
     if let Err(error) = dispatcher.events.write_webhook_state(state.clone()).await {
-        tracing::debug!(webhook = state.id, ?error, "how far the webhook was told could not be written down");
+        tracing::debug!(webhook = state.id, ?error, "cannot store the webhook's position");
     }
 }
 
@@ -165,9 +170,9 @@ mod tests {
     #[test]
     fn a_message_is_given_up_for_its_own_age_not_for_that_of_an_outage() {
         let hours = |hours: u64| Span::from_secs(hours * 3_600);
-        assert!(is_given_up(3, 3, hours(0)), "refused for good");
-        assert!(!is_given_up(100, 2, hours(23)));
-        assert!(is_given_up(3, 0, hours(24)));
-        assert!(!is_given_up(1, 0, hours(72)), "it was only tried once");
+        assert!(should_park(3, 3, hours(0)), "refused for good");
+        assert!(!should_park(100, 2, hours(23)));
+        assert!(should_park(3, 0, hours(24)));
+        assert!(!should_park(1, 0, hours(72)), "it was only tried once");
     }
 }

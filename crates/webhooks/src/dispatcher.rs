@@ -23,7 +23,7 @@ impl Dispatcher {
         self.configured.send_replace(Arc::new(webhooks));
     }
 
-    /// Each webhook of this node's file with its state. Of addresses only the host is shown: what follows it is often a secret.
+    /// The delivery status of each receiver. It shows only the host, because URL paths often contain secrets.
     pub fn statuses(&self) -> Vec<admin::WebhookStatus> {
         let configured = Arc::clone(&self.configured.borrow());
         configured.webhooks.iter().map(|webhook| self.status(webhook)).collect()

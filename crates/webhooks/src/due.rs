@@ -1,4 +1,4 @@
-//! What a webhook has not been told yet: news of rollouts from the changes of the catalog, and events from their archive.
+//! Finds a receiver's pending messages, in the catalog's changes and the event archive.
 
 use tidegate_events::limits::{EVENT_PAGE_DEFAULT, EVENT_PAGE_SCAN_MAX};
 use tidegate_events::{Page, write_event_json};
@@ -15,7 +15,7 @@ use crate::dispatcher::Dispatcher;
 use crate::file::Webhook;
 use crate::news::{RolloutNews, changes};
 
-/// Messages, and how far everything was told once they are delivered.
+/// Pending messages, and the position after them.
 #[derive(Debug, Default)]
 pub(super) struct Due {
     pub(super) messages: Vec<Message>,
@@ -30,8 +30,8 @@ struct Version {
 }
 
 impl Dispatcher {
-    /// Where a webhook begins that was never told anything.
-    pub(super) fn webhook_begins(&self, id: &str, config_version: u64) -> Result<WebhookState> {
+    /// The initial position of a new receiver.
+    pub(super) fn initial_state(&self, id: &str, config_version: u64) -> Result<WebhookState> {
         Ok(WebhookState {
             id: id.to_owned(),
             config_version,
@@ -40,14 +40,14 @@ impl Dispatcher {
         })
     }
 
-    /// The next messages for a webhook; none although `Due` is further on if nothing of it concerned it.
-    pub(super) async fn webhook_due(&self, webhook: &Webhook, state: &WebhookState) -> Result<Due> {
+    /// The next messages. The position also advances past what the receiver has not subscribed to.
+    pub(super) async fn pending(&self, webhook: &Webhook, state: &WebhookState) -> Result<Due> {
         let (config_version, event_position) = (state.config_version, state.event_position);
         let mut due = Due { messages: Vec::new(), config_version, event_position };
         let published = self.replica.published()?;
         let source = Source { cluster: self.replica.config.cluster_name.clone(), epoch: published.state.epoch() };
         if published.state.config_version() > due.config_version {
-            self.rollout_news(webhook, &source, &mut due).await?;
+            self.rollout_events(webhook, &source, &mut due).await?;
         }
         if webhook.has_device_events {
             self.device_events(webhook, &source, &mut due).await?;
@@ -57,11 +57,11 @@ impl Dispatcher {
         Ok(due)
     }
 
-    async fn rollout_news(&self, webhook: &Webhook, source: &Source, due: &mut Due) -> Result<()> {
+    async fn rollout_events(&self, webhook: &Webhook, source: &Source, due: &mut Due) -> Result<()> {
         let batches = match self.replica.changes.since(due.config_version).await {
             Ok(batches) => batches,
             Err(RequestError::Compacted { from, floor }) => {
-                tracing::warn!(webhook = webhook.id, from, floor, "changes that the webhook was not told of are no longer kept");
+                tracing::warn!(webhook = webhook.id, from, floor, "undelivered changes were compacted");
                 due.config_version = floor;
                 return Ok(());
             }
@@ -88,7 +88,7 @@ impl Dispatcher {
         Ok(())
     }
 
-    /// When a release became what it is at this config version, and what it was before.
+    /// The time of the release's change at this config version, and its rollout before that.
     async fn version(&self, release: &Release, config_version: u64) -> Result<Version> {
         let reference = ObjectRef::Release(release.id.clone());
         // Rows are written a little later than entries are applied.
@@ -122,7 +122,7 @@ impl Dispatcher {
         policy.and_then(|policy| policy.body.stages.get(index)).map(|stage| stage.name.clone()).unwrap_or_default()
     }
 
-    /// What a device that failed said last, if that is not long ago.
+    /// The latest failure report among recent events.
     async fn last_failure(&self, release: &Release) -> Option<LastFailure> {
         let filter = EventFilter {
             product: Some(release.product.to_string()),
@@ -147,7 +147,7 @@ impl Dispatcher {
         let Page { events, next } = match self.events.events_after(Some(after), &filter, EVENT_PAGE_DEFAULT).await {
             Ok(page) => page,
             Err(RequestError::EventsCompacted { oldest, .. }) => {
-                tracing::warn!(webhook = webhook.id, after, oldest, "events that the webhook was not told of are no longer kept");
+                tracing::warn!(webhook = webhook.id, after, oldest, "undelivered events were compacted");
                 due.event_position = oldest - 1;
                 return Ok(());
             }

@@ -1,32 +1,26 @@
-//! What has happened to a rollout, from what it was and what it is. Pure.
+//! Derives a rollout event from two revisions of a rollout.
 
 use tidegate_model::{Rollout, RolloutState, StageState};
 
-/// Something that happened to a rollout.
+/// An event that receivers can subscribe to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RolloutNews {
-    /// It was published.
     Published,
-    /// Its next stage has opened.
+    /// The next stage opened.
     Advanced,
-    /// Its stage waits for approvals.
     ApprovalWanted,
-    /// Too little is known for its stage to pass: somebody has to look.
+    /// The gate is inconclusive and needs an operator.
     Held,
-    /// Its gate has failed, and it is paused.
+    /// The gate failed and paused the rollout.
     Failed,
-    /// Somebody has paused it.
+    /// An operator paused it.
     Paused,
-    /// It goes on.
     Resumed,
-    /// It has reached everybody whom it is for.
     Completed,
-    /// It was withdrawn.
     Withdrawn,
 }
 
 impl RolloutNews {
-    /// All of them.
     pub const ALL: [Self; 9] = [
         Self::Published,
         Self::Advanced,
@@ -39,7 +33,7 @@ impl RolloutNews {
         Self::Withdrawn,
     ];
 
-    /// As a webhook file and messages write it.
+    /// The name in webhook files and messages.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -55,8 +49,8 @@ impl RolloutNews {
         }
     }
 
-    /// For people, after the name of the release.
-    pub(crate) const fn words(self) -> &'static str {
+    /// The text that follows the release's name.
+    pub(crate) const fn summary(self) -> &'static str {
         match self {
             Self::Published => "was published",
             Self::Advanced => "goes on to its next stage",
@@ -71,7 +65,7 @@ impl RolloutNews {
     }
 }
 
-/// What happened between two versions of a rollout. One that was taken over completed has no news.
+/// The event between two revisions. A rollout that was imported as completed has none.
 #[must_use]
 pub fn changes(was: Option<&Rollout>, now: &Rollout) -> Option<RolloutNews> {
     let former = was.map_or(RolloutState::Draft, |rollout| rollout.state);

@@ -1,6 +1,4 @@
-//! `GET /v1/events` of the admin listener: what devices reported, as JSON, for programs that speak no gRPC.
-//!
-//! An event has the fields of `POST /v1/events` on the device listener, so that it can be sent there as it is.
+//! `GET /v1/events` of the admin listener: install events as JSON.
 
 use std::sync::Arc;
 
@@ -19,9 +17,8 @@ use tidegate_proto::admin::v1::{Consistency, EventFilter, ListEventsRequest};
 use tidegate_proto::device::v1::InstallEventKind;
 use tidegate_replica::{RequestError, Result};
 
-use crate::http_response::{problem, whole};
+use crate::http_response::{problem, uncached};
 
-/// The page, for the router of the admin listener.
 pub(crate) fn route() -> MethodRouter<Arc<Admin>> {
     let answer = |State(admin): State<Arc<Admin>>,
                   Extension(caller),
@@ -30,45 +27,45 @@ pub(crate) fn route() -> MethodRouter<Arc<Admin>> {
             Ok(Query(parameters)) => page(&admin, &caller, &parameters).await,
             Err(rejection) => Err(RequestError::field("query", "", rejection.body_text())),
         };
-        page.map_or_else(|refusal| problem(&refusal), |page| whole(StatusCode::OK, "application/json", to_json(&page)))
+        page.map_or_else(|refusal| problem(&refusal), |page| uncached(StatusCode::OK, "application/json", to_json(&page)))
     };
     get(answer).fallback(|| async {
-        let detail = "this path takes GET only: events are sent to the device listener";
+        let detail = "this path accepts only GET; send events to the device listener";
         let (status, code, title) = (StatusCode::METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED", "method not allowed");
         let problem = Problem { status: status.as_u16(), code, title, detail, fields: &[] };
-        let mut response = whole(status, Problem::MEDIA_TYPE, problem.to_json());
+        let mut response = uncached(status, Problem::MEDIA_TYPE, problem.to_json());
         response.headers_mut().insert(ALLOW, HeaderValue::from_static("GET, HEAD"));
         response
     })
 }
 
-/// What the parameters ask for.
+/// The parsed query.
 #[derive(Debug)]
-struct Wanted {
+struct EventQuery {
     after: Option<u64>,
     limit: usize,
     filter: EventFilter,
     consistency: Consistency,
 }
 
-impl Wanted {
+impl EventQuery {
     fn read(parameters: &[(String, String)]) -> Result<Self> {
         let consistency = Consistency::Linearizable;
-        let mut wanted = Self { after: None, limit: EVENT_PAGE_DEFAULT, filter: EventFilter::default(), consistency };
+        let mut query = Self { after: None, limit: EVENT_PAGE_DEFAULT, filter: EventFilter::default(), consistency };
         for (name, value) in parameters {
             let wrong = |rule: &str| RequestError::field(name.as_str(), value.as_str(), rule);
             match name.as_str() {
-                "after" => wanted.after = Some(value.parse().map_err(|_| wrong("must be a position: a whole number"))?),
+                "after" => query.after = Some(value.parse().map_err(|_| wrong("must be a position: a whole number"))?),
                 "limit" => {
                     let limit = value.parse().ok().filter(|limit| (1..=PAGE_OBJECTS_MAX).contains(limit));
-                    wanted.limit = limit.ok_or_else(|| wrong(&format!("must be 1 to {PAGE_OBJECTS_MAX}")))?;
+                    query.limit = limit.ok_or_else(|| wrong(&format!("must be 1 to {PAGE_OBJECTS_MAX}")))?;
                 }
-                "product" => wanted.filter.product = Some(value.clone()),
-                "device" => wanted.filter.device = Some(value.clone()),
-                "release" => wanted.filter.release = Some(value.clone()),
-                "kind" => wanted.filter.kind = kind_in(value).ok_or_else(|| wrong("must be a kind of event"))?.into(),
+                "product" => query.filter.product = Some(value.clone()),
+                "device" => query.filter.device = Some(value.clone()),
+                "release" => query.filter.release = Some(value.clone()),
+                "kind" => query.filter.kind = parse_kind(value).ok_or_else(|| wrong("must be a kind of event"))?.into(),
                 "consistency" => {
-                    wanted.consistency = match value.as_str() {
+                    query.consistency = match value.as_str() {
                         "linearizable" => Consistency::Linearizable,
                         "local" => Consistency::Local,
                         _ => return Err(wrong("must be linearizable or local")),
@@ -77,20 +74,20 @@ impl Wanted {
                 _ => return Err(wrong("must be after, limit, product, device, release, kind or consistency")),
             }
         }
-        Ok(wanted)
+        Ok(query)
     }
 }
 
-/// Kinds as `POST /v1/events` has them.
-fn kind_in(name: &str) -> Option<InstallEventKind> {
+/// Parses a kind as `POST /v1/events` spells it.
+fn parse_kind(name: &str) -> Option<InstallEventKind> {
     let name = format!("INSTALL_EVENT_KIND_{}", name.to_ascii_uppercase());
     InstallEventKind::from_str_name(&name).filter(|kind| *kind != InstallEventKind::Unspecified)
 }
 
 async fn page(admin: &Admin, caller: &Caller, parameters: &[(String, String)]) -> Result<Page> {
-    let wanted = Wanted::read(parameters)?;
-    let (filter, page_size) = (Some(wanted.filter), u32::try_from(wanted.limit).unwrap_or(u32::MAX));
-    let request = ListEventsRequest { after: wanted.after, filter, page_size, consistency: wanted.consistency.into() };
+    let query = EventQuery::read(parameters)?;
+    let (filter, page_size) = (Some(query.filter), u32::try_from(query.limit).unwrap_or(u32::MAX));
+    let request = ListEventsRequest { after: query.after, filter, page_size, consistency: query.consistency.into() };
     let response = admin.list_events(caller, request).await?;
     Ok(Page { events: response.events, next: response.next })
 }
@@ -115,7 +112,7 @@ mod tests {
 
     fn refused(parameters: &[(&str, &str)]) -> String {
         let parameters: Vec<_> = parameters.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        Wanted::read(&parameters).unwrap_err().to_string()
+        EventQuery::read(&parameters).unwrap_err().to_string()
     }
 
     #[test]

@@ -1,6 +1,5 @@
-//! `POST /v1/apply` and `GET /v1/objects` of the admin listener: manifests in and out, for programs that speak no gRPC.
-//!
-//! A manifest may say which version its object must have, so that a read and a write make a compare-and-set.
+//! `POST /v1/apply` and `GET /v1/objects`: manifests over plain HTTP. With `expected_version`, a read and a write form a
+//! compare-and-set.
 
 use std::sync::Arc;
 
@@ -18,11 +17,11 @@ use tidegate_proto::types::v1 as types;
 use tidegate_replica::{RequestError, Result};
 use tonic::body::Body;
 
-use crate::http_response::{problem, whole};
+use crate::http_response::{problem, uncached};
 
 type Parameters = Query<Vec<(String, String)>>;
 
-/// Takes manifests in YAML or JSON: all of them in one step, or none.
+/// Applies YAML or JSON manifests atomically.
 pub(crate) fn apply_route() -> MethodRouter<Arc<Admin>> {
     post(|State(admin): State<Arc<Admin>>, Extension(caller), Query(parameters): Parameters, request: Request| async move {
         let applied = apply(&admin, &caller, &parameters, request).await;
@@ -30,7 +29,7 @@ pub(crate) fn apply_route() -> MethodRouter<Arc<Admin>> {
     })
 }
 
-/// Shows one object as its manifest, with its version in `status`.
+/// Returns one object as a manifest, with its revision in `status`.
 pub(crate) fn objects_route() -> MethodRouter<Arc<Admin>> {
     get(|State(admin): State<Arc<Admin>>, Extension(caller), Query(parameters): Parameters| async move {
         let read = object(&admin, &caller, &parameters).await;
@@ -39,13 +38,13 @@ pub(crate) fn objects_route() -> MethodRouter<Arc<Admin>> {
 }
 
 fn json(value: &Value) -> Response<Body> {
-    whole(StatusCode::OK, "application/json", value.to_json())
+    uncached(StatusCode::OK, "application/json", value.to_json())
 }
 
-/// The value of a parameter, given once; every other name must be one of `known`.
+/// The value of a parameter. Fails if any parameter is not in `known`.
 fn parameter<'p>(parameters: &'p [(String, String)], name: &str, known: &[&str]) -> Result<Option<&'p str>> {
     if let Some((unknown, value)) = parameters.iter().find(|(given, _)| !known.contains(&given.as_str())) {
-        return Err(RequestError::field(unknown, value, format!("is no parameter; there are {}", known.join(", "))));
+        return Err(RequestError::field(unknown, value, format!("is not a parameter; use {}", known.join(", "))));
     }
     Ok(parameters.iter().find(|(given, _)| given == name).map(|(_, value)| value.as_str()))
 }
@@ -62,17 +61,17 @@ async fn apply(admin: &Admin, caller: &Caller, parameters: &[(String, String)], 
     let body =
         body.map_err(|error| RequestError::field("body", "", format!("must have at most {MANIFEST_BYTES_MAX} bytes: {error}")))?;
     let text = text::read(&body).map_err(|error| RequestError::field("body", "", error.to_string()))?;
-    let located = tidegate_manifest::parse(&[Source { name: "body".to_owned(), text }]).map_err(broken)?;
+    let located = tidegate_manifest::parse(&[Source { name: "body".to_owned(), text }]).map_err(violations)?;
     if located.is_empty() {
         return Err(RequestError::field("body", "", "must have at least one manifest"));
     }
     let command = Command::Apply(located.into_iter().map(|located| located.value).collect());
     let outcome = admin.submit(caller, &request_id, command, is_dry_run).await?;
-    Ok(told(&outcome, is_dry_run))
+    Ok(outcome_json(&outcome, is_dry_run))
 }
 
-/// Every rule that is broken, each with its place in the body.
-fn broken(errors: Vec<ManifestError>) -> RequestError {
+/// All violations, each with its line and column.
+fn violations(errors: Vec<ManifestError>) -> RequestError {
     let violation = |error: ManifestError| {
         let place = if error.line > 0 { format!(" (line {}, column {})", error.line, error.column) } else { String::new() };
         types::FieldViolation {
@@ -85,7 +84,7 @@ fn broken(errors: Vec<ManifestError>) -> RequestError {
     RequestError::Invalid(errors.into_iter().map(violation).collect())
 }
 
-fn told(outcome: &types::Outcome, is_dry_run: bool) -> Value {
+fn outcome_json(outcome: &types::Outcome, is_dry_run: bool) -> Value {
     let object = |outcome: &types::ObjectOutcome| {
         let named = outcome.object.clone().and_then(|object| ObjectRef::try_from(object).ok());
         let (kind, id) = named.map_or_else(Default::default, |object| (object.kind().as_str().to_owned(), object.id()));
@@ -132,13 +131,13 @@ mod tests {
     fn a_parameter_that_nobody_knows_is_refused() {
         let given = [("dry-run".to_owned(), "true".to_owned())];
         let refused = parameter(&given, "dry_run", &["dry_run", "request_id"]).unwrap_err().to_string();
-        assert_eq!(refused, r#"dry-run: "true" is no parameter; there are dry_run, request_id"#);
+        assert_eq!(refused, r#"dry-run: "true" is not a parameter; use dry_run, request_id"#);
     }
 
     #[test]
     fn what_is_wrong_with_a_manifest_names_its_place() {
         let source = Source { name: "body".to_owned(), text: "kind: product\nidd: a\n".to_owned() };
-        let refused = broken(tidegate_manifest::parse(&[source]).unwrap_err());
+        let refused = violations(tidegate_manifest::parse(&[source]).unwrap_err());
         let RequestError::Invalid(fields) = refused else { panic!("it is about fields") };
         assert!(fields.iter().any(|field| field.field == "idd" && field.rule.ends_with("(line 2, column 1)")), "{fields:?}");
     }

@@ -3,8 +3,8 @@
 //!
 //! This program runs itself under `valgrind --tool=callgrind`, which counts from `begin` to `end` and writes one file
 //! each time. That needs valgrind and nothing else. (iai-callgrind does the same through a runner that has to be
-//! installed by hand, in the version that fits the library.) Where valgrind is not installed, nothing is counted and the
-//! tables say so.
+//! installed by hand, in the version that fits the library.) Without valgrind the benchmark omits the counts, and
+//! `--instructions` fails.
 
 use std::hint::black_box;
 use std::path::Path;
@@ -58,9 +58,9 @@ pub fn count(catalogs: &[Named]) -> Result<Vec<Count>> {
         .args(catalogs.iter().map(|catalog| catalog.name))
         .stderr(Stdio::inherit())
         .output()
-        .context("cannot start valgrind")?;
+        .context("cannot start valgrind; install it with `apt-get install valgrind`")?;
     ensure!(ran.status.success(), "valgrind failed: {}", ran.status);
-    let told = String::from_utf8(ran.stdout).context("what was counted is not told in UTF-8")?;
+    let told = String::from_utf8(ran.stdout).context("the output under valgrind is not UTF-8")?;
     told.lines().enumerate().map(|(i, line)| read(line, &folder.path().join(format!("out.{}", i + 1)))).collect()
 }
 
@@ -93,7 +93,7 @@ fn read(line: &str, path: &Path) -> Result<Count> {
 #[allow(clippy::print_stdout, reason = "told to the process that started this one")]
 pub fn run_counted(names: &[String]) -> Result<()> {
     for name in names {
-        let named = shape::find(name).with_context(|| format!("no catalog is called {name:?}"))?;
+        let named = shape::find(name).with_context(|| format!("unknown catalog {name:?}"))?;
         let world = World::new(named.shape);
         let snapshot = Snapshot::of(&world.catalog, world.stamp());
         for asks in asks::draw(&world, &snapshot, REQUESTS, SEED) {

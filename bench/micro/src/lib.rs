@@ -169,13 +169,9 @@ fn write(path: &Path, results: &serde_json::Value) -> Result<()> {
 /// Counts instructions and compares them with the baseline, or makes them the baseline.
 ///
 /// # Errors
-/// A count exceeds its baseline, or valgrind fails. Without valgrind nothing is counted, which is no error.
+/// A count exceeds its baseline, or valgrind is missing or fails.
 #[allow(clippy::print_stdout, reason = "the table is what this command is for")]
 pub fn check_instructions(accept: bool) -> Result<()> {
-    if !instructions::is_available() {
-        println!("instructions: skipped, valgrind is not installed");
-        return Ok(());
-    }
     let counts = instructions::count(&baseline::catalogs())?;
     println!("{}", report::count_table(&counts));
     if accept {
@@ -185,5 +181,5 @@ pub fn check_instructions(accept: bool) -> Result<()> {
     if found.is_empty() {
         return Ok(());
     }
-    bail!("a decision has become dearer (if that is meant, run with --accept):\n  {}", found.join("\n  "))
+    bail!("decisions take more instructions (if intended, run with --accept):\n  {}", found.join("\n  "))
 }

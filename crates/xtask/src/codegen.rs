@@ -82,7 +82,7 @@ fn generate(root: &Path) -> Result<BTreeMap<String, Vec<u8>>> {
         .out_dir(&scratch.0)
         .compile_fds_with_config(descriptors, config)
         .context("cannot generate code")?;
-    // Reflection shows comments to nobody: without source positions the file is a tenth of the size.
+    // Reflection does not serve comments, and without source info the file is a tenth of the size.
     let descriptors = compiler.include_source_info(false).encode_file_descriptor_set();
     let mut made = BTreeMap::from([(DESCRIPTORS.to_owned(), descriptors)]);
     for path in walk(&scratch.0, |_| true)? {
@@ -91,7 +91,7 @@ fn generate(root: &Path) -> Result<BTreeMap<String, Vec<u8>>> {
     Ok(made)
 }
 
-/// A folder of this process that is gone when it is dropped.
+/// A temporary directory, removed on drop.
 struct Scratch(PathBuf);
 
 impl Scratch {

@@ -6,11 +6,10 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
-use toml::Table;
 
 use crate::layers::{Crate, PURE, Rules};
 use crate::properties;
-use crate::workspace::walk;
+use crate::workspace::{is_rust, manifest, manifests, walk};
 
 const ARCHITECTURE: &str = "docs/architecture.md";
 const LAYERS: &str = "docs/reference/layers.md";
@@ -53,7 +52,7 @@ pub fn dangling(root: &Path) -> Result<Vec<String>> {
     let page = fs::read_to_string(root.join(ARCHITECTURE)).with_context(|| format!("cannot read {ARCHITECTURE}"))?;
     let mut sources = String::new();
     for folder in ["crates", "tests", "jepsen", "bench"] {
-        for path in walk(&root.join(folder), |path| path.extension().is_some_and(|extension| extension == "rs"))? {
+        for path in walk(&root.join(folder), is_rust)? {
             sources.push_str(&fs::read_to_string(&path)?);
         }
     }
@@ -66,16 +65,12 @@ pub fn dangling(root: &Path) -> Result<Vec<String>> {
 }
 
 fn layers(root: &Path) -> Result<String> {
-    let read = |path: &Path| -> Result<Table> { Ok(fs::read_to_string(path)?.parse()?) };
-    let rules = Rules::from_manifest(&read(&root.join("Cargo.toml"))?)?;
+    let rules = Rules::from_manifest(&manifest(root)?)?;
     let mut rows = Vec::new();
-    for folder in ["crates", "tests", "jepsen", "bench"] {
-        for path in walk(&root.join(folder), |path| path.file_name().is_some_and(|name| name == "Cargo.toml"))? {
-            let krate = Crate::from_manifest(&read(&path)?)?;
-            let dir = path.parent().expect("a manifest lies in a folder");
-            let floor = rules.floors.get(&krate.name).copied().unwrap_or(-1);
-            rows.push((floor, krate.name.clone(), purpose(dir)?, krate));
-        }
+    for (dir, manifest) in manifests(root)? {
+        let krate = Crate::from_manifest(&manifest)?;
+        let floor = rules.floors.get(&krate.name).copied().unwrap_or(-1);
+        rows.push((floor, krate.name.clone(), purpose(&dir)?, krate));
     }
     rows.sort_by(|a, b| (b.0, &a.1).cmp(&(a.0, &b.1)));
     let mut page = String::from(

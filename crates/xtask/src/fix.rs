@@ -1,4 +1,4 @@
-//! `cargo xtask fix`: repairs what `verify` complains of and a program can repair.
+//! `cargo xtask fix`: applies the automatic fixes for what `verify` reports.
 
 use std::path::Path;
 

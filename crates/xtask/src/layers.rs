@@ -6,13 +6,12 @@
 //! use everything.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use toml::{Table, Value};
 
-use crate::workspace::walk;
+use crate::workspace::{manifest, manifests};
 
 /// Crates without I/O, clock, randomness, tasks, logs and metrics.
 pub const PURE: [&str; 8] = [
@@ -36,18 +35,8 @@ const PREFIX: &str = "tidegate";
 /// # Errors
 /// A manifest that cannot be read.
 pub fn violations(root: &Path) -> Result<Vec<String>> {
-    let read = |path: &Path| -> Result<Table> {
-        let text = fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-        text.parse().with_context(|| format!("cannot read {}", path.display()))
-    };
-    let workspace = read(&root.join("Cargo.toml"))?;
-    let mut crates = Vec::new();
-    for folder in ["crates", "tests", "jepsen", "bench"] {
-        for path in walk(&root.join(folder), |path| path.file_name().is_some_and(|name| name == "Cargo.toml"))? {
-            crates.push(Crate::from_manifest(&read(&path)?)?);
-        }
-    }
-    Ok(check(&Rules::from_manifest(&workspace)?, &crates))
+    let crates: Vec<_> = manifests(root)?.iter().map(|(_, manifest)| Crate::from_manifest(manifest)).collect::<Result<_>>()?;
+    Ok(check(&Rules::from_manifest(&manifest(root)?)?, &crates))
 }
 
 /// The tables of the root manifest.
@@ -150,7 +139,7 @@ impl Crate {
     }
 }
 
-/// An edge within the house that does not go down.
+/// A dependency between workspace crates that does not lead to a lower floor.
 fn climb(rules: &Rules, name: &str, floor: i64, dependency: &str, is_dev: bool) -> Option<String> {
     let is_ours = dependency == PREFIX || dependency.starts_with("tidegate-");
     if !is_ours || dependency == name {
@@ -171,7 +160,7 @@ fn foreign(rules: &Rules, name: &str, dependency: &str) -> Option<String> {
     (!is_owner).then(|| format!("{name}: must not name {dependency}, which belongs to {}", owners.join(", ")))
 }
 
-/// Names in the tables that no crate bears: a renamed crate must not leave its rules behind.
+/// Table entries without a crate, such as those left by a rename.
 fn unknown(rules: &Rules, crates: &[Crate]) -> Vec<String> {
     let mentioned = rules.floors.keys().chain(rules.within.keys()).chain(rules.owners.values().flatten());
     let mut unknown: Vec<_> = mentioned
@@ -267,7 +256,6 @@ mod tests {
         assert!(found.contains(&"tidegate-store: stands in [workspace.metadata] and is no crate".to_owned()), "{found:?}");
     }
 
-    /// The house as it stands.
     #[test]
     fn this_workspace_keeps_its_floors_and_owners() {
         assert_eq!(violations(&crate::workspace::root()).unwrap(), Vec::<String>::new());

@@ -1,10 +1,11 @@
 //! Tasks of the repository, run as `cargo xtask <task>`: generated code, checks, simulation sweeps. Never shipped.
 //!
-//! Start with [`verify`], which says what a commit must keep.
+//! Start with [`verify`], which lists the checks that every commit must pass.
 
 #![allow(clippy::print_stdout, reason = "a command-line tool")]
 
 mod codegen;
+mod cycles;
 mod docs;
 mod fix;
 mod interop;
@@ -13,6 +14,7 @@ mod layers;
 mod properties;
 mod sim;
 mod sources;
+mod targets;
 mod verify;
 mod workspace;
 
@@ -31,22 +33,22 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Task {
-    /// Check everything that a commit must keep; changes nothing
+    /// Run all linters and tests; modifies no file
     Verify {
-        /// Leave the tests out
+        /// Skip the tests
         #[arg(long)]
         no_tests: bool,
-        /// Only what needs no compiler
+        /// Run only the checks that compile nothing
         #[arg(long, conflicts_with = "no_tests")]
         fast: bool,
     },
-    /// Repair what verify complains of: generated code and docs, clippy's own fixes, format
+    /// Regenerate code and docs, apply clippy's fixes, and format
     Fix,
     /// Generate crates/proto/src/gen from proto
     Codegen,
-    /// Generate the pages of docs/reference that are made from the sources
+    /// Regenerate the generated pages in docs/reference
     Docs,
-    /// Test against real third-party programs, with production settings
+    /// Test against third-party programs and the previous release
     Interop {
         /// Suites to run, by their folder in interop/ (default: all)
         suites: Vec<String>,
@@ -54,7 +56,7 @@ enum Task {
         #[arg(long, value_name = "FILE")]
         binary: Option<PathBuf>,
     },
-    /// Sweep the simulation over many seeds, each in a process of its own
+    /// Run the deterministic simulation for many seeds, one process per seed
     Sim {
         /// Number of seeds
         #[arg(long, default_value_t = 200)]
@@ -62,16 +64,16 @@ enum Task {
         /// First seed
         #[arg(long, default_value_t = 1)]
         first: u64,
-        /// Processes at a time
+        /// Number of parallel processes
         #[arg(long, default_value_t = 2)]
         jobs: usize,
-        /// One seed in so many is run twice, to see that it can be replayed; 1: all
+        /// Run every Nth seed twice to verify determinism
         #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..))]
         twice_every: u64,
         /// Build the simulation with optimisations
         #[arg(long)]
         release: bool,
-        /// Sweep this executable instead of building one
+        /// Use this binary instead of building one
         #[arg(long, value_name = "FILE", conflicts_with = "release")]
         binary: Option<PathBuf>,
     },

@@ -11,7 +11,7 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 
 use crate::laws::LAWS;
-use crate::workspace::walk;
+use crate::workspace::{is_rust, walk};
 
 /// A test: its file, relative to the root, and its name.
 type Shown = (String, String);
@@ -46,7 +46,7 @@ pub fn page(root: &Path) -> Result<String> {
 fn shown(root: &Path) -> Result<BTreeMap<String, Vec<Shown>>> {
     let mut shown: BTreeMap<String, Vec<Shown>> = BTreeMap::new();
     for folder in ["crates", "tests", "jepsen", "bench"] {
-        for path in walk(&root.join(folder), |path| path.extension().is_some_and(|extension| extension == "rs"))? {
+        for path in walk(&root.join(folder), is_rust)? {
             let text = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
             let file = path.strip_prefix(root).unwrap_or(&path).to_string_lossy().replace('\\', "/");
             for (id, name) in cited(&text) {

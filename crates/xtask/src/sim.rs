@@ -1,8 +1,7 @@
 //! `cargo xtask sim`: a sweep of the simulation over many seeds, some of them run twice in separate processes.
 //!
-//! A seed fails if something promised was not kept or its two runs differ. One in which too little happened shows nothing: such
-//! seeds are counted apart, and too many of them fail the sweep. One seed per process, because a panicking simulation can take
-//! its process with it; what it said on stderr is then shown.
+//! A seed fails if it violates an invariant or its two runs differ. A run with too little activity is inconclusive, and too many
+//! of those fail the sweep. Each seed has its own process, because a panic can abort it; its stderr is then shown.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -14,11 +13,11 @@ use anyhow::{Context as _, Result, bail, ensure};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::Value;
 
-/// Of so many seeds one may show nothing, or the sweep shows nothing itself.
+/// At most one in this many seeds may be inconclusive.
 const INCONCLUSIVE_ONE_IN: usize = 10;
 /// A run that takes longer than this is killed and counts as failed.
 const RUN_MAX: Duration = Duration::from_secs(600);
-/// How often a running child is looked at.
+/// Polling interval for a child's exit.
 const POLL: Duration = Duration::from_millis(20);
 /// Lines of a failed run's stderr that are shown.
 const STDERR_LINES_MAX: usize = 40;
@@ -32,11 +31,11 @@ pub struct Sweep {
     pub seeds: u64,
     /// Processes at a time.
     pub jobs: usize,
-    /// Every so many seeds one is run twice, which shows that a seed can be replayed.
+    /// Every Nth seed runs twice, to verify determinism.
     pub twice_every: u64,
 }
 
-/// What one run told about itself.
+/// The result of one run.
 #[derive(Clone, Debug, PartialEq)]
 struct Report {
     simulated_s: f64,
@@ -46,7 +45,7 @@ struct Report {
     writes: u64,
     trace_hash: String,
     error: Option<String>,
-    /// Why the run shows nothing.
+    /// Why the run is inconclusive.
     inconclusive: Option<String>,
 }
 
@@ -69,7 +68,7 @@ struct Totals {
 pub fn run(binary: &Path, sweep: Sweep) -> Result<()> {
     let began = Instant::now();
     let bar = ProgressBar::new(sweep.seeds);
-    let style = "{bar:40} {pos}/{len} seeds, {elapsed} gone, {eta} left {msg}";
+    let style = "{bar:40} {pos}/{len} seeds, {elapsed} elapsed, {eta} left {msg}";
     bar.set_style(ProgressStyle::with_template(style).expect("the template is well-formed"));
     let next = AtomicU64::new(0);
     let totals = Mutex::new(Totals::default());
@@ -117,7 +116,7 @@ impl Totals {
         let rows = [
             ("seeds", format!("{} ({} to {})", sweep.seeds, sweep.first, sweep.first + sweep.seeds.saturating_sub(1))),
             ("passed", self.passed.to_string()),
-            ("show nothing", self.inconclusive.len().to_string()),
+            ("inconclusive", self.inconclusive.len().to_string()),
             ("simulated hours", format!("{:.2} (each seed counted once)", self.simulated_s / 3600.0)),
             ("crashes", self.crashes.to_string()),
             ("of them power lost", self.power_losses.to_string()),
@@ -128,12 +127,12 @@ impl Totals {
         rows.iter().for_each(|(name, value)| println!("{name:<20} {value}"));
         if self.failed.is_empty() {
             let are_few = self.inconclusive.len() * INCONCLUSIVE_ONE_IN <= usize::try_from(sweep.seeds)?;
-            ensure!(are_few, "too little happened with the seeds {:?}", self.inconclusive);
+            ensure!(are_few, "too many inconclusive seeds: {:?}", self.inconclusive);
             return Ok(());
         }
         let seeds: Vec<_> = self.failed.iter().map(|(seed, _)| seed.to_string()).collect();
         bail!(
-            "{} seeds failed: {}\nreplay one, with all that happens: cargo run --release -p tidegate-tests --bin sim -- --verbose --seed {}",
+            "{} seeds failed: {}\nreplay one with a full trace: cargo run --release -p tidegate-tests --bin sim -- --verbose --seed {}",
             seeds.len(),
             seeds.join(" "),
             seeds[0]
@@ -196,7 +195,7 @@ fn run_once(binary: &Path, seed: u64) -> Result<Report, String> {
     match (outcome, report) {
         (Ok(true), Some(report)) => Ok(report),
         (Ok(false), Some(report)) if report.error.is_some() || report.inconclusive.is_some() => Ok(report),
-        (Ok(_), _) => Err(format!("the run failed and said:\n{}", tail(&stderr))),
+        (Ok(_), _) => Err(format!("the run failed:\n{}", tail(&stderr))),
         (Err(reason), _) => Err(format!("{reason}:\n{}", tail(&stderr))),
     }
 }
@@ -216,7 +215,7 @@ fn join(drained: Drained) -> String {
     drained.and_then(|thread| thread.join().ok()).unwrap_or_default()
 }
 
-/// True if the child ended well; kills it when it takes too long.
+/// Whether the child exited successfully. Kills it on timeout.
 fn wait(child: &mut Child) -> Result<bool, String> {
     let deadline = Instant::now() + RUN_MAX;
     loop {

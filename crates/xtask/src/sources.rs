@@ -1,4 +1,4 @@
-//! Rules that can be seen in a file: headers, lengths, words that may not be merged, seams, sleeping tests.
+//! Per-file lints: headers, lengths, forbidden markers, I/O outside the seams, sleeping tests.
 //!
 //! They are read off formatted text, line by line. A line that must break the rule of the seams says why in a comment
 //! that begins with `past the seam:`, on the line or above it.
@@ -9,44 +9,43 @@ use std::path::Path;
 use anyhow::{Context as _, Result};
 
 use crate::layers::PURE;
-use crate::workspace::{relative, walk};
+use crate::workspace::{is_rust, relative, walk};
 
-/// A file longer than this is spoken of; longer than [`FILE_LINES_MAX`] it is refused.
+/// A longer file gets a notice; one longer than [`FILE_LINES_MAX`] is an error.
 const FILE_LINES_GOOD: usize = 600;
 const FILE_LINES_MAX: usize = 1_000;
-/// A function longer than this is spoken of.
+/// A longer function gets a notice.
 const FUNCTION_LINES_GOOD: usize = 70;
 /// How far above a sleep in a test the deadline of its polling loop is looked for.
 const DEADLINE_LINES: usize = 6;
 
-/// What a look at the files brought.
+/// The result of linting.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Findings {
     /// Broken rules.
     pub errors: Vec<String>,
-    /// Departures that a reviewer should see and that stop nobody.
+    /// Warnings, which do not fail the check.
     pub notices: Vec<String>,
 }
 
-/// Looks at every Rust file of ours, and at every text for words that belong to one machine.
+/// Lints every Rust file, and searches all text files for machine-specific paths.
 ///
 /// # Errors
 /// A file that cannot be read.
-pub fn look(root: &Path) -> Result<Findings> {
+pub fn lint(root: &Path) -> Result<Findings> {
     let mut findings = Findings::default();
     for folder in ["crates", "tests", "jepsen", "bench", "fuzz"] {
-        let is_rust = |path: &Path| path.extension().is_some_and(|extension| extension == "rs");
         for path in walk(&root.join(folder), is_rust)? {
             let text = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
-            findings.add(look_at(&relative(root, &path), &text));
+            findings.add(lint_file(&relative(root, &path), &text));
         }
     }
-    findings.errors.extend(machine_words(root)?);
+    findings.errors.extend(machine_paths(root)?);
     Ok(findings)
 }
 
-/// Texts that speak of folders which exist on one machine only. Sample data is what it is.
-fn machine_words(root: &Path) -> Result<Vec<String>> {
+/// Finds machine-specific paths outside the sample data.
+fn machine_paths(root: &Path) -> Result<Vec<String>> {
     let is_text = |path: &Path| {
         let is_data = relative(root, path).starts_with("tests/data/");
         let extension = path.extension().and_then(|extension| extension.to_str());
@@ -57,7 +56,7 @@ fn machine_words(root: &Path) -> Result<Vec<String>> {
         let text = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
         for (i, line) in text.lines().enumerate() {
             if MACHINE.iter().any(|(head, tail)| line.contains(&format!("{head}{tail}"))) {
-                found.push(format!("{}:{}: names a folder of one machine", relative(root, &path), i + 1));
+                found.push(format!("{}:{}: contains a machine-specific path", relative(root, &path), i + 1));
             }
         }
     }
@@ -71,9 +70,9 @@ impl Findings {
     }
 }
 
-/// Looks at one Rust file; `path` is seen from the root.
+/// Lints one Rust file; `path` is relative to the root.
 #[must_use]
-pub fn look_at(path: &str, text: &str) -> Findings {
+pub fn lint_file(path: &str, text: &str) -> Findings {
     let mut findings = Findings::default();
     if path.contains("/src/gen/") {
         return findings;
@@ -160,7 +159,7 @@ fn past_the_seam(path: &str, line: &str) -> Option<&'static str> {
     let code = line.split("//").next().unwrap_or(line);
     let find = |calls: &[&'static str]| calls.iter().copied().find(|call| code.contains(call));
     let is_pure = PURE.iter().any(|pure| pure.strip_prefix("tidegate-") == Some(krate));
-    // Their business is the real world; sled, which lives in the journal, opens its files itself.
+    // These do real I/O by design, and sled opens the journal's files itself.
     let is_exempt = ["platform", "xtask", "tidegate"].contains(&krate) || path.starts_with("crates/store/src/journal/");
     if is_pure {
         find(&REAL).or_else(|| find(&IMPURE))
@@ -182,7 +181,7 @@ fn long_functions<'t>(lines: &'t [&'t str]) -> impl Iterator<Item = (usize, &'t 
         let code = line.trim_start();
         let indent = &line[..line.len() - code.len()];
         let name = code.split_once("fn ").filter(|(before, _)| is_signature(before))?.1;
-        // What a trait asks for has no body.
+        // A required trait method has no body.
         lines[i..].iter().find(|line| line.ends_with(['{', '}', ';'])).filter(|line| line.ends_with('{'))?;
         let end = format!("{indent}}}");
         let length = lines[i..].iter().position(|line| *line == end)? + 1;
@@ -201,7 +200,7 @@ mod tests {
     use super::*;
 
     fn check(path: &str, text: &str, errors: &[&str]) {
-        assert_eq!(look_at(path, text).errors, errors, "{text}");
+        assert_eq!(lint_file(path, text).errors, errors, "{text}");
     }
 
     #[test]
@@ -218,7 +217,7 @@ mod tests {
     #[test]
     fn words_that_promise_work_are_refused() {
         let text = format!("//! A.\n// {}{}: later\n", "FIX", "ME");
-        assert_eq!(look_at("crates/model/src/a.rs", &text).errors.len(), 1);
+        assert_eq!(lint_file("crates/model/src/a.rs", &text).errors.len(), 1);
     }
 
     #[test]
@@ -252,19 +251,18 @@ mod tests {
     }
 
     #[test]
-    fn long_functions_are_spoken_of() {
+    fn long_functions_get_a_notice() {
         let body = "    call();\n".repeat(FUNCTION_LINES_GOOD);
         let text = format!("//! A.\npub(crate) async fn long(a: u8) {{\n{body}}}\n");
-        let findings = look_at("crates/model/src/a.rs", &text.replace("async ", ""));
+        let findings = lint_file("crates/model/src/a.rs", &text.replace("async ", ""));
         assert_eq!(findings.notices, ["crates/model/src/a.rs:2: fn long has 72 lines, better <= 70"]);
         assert_eq!(findings.errors, Vec::<String>::new());
         let asked = format!("//! A.\ntrait A {{\n    fn long(\n        a: u8,\n    );\n}}\nimpl B {{\n{body}    }}\n}}\n");
-        assert_eq!(look_at("crates/model/src/a.rs", &asked).notices, Vec::<String>::new());
+        assert_eq!(lint_file("crates/model/src/a.rs", &asked).notices, Vec::<String>::new());
     }
 
-    /// The files as they stand.
     #[test]
     fn the_files_of_this_workspace_keep_the_rules() {
-        assert_eq!(look(&crate::workspace::root()).unwrap().errors, Vec::<String>::new());
+        assert_eq!(lint(&crate::workspace::root()).unwrap().errors, Vec::<String>::new());
     }
 }

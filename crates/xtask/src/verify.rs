@@ -1,21 +1,21 @@
-//! `cargo xtask verify`: what every commit must keep. It changes nothing; `cargo xtask fix` repairs what can be repaired.
+//! `cargo xtask verify`: the checks that every commit must pass. It modifies nothing; `cargo xtask fix` does.
 //!
-//! All steps run, also after one has failed, so that one run tells everything.
+//! All steps run even after a failure, so that one run reports every problem.
 
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Instant;
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::{codegen, docs, layers, sources};
+use crate::{codegen, cycles, docs, layers, sources, targets};
 
 /// How much is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Extent {
     /// Only what needs no compiler: seconds.
     Fast,
-    /// All but the tests, because whoever calls runs them.
+    /// Everything but the tests.
     NoTests,
     /// Everything.
     Full,
@@ -24,9 +24,10 @@ pub enum Extent {
 const CLIPPY: [&str; 8] = ["clippy", "--workspace", "--all-targets", "--locked", "--quiet", "--", "-D", "warnings"];
 const INSTRUCTIONS: [&str; 8] =
     ["run", "--release", "--locked", "--quiet", "--package=tidegate-micro", "--", "micro", "--instructions"];
-/// Advisories are left to whoever has a fresh copy of them: a new one is no fault of a commit.
-const DENY: [&str; 5] = ["deny", "check", "bans", "licenses", "sources"];
-const DOC: [&str; 5] = ["doc", "--workspace", "--no-deps", "--locked", "--quiet"];
+/// `--examples` turns on the features of dev-dependencies, so that rustdoc reuses the dependencies that clippy checked.
+/// `--bins` would include those that share a name, and so an output directory, with their library.
+const DOC: &str = "doc --workspace --no-deps --locked --quiet --lib --examples \
+                   --bin tidegate --bin tidegate-xtask --bin tidegate-bench --bin sim --bin altered-node";
 
 type Step = (&'static str, fn(&Path) -> Result<()>);
 
@@ -38,6 +39,8 @@ pub fn run(root: &Path, extent: Extent) -> Result<()> {
     let mut steps: Vec<Step> = vec![
         ("layers and owners", |root| none("layers", layers::violations(root)?)),
         ("files", files),
+        ("import cycles", |root| none("imports", cycles::violations(root)?)),
+        ("test targets", |root| none("test targets", targets::violations(root)?)),
         ("generated code", |root| none("generated code, run `cargo xtask codegen`", codegen::differences(root)?)),
         ("generated docs", |root| none("generated docs, run `cargo xtask docs`", docs::differences(root)?)),
         ("named tests", |root| none("docs", docs::dangling(root)?)),
@@ -45,9 +48,8 @@ pub fn run(root: &Path, extent: Extent) -> Result<()> {
     ];
     if extent >= Extent::NoTests {
         steps.push(("clippy", |root| cargo(root, &CLIPPY, &[])));
-        steps.push(("instructions", instructions));
-        steps.push(("dependencies", dependencies));
-        steps.push(("docs", |root| cargo(root, &DOC, &[("RUSTDOCFLAGS", "-D warnings")])));
+        steps.push(("instructions", |root| cargo(root, &INSTRUCTIONS, &[])));
+        steps.push(("docs", |root| cargo(root, &Vec::from_iter(DOC.split(' ')), &[("RUSTDOCFLAGS", "-D warnings")])));
     }
     if extent >= Extent::Full {
         steps.push(("tests", |root| cargo(root, &["test", "--workspace", "--locked"], &[])));
@@ -68,28 +70,8 @@ pub fn run(root: &Path, extent: Extent) -> Result<()> {
     if failed.is_empty() { Ok(()) } else { bail!("verify failed: {}", failed.join(", ")) }
 }
 
-/// Decisions take no more instructions than was agreed to.
-fn instructions(root: &Path) -> Result<()> {
-    if is_there("instructions", "valgrind") { cargo(root, &INSTRUCTIONS, &[]) } else { Ok(()) }
-}
-
-/// What enters the build is what `deny.toml` lets in.
-fn dependencies(root: &Path) -> Result<()> {
-    if is_there("dependencies", "cargo-deny") { cargo(root, &DENY, &[]) } else { Ok(()) }
-}
-
-/// Whether a program is installed that is no part of a toolchain. Where it is not, its step is left to those who have it.
-fn is_there(step: &str, program: &str) -> bool {
-    let answer = Command::new(program).arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
-    let is_there = answer.is_ok_and(|status| status.success());
-    if !is_there {
-        eprintln!("notice  {step}: skipped, {program} is not installed");
-    }
-    is_there
-}
-
 fn files(root: &Path) -> Result<()> {
-    let findings = sources::look(root)?;
+    let findings = sources::lint(root)?;
     findings.notices.iter().for_each(|notice| eprintln!("notice  {notice}"));
     none("files", findings.errors)
 }
@@ -104,7 +86,7 @@ fn none(what: &str, violations: Vec<String>) -> Result<()> {
 /// Runs cargo with these arguments and environment, its output passed through.
 ///
 /// # Errors
-/// Cargo cannot be started, or says no.
+/// Cargo cannot be started, or fails.
 pub fn cargo(root: &Path, arguments: &[&str], environment: &[(&str, &str)]) -> Result<()> {
     let program = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(program);

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
+use toml::Table;
 
 /// Folders that hold nothing of ours.
 const SKIPPED: [&str; 4] = ["target", ".git", ".tidegate-dev", "node_modules"];
@@ -42,6 +43,37 @@ pub fn walk(dir: &Path, keep: impl Fn(&Path) -> bool) -> Result<Vec<PathBuf>> {
     }
     found.sort();
     Ok(found)
+}
+
+/// The directory and manifest of every package.
+///
+/// # Errors
+/// A manifest cannot be read.
+pub fn manifests(root: &Path) -> Result<Vec<(PathBuf, Table)>> {
+    let mut found = Vec::new();
+    for folder in ["crates", "tests", "jepsen", "bench"] {
+        for path in walk(&root.join(folder), |path| path.ends_with("Cargo.toml"))? {
+            let dir = path.parent().expect("a file has a directory");
+            found.push((dir.to_owned(), manifest(dir)?));
+        }
+    }
+    Ok(found)
+}
+
+/// The manifest in `dir`.
+///
+/// # Errors
+/// It cannot be read.
+pub fn manifest(dir: &Path) -> Result<Table> {
+    let path = dir.join("Cargo.toml");
+    let context = || format!("cannot read {}", path.display());
+    fs::read_to_string(&path).with_context(context)?.parse().with_context(context)
+}
+
+/// Whether `path` is a Rust source file.
+#[must_use]
+pub fn is_rust(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "rs")
 }
 
 /// `path` as seen from `base`, with `/`.

@@ -89,7 +89,7 @@ pub async fn measure(plan: Plan, cluster: &Cluster) -> anyhow::Result<Vec<Beside
             }
             slices[usize::from(is_beside)] = Some([checks, writes]);
         }
-        let [Some(alone), Some(beside)] = slices else { anyhow::bail!("both slices were measured") };
+        let [Some(alone), Some(beside)] = slices else { anyhow::bail!("a measurement is missing") };
         for (one, (alone, beside)) in found.iter_mut().zip(alone.into_iter().zip(beside)) {
             let p99 = |slice: &Slice| slice.times.at(990).map_or(f64::NAN, |us| us as f64);
             one.ratios.push(p99(&beside) / p99(&alone));

@@ -18,13 +18,13 @@ use crate::{checks, cost, dialects, events, machine, propagation, store, table};
 /// What to compare.
 #[derive(clap::Args)]
 pub struct Arguments {
-    /// Short slices: under ten minutes in all.
+    /// Use short measurement intervals: under ten minutes in total.
     #[arg(long)]
     quick: bool,
     /// Only these parts.
     #[arg(long, value_enum, value_delimiter = ',')]
     only: Vec<Part>,
-    /// Of checks, writes and reads only the rows whose name has this in it, such as "1 clients".
+    /// Run only the check, write and read rows whose name contains this text, e.g. "1 clients".
     #[arg(long, default_value = "")]
     rows: String,
     /// Also writes the figures to this file.

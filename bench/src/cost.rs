@@ -31,7 +31,7 @@ use crate::{machine, program, table};
 /// So few entries lie between two snapshots that each size is started from a snapshot, as a cluster of some age is.
 const SETTINGS: &str = "storage.snapshot_entries = 32\nstorage.log_entries_kept = 64";
 /// A write of half a megabyte may wait for a snapshot.
-const WRITE_PATIENCE: Duration = Duration::from_secs(60);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What to measure.
 #[derive(clap::Args)]
@@ -42,7 +42,7 @@ pub struct Arguments {
     /// Numbers of releases, in a catalog without device records.
     #[arg(long, value_delimiter = ',', default_values_t = [6, 100, 1_000, 10_000])]
     releases: Vec<usize>,
-    /// How long an idle cluster is looked at, in seconds.
+    /// How long to measure the idle cluster, in seconds.
     #[arg(long, default_value_t = 20)]
     idle_s: u64,
     /// Also writes the figures to this file.
@@ -94,7 +94,7 @@ async fn measure(axes: &[(Axis, &[usize])], plan: Plan) -> anyhow::Result<Cost> 
     for (axis, sizes) in axes.iter().filter(|(_, sizes)| !sizes.is_empty()) {
         ensure!(sizes.is_sorted(), "sizes of {} must grow: {sizes:?}", axis.name());
         let mut cluster = Cluster::start_direct(3, SETTINGS).await;
-        let client = fleet::client(&cluster, &[0, 1, 2], WRITE_PATIENCE);
+        let client = fleet::client(&cluster, &[0, 1, 2], WRITE_TIMEOUT);
         grown::begin(&client).await?;
         let (mut points, mut from) = (Vec::new(), 0);
         for &size in *sizes {

@@ -56,11 +56,11 @@ pub fn measure(devices: u64) -> anyhow::Result<(u64, u64, f64)> {
         }
     }
     let (reported, took) = (resident()?, began.elapsed().as_secs_f64());
-    anyhow::ensure!(health.arrivals() == 2 * devices, "every report was taken in");
+    anyhow::ensure!(health.arrivals() == 2 * devices, "some reports were not ingested");
     Ok(((seen - begin) / devices, (reported - seen) / devices, took))
 }
 
 fn resident() -> anyhow::Result<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").context("this system does not say how much memory is used")?;
+    let status = std::fs::read_to_string("/proc/self/status").context("cannot read /proc/self/status")?;
     Ok(1_024 * resident_kib(&status).context("VmRSS is missing")?)
 }

@@ -34,7 +34,7 @@ pub struct Arguments {
     /// Devices of the fleet.
     #[arg(long, default_value_t = 3_000_000, value_parser = clap::value_parser!(u64).range(1..))]
     devices: u64,
-    /// Share of the devices that the release breaks in the rollout that is drawn.
+    /// Percentage of devices on which the release fails in the charted rollout.
     #[arg(long, default_value = "20%")]
     failing: String,
     /// Manifest with another policy.
@@ -46,13 +46,13 @@ pub struct Arguments {
     /// Share of the installations that fail for other reasons.
     #[arg(long, default_value = "0.1%")]
     unlucky: String,
-    /// Where all chance comes from.
+    /// Random seed.
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// Only play it on a real cluster of three nodes on this machine, with so many devices that ask, install and report
     #[arg(long, value_name = "DEVICES", value_parser = clap::value_parser!(u64).range(1..=100_000))]
     live: Option<u64>,
-    /// Only measure what a node remembers of so many devices.
+    /// Only measure a node's memory usage for this many devices.
     #[arg(long)]
     memory: bool,
     /// Also writes the figures to this file.

@@ -26,16 +26,16 @@ pub const BOUND: Duration = Duration::from_secs(5);
 /// What to measure.
 #[derive(clap::Args)]
 pub struct Arguments {
-    /// Edges: connections in this process, each following, verifying and compiling as an edge does.
+    /// Number of simulated edges. Each follows, verifies and compiles the catalog in this process.
     #[arg(long, default_value_t = 1_000)]
     edges: usize,
-    /// Pauses with the nodes alone.
+    /// Number of pauses to measure without edges.
     #[arg(long, default_value_t = 200)]
     rounds: usize,
-    /// Pauses with all edges attached.
+    /// Number of pauses to measure with all edges attached.
     #[arg(long, default_value_t = 50)]
     edge_rounds: usize,
-    /// Leaves the faults out, which take some six minutes.
+    /// Skip the faults, which take about six minutes.
     #[arg(long)]
     without_faults: bool,
     /// Also writes the figures to this file.
@@ -57,7 +57,7 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     fleet::load(&cluster).await;
     let began = Instant::now();
     let crowd = Crowd::start(&cluster, arguments.edges);
-    let joined = crowd.all_fresh(began, restarts::PATIENCE).await?;
+    let joined = crowd.all_fresh(began, restarts::TIMEOUT).await?;
     let processes = pauses::edge_processes(&cluster).await;
     let idle = crowd.rates(restarts::IDLE).await;
     let edges = pauses::at_edges(&cluster, &crowd, &processes, arguments.edge_rounds).await?;
@@ -127,7 +127,7 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         ensure!(times.max().is_some_and(|max| max <= bound_us), "a pause took longer than its bound");
     }
     for one in &faults {
-        ensure!(faults::is_kept(one), "{}: not everything promised was kept: {one:?}", one.fault);
+        ensure!(faults::is_kept(one), "{}: a guarantee was violated: {one:?}", one.fault);
     }
     table::say("nothing beyond the bound");
     Ok(())

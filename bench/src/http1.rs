@@ -19,7 +19,7 @@ pub struct Connection {
 impl Connection {
     /// Connects; the requests are complete, head and body.
     pub async fn open(address: &str, requests: std::sync::Arc<[Vec<u8>]>, first: usize) -> anyhow::Result<Self> {
-        let stream = TcpStream::connect(address).await.with_context(|| format!("nobody listens at {address}"))?;
+        let stream = TcpStream::connect(address).await.with_context(|| format!("cannot connect to {address}"))?;
         stream.set_nodelay(true)?;
         Ok(Self { address: address.to_owned(), stream, requests, next: first, buffer: Vec::with_capacity(8_192) })
     }
@@ -74,14 +74,14 @@ fn head_length(bytes: &[u8]) -> Option<usize> {
 /// Length of head and body, once the head is there.
 fn answer_length(bytes: &[u8]) -> anyhow::Result<Option<usize>> {
     let Some(head) = head_length(bytes) else { return Ok(None) };
-    let text = std::str::from_utf8(&bytes[..head]).context("a head is text")?;
+    let text = std::str::from_utf8(&bytes[..head]).context("the response head is not UTF-8")?;
     let mut lines = text.lines();
     let status = lines.next().unwrap_or_default();
     if !status.starts_with("HTTP/1.1 200") && !status.starts_with("HTTP/1.1 202") {
         bail!("the answer is {status:?}: {:?}", String::from_utf8_lossy(&bytes[head..]));
     }
     let length = lines.filter_map(|line| line.split_once(':')).find(|(name, _)| name.eq_ignore_ascii_case("content-length"));
-    let length: usize = length.context("an answer tells its length")?.1.trim().parse()?;
+    let length: usize = length.context("the response has no Content-Length")?.1.trim().parse()?;
     Ok(Some(head + length))
 }
 

@@ -66,7 +66,7 @@ impl Method {
 impl Connection {
     /// Connects.
     pub async fn open(address: &str) -> anyhow::Result<Self> {
-        let stream = TcpStream::connect(address).await.with_context(|| format!("nobody listens at {address}"))?;
+        let stream = TcpStream::connect(address).await.with_context(|| format!("cannot connect to {address}"))?;
         stream.set_nodelay(true)?;
         let mut outgoing = BytesMut::from(PREFACE);
         // No dynamic table, no pushes, and room for any answer.

@@ -36,19 +36,19 @@ use clap::Parser;
 #[derive(Parser)]
 #[command(name = "tidegate-bench", about = "Measures Tidegate on this machine")]
 enum Bench {
-    /// Pause-to-everywhere for three nodes and for many edges, restarts, and the age of offers under each fault.
+    /// Measure pause propagation to nodes and edges, restarts, and staleness under each fault.
     Freshness(freshness::Arguments),
-    /// Ours beside its peers: checks, replicated state, propagation.
+    /// Compare checks, writes, reads and propagation with other systems.
     Compare(compare::Arguments),
-    /// What it takes from machine and network, and how that grows with the catalog.
+    /// Measure CPU, memory, disk and network usage by catalog size.
     Cost(cost::Arguments),
-    /// Whom bad releases harm, by simulation.
+    /// Simulate how many devices a bad release harms.
     Fleet(fleet::Arguments),
-    /// Files for devices: downloads beside nginx, uploads beside the disk, checks beside downloads, and one site.
+    /// Measure file downloads against nginx, uploads against the disk, and checks during downloads.
     Payloads(payloads::Arguments),
-    /// Draws the charts in `docs/charts` from the results in `bench/results`.
+    /// Draw the charts in `docs/charts` from `bench/results`.
     Charts,
-    /// The hot path inside one process: decisions, compilation, memory, and how they grow.
+    /// Run microbenchmarks of decisions, snapshot compilation and memory.
     Micro(tidegate_micro::Arguments),
     /// The bare server that checks are compared with; other subcommands start it.
     #[command(hide = true)]

@@ -34,7 +34,7 @@ const PRODUCT: &str =
 /// What to measure.
 #[derive(clap::Args)]
 pub struct Arguments {
-    /// Fewer and shorter slices.
+    /// Use fewer and shorter measurement intervals.
     #[arg(long)]
     quick: bool,
     /// Size of the large file, in GiB.

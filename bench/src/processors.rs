@@ -62,7 +62,7 @@ impl Processors {
 fn busy() -> anyhow::Result<Child> {
     let mut command = Command::new("nice");
     command.args(["-n", "19", "sh", "-c", "while :; do :; done"]).stdin(Stdio::null());
-    command.spawn().context("a busy process cannot be started")
+    command.spawn().context("cannot start a busy process")
 }
 
 impl Drop for Held {

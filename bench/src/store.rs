@@ -69,7 +69,7 @@ impl Ours {
             dry_run: false,
         };
         let written: admin::ApplyResponse = self.connection.call(&self.apply, &request).await?;
-        self.version = written.objects.first().context("a write tells its version")?.version;
+        self.version = written.objects.first().context("the write returned no revision")?.version;
         Ok(())
     }
 
@@ -78,7 +78,7 @@ impl Ours {
         let object = Some(types::ObjectRef { kind: Some(object_ref::Kind::Device(name)) });
         let request = admin::GetObjectRequest { object, consistency: consistency.into() };
         let answer: admin::GetObjectResponse = self.connection.call(&self.get, &request).await?;
-        anyhow::ensure!(answer.object.is_some(), "the record is there");
+        anyhow::ensure!(answer.object.is_some(), "the record is missing");
         Ok(())
     }
 }
@@ -91,7 +91,7 @@ impl Theirs {
     }
 
     async fn read(&mut self, local: bool) -> anyhow::Result<()> {
-        anyhow::ensure!(self.member.get(&self.key, local).await? == 1, "the key is there");
+        anyhow::ensure!(self.member.get(&self.key, local).await? == 1, "the key is missing");
         Ok(())
     }
 }

@@ -41,11 +41,7 @@ pub const ALL: [Broken; 9] = [
         what: "a leader reads from memory without asking a majority",
         by: run("register", "isolate,split,stop"),
     },
-    Broken {
-        name: "vote-forgotten",
-        what: "a vote is forgotten with the process that gave it",
-        by: run("agreement,register", "votes"),
-    },
+    Broken { name: "vote-forgotten", what: "votes are not persisted", by: run("agreement,register", "votes") },
     Broken {
         name: "ack-before-sync",
         what: "log entries are acknowledged before they are on the disk",
@@ -56,15 +52,11 @@ pub const ALL: [Broken; 9] = [
         what: "applying an entry reads the node's own clock",
         by: run("agreement,pauses", "clock-step,clock-drift"),
     },
-    Broken { name: "request-id-ignored", what: "a repeated request is carried out again", by: run("requests", "kill,isolate") },
-    Broken {
-        name: "events-count-again",
-        what: "an install event counts each time that it comes",
-        by: run("events", "kill,isolate"),
-    },
+    Broken { name: "request-id-ignored", what: "a retried request is applied again", by: run("requests", "kill,isolate") },
+    Broken { name: "events-count-again", what: "install events are not deduplicated", by: run("events", "kill,isolate") },
     Broken {
         name: "delta-on-wrong-base",
-        what: "an edge takes in a change although it lacks the one before",
+        what: "an edge applies a delta after a gap",
         by: Catcher::Run {
             workloads: "agreement,register",
             faults: "edges,isolate,clients-cut",
@@ -127,7 +119,7 @@ pub fn catch(broken: &Broken, store: &Path, tell: fn(&str)) -> anyhow::Result<Ca
                 command
             }
         };
-        let output = command.args(["--seed", &seed.to_string()]).output().context("a program cannot be started")?;
+        let output = command.args(["--seed", &seed.to_string()]).output().context("cannot start a program")?;
         let said = String::from_utf8_lossy(&output.stdout);
         tell(&format!("{} with seed {seed}:\n{said}\n", broken.name));
         if output.status.code() == Some(1) {

@@ -89,7 +89,7 @@ impl Cluster {
         let mut addresses = BTreeMap::new();
         let network = if plan.has_namespaces {
             for host in 1..=hosts {
-                let [device, admin, peer] = [7_400, 7_500, 7_600].map(|port| namespaces::address(host, port).to_string());
+                let [device, admin, peer] = [7_400, 7_500, 7_600].map(|port| crate::network::address(host, port).to_string());
                 addresses.insert(host, Addresses { device, admin, peer_proxy: format!("{}:7600", dns::name(host)), peer });
             }
             Network::Namespaces(Namespaces::create(hosts, plan.seed)?)

@@ -1,4 +1,4 @@
-//! Runs Tidegate under faults and judges what clients saw. See `jepsen/README.md`.
+//! Runs Tidegate under injected faults and checks the clients' history. See `jepsen/README.md`.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -12,23 +12,23 @@ use tidegate_jepsen::broken;
 use tidegate_jepsen::checker::Verdict;
 use tidegate_jepsen::fault::Fault;
 use tidegate_jepsen::history;
-use tidegate_jepsen::network::namespaces;
+use tidegate_jepsen::network::sandbox;
 use tidegate_jepsen::report::Report;
 use tidegate_jepsen::run::{self, Settings};
 use tidegate_jepsen::workload::pauses::Pauses;
 use tidegate_jepsen::workload::{ALL, Workload};
 
 #[derive(Parser)]
-#[command(name = "tidegate-jepsen", about = "Runs Tidegate under faults and judges what clients saw")]
+#[command(name = "tidegate-jepsen", about = "Runs Tidegate under faults and checks the clients' history")]
 enum Command {
-    /// One run: a cluster, clients, faults, verdicts. Exits with 1 if a promise was broken, with 2 if the run shows nothing.
+    /// Run workloads under faults. Exits with 1 if a guarantee is violated, and with 2 if the run is inconclusive.
     Run(Run),
-    /// Judges a history again.
+    /// Check a recorded history.
     Check {
         /// `history.jsonl` of a run.
         history: PathBuf,
     },
-    /// Prints a history as EDN, one event a line, for Jepsen's own checkers.
+    /// Print a history as EDN, one event per line, for Jepsen's checkers.
     Edn {
         /// `history.jsonl` of a run.
         history: PathBuf,
@@ -36,15 +36,15 @@ enum Command {
         #[arg(long)]
         workload: Option<String>,
     },
-    /// Runs builds that are broken on purpose until each is caught, within ten minutes. Exits with 1 if one gets away.
+    /// Verify that each deliberately broken build is caught within ten minutes. Exits with 1 if one is not.
     Broken {
-        /// Only these.
+        /// Builds to run (default: all).
         names: Vec<String>,
         /// Where histories, reports and logs go.
         #[arg(long, default_value = "target/jepsen/broken")]
         store: PathBuf,
     },
-    /// Names the workloads with what must hold, and the faults.
+    /// List the workloads with their guarantees, and the faults.
     List,
 }
 
@@ -56,36 +56,36 @@ struct Run {
     /// Kinds of faults, separated by commas, or `all`, or `none`.
     #[arg(long, default_value = "all")]
     nemesis: String,
-    /// All of these kinds at the same time, again and again, instead of one after the other.
+    /// Inject the faults simultaneously instead of one after another.
     #[arg(long)]
     together: bool,
-    /// How long faults are made.
+    /// Duration of fault injection.
     #[arg(long, default_value_t = 2.0)]
     minutes: f64,
-    /// What is drawn from: the same one makes the same faults.
+    /// Random seed of the fault schedule.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// First voters of the cluster.
+    /// Initial number of voters.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=7))]
     nodes: u8,
-    /// A build that is broken on purpose in this way, to see that it is caught.
+    /// Run the build with this deliberate bug.
     #[arg(long)]
     broken: Option<String>,
-    /// Program of an earlier release, which the nodes begin with and are upgraded from.
+    /// Binary of an earlier release to start with and upgrade from.
     #[arg(long)]
     released: Option<PathBuf>,
-    /// Takes `tidegate` and `altered-node` from this folder instead of building them.
+    /// Directory with prebuilt `tidegate` and `altered-node` binaries.
     #[arg(long)]
     programs: Option<PathBuf>,
-    /// Everything on loopback, also where network namespaces are allowed.
+    /// Use loopback even if network namespaces are available.
     #[arg(long)]
     loopback: bool,
-    /// Where history, report and logs go; what was there is removed.
+    /// Output directory for history, report and logs. Replaces an earlier run of the same seed.
     #[arg(long, default_value = "target/jepsen")]
     store: PathBuf,
 }
 
-/// Exit code for what the harness could not do: nothing is said about the product then.
+/// Exit code for a failure of the harness, which says nothing about the product.
 const HARNESS_FAILED: u8 = 3;
 
 fn main() -> ExitCode {
@@ -123,7 +123,7 @@ fn command() -> anyhow::Result<ExitCode> {
 
 fn catch(names: &[String], store: &Path) -> anyhow::Result<ExitCode> {
     if let Some(unknown) = names.iter().find(|name| broken::ALL.iter().all(|one| one.name != **name)) {
-        bail!("there is no broken build {unknown}");
+        bail!("unknown broken build {unknown}");
     }
     binary::build(true)?;
     let mut lines = String::new();
@@ -164,24 +164,22 @@ fn begin(arguments: &Run) -> anyhow::Result<ExitCode> {
     let settings = settings(arguments)?;
     match &arguments.programs {
         Some(folder) => binary::use_folder(std::path::absolute(folder)?),
-        None if namespaces::is_inside() => binary::use_folder(binary::own_folder()?),
+        None if sandbox::is_inside() => binary::use_folder(binary::own_folder()?),
         None => binary::build(true)?,
     }
-    if namespaces::is_inside() {
+    if sandbox::is_inside() {
         return go(&settings);
     }
     if arguments.loopback {
         return go(&settings);
     }
-    match namespaces::enter(&std::env::current_exe().context("a program knows its own file")?) {
+    match sandbox::enter(&std::env::current_exe().context("cannot find the running executable")?) {
         Ok(mut command) => {
-            let status = command.args(std::env::args_os().skip(1)).status().context("unshare cannot be started")?;
+            let status = command.args(std::env::args_os().skip(1)).status().context("cannot start unshare")?;
             Ok(ExitCode::from(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(HARNESS_FAILED)))
         }
         Err(reason) => {
-            print(&format!(
-                "no network namespaces here ({reason:#}): everything is on loopback, links to clients are always good\n"
-            ));
+            print(&format!("network namespaces are unavailable ({reason:#}): using loopback, without faults on client links\n"));
             go(&Settings { has_namespaces: false, ..settings })
         }
     }
@@ -200,7 +198,7 @@ fn settings(arguments: &Run) -> anyhow::Result<Settings> {
         "all" => Fault::value_variants().to_vec(),
         "none" => Vec::new(),
         names => {
-            let one = |name: &str| Fault::from_str(name, false).map_err(|_| anyhow::anyhow!("there is no fault {name}"));
+            let one = |name: &str| Fault::from_str(name, false).map_err(|_| anyhow::anyhow!("unknown fault {name}"));
             names.split(',').map(one).collect::<Result<_, _>>()?
         }
     };
@@ -216,7 +214,7 @@ fn settings(arguments: &Run) -> anyhow::Result<Settings> {
             let one = |name: &str| ALL.into_iter().find(|workload| workload.name() == name);
             names
                 .split(',')
-                .map(|name| one(name).with_context(|| format!("there is no workload {name}")))
+                .map(|name| one(name).with_context(|| format!("unknown workload {name}")))
                 .collect::<Result<_, _>>()?
         }
     };

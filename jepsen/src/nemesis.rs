@@ -34,11 +34,11 @@ use crate::network::{CLIENTS, Conditions, Host};
 /// How often it looks what is due.
 const TICK: Duration = Duration::from_millis(50);
 /// Longest wait for the answer who leads.
-const STATUS_PATIENCE: Duration = Duration::from_millis(400);
+const STATUS_TIMEOUT: Duration = Duration::from_millis(400);
 /// Between two starts of a node, as a supervisor has it.
 const RESTART_PAUSE: Duration = Duration::from_millis(500);
 /// Longest wait for a node that starts to say whether it is ready.
-const READY_PATIENCE: Duration = Duration::from_millis(100);
+const READY_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// What makes faults, and what it has made.
 pub struct Nemesis {
@@ -121,8 +121,8 @@ impl Nemesis {
     }
 
     /// Waits until every node and edge is ready; false if one is not in time, or ends by itself.
-    pub async fn settle(&mut self, patience: Duration) -> bool {
-        let deadline = Instant::now() + patience;
+    pub async fn settle(&mut self, timeout: Duration) -> bool {
+        let deadline = Instant::now() + timeout;
         let mut ticks = tokio::time::interval(TICK);
         let ended = self.ended.len();
         while !self.starting.is_empty() && Instant::now() < deadline && self.ended.len() == ended {
@@ -133,11 +133,11 @@ impl Nemesis {
     }
 
     /// Waits until every node and edge has this config version; false if one has not in time.
-    pub async fn have(&self, config_version: u64, patience: Duration) -> bool {
+    pub async fn have(&self, config_version: u64, timeout: Duration) -> bool {
         let hosts = self.cluster.node_hosts().into_iter().chain(self.cluster.edge_hosts());
         for place in hosts.map(|host| self.cluster.place(host)) {
-            let has = tidegate_harness::wait::within(patience, || async {
-                let answer = Device::new(&place.device).get("/v1/snapshot", STATUS_PATIENCE).await.ok()?;
+            let has = tidegate_harness::wait::within(timeout, || async {
+                let answer = Device::new(&place.device).get("/v1/snapshot", STATUS_TIMEOUT).await.ok()?;
                 answer.body["config_version"].as_u64().filter(|version| *version >= config_version)
             });
             if has.await.is_none() {
@@ -175,7 +175,7 @@ impl Nemesis {
         let mut asked: tokio::task::JoinSet<Option<(u64, u64)>> = tokio::task::JoinSet::new();
         for place in places {
             asked.spawn(async move {
-                let status = cluster::client_at(&place, STATUS_PATIENCE).cluster_status().await.ok()?;
+                let status = cluster::client_at(&place, STATUS_TIMEOUT).cluster_status().await.ok()?;
                 Some((status.term, status.leader?))
             });
         }
@@ -199,7 +199,7 @@ impl Nemesis {
             let cluster = &self.cluster;
             nodes.retain(|host| cluster.takes_commands(*host));
         }
-        if nodes.is_empty() { Err("no node takes commands for its clock and disk".to_owned()) } else { Ok(nodes) }
+        if nodes.is_empty() { Err("no node supports clock and disk faults".to_owned()) } else { Ok(nodes) }
     }
 
     /// Whether another fault of this kind still holds a host.
@@ -270,7 +270,7 @@ impl Nemesis {
         }
         for host in self.starting.clone() {
             let is_there = self.cluster.node_hosts().contains(&host) || self.cluster.edge_hosts().contains(&host);
-            let ready = Device::new(&self.cluster.place(host).device).get("/readyz", READY_PATIENCE).await;
+            let ready = Device::new(&self.cluster.place(host).device).get("/readyz", READY_TIMEOUT).await;
             if !is_there || ready.is_ok_and(|answer| answer.status == 200) {
                 self.starting.remove(&host);
             }

@@ -7,9 +7,11 @@
 
 pub mod dns;
 pub mod namespaces;
+pub mod sandbox;
 mod switch;
 
 use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use tidegate_harness::link::Links;
@@ -21,6 +23,16 @@ pub type Host = u8;
 
 /// Where the clients are.
 pub const CLIENTS: Host = 0;
+
+/// First three parts of every host's address.
+const NETWORK: [u8; 3] = [10, 77, 0];
+
+/// The address of a host.
+#[must_use]
+pub fn address(host: Host, port: u16) -> SocketAddr {
+    let [a, b, c] = NETWORK;
+    SocketAddr::from((Ipv4Addr::new(a, b, c, host + 1), port))
+}
 
 /// What happens to what is sent from one host to another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

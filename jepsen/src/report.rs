@@ -125,7 +125,7 @@ impl Report {
             if faults.is_empty() { "none".to_owned() } else { faults.join(", ") }
         ));
         let [killed, powerless] = self.killed;
-        line(format_args!("{killed} times a process was killed, {powerless} of them with the power of its disk"));
+        line(format_args!("{killed} processes killed, {powerless} of them by power loss"));
         self.reasons.iter().for_each(|(reason, times)| line(format_args!("skipped {times} times: {reason}")));
         text
     }

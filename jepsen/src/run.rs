@@ -18,7 +18,7 @@ use crate::report::Report;
 use crate::workload::{Workload, World};
 
 /// Longest wait for everybody to be ready, at the beginning and after all faults.
-const READY_PATIENCE: Duration = Duration::from_secs(90);
+const READY_TIMEOUT: Duration = Duration::from_secs(90);
 /// A client of ours that is woken so much too late was held up by the machine.
 const HELD_UP: Duration = Duration::from_millis(700);
 /// How often that is looked at.
@@ -76,11 +76,11 @@ pub async fn run(settings: &Settings) -> anyhow::Result<Report> {
     let (seed, folder) = (settings.seed, settings.store.clone());
     let world = Arc::new(World { recorder: Arc::clone(&recorder), places, seed, folder, is_over });
     let mut nemesis = Nemesis::new(cluster, Arc::clone(&recorder), settings.released.map(|_| settings.build));
-    let is_ready = nemesis.settle(READY_PATIENCE).await;
+    let is_ready = nemesis.settle(READY_TIMEOUT).await;
     ensure!(is_ready && nemesis.ended().is_empty(), "the cluster does not become ready: {:?}", nemesis.ended());
     let manifest: String = settings.workloads.iter().map(|workload| workload.manifest() + "\n---\n").collect();
     let needed = cluster::apply(&world.client(0), format!("{manifest}{}", filling::MANIFEST)).await?;
-    ensure!(nemesis.have(needed, READY_PATIENCE).await, "not everybody hears of what the workloads need");
+    ensure!(nemesis.have(needed, READY_TIMEOUT).await, "the workloads' objects did not reach every node and edge");
 
     recorder.note(Other::Harness, "begin", json!(null));
     let mut clients = JoinSet::new();
@@ -88,7 +88,7 @@ pub async fn run(settings: &Settings) -> anyhow::Result<Report> {
     clients.spawn(watch_ourselves(Arc::clone(&world)));
     nemesis.run(&steps, settings.duration).await;
     let healed = Instant::now();
-    let is_ready = nemesis.settle(READY_PATIENCE).await;
+    let is_ready = nemesis.settle(READY_TIMEOUT).await;
     recorder.note(Other::Harness, "healed", json!({"ready_after_ms": healed.elapsed().as_millis(), "ready": is_ready}));
     over.send_replace(true);
     while let Some(ended) = clients.join_next().await {
@@ -100,7 +100,7 @@ pub async fn run(settings: &Settings) -> anyhow::Result<Report> {
     recorder.note(Other::Harness, "end", json!(null));
     let mut problems = nemesis.ended().to_vec();
     if !is_ready {
-        problems.push(format!("not every node is ready {} s after all faults", READY_PATIENCE.as_secs()));
+        problems.push(format!("not every node is ready {} s after all faults", READY_TIMEOUT.as_secs()));
     }
     drop(nemesis);
     problems.extend(panics(&settings.store));

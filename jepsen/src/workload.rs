@@ -99,9 +99,9 @@ pub struct World {
 }
 
 /// Longest wait for the answer to a check.
-pub const CHECK_PATIENCE: Duration = Duration::from_secs(2);
+pub const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longest wait for an answer to an operator, over all attempts of the client.
-const CALL_PATIENCE: Duration = Duration::from_secs(8);
+const CALL_TIMEOUT: Duration = Duration::from_secs(8);
 
 impl World {
     /// Randomness for one client of a workload.
@@ -114,14 +114,14 @@ impl World {
     /// A client of all nodes that asks one of them first.
     #[must_use]
     pub fn client(&self, first: usize) -> Client {
-        cluster::client(&self.places, first, CALL_PATIENCE)
+        cluster::client(&self.places, first, CALL_TIMEOUT)
     }
 
     /// Nodes that accept connections.
     pub async fn running_nodes(&self) -> Vec<&Place> {
         let mut running = Vec::new();
         for place in self.places.iter().filter(|place| !place.is_edge) {
-            if Device::new(&place.device).get("/livez", CHECK_PATIENCE).await.is_ok() {
+            if Device::new(&place.device).get("/livez", CHECK_TIMEOUT).await.is_ok() {
                 running.push(place);
             }
         }
@@ -164,7 +164,7 @@ pub async fn check(caller: &mut Caller, device: &mut Device, place: &Place, requ
     let call = Call { f: "check", key, value: request["min_config_version"].clone(), node: Some(&place.name) };
     caller
         .call(call, async {
-            match device.check(request, CHECK_PATIENCE).await {
+            match device.check(request, CHECK_TIMEOUT).await {
                 Ok(answer) if answer.status == 200 => {
                     let body = answer.body;
                     let heard = json!({

@@ -8,6 +8,8 @@ use tidegate_harness::{binary, report};
 /// Which faults there are in so short a time, and when, hangs on it.
 const SEED: &str = "3";
 const MINUTES: &str = "1.6";
+/// A fault that targets the leader is skipped if it falls into an election.
+const SKIPPED_MAX: usize = 3;
 
 /// P-05, P-07, P-36, P-41 and P-44, and that no acknowledged write is lost.
 #[test]
@@ -21,7 +23,14 @@ fn everything_promised_is_kept_under_faults() {
         .arg(store.path())
         .output()
         .expect("the program starts");
-    let said = String::from_utf8_lossy(&output.stdout);
-    report::line(&said);
-    assert!(output.status.success(), "{said}{}", String::from_utf8_lossy(&output.stderr));
+    let printed = String::from_utf8_lossy(&output.stdout);
+    report::line(&printed);
+    assert!(output.status.success(), "{printed}{}", String::from_utf8_lossy(&output.stderr));
+
+    // The nemesis skips faults that it cannot inject. These need no privileges; `cargo xtask interop disks` covers those that do.
+    let report = std::fs::read(store.path().join(SEED).join("report.json")).expect("the run wrote a report");
+    let report: serde_json::Value = serde_json::from_slice(&report).expect("the report is JSON");
+    let kinds = ["bridge", "clock-drift", "clock-step", "disk-failing", "kill", "loss", "one-way", "votes"];
+    let skipped: Vec<_> = kinds.iter().filter(|kind| report["faults"][kind]["installed"].as_u64().unwrap_or(0) == 0).collect();
+    assert!(skipped.len() <= SKIPPED_MAX, "these faults were not injected: {skipped:?}");
 }

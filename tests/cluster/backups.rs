@@ -14,9 +14,7 @@ use tidegate_harness::{binary, http, wait};
 use tidegate_model::Digest;
 use tokio::process::Command;
 
-use crate::ONE_AT_A_TIME;
-
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const PIECE_BYTES: usize = 4 * 1024 * 1024;
 
 /// A cluster with tokens, and an operator's shell in its folder.
@@ -92,7 +90,7 @@ impl Site {
     /// Whether the first node offers anything to a device on 0.1.0.
     async fn is_offered(&self, device: &str) -> bool {
         let request = json!({"product": "pump", "device": device, "version": "0.1.0"});
-        let answer = self.cluster.device(0).check(&request, PATIENCE).await.expect("it answers").body;
+        let answer = self.cluster.device(0).check(&request, TIMEOUT).await.expect("it answers").body;
         assert_ne!(answer["reason"], "SNAPSHOT_STALE");
         answer["eligible"] == true
     }
@@ -114,7 +112,7 @@ impl Site {
         for index in 1..self.cluster.nodes.len() {
             self.cluster.start_node(index);
             let join = format!("cluster join {}", self.cluster.nodes[index].addresses.peer_proxy);
-            wait::until("the node has joined", PATIENCE, || async { self.try_run(&join).await.ok() }).await;
+            wait::until("the node has joined", TIMEOUT, || async { self.try_run(&join).await.ok() }).await;
         }
         self.cluster.wait_ready().await;
     }
@@ -137,7 +135,6 @@ fn pieces(store: &Path) -> Vec<PathBuf> {
 }
 
 async fn a_device_updates_after_total_loss(bucket: Option<ObjectStore>) {
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut site = Site::start(3, bucket.as_ref()).await;
     let update = noise(PIECE_BYTES + 17, 1);
     site.write("v1", "first");
@@ -146,6 +143,7 @@ async fn a_device_updates_after_total_loss(bucket: Option<ObjectStore>) {
     site.run("rollout complete pump-1.0.0").await;
     site.run("release create 2.0.0 --file v2 --stages all=100 --bake 1h --publish --yes").await;
     site.apply("{kind: override, id: lab, product: pump, bundle: pump-1.0.0, devices: [lab-1]}").await;
+    wait::until("all nodes agree", TIMEOUT, || async { site.try_run("cluster verify").await.ok() }).await;
     assert!(site.is_offered("d1").await && site.is_offered("lab-1").await);
     site.notes("--token-file backup.token cluster backup backups --files --keep 14", "files: 2 copied").await;
 
@@ -166,7 +164,7 @@ async fn a_device_updates_after_total_loss(bucket: Option<ObjectStore>) {
     site.restart().await;
     if bucket.is_none() {
         let path = format!("/v1/payloads/{}", Digest(Sha256::digest(&update).into()));
-        let download = http::fetch(&site.cluster.nodes[2].addresses.device, &path, &[], PATIENCE).await.expect("it responds");
+        let download = http::fetch(&site.cluster.nodes[2].addresses.device, &path, &[], TIMEOUT).await.expect("it responds");
         assert!(download.body() == &update, "a node serves files as soon as it has joined: {}", download.status());
     }
     site.fails("--token-file admin.token get product", "UNAUTHENTICATED").await;
@@ -182,7 +180,7 @@ async fn a_device_updates_after_total_loss(bucket: Option<ObjectStore>) {
     let _agent =
         agent.env_remove("TIDEGATE_TOKEN_FILE").args(["--install", &install, "--health", "true"]).spawn().expect("it starts");
     let is_running = || async { site.run("device versions").await.0.contains("pump-2.0.0").then_some(()) };
-    wait::until("the device reports the update", PATIENCE, is_running).await;
+    wait::until("the device reports the update", TIMEOUT, is_running).await;
     assert!(std::fs::read(site.path("installed")).expect("the agent installed it") == update);
 }
 
@@ -199,7 +197,6 @@ async fn a_device_updates_after_all_disks_and_the_bucket_were_lost() {
 #[tokio::test(flavor = "multi_thread")]
 async fn backups_are_incremental_repair_themselves_and_keep_what_any_of_them_needs() {
     const BACKUP: &str = "cluster backup backups --files --keep 1";
-    let _one = ONE_AT_A_TIME.lock().await;
     let site = Site::start(1, None).await;
     let store = site.path("backups/tidegate-files");
     site.push("1.0.0", &noise(PIECE_BYTES + 2048, 1)).await;
@@ -227,7 +224,6 @@ async fn backups_are_incremental_repair_themselves_and_keep_what_any_of_them_nee
 
 #[tokio::test(flavor = "multi_thread")]
 async fn recover_carries_the_files_and_a_backup_supplies_a_corrupt_one() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut site = Site::start(1, None).await;
     site.push("1.0.0", b"first").await;
     site.push("2.0.0", b"second").await;

@@ -6,15 +6,14 @@ use std::time::{Duration, Instant};
 use tidegate_client::Run;
 use tidegate_harness::cluster::{Cluster, check_request};
 use tidegate_harness::process::Build;
-use tidegate_harness::{report, wait};
+use tidegate_harness::{permit, report, wait};
 use tokio::sync::Mutex;
 
-use crate::ONE_AT_A_TIME;
 use tidegate_harness::fleet;
-use tidegate_harness::load::{Asking, Load, device_document, judge_writes};
+use tidegate_harness::load::{Load, Routing, assert_no_write_lost, device_document};
 
 const HOUR_MS: i64 = 3_600_000;
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A release that begins in half an hour, and one whose ramp does.
 fn manifest(begins: &str) -> String {
@@ -68,7 +67,7 @@ async fn until_alarmed(cluster: &Cluster, victim: usize) -> usize {
         for (node, device) in devices.iter_mut().enumerate() {
             for product in ["late", "slow"] {
                 let request = check_request(product, &format!("dev-{answers}"), &format!("{product}0"));
-                let answer = device.check(&request, PATIENCE).await.expect("every node answers").body;
+                let answer = device.check(&request, TIMEOUT).await.expect("every node answers").body;
                 let reason = answer["reason"].as_str().expect("a decision has a reason");
                 assert!(
                     !reason.starts_with("OFFER"),
@@ -78,21 +77,23 @@ async fn until_alarmed(cluster: &Cluster, victim: usize) -> usize {
                 answers += 1;
             }
         }
-        let page = devices[victim].get("/v1/status", PATIENCE).await.expect("every node answers").body;
+        let page = devices[victim].get("/v1/status", TIMEOUT).await.expect("every node answers").body;
         let is_alarmed = page.to_string().contains("the wall clock is");
         // Some probes and heartbeats later nothing has changed, either.
         if is_alarmed && begun.elapsed() > Duration::from_millis(800) {
             return answers;
         }
-        assert!(begun.elapsed() < PATIENCE, "no alarm: {page}");
+        assert!(begun.elapsed() < TIMEOUT, "no alarm: {page}");
     }
 }
 
 async fn until_calm(cluster: &Cluster, victim: usize) {
     let device = Mutex::new(cluster.device(victim));
-    wait::until("the alarm is cleared", PATIENCE, || async {
-        let page = device.lock().await.get("/v1/status", PATIENCE).await.ok()?.body;
-        (!page.to_string().contains("the wall clock is")).then_some(())
+    wait::until("the alarm is cleared and the node is fresh", TIMEOUT, || async {
+        let page = device.lock().await.get("/v1/status", TIMEOUT).await.ok()?.body;
+        // Resetting the clock drops the proof of freshness, and the next one can come after the alarm has cleared.
+        let check = device.lock().await.check(&fleet::request("dev-1"), TIMEOUT).await.ok()?.body;
+        (!page.to_string().contains("the wall clock is") && check["reason"] == "OFFER_LATEST").then_some(())
     })
     .await;
 }
@@ -102,7 +103,7 @@ async fn until_calm(cluster: &Cluster, victim: usize) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gap_in_the_running_of_a_node_is_no_wrong_clock() {
     use rustix::process::Signal;
-    let _one = ONE_AT_A_TIME.lock().await;
+    let _permit = permit::exclusive().await;
     let cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
     for role in ["leader", "follower", "leader"] {
@@ -111,7 +112,7 @@ async fn a_gap_in_the_running_of_a_node_is_no_wrong_clock() {
         let others: Vec<usize> = (0..3).filter(|node| *node != victim).collect();
         cluster.nodes[victim].signal(Signal::STOP);
         let stopped = Instant::now();
-        let elsewhere = fleet::client(&cluster, &others, PATIENCE);
+        let elsewhere = fleet::client(&cluster, &others, TIMEOUT);
         let mut number = 0;
         while stopped.elapsed() < Duration::from_secs(4) {
             number += 1;
@@ -119,7 +120,7 @@ async fn a_gap_in_the_running_of_a_node_is_no_wrong_clock() {
             elsewhere.apply(&documents, &elsewhere.request_id(), Run::Commit).await.expect("two of three nodes are a majority");
         }
         cluster.nodes[victim].signal(Signal::CONT);
-        let (here, went_on) = (fleet::client(&cluster, &[victim], PATIENCE), Instant::now());
+        let (here, went_on) = (fleet::client(&cluster, &[victim], TIMEOUT), Instant::now());
         while went_on.elapsed() < Duration::from_secs(2) {
             number += 1;
             let documents = device_document(&format!("{role}-{number}"));
@@ -138,14 +139,14 @@ async fn a_gap_in_the_running_of_a_node_is_no_wrong_clock() {
 /// go on without anybody's help.
 #[tokio::test(flavor = "multi_thread")]
 async fn p_43_a_wrong_clock_opens_nothing_early_and_stops_no_writes() {
-    let _one = ONE_AT_A_TIME.lock().await;
+    let _permit = permit::exclusive().await;
     let mut cluster = Cluster::start_build(3, "", Build::Commanded).await;
     fleet::load(&cluster).await;
     cluster.apply(&manifest(&in_half_an_hour())).await;
     for release in ["late1", "slow1"] {
         cluster.run(&["rollout", "publish", release]).await;
     }
-    let load = Load::start(&cluster, Asking::EachNode);
+    let load = Load::start(&cluster, Routing::EachNode);
     load.written(Instant::now(), 5).await;
     let mut steps = Vec::new();
     for ahead_ms in [HOUR_MS, -HOUR_MS] {
@@ -156,8 +157,8 @@ async fn p_43_a_wrong_clock_opens_nothing_early_and_stops_no_writes() {
             let set = Instant::now();
             let answers = until_alarmed(&cluster, victim).await;
             load.written(set, 10).await;
-            let now_leads = cluster.leader().await;
-            assert_ne!(now_leads, victim, "a node with a wrong clock does not lead");
+            let has_handed_over = || async { (cluster.leader().await != victim).then_some(()) };
+            wait::until("the node with the wrong clock does not lead", TIMEOUT, has_handed_over).await;
             report::line(format!("{role} set by {ahead_ms} ms: {answers} answers, nothing early, writes go on"));
             cluster.nodes[victim].set_clock(0);
             until_calm(&cluster, victim).await;
@@ -167,10 +168,16 @@ async fn p_43_a_wrong_clock_opens_nothing_early_and_stops_no_writes() {
     let outcome = load.stop().await;
     for one in &outcome.seen {
         let is_victim = steps.iter().any(|(node, from, to)| *node == one.node && one.sent + one.took >= *from && one.sent <= *to);
-        let is_stale = one.heard.as_deref().is_ok_and(|heard| heard.starts_with("SNAPSHOT_STALE"));
-        assert!(one.heard.as_deref() == Ok("OFFER_LATEST r1") || (is_victim && is_stale), "{:?}", one.heard);
+        let is_stale = one.result.as_deref().is_ok_and(|heard| heard.starts_with("SNAPSHOT_STALE"));
+        assert!(
+            one.result.as_deref() == Ok("OFFER_LATEST r1") || (is_victim && is_stale),
+            "node index {} at {:?}: {:?}; wrong clocks: {steps:?}",
+            one.node,
+            one.sent,
+            one.result
+        );
     }
     assert!(outcome.refused.is_empty(), "{:?}", outcome.refused);
-    judge_writes(&cluster, &[0, 1, 2], &outcome.acknowledged).await;
+    assert_no_write_lost(&cluster, &[0, 1, 2], &outcome.acknowledged).await;
     fleet::agree(&cluster).await;
 }

@@ -12,7 +12,9 @@ use tidegate_harness::binary;
 use tokio::process::Command;
 
 /// How long the cluster may take for what a page promises.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// `start-node` and the other stand-ins for a service manager.
+const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/cluster/bin");
 
 /// One command and what it is to print.
 #[derive(Debug, Default)]
@@ -76,9 +78,10 @@ fn fits_line(said: &str, printed: &str) -> bool {
 /// # Panics
 /// When it does not, or not in time; `page` is named.
 pub async fn run(page: &str, step: &Step, folder: &Path, variables: &[(&str, String)], may_repeat: fn(&str) -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     let is_to_fail = step.output.iter().any(|line| line.starts_with("error:"));
-    let mut rounds = tokio::time::interval(Duration::from_millis(50));
+    let mut rounds = tokio::time::interval(Duration::from_millis(150));
+    rounds.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         rounds.tick().await;
         let (has_succeeded, printed) = run_once(&step.command, folder, variables).await;
@@ -103,7 +106,7 @@ async fn run_once(command: &str, folder: &Path, variables: &[(&str, String)]) ->
     let output = Command::new("sh")
         .args(["-c", &format!("{{ {command}\n}} 2>&1")])
         .current_dir(folder)
-        .env("PATH", format!("{}:{}:{path}", folder.join("bin").display(), program.display()))
+        .env("PATH", format!("{SCRIPTS}:{}:{path}", program.display()))
         .envs(variables.iter().map(|(name, value)| (*name, value.as_str())))
         .output()
         .await

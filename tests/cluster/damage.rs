@@ -6,7 +6,6 @@ use tidegate_harness::binary;
 use tidegate_harness::cluster::Cluster;
 use tokio::process::Command;
 
-use crate::ONE_AT_A_TIME;
 use tidegate_harness::fleet;
 
 /// Flips one bit of a file.
@@ -36,7 +35,6 @@ fn files(folder: &Path, ending: &str) -> Vec<PathBuf> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flipped_bit_is_named_at_start_and_nothing_runs() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let extra = "storage.snapshot_entries = 20\nstorage.log_entries_kept = 5";
     let mut cluster = Cluster::start_with(1, extra).await;
     fleet::load(&cluster).await;

@@ -12,9 +12,7 @@ use tidegate_proto::device::v1::device_service_client::DeviceServiceClient;
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind, RecordInstallEventRequest};
 use tonic::transport::Endpoint;
 
-use crate::ONE_AT_A_TIME;
-
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The product's token is `shared`, and that of `d1` is `own`.
 const MANIFEST: &str = "
@@ -40,13 +38,13 @@ async fn start() -> (Cluster, Edge) {
     cluster.apply(MANIFEST).await;
     cluster.run(&["rollout", "publish", "r1", "--yes"]).await;
     let edge = Edge::start(cluster.folder.path(), "edge", &cluster.endpoints(), &[]);
-    edge.hears(&check_request("app", "no-token", "r0"), "OFFER_LATEST", PATIENCE).await;
+    edge.wait_for_reason(&check_request("app", "no-token", "r0"), "OFFER_LATEST", TIMEOUT).await;
     (cluster, edge)
 }
 
 async fn post(address: &str, path: &str, authorization: &str, body: Value) -> Value {
     let header = Some(("authorization", authorization)).filter(|_| !authorization.is_empty());
-    let answer = Device::new(address).post(path, header.as_slice(), &body, PATIENCE).await.expect("it answers");
+    let answer = Device::new(address).post(path, header.as_slice(), &body, TIMEOUT).await.expect("it answers");
     assert!(answer.status.is_success(), "{path}: {}", answer.body);
     answer.body
 }
@@ -94,12 +92,11 @@ async fn wait_for_discards(cluster: &Cluster, unauthenticated: u64, decommission
     let expected = json!({"unauthenticated": unauthenticated, "decommissioned": decommissioned});
     let is_counted =
         || async { (json_of(cluster, "rollout status r1").await["progress"]["discarded"] == expected).then_some(()) };
-    wait::until(&format!("the status shows {expected}"), PATIENCE, is_counted).await;
+    wait::until(&format!("the status shows {expected}"), TIMEOUT, is_counted).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_admits_the_same_reports_and_counts_the_rest() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let (cluster, edge) = start().await;
     let cases = [
         ("d1", "Bearer own", true),
@@ -129,7 +126,7 @@ async fn every_route_admits_the_same_reports_and_counts_the_rest() {
         assert_eq!(mixed, json!({"accepted": 1, "duplicates": 0, "discarded": 1}));
         expected += 2;
     }
-    let operator = fleet::client(&cluster, &[0], PATIENCE);
+    let operator = fleet::client(&cluster, &[0], TIMEOUT);
     operator.record_install_events(vec![failure("d1", "a1"), failure("retired", "a2")]).await.expect("the node answers");
     assert_eq!(recorded(&cluster).await.len(), expected + 1);
 
@@ -138,14 +135,13 @@ async fn every_route_admits_the_same_reports_and_counts_the_rest() {
         let (_, shown, _) = cluster.try_run(command).await;
         assert!(shown.contains("discarded reports: 18 without a valid device token, 3 from decommissioned devices"), "{shown}");
     }
-    let metrics = cluster.device(0).get("/metrics", PATIENCE).await.expect("the node answers").body;
+    let metrics = cluster.device(0).get("/metrics", TIMEOUT).await.expect("the node answers").body;
     let series = r#"tidegate_reports_discarded_total{kind="event",reason="unauthenticated"} 18"#;
     assert!(metrics.as_str().is_some_and(|text| text.contains(series)), "{metrics}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tokens_survive_the_queue_of_an_edge_and_counts_survive_a_restart() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let (mut cluster, mut edge) = start().await;
     report_by_http(&edge.device, "", &["d1"], "early").await;
     wait_for_discards(&cluster, 1, 0).await;
@@ -163,21 +159,19 @@ async fn tokens_survive_the_queue_of_an_edge_and_counts_survive_a_restart() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn checks_without_a_token_are_answered_but_not_recorded() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let (cluster, edge) = start().await;
     for (address, device) in [(&cluster.nodes[0].addresses.device, "at-node"), (&edge.device, "at-edge")] {
         for (device, authorization) in [("no-token", ""), (device, ""), (device, "Bearer shared")] {
             assert_eq!(post(address, "/v1/check", authorization, check_request("app", device, "r0")).await["eligible"], true);
         }
         let listed = || async { Some(cluster.run(&["device", "list", "--known"]).await).filter(|list| list.contains(device)) };
-        let list = wait::until("the last check is recorded", PATIENCE, listed).await;
+        let list = wait::until("the last check is recorded", TIMEOUT, listed).await;
         assert!(!list.contains("no-token"), "{list}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_agent_sends_its_token_with_checks_and_reports() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let (cluster, edge) = start().await;
     std::fs::write(cluster.folder.path().join("token"), "own\n").expect("the folder is writable");
     let _agent = tokio::process::Command::new(binary::path())
@@ -188,7 +182,7 @@ async fn the_agent_sends_its_token_with_checks_and_reports() {
         .kill_on_drop(true)
         .spawn()
         .expect("the agent starts");
-    wait::until("a report counts", PATIENCE, || async { recorded(&cluster).await.pop() }).await;
+    wait::until("a report counts", TIMEOUT, || async { recorded(&cluster).await.pop() }).await;
     let is_seen = || async { json_of(&cluster, "device list --known").await.to_string().contains("kelp").then_some(()) };
-    wait::until("a check counts", PATIENCE, is_seen).await;
+    wait::until("a check counts", TIMEOUT, is_seen).await;
 }

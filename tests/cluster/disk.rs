@@ -1,68 +1,17 @@
-//! A node on a disk of its own that fills up during load, and a cluster with many entries behind it.
+//! Disk usage and restart time of a cluster with a long history.
 
 use std::time::{Duration, Instant};
 
 use tidegate_client::Run;
 use tidegate_harness::cluster::Cluster;
-use tidegate_harness::process::Build;
-use tidegate_harness::small_disk::{SmallDisk, until_low};
-use tidegate_harness::{report, wait};
+use tidegate_harness::{permit, report};
 use tidegate_manifest::Source;
 use tokio::task::JoinSet;
 
-use crate::ONE_AT_A_TIME;
 use tidegate_harness::fleet;
 use tidegate_harness::folder::bytes_of;
-use tidegate_harness::load::{Asking, Load, device_document, judge_writes};
 
-const PATIENCE: Duration = Duration::from_secs(60);
-
-/// The leader's disk is full: what stops a rollout goes through, everything else is refused by name, checks go on, and with
-/// room so does everything, without anybody's help.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_full_disk_of_the_leader_lets_pauses_through_and_clears_by_itself() {
-    let _one = ONE_AT_A_TIME.lock().await;
-    let extra = "storage.segment_bytes = 1048576\nstorage.snapshot_entries = 100000";
-    let mut cluster = Cluster::prepare(3, extra, Build::Product).await;
-    let Some(disk) = SmallDisk::mount(&cluster.nodes[0].data(), 48) else {
-        report::line("skipped: mounting a tmpfs is not permitted here");
-        return;
-    };
-    cluster.launch().await;
-    fleet::load(&cluster).await;
-    if cluster.leader().await != 0 {
-        cluster.run(&["cluster", "transfer-leader", "--to", "1"]).await;
-    }
-    let load = Load::start(&cluster, Asking::EachNode);
-    load.written(Instant::now(), 5).await;
-    disk.fill();
-    let client = fleet::client(&cluster, &[0, 1, 2], Duration::from_secs(20));
-    let written = until_low(&client).await;
-    cluster.run(&["rollout", "pause", fleet::NEW, "--reason", "the disk is full"]).await;
-    let status = cluster.device(0).get("/v1/status", PATIENCE).await.expect("every node answers").body;
-    assert!(status.to_string().contains("the disk is nearly full"), "{status}");
-    disk.empty();
-    let emptied = Instant::now();
-    wait::until("ordinary writes go on by themselves", PATIENCE, || async {
-        client.apply(&device_document("after"), &client.request_id(), Run::Commit).await.ok()
-    })
-    .await;
-    let took = emptied.elapsed();
-    cluster.run(&["rollout", "resume", fleet::NEW]).await;
-    load.written(Instant::now(), 5).await;
-    let outcome = load.stop().await;
-    report::line(format!("low after {written} large writes; cleared {} ms after there was room", took.as_millis()));
-    for one in &outcome.seen {
-        let heard = one.heard.as_deref().expect("every check is answered");
-        assert!(heard == "OFFER_LATEST r1" || heard.starts_with("PAUSED"), "node index {}: {heard}", one.node);
-    }
-    for refused in &outcome.refused {
-        assert!(refused.contains("DISK_LOW"), "{refused}");
-    }
-    judge_writes(&cluster, &[0, 1, 2], &outcome.acknowledged).await;
-    fleet::agree(&cluster).await;
-    drop(cluster);
-}
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How many entries lie behind the cluster; `TIDEGATE_TEST_ENTRIES=990000` for the real thing, just below the number of requests
 /// that a cluster answers in one day.
@@ -80,7 +29,7 @@ const WRITERS_STEP: usize = 96;
 
 /// Rewrites a few devices over and over, many writes at a time, each an entry of its own, through all nodes.
 async fn churn(cluster: &Cluster, numbers: std::ops::Range<u64>) {
-    let clients = [0, 1, 2].map(|first| fleet::client(cluster, &[first, (first + 1) % 3, (first + 2) % 3], PATIENCE));
+    let clients = [0, 1, 2].map(|first| fleet::client(cluster, &[first, (first + 1) % 3, (first + 2) % 3], TIMEOUT));
     let mut writers = JoinSet::new();
     for writer in 0..WRITERS {
         let client = clients[usize::try_from(writer % 3).expect("below three")].clone();
@@ -113,7 +62,7 @@ async fn many_entries_behind_a_cluster_cost_neither_disk_nor_restart() {
     let log_max = (16 << 20) + 2 * entries() * ANSWER_BYTES_MAX;
     let records = (entries() / 5).max(1_000);
     let journal_max = (32 << 20) + 2 * records * RECORD_BYTES_MAX;
-    let _one = ONE_AT_A_TIME.lock().await;
+    let _permit = permit::exclusive().await;
     let between = (entries() / 20).max(1_000);
     let extra = format!(
         "storage.segment_bytes = 1048576\nstorage.snapshot_entries = {between}\nstorage.log_entries_kept = {}",

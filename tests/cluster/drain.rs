@@ -8,16 +8,14 @@ use tidegate_harness::cluster::Cluster;
 use tidegate_harness::edge::Edge;
 use tidegate_harness::http::Device;
 use tidegate_harness::load::device_document;
-use tidegate_harness::{fleet, report, wait};
+use tidegate_harness::{fleet, permit, report, wait};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::admin::v1::apply_service_client::ApplyServiceClient;
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
 use tonic::transport::{Channel, Endpoint};
 
-use crate::ONE_AT_A_TIME;
-
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// Longest wait for an answer to a write: the hand-over (2 s), what is left for the answer (1 s), and the machine's own
 /// slowness. A write that is forgotten hears nothing for the 10 s of `limits.write_timeout`.
 const ANSWER_MAX: Duration = Duration::from_secs(6);
@@ -77,7 +75,7 @@ async fn judge(seen: &Seen, told: Instant) -> Duration {
 /// Whoever is asked, the leader that stops or a node that still passes writes on to it.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_write_under_way_while_the_leader_drains_is_answered() {
-    let _one = ONE_AT_A_TIME.lock().await;
+    let _permit = permit::exclusive().await;
     let mut cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
     let leader = cluster.leader().await;
@@ -90,7 +88,7 @@ async fn every_write_under_way_while_the_leader_drains_is_answered() {
         }
     }
     let written = async |since: Instant| {
-        wait::until("the writers write", PATIENCE, || async {
+        wait::until("the writers write", TIMEOUT, || async {
             let seen = seen.lock().await;
             (seen.iter().filter(|one| one.sent > since && one.answer.is_ok()).count() > 5 * WRITERS).then_some(())
         })
@@ -99,7 +97,7 @@ async fn every_write_under_way_while_the_leader_drains_is_answered() {
     written(Instant::now()).await;
     let told = Instant::now();
     cluster.nodes[leader].signal(Signal::TERM);
-    assert_eq!(cluster.nodes[leader].ended(PATIENCE).await, Some(0));
+    assert_eq!(cluster.nodes[leader].ended(TIMEOUT).await, Some(0));
     let took = told.elapsed();
     written(Instant::now()).await;
     stop.send_replace(true);
@@ -112,7 +110,7 @@ async fn every_write_under_way_while_the_leader_drains_is_answered() {
 /// Both others are stopped: nobody takes over, and what was proposed can never be committed here. Those who wait are told.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_without_a_successor_does_not_let_anybody_wait_while_it_drains() {
-    let _one = ONE_AT_A_TIME.lock().await;
+    let _permit = permit::exclusive().await;
     let mut cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
     let leader = cluster.leader().await;
@@ -121,7 +119,7 @@ async fn a_leader_without_a_successor_does_not_let_anybody_wait_while_it_drains(
     for &other in &others {
         cluster.nodes[other].signal(Signal::STOP);
     }
-    wait::until("both others are stopped", PATIENCE, || async {
+    wait::until("both others are stopped", TIMEOUT, || async {
         others.iter().all(|other| cluster.nodes[*other].is_stopped()).then_some(())
     })
     .await;
@@ -131,7 +129,7 @@ async fn a_leader_without_a_successor_does_not_let_anybody_wait_while_it_drains(
         let seen = Arc::clone(&seen);
         writers.spawn(async move { write(&mut client, format!("w-{writer}"), &seen).await });
     }
-    wait::until("the writes are proposed", PATIENCE, || async {
+    wait::until("the writes are proposed", TIMEOUT, || async {
         (proposals(&cluster, leader).await >= before + WRITERS as u64).then_some(())
     })
     .await;
@@ -140,7 +138,7 @@ async fn a_leader_without_a_successor_does_not_let_anybody_wait_while_it_drains(
     let written = writers.join_all().await;
     assert!(written.iter().all(|is_written| !is_written), "one of three acknowledged a write");
     let slowest = judge(&seen, told).await;
-    assert_eq!(cluster.nodes[leader].ended(PATIENCE).await, Some(0));
+    assert_eq!(cluster.nodes[leader].ended(TIMEOUT).await, Some(0));
     report::line(format!("drained in {} ms; slowest answer {} ms", told.elapsed().as_millis(), slowest.as_millis()));
     let said = |one: &Written| one.answer.as_ref().is_err_and(|status| status.message().contains("the outcome is unknown"));
     assert!(seen.lock().await.iter().any(said), "what was proposed may yet be committed by the others: {seen:?}");
@@ -151,7 +149,7 @@ async fn a_leader_without_a_successor_does_not_let_anybody_wait_while_it_drains(
 
 /// Entries that a node has proposed as the leader.
 async fn proposals(cluster: &Cluster, node: usize) -> u64 {
-    let page = cluster.device(node).get("/metrics", PATIENCE).await.expect("a running node tells its metrics").body;
+    let page = cluster.device(node).get("/metrics", TIMEOUT).await.expect("a running node tells its metrics").body;
     let page = page.as_str().expect("metrics are text");
     let line = page.lines().find_map(|line| line.strip_prefix("tidegate_proposals "));
     line.and_then(|count| count.trim().parse().ok()).unwrap_or_else(|| panic!("no count of proposals in\n{page}"))
@@ -173,7 +171,7 @@ async fn ask(mut device: Device, stop: watch::Receiver<bool>) -> Vec<String> {
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     while !*stop.borrow() {
         ticks.tick().await;
-        let answer = device.check(&fleet::request("dev-1"), PATIENCE).await.expect("an edge never stops answering");
+        let answer = device.check(&fleet::request("dev-1"), TIMEOUT).await.expect("an edge never stops answering");
         heard.push(answer.body["reason"].as_str().unwrap_or("no reason").to_owned());
     }
     heard
@@ -182,23 +180,22 @@ async fn ask(mut device: Device, stop: watch::Receiver<bool>) -> Vec<String> {
 /// P-41 at an edge whose upstream is drained: it goes elsewhere before anything is stale, and holds nobody up.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_edge_leaves_an_upstream_that_drains_and_is_never_stale() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
     let edge = Edge::start(cluster.folder.path(), "edge-1", &cluster.endpoints(), &[]);
-    edge.hears(&fleet::request("dev-1"), "OFFER_LATEST", PATIENCE).await;
+    edge.wait_for_reason(&fleet::request("dev-1"), "OFFER_LATEST", TIMEOUT).await;
     let (stop, stopped) = watch::channel(false);
     let asker = tokio::spawn(ask(Device::new(&edge.device), stopped));
     for _ in 0..2 {
-        let (lines, node) = wait::until("it follows a node", PATIENCE, || async { followed(&cluster, &edge) }).await;
+        let (lines, node) = wait::until("it follows a node", TIMEOUT, || async { followed(&cluster, &edge) }).await;
         let told = Instant::now();
         cluster.nodes[node].signal(Signal::TERM);
-        let now = wait::until("it follows another node", PATIENCE, || async {
+        let now = wait::until("it follows another node", TIMEOUT, || async {
             followed(&cluster, &edge).filter(|(after, now)| *after > lines && *now != node)
         });
         now.await;
         let elsewhere = told.elapsed();
-        assert_eq!(cluster.nodes[node].ended(PATIENCE).await, Some(0));
+        assert_eq!(cluster.nodes[node].ended(TIMEOUT).await, Some(0));
         let drained = told.elapsed();
         assert!(drained < Duration::from_secs(8), "the drain took {drained:?}, as long as it may");
         report::line(format!("elsewhere after {} ms, drained in {} ms", elsewhere.as_millis(), drained.as_millis()));

@@ -14,9 +14,7 @@ use tidegate_harness::{binary, fleet, wait};
 use tidegate_platform::tls::ConnectTls;
 use tidegate_platform::{Network as _, Platform, TlsNetwork};
 
-use crate::ONE_AT_A_TIME;
-
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Files of one authority and of a certificate that it gave to somebody on loopback.
 struct Files {
@@ -75,8 +73,8 @@ async fn check(address: &str, authority: &str) -> Option<String> {
     answer["reason"].as_str().map(str::to_owned)
 }
 
-async fn hears(edge: &Edge, authority: &str, reason: &str) {
-    wait::until(&format!("{} answers {reason} over TLS", edge.name), PATIENCE, || async {
+async fn wait_for_reason(edge: &Edge, authority: &str, reason: &str) {
+    wait::until(&format!("{} answers {reason} over TLS", edge.name), TIMEOUT, || async {
         (check(&edge.device, authority).await? == reason).then_some(())
     })
     .await;
@@ -84,7 +82,7 @@ async fn hears(edge: &Edge, authority: &str, reason: &str) {
 
 /// Waits until the edge has said that it does not follow, and why; it is not ready then.
 async fn refuses(edge: &Edge, why: &str) {
-    wait::until(&format!("{} says {why:?}", edge.name), PATIENCE, || async {
+    wait::until(&format!("{} says {why:?}", edge.name), TIMEOUT, || async {
         let log = edge.logged();
         log.lines().any(|line| line.contains("not following") && line.contains(why)).then_some(())
     })
@@ -94,7 +92,6 @@ async fn refuses(edge: &Edge, why: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn edges_follow_over_tls_with_a_token_and_say_what_is_missing() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let pki = tempfile::TempDir::new().expect("there is a temporary folder");
     let (ours, strangers) = (Files::make(pki.path(), "ours"), Files::make(pki.path(), "strangers"));
     let tls = format!("tls.admin.cert = {:?}\ntls.admin.key = {:?}", ours.cert, ours.key);
@@ -113,10 +110,10 @@ async fn edges_follow_over_tls_with_a_token_and_say_what_is_missing() {
     let known = ["--ca", &ours.authority, "--token-file", &token];
     let arguments: Vec<&str> = known.into_iter().chain(ours.listening()).collect();
     let near = Edge::start_with(folder, "edge-near", &upstream, &[], &arguments);
-    hears(&near, &ours.authority, "OFFER_LATEST").await;
+    wait_for_reason(&near, &ours.authority, "OFFER_LATEST").await;
     let below = format!("https://{}", near.admin);
     let far = Edge::start_with(folder, "edge-far", &below, &[], &arguments);
-    hears(&far, &ours.authority, "OFFER_LATEST").await;
+    wait_for_reason(&far, &ours.authority, "OFFER_LATEST").await;
     assert_eq!(check(&far.device, &strangers.authority).await, None, "whoever trusts others does not talk to it");
 
     // At a node and at an edge alike.
@@ -135,5 +132,5 @@ async fn edges_follow_over_tls_with_a_token_and_say_what_is_missing() {
 
     let operator: Vec<&str> = ["--endpoint", upstream.as_str()].into_iter().chain(known).collect();
     tidegate(&operator, &["rollout", "pause", fleet::NEW]).await;
-    hears(&far, &ours.authority, "PAUSED").await;
+    wait_for_reason(&far, &ours.authority, "PAUSED").await;
 }

@@ -8,9 +8,7 @@ use tidegate_harness::edge::Edge;
 use tidegate_harness::http::Device;
 use tidegate_harness::wait;
 
-use crate::ONE_AT_A_TIME;
-
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A release for three devices first, whoever they are.
 const MANIFEST: &str = "{kind: product, id: app, default_cohort: stable, allow_unregistered: true, version_scheme: semver}
@@ -49,19 +47,18 @@ async fn report(device: &mut Device, events: Value) -> (u16, Value) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn devices_behind_an_edge_enter_rosters_and_count_once_though_it_was_cut_off() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start(3).await;
     cluster.apply(MANIFEST).await;
     cluster.run(&["rollout", "publish", "r1"]).await;
     let mut edge = Edge::start(cluster.folder.path(), "edge", &cluster.endpoints(), &[]);
     assert!(edge.readiness().await > 0);
     let check = |number: u32| json!({"product": "app", "device": format!("d{number}"), "release": "r0"});
-    edge.hears(&check(1), "NOT_IN_PHASE", PATIENCE).await;
+    edge.wait_for_reason(&check(1), "NOT_IN_PHASE", TIMEOUT).await;
     let mut device = Device::new(&edge.device);
     for number in 2..=6 {
         device.check(&check(number), Duration::from_secs(5)).await.expect("it answers");
     }
-    wait::until("three devices that only the edge has seen", PATIENCE, || async {
+    wait::until("three devices that only the edge has seen", TIMEOUT, || async {
         (progress(&cluster).await["admitted"] == 3).then_some(())
     })
     .await;
@@ -82,7 +79,7 @@ async fn devices_behind_an_edge_enter_rosters_and_count_once_though_it_was_cut_o
         cluster.start_node(index);
     }
     cluster.wait_ready().await;
-    wait::until("what the edge had kept", PATIENCE, || async {
+    wait::until("what the edge had kept", TIMEOUT, || async {
         let counts = progress(&cluster).await["counts"].clone();
         (counts["succeeded"] == 2 && counts["failed"] == 1 && counts["attempted"] == 3).then_some(())
     })

@@ -6,29 +6,22 @@ use std::time::{Duration, Instant};
 
 use tidegate_client::Run;
 use tidegate_harness::cluster::Cluster;
-use tidegate_harness::faults::{BOUND, Fault, Figures, Role, Scene, Skipped};
-use tidegate_harness::load::{Asking, Load, judge_writes};
+use tidegate_harness::faults::{BOUND, Fault, Figures, Role, Scene};
+use tidegate_harness::load::{Load, Routing, assert_no_write_lost};
 use tidegate_harness::small_disk::large;
-use tidegate_harness::{fleet, report};
-
-use crate::ONE_AT_A_TIME;
+use tidegate_harness::{fleet, permit, report};
 
 /// How long a fault lasts at least; it is longer than the bound in any case.
 const LASTING: Duration = Duration::ZERO;
 
-/// Time without writes after which an election counts as held up; it takes one to two seconds, and three where the leader has to
-/// find out first that nobody answers it.
-const SLOW_ELECTION: Duration = Duration::from_secs(4);
-/// Time for one check on a node that nothing happened to, after which the machine counts as held up.
-const SLOW_CHECK: Duration = Duration::from_secs(1);
+/// Longest check on a healthy node or the edge. It normally takes milliseconds.
+const CHECK_MAX: Duration = Duration::from_millis(1_500);
 
 /// Runs these faults one after the other on one cluster, and judges what everybody has to keep.
 async fn run(faults: &[Fault]) {
-    let _one = ONE_AT_A_TIME.lock().await;
-    match Scene::set(faults).await {
-        Ok(mut scene) => run_on(&mut scene, faults).await.iter().for_each(judge),
-        Err(Skipped(why)) => report::line(format!("skipped: {why}")),
-    }
+    let _permit = permit::exclusive().await;
+    let mut scene = Scene::set(faults).await.expect("these faults need no privileges");
+    run_on(&mut scene, faults).await.iter().for_each(judge);
 }
 
 async fn run_on(scene: &mut Scene, faults: &[Fault]) -> Vec<Figures> {
@@ -74,20 +67,13 @@ fn judge(figures: &Figures) {
     }
     assert_eq!(figures.writes_lost, 0, "{fault}");
     assert!(figures.is_recovered && figures.agree, "{fault}: {figures:?}");
-    if is_held_up(figures) {
-        report::line(format!("{fault}: this machine is held up, how fresh the others were is not judged"));
-        return;
-    }
+    // An election takes one to two seconds. One that outlasts the bound makes every node stale.
+    assert!(figures.writes_gap < BOUND, "{fault}: writes were unavailable for {:?}", figures.writes_gap);
     for (name, side) in [("healthy", healthy_side), ("edge", edge)] {
         assert_eq!((side.unanswered, side.stale), (0, 0), "{fault}, {name} side: {side:?}");
-        assert!(side.late_checks >= 20, "{fault}, {name} side: it was not listened beyond the bound: {side:?}");
+        assert!(side.slowest < CHECK_MAX, "{fault}, {name} side: a check was slow: {side:?}");
+        assert!(side.late_checks >= 20, "{fault}, {name} side: too few checks after the bound: {side:?}");
     }
-}
-
-/// Whether the machine had so much more to do than it can that a check or an election took many times what it takes. Nobody can
-/// be fresh without a leader for as long as the bound, which is no fault of anybody.
-fn is_held_up(figures: &Figures) -> bool {
-    figures.healthy_side.slowest >= SLOW_CHECK || figures.writes_gap >= SLOW_ELECTION
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -99,7 +85,7 @@ async fn p_41_a_killed_member_costs_no_check_on_the_others_and_no_acknowledged_w
 /// others go on, and with a disk that answers it is back.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_that_stalls_ends_its_node_and_costs_no_check_on_the_others() {
-    let _one = ONE_AT_A_TIME.lock().await;
+    let _permit = permit::exclusive().await;
     let mut scene = Scene::set(&[Fault::StalledDisk(Role::Leader)]).await.expect("it needs no rights");
     for figures in run_on(&mut scene, &[Fault::StalledDisk(Role::Leader)]).await {
         judge(&figures);
@@ -117,11 +103,10 @@ const LARGE_WRITES: u32 = 6;
 /// `ulimit -f`: the node ends with a message, not by a signal; what it had is whole, and the others go on.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_limit_on_the_size_of_files_ends_a_node_by_name_and_damages_nothing() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
     let victim = (cluster.leader().await + 1) % 3;
-    let load = Load::start(&cluster, Asking::EachNode);
+    let load = Load::start(&cluster, Routing::EachNode);
     load.written(Instant::now(), 5).await;
     cluster.nodes[victim].limit_file_size(Some(FILE_SIZE_MAX));
     let client = fleet::client(&cluster, &[0, 1, 2], Duration::from_secs(60));
@@ -136,8 +121,8 @@ async fn a_limit_on_the_size_of_files_ends_a_node_by_name_and_damages_nothing() 
     let log = cluster.nodes[victim].logged();
     assert!(log.contains("File too large") && log.contains("group-0/log"), "{log}");
     for one in outcome.seen.iter().filter(|one| one.node != victim) {
-        assert_eq!(one.heard.as_deref(), Ok("OFFER_LATEST r1"), "node index {}", one.node);
+        assert_eq!(one.result.as_deref(), Ok("OFFER_LATEST r1"), "node index {}", one.node);
     }
-    judge_writes(&cluster, &[0, 1, 2], &outcome.acknowledged).await;
+    assert_no_write_lost(&cluster, &[0, 1, 2], &outcome.acknowledged).await;
     fleet::agree(&cluster).await;
 }

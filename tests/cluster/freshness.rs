@@ -8,19 +8,18 @@ use tidegate_harness::http::Device;
 use tidegate_harness::wait;
 use tokio::sync::Mutex;
 
-use crate::ONE_AT_A_TIME;
 use tidegate_harness::fleet;
-use tidegate_harness::load::{Asking, Load, judge_writes};
+use tidegate_harness::load::{Load, Routing, assert_no_write_lost};
 
 const BOUND: Duration = Duration::from_secs(5);
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn settings() -> String {
     format!("freshness.max_staleness = \"{}s\"", BOUND.as_secs())
 }
 
 async fn reason(device: &mut Device) -> String {
-    let answer = device.check(&fleet::request("dev-1"), PATIENCE).await.expect("a node that runs never stops answering");
+    let answer = device.check(&fleet::request("dev-1"), TIMEOUT).await.expect("a node that runs never stops answering");
     assert_eq!(answer.status, 200);
     answer.body["reason"].as_str().expect("a decision has a reason").to_owned()
 }
@@ -28,7 +27,7 @@ async fn reason(device: &mut Device) -> String {
 async fn until_everywhere(cluster: &Cluster, wanted: &str) {
     for node in 0..3 {
         let device = Mutex::new(cluster.device(node));
-        wait::until(&format!("node index {node} says {wanted}"), PATIENCE, || async {
+        wait::until(&format!("node index {node} says {wanted}"), TIMEOUT, || async {
             (reason(&mut *device.lock().await).await == wanted).then_some(())
         })
         .await;
@@ -38,7 +37,6 @@ async fn until_everywhere(cluster: &Cluster, wanted: &str) {
 /// A node is not ready before it has proven itself fresh, however good what it has on disk.
 #[tokio::test(flavor = "multi_thread")]
 async fn p_41_a_restarted_node_says_nothing_before_its_first_proof() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start_with(3, &settings()).await;
     fleet::load(&cluster).await;
     // Until nothing has been written for a while, so that every log ends with what is known to be committed.
@@ -51,7 +49,7 @@ async fn p_41_a_restarted_node_says_nothing_before_its_first_proof() {
     }
     cluster.start_node(0);
     let device = Mutex::new(cluster.device(0));
-    wait::until("the node lives", PATIENCE, || async {
+    wait::until("the node lives", TIMEOUT, || async {
         let answer = device.lock().await.get("/livez", Duration::from_millis(500)).await.ok()?;
         (answer.status == 200).then_some(())
     })
@@ -59,21 +57,21 @@ async fn p_41_a_restarted_node_says_nothing_before_its_first_proof() {
     let mut device = device.into_inner();
     let end = Instant::now() + Duration::from_secs(1);
     while Instant::now() < end {
-        let ready = device.get("/readyz", PATIENCE).await.expect("it answers");
+        let ready = device.get("/readyz", TIMEOUT).await.expect("it answers");
         assert_eq!(ready.status, 503);
-        let answer = device.check(&fleet::request("dev-1"), PATIENCE).await.expect("it answers");
+        let answer = device.check(&fleet::request("dev-1"), TIMEOUT).await.expect("it answers");
         let reason = answer.body["reason"].as_str().unwrap_or("none");
         assert!(!reason.starts_with("OFFER"), "{}", answer.body);
         assert!(answer.status == 503 || reason == "SNAPSHOT_STALE", "{}: {}", answer.status, answer.body);
     }
     // It had nothing under way: without the others it says what it has, after a while.
     let lonely = Mutex::new(device);
-    wait::until("the lonely node answers", PATIENCE, || async {
-        let answer = lonely.lock().await.check(&fleet::request("dev-1"), PATIENCE).await.expect("it answers");
+    wait::until("the lonely node answers", TIMEOUT, || async {
+        let answer = lonely.lock().await.check(&fleet::request("dev-1"), TIMEOUT).await.expect("it answers");
         (answer.body["reason"] == "SNAPSHOT_STALE").then_some(())
     })
     .await;
-    let ready = lonely.lock().await.get("/readyz", PATIENCE).await.expect("it answers");
+    let ready = lonely.lock().await.get("/readyz", TIMEOUT).await.expect("it answers");
     let why = ready.body["why"].as_str().unwrap_or_default();
     assert!(ready.status == 503 && why.starts_with("no proof of freshness: "), "{}", ready.body);
     cluster.start_node(1);
@@ -85,17 +83,16 @@ async fn p_41_a_restarted_node_says_nothing_before_its_first_proof() {
 /// P-05: whatever a node that was killed answers after its start, it answers from nothing older than before.
 #[tokio::test(flavor = "multi_thread")]
 async fn p_05_no_answer_goes_back_when_a_node_is_killed() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
-    let load = Load::start(&cluster, Asking::WithOneRetry);
+    let load = Load::start(&cluster, Routing::WithOneRetry);
     for round in 0..4 {
         let victim = (cluster.leader().await + round) % 3;
         load.written(Instant::now(), 20).await;
         let mut device = cluster.device(victim);
         let mut highest = 0;
         for _ in 0..50 {
-            let answer = device.check(&fleet::request("dev-1"), PATIENCE).await.expect("a node that runs answers");
+            let answer = device.check(&fleet::request("dev-1"), TIMEOUT).await.expect("a node that runs answers");
             highest = answer.body["config_version"].as_u64().expect("a decision has a config version").max(highest);
         }
         cluster.nodes[victim].kill();
@@ -104,8 +101,8 @@ async fn p_05_no_answer_goes_back_when_a_node_is_killed() {
         let (mut answers, started) = (0, Instant::now());
         // Until it offers again, and has done so for a while.
         while answers < 200 {
-            assert!(started.elapsed() < PATIENCE, "node index {victim} does not come back");
-            let check = device.check(&fleet::request("dev-1"), PATIENCE).await.ok();
+            assert!(started.elapsed() < TIMEOUT, "node index {victim} does not come back");
+            let check = device.check(&fleet::request("dev-1"), TIMEOUT).await.ok();
             let check = check.filter(|answer| answer.status == 200).map(|answer| answer.body);
             let read = client.cluster_settings(Consistency::Local).await.ok().map(|settings| settings.config_version);
             for version in check.as_ref().and_then(|body| body["config_version"].as_u64()).into_iter().chain(read) {
@@ -116,5 +113,5 @@ async fn p_05_no_answer_goes_back_when_a_node_is_killed() {
         }
     }
     let outcome = load.stop().await;
-    judge_writes(&cluster, &[0, 1, 2], &outcome.acknowledged).await;
+    assert_no_write_lost(&cluster, &[0, 1, 2], &outcome.acknowledged).await;
 }

@@ -3,17 +3,16 @@
 
 use std::path::Path;
 
-use tidegate_harness::ports;
+use tidegate_harness::{permit, ports};
 
-use crate::ONE_AT_A_TIME;
 use crate::console::{self, Step};
-use crate::dev::{PORT_OFFSET, start_with, stop};
+use crate::dev::Dev;
 use crate::runbook;
 
 const GUIDES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/guide");
 
 /// True for a command that changes nothing, and may be asked again.
-fn only_looks(command: &str) -> bool {
+fn is_read_only(command: &str) -> bool {
     [
         "check",
         "get",
@@ -47,23 +46,22 @@ async fn follow_all(names: &[&str]) {
 
 /// The same beside a cluster that was started with further flags.
 async fn follow_beside(names: &[&str], more: &[&str]) {
-    let _one = ONE_AT_A_TIME.lock().await;
     let folder = tempfile::TempDir::new().expect("there is a temporary folder");
-    let (mut child, _) = start_with(folder.path(), more).await;
-    let endpoints: Vec<String> = (1..=3).map(|node| format!("http://127.0.0.1:{}", 7_500 + PORT_OFFSET + node)).collect();
+    let dev = Dev::start(folder.path(), more).await;
+    let endpoints: Vec<String> = (1..=3).map(|node| format!("http://{}", dev.address(7_500 + node))).collect();
     let variables = [("TIDEGATE_ENDPOINT", endpoints.join(","))];
     for name in names {
         let mut text = std::fs::read_to_string(Path::new(GUIDES).join(name)).expect("the guide is part of the repository");
         for port in 7_401..=7_403 {
-            text = text.replace(&format!("127.0.0.1:{port}"), &format!("127.0.0.1:{}", port + PORT_OFFSET));
+            text = text.replace(&format!("127.0.0.1:{port}"), &dev.address(port));
         }
         let steps = console::steps(&text);
         assert!(steps.len() > 4, "{name} has commands");
         for step in &steps {
-            console::run(&format!("docs/guide/{name}"), step, folder.path(), &variables, only_looks).await;
+            console::run(&format!("docs/guide/{name}"), step, folder.path(), &variables, is_read_only).await;
         }
     }
-    stop(&mut child).await;
+    dev.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -99,7 +97,7 @@ impl Drop for Nodes<'_> {
 #[tokio::test(flavor = "multi_thread")]
 async fn installation() {
     const PAGE: &str = "install.md";
-    let _one = ONE_AT_A_TIME.lock().await;
+    let _permit = permit::shared().await;
     let mut text = std::fs::read_to_string(Path::new(GUIDES).join(PAGE)).expect("the guide is part of the repository");
     let mut endpoints = Vec::new();
     for node in 1..=3 {
@@ -114,7 +112,7 @@ async fn installation() {
     let folder = tempfile::TempDir::new().expect("there is a temporary folder");
     let _nodes = Nodes(folder.path());
     let variables = [("TIDEGATE_ENDPOINT", endpoints.join(","))];
-    let may_repeat = |command: &str| only_looks(command) || command.starts_with("tail ") || command.starts_with("curl -s ");
+    let may_repeat = |command: &str| is_read_only(command) || command.starts_with("tail ") || command.starts_with("curl -s ");
     for step in &console::steps(&text) {
         console::run(&format!("docs/guide/{PAGE}"), step, folder.path(), &variables, may_repeat).await;
     }
@@ -124,7 +122,7 @@ async fn installation() {
 #[tokio::test(flavor = "multi_thread")]
 async fn production() {
     const PAGE: &str = "production.md";
-    let _one = ONE_AT_A_TIME.lock().await;
+    let _permit = permit::shared().await;
     let network = format!("127.{}.0.", 64 + std::process::id() % 64);
     let text = std::fs::read_to_string(Path::new(GUIDES).join(PAGE)).expect("the guide is part of the repository");
     let text = [
@@ -137,18 +135,11 @@ async fn production() {
     .iter()
     .fold(text, |text, (said, meant)| text.replace(said, meant));
     let folder = tempfile::TempDir::new().expect("there is a temporary folder");
-    std::fs::create_dir(folder.path().join("bin")).expect("the test's folder can be written");
-    for (name, script) in [("start-node", runbook::START), ("stop-node", runbook::STOP)] {
-        let path = folder.path().join("bin").join(name);
-        std::fs::write(&path, script).expect("the test's folder can be written");
-        let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-        std::fs::set_permissions(path, mode).expect("the file is ours");
-    }
     let _nodes = Nodes(folder.path());
     let may_repeat = |command: &str| {
         let looks =
             ["tidegate cluster verify", "tidegate cluster join", "tidegate doctor", "tidegate cluster token create", "curl -s "];
-        only_looks(command) || looks.iter().any(|start| command.trim_start_matches("(umask 077; ").starts_with(start))
+        is_read_only(command) || looks.iter().any(|start| command.trim_start_matches("(umask 077; ").starts_with(start))
     };
     let mut variables = Vec::new();
     let steps = console::steps(&text);

@@ -2,8 +2,6 @@
 
 use tidegate_harness::cluster::Cluster;
 
-use crate::ONE_AT_A_TIME;
-
 const SHA256_OF_ABC: &str = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
 
 async fn import(cluster: &Cluster, page: &str) -> String {
@@ -18,7 +16,6 @@ async fn import(cluster: &Cluster, page: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_changes_only_the_fields_that_it_carries() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(1).await;
     import(&cluster, r#"[{"controllerId":"d1"},{"controllerId":"d1"}]"#).await;
     let edited = |token_sha256: &str| {

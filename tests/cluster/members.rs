@@ -11,15 +11,14 @@ use tidegate_harness::{report, wait};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
-use crate::ONE_AT_A_TIME;
 use tidegate_harness::fleet;
-use tidegate_harness::load::{Asking, Load, device_document, judge_offers, judge_writes};
+use tidegate_harness::load::{Load, Routing, assert_all_offered, assert_no_write_lost, device_document};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-async fn hears(device: Device, reason: &str) -> serde_json::Value {
+async fn wait_for_reason(device: Device, reason: &str) -> serde_json::Value {
     let device = Mutex::new(device);
-    wait::until(&format!("a check hears {reason}"), PATIENCE, || async {
+    wait::until(&format!("a check hears {reason}"), TIMEOUT, || async {
         let answer = device.lock().await.check(&fleet::request("dev-1"), Duration::from_secs(1)).await.ok()?;
         (answer.body["reason"] == reason).then_some(answer.body)
     })
@@ -37,23 +36,22 @@ const BACKLOG: usize = 300;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_answers_checks_and_votes_once_it_has_caught_up() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
     let learner = cluster.add(4, "", Build::Product).await;
     let peer = cluster.nodes[learner].addresses.peer_proxy.clone();
     cluster.run(&["cluster", "add-learner", &peer]).await;
     cluster.wait_ready().await;
-    let answer = hears(cluster.device(learner), "OFFER_LATEST").await;
+    let answer = wait_for_reason(cluster.device(learner), "OFFER_LATEST").await;
     assert!(answer["staleness_ms"].as_u64().is_some_and(|age| age <= 5_000), "{answer}");
     cluster.run(&["rollout", "pause", fleet::NEW]).await;
     let paused = Instant::now();
-    hears(cluster.device(learner), "PAUSED").await;
+    wait_for_reason(cluster.device(learner), "PAUSED").await;
     report::line(format!("a learner heard of the pause {} ms after its acknowledgement", paused.elapsed().as_millis()));
 
     // Cut off, it lacks what is written meanwhile, and stays what it is.
     cluster.links.isolate(4, [1, 2, 3]);
-    let client = fleet::client(&cluster, &[0, 1, 2], PATIENCE);
+    let client = fleet::client(&cluster, &[0, 1, 2], TIMEOUT);
     let mut writes = JoinSet::new();
     for number in 0..BACKLOG {
         let client = client.clone();
@@ -66,7 +64,7 @@ async fn a_learner_answers_checks_and_votes_once_it_has_caught_up() {
     }
     refused(&cluster, &["cluster", "promote", "4"], "NOT_CAUGHT_UP").await;
     cluster.links.heal();
-    wait::until("the learner votes", PATIENCE, || async {
+    wait::until("the learner votes", TIMEOUT, || async {
         (cluster.try_run(&["cluster", "promote", "4"]).await.0 == Some(0)).then_some(())
     })
     .await;
@@ -78,14 +76,13 @@ async fn a_learner_answers_checks_and_votes_once_it_has_caught_up() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_node_is_replaced_by_an_empty_one_under_a_new_id() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
-    let load = Load::start(&cluster, Asking::WithOneRetry);
+    let load = Load::start(&cluster, Routing::WithOneRetry);
     load.written(Instant::now(), 5).await;
     cluster.nodes[0].kill();
     // With one of three gone, neither of the others can be spared.
-    wait::until("the last healthy majority is kept", PATIENCE, || async {
+    wait::until("the last healthy majority is kept", TIMEOUT, || async {
         let (exit, _, error) = cluster.try_run(&["cluster", "remove", "2"]).await;
         assert_ne!(exit, Some(0), "node 2 was needed");
         error.contains("MAJORITY_AT_RISK").then_some(())
@@ -96,10 +93,10 @@ async fn a_dead_node_is_replaced_by_an_empty_one_under_a_new_id() {
     cluster.run(&["cluster", "remove", "1"]).await;
     cluster.run(&["cluster", "join", &peer]).await;
     cluster.wait_node_ready(&cluster.nodes[fresh]).await;
-    hears(cluster.device(fresh), "OFFER_LATEST").await;
+    wait_for_reason(cluster.device(fresh), "OFFER_LATEST").await;
     let outcome = load.stop().await;
-    judge_offers(&outcome.seen);
-    judge_writes(&cluster, &[1, 2, fresh], &outcome.acknowledged).await;
+    assert_all_offered(&outcome.seen);
+    assert_no_write_lost(&cluster, &[1, 2, fresh], &outcome.acknowledged).await;
 
     // Who was removed does not come back under its id, neither as it was nor empty.
     let removed = cluster.nodes[0].addresses.peer_proxy.clone();
@@ -108,7 +105,7 @@ async fn a_dead_node_is_replaced_by_an_empty_one_under_a_new_id() {
     cluster.nodes[0].kill();
     std::fs::remove_dir_all(cluster.nodes[0].data()).expect("the folder is the test's");
     cluster.start_node(0);
-    wait::until("the empty node is refused by its id", PATIENCE, || async {
+    wait::until("the empty node is refused by its id", TIMEOUT, || async {
         let (exit, _, error) = cluster.try_run(&["cluster", "join", &removed]).await;
         assert_eq!(exit.map(|code| code == 0), Some(false), "the id was given again");
         error.contains("NODE_ID_TAKEN").then_some(())
@@ -129,7 +126,7 @@ async fn told(cluster: &Cluster, node: usize) -> Option<Told> {
 
 /// What this node tells once it says that everybody is there but these.
 async fn away(cluster: &Cluster, node: usize, ids: &[u64]) -> Told {
-    wait::until(&format!("node index {node} tells that {ids:?} are away"), PATIENCE, || async {
+    wait::until(&format!("node index {node} tells that {ids:?} are away"), TIMEOUT, || async {
         let told = told(cluster, node).await?;
         let is_right = |(id, state, since, has_reason): &(u64, MemberState, Option<i64>, bool)| {
             let is_away = ids.contains(id);
@@ -145,7 +142,6 @@ async fn away(cluster: &Cluster, node: usize, ids: &[u64]) -> Told {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_node_tells_the_same_of_the_members() {
     use rustix::process::Signal;
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
     for (is_killed, role) in [(false, 1), (true, 1), (true, 0)] {
@@ -157,13 +153,13 @@ async fn every_node_tells_the_same_of_the_members() {
             cluster.nodes[victim].signal(Signal::STOP);
         }
         let others: Vec<usize> = (0..3).filter(|node| *node != victim).collect();
-        wait::until("both tell the same", PATIENCE, || async {
+        wait::until("both tell the same", TIMEOUT, || async {
             (away(&cluster, others[0], &[id]).await == away(&cluster, others[1], &[id]).await).then_some(())
         })
         .await;
         for node in others {
-            wait::until(&format!("the dashboard of node index {node} has an alarm"), PATIENCE, || async {
-                let page = cluster.device(node).get("/v1/status", PATIENCE).await.ok()?.body;
+            wait::until(&format!("the dashboard of node index {node} has an alarm"), TIMEOUT, || async {
+                let page = cluster.device(node).get("/v1/status", TIMEOUT).await.ok()?.body;
                 page["alarms"].to_string().contains(&format!("node {id} is away since 2")).then_some(())
             })
             .await;
@@ -186,19 +182,18 @@ async fn every_node_tells_the_same_of_the_members() {
 /// SIGTERM: the leader hands over, finishes what runs, and ends with 0; whoever tries once more elsewhere notices nothing.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_drained_leader_hands_over_and_no_call_with_one_retry_fails() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
     let leader = cluster.leader().await;
-    let load = Load::start(&cluster, Asking::WithOneRetry);
+    let load = Load::start(&cluster, Routing::WithOneRetry);
     load.written(Instant::now(), 20).await;
     let told = Instant::now();
     cluster.nodes[leader].signal(rustix::process::Signal::TERM);
-    assert_eq!(cluster.nodes[leader].ended(PATIENCE).await, Some(0));
+    assert_eq!(cluster.nodes[leader].ended(TIMEOUT).await, Some(0));
     let took = told.elapsed();
     load.written(Instant::now(), 20).await;
     let outcome = load.stop().await;
-    judge_offers(&outcome.seen);
+    assert_all_offered(&outcome.seen);
     assert!(outcome.refused.is_empty(), "{:?}", outcome.refused);
     assert!(cluster.nodes[leader].logged().contains("leadership handed over"));
     let times = outcome.acknowledged.iter().map(|(_, at)| *at).collect::<std::collections::BTreeSet<_>>();
@@ -211,5 +206,5 @@ async fn a_drained_leader_hands_over_and_no_call_with_one_retry_fails() {
         gap.as_millis()
     ));
     let others: Vec<usize> = (0..3).filter(|node| *node != leader).collect();
-    judge_writes(&cluster, &others, &outcome.acknowledged).await;
+    assert_no_write_lost(&cluster, &others, &outcome.acknowledged).await;
 }

@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use tidegate_harness::http::Device;
 
-use crate::ONE_AT_A_TIME;
-use crate::dev::{PORT_OFFSET, start, stop};
+use crate::dev::Dev;
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../packaging/monitoring");
 /// Edges have metrics of their own, and a listener without TLS has no certificate.
@@ -26,13 +25,12 @@ fn metrics(text: &str) -> BTreeSet<&str> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_metric_of_alerts_and_dashboard_is_there() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let folder = tempfile::TempDir::new().expect("there is a temporary folder");
-    let (mut child, _) = start(folder.path()).await;
-    let mut device = Device::new(format!("127.0.0.1:{}", 7_401 + PORT_OFFSET));
-    let patience = Duration::from_secs(5);
-    device.check(&serde_json::json!({"product": "phone-os", "device": "d1"}), patience).await.expect("the node answers");
-    let page = device.get("/metrics", patience).await.expect("the node answers").body;
+    let dev = Dev::start(folder.path(), &[]).await;
+    let mut device = Device::new(dev.address(7_401));
+    let timeout = Duration::from_secs(5);
+    device.check(&serde_json::json!({"product": "phone-os", "device": "d1"}), timeout).await.expect("the node answers");
+    let page = device.get("/metrics", timeout).await.expect("the node answers").body;
     let there = metrics(page.as_str().expect("metrics are text"));
     for file in ["alerts.yaml", "dashboard.json"] {
         let text = read(file);
@@ -41,7 +39,7 @@ async fn every_metric_of_alerts_and_dashboard_is_there() {
         let missing: Vec<_> = wanted.difference(&there).filter(|name| !ELSEWHERE.contains(name)).collect();
         assert!(missing.is_empty(), "{file} asks for {missing:?}, which no node has");
     }
-    stop(&mut child).await;
+    dev.stop().await;
 }
 
 /// `cargo xtask interop promtool` tests when they fire.

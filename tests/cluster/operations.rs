@@ -5,14 +5,11 @@ use std::time::Duration;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::json;
 use tidegate_harness::cluster::Cluster;
-use tidegate_harness::wait;
-
-use crate::ONE_AT_A_TIME;
 use tidegate_harness::fleet;
+use tidegate_harness::wait;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_moves_and_every_node_takes_every_call() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
     let first = cluster.leader().await;
@@ -43,7 +40,6 @@ async fn leadership_moves_and_every_node_takes_every_call() {
 /// P-07, G-94: the same request id has one effect and the same answer; G-93: of two writers one hears CONFLICT.
 #[tokio::test(flavor = "multi_thread")]
 async fn p_07_repeated_and_competing_writes() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
     let first = cluster.run(&["--output", "json", "rollout", "pause", "r1", "--request-id", "once"]).await;
@@ -67,7 +63,6 @@ async fn p_07_repeated_and_competing_writes() {
 async fn a_device_key_is_the_same_device_on_every_way_in() {
     const KEYS: [&str; 6] =
         ["bay/7:disk#1 50%+é", "00:1A:2b:3C", r"{4f0c}\\host,1=a&b", "app/d1", "/dev/disk/by-id/x", "'\"?;<>"];
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(1).await;
     fleet::load(&cluster).await;
     cluster.apply("{kind: product, id: racks, default_cohort: all}\n---\n{kind: cohort, id: all, product: racks}").await;
@@ -108,7 +103,6 @@ async fn a_device_key_is_the_same_device_on_every_way_in() {
 /// requests are drawn from a seed, which is printed.
 #[tokio::test(flavor = "multi_thread")]
 async fn p_08_checks_write_nothing_replicated() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
     let before = wait::until("three equal nodes", Duration::from_secs(10), || async {
@@ -147,7 +141,6 @@ async fn replicated(cluster: &Cluster) -> Vec<[serde_json::Value; 3]> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_input_changes_nothing_and_says_what_is_wrong() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(1).await;
     fleet::load(&cluster).await;
     let before = cluster.run(&["export"]).await;

@@ -8,9 +8,7 @@ use tidegate_harness::cluster::{Cluster, check_request};
 use tidegate_harness::edge::Edge;
 use tidegate_harness::wait;
 
-use crate::ONE_AT_A_TIME;
-
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 const MANIFEST: &str = "
 - {kind: product, id: app, default_cohort: stable, allow_unregistered: true}
@@ -52,7 +50,6 @@ async fn token(cluster: &Cluster, admin: &str, name: &str, role: &str) -> String
 
 #[tokio::test(flavor = "multi_thread")]
 async fn approvals_and_attestations_count_once_per_token() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = start(1).await;
     let attestation = |by: &str| format!("- {{kind: attestation, bundle: b1, type: qa, by: {by}, evidence: ok}}\n");
     cluster.apply(&attestation("earlier")).await;
@@ -79,7 +76,6 @@ async fn approvals_and_attestations_count_once_per_token() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn edges_offer_only_while_their_token_is_valid() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = start(1).await;
     let root = token(&cluster, "", "root", "admin").await;
     let flags = [&token(&cluster, &root, "edges", "read").await, "--max-staleness=2s"];
@@ -90,32 +86,31 @@ async fn edges_offer_only_while_their_token_is_valid() {
         let pid = edge.pid().and_then(|pid| Pid::from_raw(pid.cast_signed())).expect("the edge runs");
         kill_process(pid, Signal::HUP).expect("the edge runs");
     };
-    far.hears(&check, "OFFER_LATEST", PATIENCE).await;
+    far.wait_for_reason(&check, "OFFER_LATEST", TIMEOUT).await;
 
     // A follower that keeps the old secret is cut off, although its upstream has the new one.
     token(&cluster, &root, "edges", "read").await;
     reload(&near);
-    wait::until("the follower is refused", PATIENCE, || async { far.logged().contains("credentials").then_some(()) }).await;
-    far.hears(&check, "SNAPSHOT_STALE", PATIENCE).await;
+    wait::until("the follower is refused", TIMEOUT, || async { far.logged().contains("credentials").then_some(()) }).await;
+    far.wait_for_reason(&check, "SNAPSHOT_STALE", TIMEOUT).await;
     reload(&far);
-    far.hears(&check, "OFFER_LATEST", PATIENCE).await;
+    far.wait_for_reason(&check, "OFFER_LATEST", TIMEOUT).await;
 
     // An edge that loads an invalid token cannot deliver reports, so it must not live on its old stream.
     let secret = std::fs::read_to_string(cluster.folder.path().join("edges")).expect("the token was saved");
     for (content, reason) in [("wrong", "SNAPSHOT_STALE"), (&secret, "OFFER_LATEST")] {
         write(&cluster, "edges", content);
         reload(&near);
-        near.hears(&check, reason, PATIENCE).await;
+        near.wait_for_reason(&check, reason, TIMEOUT).await;
     }
 
     run(&cluster, &format!("{root} cluster token revoke edges")).await;
-    near.hears(&check, "SNAPSHOT_STALE", PATIENCE).await;
-    far.hears(&check, "SNAPSHOT_STALE", PATIENCE).await;
+    near.wait_for_reason(&check, "SNAPSHOT_STALE", TIMEOUT).await;
+    far.wait_for_reason(&check, "SNAPSHOT_STALE", TIMEOUT).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_audit_names_the_caller_verb_and_objects_of_each_action() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = start(3).await;
     let follower = cluster.nodes[if cluster.leader().await == 1 { 2 } else { 1 }].id;
     let root = token(&cluster, "", "root", "admin").await;
@@ -154,14 +149,13 @@ async fn the_audit_names_the_caller_verb_and_objects_of_each_action() {
 #[tokio::test(flavor = "multi_thread")]
 async fn device_text_cannot_control_the_terminal() {
     const TEXT: &str = "x\u{1b}[2J\u{9b}\u{202e}\nFORGED";
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = start(1).await;
     let check = json!({"product": "app", "device": "d1", "release": "r0", "attributes": {"model": TEXT}, "tags": [TEXT]});
     let event = json!({"event_id": TEXT, "product": "app", "device": "d1", "release": "r1", "kind": "failed", "code": TEXT, "message": TEXT});
-    cluster.device(0).report(&json!([event]), PATIENCE).await.expect("the node answers");
-    cluster.device(0).check(&check, PATIENCE).await.expect("the node answers");
+    cluster.device(0).report(&json!([event]), TIMEOUT).await.expect("the node answers");
+    cluster.device(0).check(&check, TIMEOUT).await.expect("the node answers");
     let is_known = || async { run(&cluster, "device versions --by model").await.contains("FORGED").then_some(()) };
-    wait::until("the check is recorded", PATIENCE, is_known).await;
+    wait::until("the check is recorded", TIMEOUT, is_known).await;
 
     for command in [
         "rollout status r1",

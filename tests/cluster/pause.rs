@@ -9,10 +9,8 @@ use tidegate_model::{ReleaseId, Transition, Verb};
 use tokio::sync::Mutex;
 use tokio::time::MissedTickBehavior;
 
-use tidegate_harness::report;
-
-use crate::ONE_AT_A_TIME;
 use tidegate_harness::fleet;
+use tidegate_harness::report;
 
 const BOUND: Duration = Duration::from_secs(5);
 
@@ -71,7 +69,6 @@ impl Record {
 /// P-41: let pause be acknowledged at T; no node offers the release later than T + max_staleness.
 #[tokio::test(flavor = "multi_thread")]
 async fn p_41_a_cut_off_follower_stops_offering_within_the_bound() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let record = listen_to_a_cut_off_follower(Build::Product).await;
     let last = record.heard.iter().filter(|(_, reason)| reason.starts_with("OFFER")).map(|(sent, _)| *sent).max();
     let last = last.map_or(0, |at| at.saturating_duration_since(record.acknowledged).as_millis());
@@ -88,7 +85,6 @@ async fn p_41_a_cut_off_follower_stops_offering_within_the_bound() {
 /// The oracle is worth something: a build whose freshness never expires is caught by it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_build_that_never_expires_is_caught() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let record = listen_to_a_cut_off_follower(Build::NeverExpires).await;
     assert!(record.late_offers() > 0, "the broken build was not caught");
 }
@@ -96,7 +92,6 @@ async fn a_build_that_never_expires_is_caught() {
 /// Where everything is connected, a pause is everywhere within milliseconds of its acknowledgement.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pause_reaches_connected_nodes_at_once() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
     cluster.run(&["rollout", "pause", fleet::NEW, "--reason", "looks bad"]).await;

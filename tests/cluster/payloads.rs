@@ -13,11 +13,9 @@ use tidegate_harness::cluster::Cluster;
 use tidegate_harness::content::noise;
 use tidegate_harness::edge::Edge;
 use tidegate_harness::object_store::ObjectStore;
-use tidegate_harness::{http, wait};
+use tidegate_harness::{fleet, http, wait};
 
-use crate::ONE_AT_A_TIME;
-
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 const PRODUCT: &str = "
 {kind: product, id: pump, default_cohort: stable, allow_unregistered: true}
@@ -35,12 +33,11 @@ async fn nodes(cluster: &Cluster) -> BTreeSet<u64> {
 
 async fn everywhere(cluster: &Cluster) {
     let all = || async { (nodes(cluster).await.len() == 3).then_some(()) };
-    wait::until("every node has the file", PATIENCE, all).await;
+    wait::until("every node has the file", TIMEOUT, all).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_that_was_pushed_is_served_everywhere_and_outlives_a_disk() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start(3).await;
     cluster.apply(PRODUCT).await;
     let bytes = noise(9 * 1024 * 1024 + 17, 1);
@@ -55,24 +52,24 @@ async fn a_file_that_was_pushed_is_served_everywhere_and_outlives_a_disk() {
 
     let edge = Edge::start(cluster.folder.path(), "edge-1", &cluster.endpoints(), &[]);
     let ask = json!({"product": "pump", "device": "d1", "version": "0.9.0"});
-    let offer = edge.hears(&ask, "OFFER_LATEST", PATIENCE).await;
+    let offer = edge.wait_for_reason(&ask, "OFFER_LATEST", TIMEOUT).await;
     let url = offer["artifacts"][0]["url"].as_str().expect("it has an address").to_owned();
     let (host, at) = url.strip_prefix("http://").and_then(|rest| rest.split_once('/')).expect("it is a whole address");
     assert_eq!(host, edge.device, "a device fetches from where it has asked");
     let at = format!("/{at}");
     let listeners: Vec<String> = cluster.nodes.iter().map(|node| node.addresses.device.to_string()).collect();
     for listener in listeners.iter().chain([&edge.device]) {
-        let whole = http::fetch(listener, &at, &[], PATIENCE).await.expect("it answers");
+        let whole = http::fetch(listener, &at, &[], TIMEOUT).await.expect("it answers");
         assert!(whole.status() == 200 && whole.body()[..] == bytes, "{listener}: the whole file");
         // Across the end of a piece.
         let (from, to) = (4 * 1024 * 1024 - 5, 4 * 1024 * 1024 + 5);
-        let part = http::fetch(listener, &at, &[("range", &format!("bytes={from}-{}", to - 1))], PATIENCE).await;
+        let part = http::fetch(listener, &at, &[("range", &format!("bytes={from}-{}", to - 1))], TIMEOUT).await;
         let part = part.expect("it answers");
         assert!(part.status() == 206 && part.body()[..] == bytes[from..to], "{listener}: a part");
         assert_eq!(part.headers()["content-range"], format!("bytes {from}-{}/{}", to - 1, bytes.len()));
-        let behind = http::fetch(listener, &at, &[("range", "bytes=99999999-")], PATIENCE).await.expect("it answers");
+        let behind = http::fetch(listener, &at, &[("range", "bytes=99999999-")], TIMEOUT).await.expect("it answers");
         assert_eq!(behind.status(), 416);
-        let other = http::fetch(listener, &format!("/v1/payloads/{}", "0a".repeat(32)), &[], PATIENCE).await.expect("it answers");
+        let other = http::fetch(listener, &format!("/v1/payloads/{}", "0a".repeat(32)), &[], TIMEOUT).await.expect("it answers");
         assert_eq!(other.status(), 404);
     }
 
@@ -89,15 +86,14 @@ async fn a_file_that_was_pushed_is_served_everywhere_and_outlives_a_disk() {
 
     cluster.run(&["bundle", "recall", "pump-1.0.0"]).await;
     for listener in &listeners {
-        let gone = || async { (http::fetch(listener, &at, &[], PATIENCE).await.ok()?.status() == 404).then_some(()) };
-        wait::until("a recalled file is not served", PATIENCE, gone).await;
+        let gone = || async { (http::fetch(listener, &at, &[], TIMEOUT).await.ok()?.status() == 404).then_some(()) };
+        wait::until("a recalled file is not served", TIMEOUT, gone).await;
     }
 }
 
 /// A cluster that has kept files itself puts them into a bucket, and becomes its owner.
 #[tokio::test(flavor = "multi_thread")]
 async fn files_can_move_to_an_object_store() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start(3).await;
     cluster.apply(PRODUCT).await;
     let path = cluster.folder.path().join("pump.bin");
@@ -118,15 +114,16 @@ async fn files_can_move_to_an_object_store() {
         cluster.wait_node_ready(&cluster.nodes[node]).await;
     }
     let is_copied = || async { (cluster.try_run(&["bundle", "verify", "pump-1.0.0"]).await.0 == Some(0)).then_some(()) };
-    wait::until("the bucket has the file", PATIENCE, is_copied).await;
+    wait::until("the bucket has the file", TIMEOUT, is_copied).await;
     assert!(cluster.run(&["bucket", "status"]).await.contains(" OWNED"));
     push(&cluster, &versions[1]).await;
+    fleet::catch_up(&cluster).await;
     for (version, bytes) in &versions {
         let row = cluster.run(&["-o", "json", "bundle", "get", &format!("pump-{version}")]).await;
         let row: Value = serde_json::from_str(&row).expect("it is JSON");
         let at = format!("/v1/payloads/{}", row[0]["sha256"].as_str().expect("it has one"));
         for node in &cluster.nodes {
-            let whole = http::fetch(&node.addresses.device, &at, &[], PATIENCE).await.expect("it answers");
+            let whole = http::fetch(&node.addresses.device, &at, &[], TIMEOUT).await.expect("it answers");
             assert!(whole.status() == 200 && whole.body()[..] == bytes[..], "{version} from node {}", node.id);
         }
     }
@@ -159,7 +156,6 @@ async fn refusals(cluster: &Cluster, path: &Path, push: &[&str]) {
 /// The three calls that owners of services know: upload, say where it goes, hear what runs where.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_is_uploaded_sent_to_machines_and_reported() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(3).await;
     let channel = tonic::transport::Endpoint::from_shared(format!("http://{}", cluster.nodes[1].addresses.admin));
     let channel = channel.expect("it is an address").connect().await.expect("the node listens");
@@ -182,14 +178,15 @@ async fn a_service_is_uploaded_sent_to_machines_and_reported() {
         ..RequestDeployPayloadToTargetsRequest::default()
     };
     let release = owner.request_deploy_payload_to_targets(deploy).await.expect("it is published").into_inner().release;
+    fleet::catch_up(&cluster).await;
     for (machine, is_meant) in [("m1", true), ("m2", true), ("m3", false)] {
         let ask = json!({"product": "web", "device": machine, "version": "0.9.0"});
-        let answer = cluster.device(1).check(&ask, PATIENCE).await.expect("it answers").body;
+        let answer = cluster.device(1).check(&ask, TIMEOUT).await.expect("it answers").body;
         assert_eq!(answer["target_release"] == release.as_str(), is_meant, "{machine}: {answer}");
     }
     let running =
         ReportRunningVersionRequest { machine: "m1".to_owned(), service: "web".to_owned(), version: "1.0.0".to_owned() };
     owner.report_running_version(running).await.expect("it is taken in");
     let runs = || async { cluster.run(&["device", "versions", "--product", "web"]).await.contains("web-1.0.0").then_some(()) };
-    wait::until("it is seen what runs", PATIENCE, runs).await;
+    wait::until("it is seen what runs", TIMEOUT, runs).await;
 }

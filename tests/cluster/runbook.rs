@@ -6,9 +6,8 @@
 
 use std::path::Path;
 
-use tidegate_harness::{binary, ports};
+use tidegate_harness::{permit, ports};
 
-use crate::ONE_AT_A_TIME;
 use crate::console::{self, Step};
 use tidegate_harness::fleet;
 
@@ -19,16 +18,9 @@ const VOTERS: u16 = 3;
 /// Machines for edges, whose listeners are at 7411 and 7511 and up.
 const EDGES: u16 = 2;
 
-pub const START: &str =
-    "#!/bin/sh\nnohup tidegate serve --config node-$1.toml >> node-$1.log 2>&1 < /dev/null &\necho $! > node-$1.pid\n";
-pub const STOP: &str = "#!/bin/sh\npid=$(cat node-$1.pid) && rm node-$1.pid && kill $pid\n\
-                    while grep -qs '^State:.[^Z]' /proc/$pid/status; do sleep 0.05; done\n";
 pub const LOSE_CLUSTER: &str = "for n in 1 2 3; do stop-node $n; rm -r data-$n; done";
-const START_EDGE: &str = "#!/bin/sh\nname=$1 && shift\n\
-                          nohup tidegate edge --name $name --data-dir data-$name \"$@\" >> node-$name.log 2>&1 < /dev/null &\n\
-                          echo $! > node-$name.pid\n";
 
-/// A folder with configurations and scripts. Whatever was started in it ends with it.
+/// A folder with configurations. Whatever was started in it ends with it.
 struct Site {
     folder: tempfile::TempDir,
     /// What a page says and what is meant: addresses.
@@ -62,14 +54,6 @@ impl Site {
                 7_600 + node
             );
             site.write(&format!("node-{node}.toml"), &site.meant(&text));
-        }
-        std::fs::create_dir(site.folder.path().join("bin")).expect("the test's folder can be written");
-        let scripts =
-            [("bin/start-node", START), ("bin/stop-node", STOP), ("bin/start-edge", START_EDGE), ("bin/stop-edge", STOP)];
-        for (name, script) in scripts {
-            site.write(name, script);
-            let mode = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-            std::fs::set_permissions(site.folder.path().join(name), mode).expect("the file is ours");
         }
         site.write("fleet.yaml", fleet::MANIFEST);
         site
@@ -155,12 +139,11 @@ fn fault(page: &str) -> Option<(&'static str, &'static [&'static str])> {
 }
 
 async fn follow(name: &str) {
-    let _one = ONE_AT_A_TIME.lock().await;
+    let _permit = permit::shared().await;
     let text = std::fs::read_to_string(Path::new(RUNBOOK).join(name)).expect("the page is part of the repository");
     let steps = console::steps(&text);
     assert!(steps.len() > 1, "{name} has commands");
     let site = Site::new();
-    assert!(binary::path().exists());
     site.prepare(&["start-node 1", "start-node 2", "start-node 3"]).await;
     site.prepare(&["tidegate apply -f fleet.yaml", "tidegate rollout publish r1"]).await;
     let mut fault = fault(name);

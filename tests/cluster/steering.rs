@@ -4,17 +4,15 @@ use std::time::Duration;
 
 use tidegate_client::{Client, Error};
 use tidegate_harness::cluster::Cluster;
+use tidegate_harness::fleet;
 use tidegate_harness::{report, wait};
 use tidegate_model::{CatalogChange, Object, ObjectRef, ReleaseId, Transition, Verb};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::storage::v1::HistoryRow;
 
-use crate::ONE_AT_A_TIME;
-use tidegate_harness::fleet;
-
 /// How long a stage bakes in these tests.
 const BAKE: Duration = Duration::from_secs(3);
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A product with three registered devices and a release in three stages; the first two are left through their gates.
 fn manifest(gate: &str) -> String {
@@ -51,7 +49,7 @@ async fn stands(cluster: &Cluster) -> (u64, u64, serde_json::Value) {
 }
 
 async fn reaches(cluster: &Cluster, stage: u64) -> serde_json::Value {
-    wait::until(&format!("stage {stage}"), PATIENCE, || async {
+    wait::until(&format!("stage {stage}"), TIMEOUT, || async {
         let (at, _, status) = stands(cluster).await;
         (at >= stage).then_some(status)
     })
@@ -69,7 +67,6 @@ async fn advance(client: &Client, expected_version: u64) -> Result<(), Error> {
 /// Stages pass when their bake is over, also if the leader that began it dies meanwhile.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rollout_goes_on_by_itself_and_survives_its_leader() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start(3).await;
     cluster.apply(&manifest(&format!("{{bake: {}s}}", BAKE.as_secs()))).await;
     cluster.run(&["rollout", "publish", "r1"]).await;
@@ -86,7 +83,7 @@ async fn a_rollout_goes_on_by_itself_and_survives_its_leader() {
     cluster.start_node(leader);
     cluster.wait_ready().await;
     // Nodes that still hold a connection to the one that died need a moment to ask it again.
-    wait::until("all nodes agree", PATIENCE, || async {
+    wait::until("all nodes agree", TIMEOUT, || async {
         (cluster.try_run(&["cluster", "verify"]).await.0 == Some(0)).then_some(())
     })
     .await;
@@ -96,7 +93,6 @@ async fn a_rollout_goes_on_by_itself_and_survives_its_leader() {
 /// the stage moves by one.
 #[tokio::test(flavor = "multi_thread")]
 async fn g_71_an_operator_and_the_controller_advance_by_one_together() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(3).await;
     cluster.apply(&manifest(&format!("{{bake: {}s}}", BAKE.as_secs()))).await;
     let client = fleet::client(&cluster, &[0, 1, 2], Duration::from_secs(10));
@@ -141,7 +137,6 @@ fn stage_of(row: HistoryRow) -> (u64, u32) {
 /// Install events reach the leader through any node, count once, and open the gate that waits for them.
 #[tokio::test(flavor = "multi_thread")]
 async fn events_open_the_gate_that_waits_for_them() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(3).await;
     cluster.apply(&manifest("{bake: 1s, min_sample: 2, max_failures: 2}")).await;
     cluster.run(&["rollout", "publish", "r1"]).await;

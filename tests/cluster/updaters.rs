@@ -10,12 +10,10 @@ use serde_json::json;
 use tidegate_harness::cluster::Cluster;
 use tidegate_harness::edge::Edge;
 use tidegate_harness::http::{Answer, Device};
-use tidegate_harness::{report, wait};
+use tidegate_harness::{fleet, report, wait};
 use tokio::sync::Mutex;
 
-use crate::ONE_AT_A_TIME;
-
-const PATIENCE: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_secs(15);
 const DEVICE: &str = "/pump/controller/v1/d1";
 
 const MANIFEST: &str = "
@@ -40,7 +38,7 @@ artifacts:
 
 /// The path behind a link of the device's poll.
 async fn link(device: &mut Device, name: &str) -> Option<String> {
-    let poll = device.get(DEVICE, PATIENCE).await.ok()?;
+    let poll = device.get(DEVICE, TIMEOUT).await.ok()?;
     assert_eq!(poll.status, 200, "{}", poll.body);
     let href = poll.body["_links"][name]["href"].as_str()?;
     let path = href.split_once(DEVICE).expect("a link lies below the device").1;
@@ -50,57 +48,57 @@ async fn link(device: &mut Device, name: &str) -> Option<String> {
 /// The same once a node has it: one that cannot say what it is about now answers that there is nothing, and is asked again.
 async fn in_the_end(device: &Mutex<Device>, name: &str) -> String {
     let again = || async { link(&mut *device.lock().await, name).await };
-    wait::until(&format!("{name} is in the answer"), PATIENCE, again).await
+    wait::until(&format!("{name} is in the answer"), TIMEOUT, again).await
 }
 
 async fn tell(device: &mut Device, path: &str, execution: &str, finished: &str) -> u16 {
     let body = json!({"status": {"execution": execution, "result": {"finished": finished}}});
-    device.post(&format!("{path}/feedback"), &[], &body, PATIENCE).await.map_or(0, |answer| answer.status.as_u16())
+    device.post(&format!("{path}/feedback"), &[], &body, TIMEOUT).await.map_or(0, |answer| answer.status.as_u16())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_device_of_hawkbit_goes_on_at_any_node_and_edge() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start(3).await;
     cluster.apply(MANIFEST).await;
+    fleet::catch_up(&cluster).await;
     let edge = Edge::start(cluster.folder.path(), "edge-1", &cluster.endpoints(), &[]);
     let nodes = [0, 1, 2].map(|node| Mutex::new(cluster.device(node)));
     let offered = in_the_end(&nodes[0], "deploymentBase").await;
     let known = || async {
-        let answer = nodes[1].lock().await.get(&offered, PATIENCE).await.ok()?;
+        let answer = nodes[1].lock().await.get(&offered, TIMEOUT).await.ok()?;
         (answer.body["id"] == "1").then_some(())
     };
-    wait::until("another node knows it", PATIENCE, known).await;
+    wait::until("another node knows it", TIMEOUT, known).await;
     let heard = || async { (tell(&mut *nodes[2].lock().await, &offered, "proceeding", "none").await == 200).then_some(()) };
-    wait::until("a third one is told", PATIENCE, heard).await;
+    wait::until("a third one is told", TIMEOUT, heard).await;
 
     cluster.nodes[0].kill();
     let at_edge = Mutex::new(Device::new(&edge.device));
     assert_eq!(in_the_end(&at_edge, "deploymentBase").await, offered, "the edge has found another node");
     let done = || async { (tell(&mut *at_edge.lock().await, &offered, "closed", "success").await == 200).then_some(()) };
-    wait::until("the device is heard", PATIENCE, done).await;
+    wait::until("the device is heard", TIMEOUT, done).await;
     in_the_end(&nodes[2], "installedBase").await;
     assert_eq!(link(&mut *nodes[1].lock().await, "deploymentBase").await, None, "it is done, whoever is asked");
 
     cluster.nodes[1].kill();
     let mut left = nodes[2].lock().await;
-    let quiet = left.get("/pump/controller/v1/d2", PATIENCE).await.expect("a node without a majority answers").body;
+    let quiet = left.get("/pump/controller/v1/d2", TIMEOUT).await.expect("a node without a majority answers").body;
     assert!(quiet["config"].is_object() && quiet["_links"]["deploymentBase"].is_null(), "and offers nothing: {quiet}");
     assert_eq!(tell(&mut left, &offered, "closed", "success").await, 429);
 }
 
 async fn ask(device: &mut Device, what: &str, id: &str) -> Answer {
     let body = json!({"client_params": {"group": "web", "id": id}});
-    device.post(what, &[("fleet-lock-protocol", "true")], &body, PATIENCE).await.expect("a node answers")
+    device.post(what, &[("fleet-lock-protocol", "true")], &body, TIMEOUT).await.expect("a node answers")
 }
 
 /// Everybody asks everywhere at once, again and again: at no time has more than one machine a slot.
 #[tokio::test(flavor = "multi_thread")]
 async fn machines_that_ask_at_once_reboot_one_after_the_other() {
     const MACHINES: usize = 12;
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(3).await;
     cluster.apply(MANIFEST).await;
+    fleet::catch_up(&cluster).await;
     let (rebooting, asked) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let machine = async |number: usize| {
         let (device, id) = (Mutex::new(cluster.device(number % 3)), format!("m{number}"));

@@ -3,14 +3,12 @@
 use std::time::{Duration, Instant};
 
 use tidegate_harness::cluster::Cluster;
+use tidegate_harness::fleet;
+use tidegate_harness::load::{Load, Routing, assert_all_offered, assert_no_write_lost};
 use tidegate_harness::process::Build;
 use tidegate_harness::report;
 
-use crate::ONE_AT_A_TIME;
-use tidegate_harness::fleet;
-use tidegate_harness::load::{Asking, Load, judge_offers, judge_writes};
-
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const RAISE: &[&str] = &["cluster", "settings", "cluster_version=2"];
 
 /// Runs a command that has to be refused with `code`; returns what was said.
@@ -27,7 +25,7 @@ async fn raised_too_early(cluster: &Cluster) -> String {
     let began = Instant::now();
     loop {
         let error = refused(cluster, RAISE, "MEMBER_TOO_OLD").await;
-        if !error.contains("is not known") || began.elapsed() > PATIENCE {
+        if !error.contains("is not known") || began.elapsed() > TIMEOUT {
             return error;
         }
     }
@@ -44,11 +42,10 @@ async fn exchange(cluster: &mut Cluster, node: usize, build: Build) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rolling_upgrade_costs_no_check_and_a_newer_command_waits_for_everybody() {
     const DELETE: &[&str] = &["delete", "cohort", "app/unused"];
-    let _one = ONE_AT_A_TIME.lock().await;
     let mut cluster = Cluster::start_build(3, "", Build::Earlier).await;
     fleet::load(&cluster).await;
     cluster.apply("{kind: cohort, id: unused, product: app}").await;
-    let load = Load::start(&cluster, Asking::WithOneRetry);
+    let load = Load::start(&cluster, Routing::WithOneRetry);
     load.written(Instant::now(), 5).await;
     for node in 0..3 {
         refused(&cluster, DELETE, "CLUSTER_TOO_OLD").await;
@@ -70,7 +67,7 @@ async fn a_rolling_upgrade_costs_no_check_and_a_newer_command_waits_for_everybod
     cluster.run(DELETE).await;
     load.written(Instant::now(), 5).await;
     let outcome = load.stop().await;
-    judge_offers(&outcome.seen);
+    assert_all_offered(&outcome.seen);
     assert!(outcome.refused.is_empty(), "{:?}", outcome.refused);
     let retried = outcome.seen.iter().filter(|one| one.tries > 1).count();
     report::line(format!(
@@ -78,13 +75,13 @@ async fn a_rolling_upgrade_costs_no_check_and_a_newer_command_waits_for_everybod
         outcome.seen.len(),
         outcome.acknowledged.len()
     ));
-    judge_writes(&cluster, &[0, 1, 2, 3], &outcome.acknowledged).await;
+    assert_no_write_lost(&cluster, &[0, 1, 2, 3], &outcome.acknowledged).await;
 
     // The earlier build must not come back: it stops and says why.
     assert_eq!(cluster.nodes[learner].stop(), Some(0));
     cluster.nodes[learner].set_build(Build::Earlier);
     cluster.start_node(learner);
-    assert_eq!(cluster.nodes[learner].ended(PATIENCE).await, Some(1));
+    assert_eq!(cluster.nodes[learner].ended(TIMEOUT).await, Some(1));
     let logged = cluster.nodes[learner].logged();
     let reason = "the cluster is at cluster version 2, this build supports up to 1";
     assert!(logged.contains(reason), "{logged}");

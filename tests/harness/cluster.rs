@@ -7,11 +7,12 @@ use tempfile::TempDir;
 
 use crate::http::Device;
 use crate::link::Links;
+use crate::permit::{self, Permit};
 use crate::ports::free_address;
 use crate::process::{Addresses, Build, Process};
 use crate::{binary, wait};
 
-/// Nodes 1 to n and the links between them; everything ends with it.
+/// Nodes 1 to n and the links between them. Dropping it kills the nodes.
 pub struct Cluster {
     /// The nodes, in the order of their ids.
     pub nodes: Vec<Process>,
@@ -19,16 +20,17 @@ pub struct Cluster {
     pub links: Links,
     /// Scratch space of the test.
     pub folder: TempDir,
+    _permit: Permit,
 }
 
 /// Addresses of a node without any proxy.
-fn draw_direct() -> Addresses {
+fn direct_addresses() -> Addresses {
     let peer = free_address().to_string();
     Addresses { device: free_address().to_string(), admin: free_address().to_string(), peer: peer.clone(), peer_proxy: peer }
 }
 
 /// Addresses of a node, with a proxy before its peer listener.
-async fn draw_addresses(links: &Links, id: u64) -> Addresses {
+async fn proxied_addresses(links: &Links, id: u64) -> Addresses {
     let peer = free_address();
     let proxy = links.open(id, peer).await;
     Addresses {
@@ -50,15 +52,16 @@ impl Cluster {
         Self::start_build(count, extra, Build::Product).await
     }
 
-    /// The same, with nothing between the nodes: no link of it can be cut.
+    /// Starts a cluster without proxies, so its links cannot be cut.
     pub async fn start_direct(count: u64, extra: &str) -> Self {
         let mut cluster =
-            Self::with_addresses((1..=count).map(|_| draw_direct()).collect(), Links::default(), extra, Build::Product);
+            Self::with_addresses((1..=count).map(|_| direct_addresses()).collect(), Links::default(), extra, Build::Product)
+                .await;
         cluster.launch().await;
         cluster
     }
 
-    /// The same, of another program.
+    /// Starts a cluster of another build.
     pub async fn start_build(count: u64, extra: &str, build: Build) -> Self {
         let mut cluster = Self::prepare(count, extra, build).await;
         cluster.launch().await;
@@ -70,19 +73,19 @@ impl Cluster {
         let links = Links::default();
         let mut addresses = Vec::new();
         for id in 1..=count {
-            addresses.push(draw_addresses(&links, id).await);
+            addresses.push(proxied_addresses(&links, id).await);
         }
-        Self::with_addresses(addresses, links, extra, build)
+        Self::with_addresses(addresses, links, extra, build).await
     }
 
-    fn with_addresses(addresses: Vec<Addresses>, links: Links, extra: &str, build: Build) -> Self {
+    async fn with_addresses(addresses: Vec<Addresses>, links: Links, extra: &str, build: Build) -> Self {
         let folder = TempDir::new().expect("there is a temporary folder");
         let bootstrap: Vec<String> = addresses.iter().map(|a| a.peer_proxy.clone()).collect();
         let nodes = (1..)
             .zip(addresses)
             .map(|(id, addresses)| Process::new(folder.path(), id, addresses, &bootstrap, extra, build))
             .collect();
-        Self { nodes, links, folder }
+        Self { nodes, links, folder, _permit: permit::shared().await }
     }
 
     /// Starts all nodes and waits until they are ready.
@@ -95,7 +98,7 @@ impl Cluster {
 
     /// Starts one more node with an empty folder, which is in no cluster yet; returns its index.
     pub async fn add(&mut self, id: u64, extra: &str, build: Build) -> usize {
-        let addresses = draw_addresses(&self.links, id).await;
+        let addresses = proxied_addresses(&self.links, id).await;
         self.nodes.push(Process::new(self.folder.path(), id, addresses, &[], extra, build));
         let index = self.nodes.len() - 1;
         self.start_node(index);

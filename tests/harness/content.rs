@@ -1,6 +1,6 @@
 //! Files to upload.
 
-/// Bytes without a pattern that a disk or a wire could make something of; each odd seed has its own.
+/// Incompressible bytes, different for each odd seed.
 #[must_use]
 pub fn noise(size: usize, seed: u64) -> Vec<u8> {
     let mut state = 0x9e37_79b9_7f4a_7c15_u64.wrapping_mul(seed | 1);

@@ -10,12 +10,12 @@ use crate::ports::free_address;
 use crate::process::launched;
 use crate::{binary, wait};
 
-/// Draws of an upstream: with three to choose from, one is missed so often once in ten million times.
+/// Most restarts until an edge picks a given one of three upstreams at random. They all miss once in ten million runs.
 const ATTACH_MAX: usize = 40;
 
-/// One edge; it ends with this value.
+/// An edge process, killed on drop.
 pub struct Edge {
-    /// What its answers call it.
+    /// The `node` field of its responses.
     pub name: String,
     /// Device listener.
     pub device: String,
@@ -106,12 +106,12 @@ impl Edge {
         self.child.as_ref().map(Child::id)
     }
 
-    /// Chooses the words before the program of the next start, which end by becoming it.
+    /// Sets a wrapper command for the next start, such as `env` or `nsenter`. It must exec the binary.
     pub fn set_launcher(&mut self, launcher: Vec<String>) {
         self.launcher = launcher;
     }
 
-    /// Has it run a program that is broken on purpose in this way, from the next start on.
+    /// Runs a build with this deliberate bug from the next start on.
     pub fn set_broken(&mut self, how: &'static str) {
         self.broken = Some(how);
     }
@@ -126,7 +126,7 @@ impl Edge {
         format!("http://{}", self.admin)
     }
 
-    /// Starts it anew until the upstream that it draws is this one (`host:port`), and waits until it follows it.
+    /// Restarts the edge until it picks this upstream (`host:port`) and follows it.
     pub async fn attach(&mut self, upstream: &str) {
         for _ in 0..ATTACH_MAX {
             self.kill();
@@ -155,10 +155,10 @@ impl Edge {
         self.folder.join("log.txt")
     }
 
-    /// Waits until a check hears this reason; returns the answer.
-    pub async fn hears(&self, request: &serde_json::Value, reason: &str, patience: Duration) -> serde_json::Value {
+    /// Waits until a check returns this reason, and returns the response.
+    pub async fn wait_for_reason(&self, request: &serde_json::Value, reason: &str, timeout: Duration) -> serde_json::Value {
         let device = tokio::sync::Mutex::new(Device::new(&self.device));
-        wait::until(&format!("{} answers {reason}", self.name), patience, || async {
+        wait::until(&format!("{} answers {reason}", self.name), timeout, || async {
             let answer = device.lock().await.check(request, Duration::from_secs(1)).await.ok()?;
             (answer.body["reason"] == reason).then_some(answer.body)
         })

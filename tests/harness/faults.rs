@@ -1,8 +1,7 @@
-//! Every fault of one member, or of all of them, while the cluster is under load and a rollout is paused: how it is made and
-//! healed, and what devices, an edge and writers saw of it.
+//! Injects a fault into a cluster under load, pauses a rollout meanwhile, and records what devices, an edge and writers observe.
 //!
-//! Nothing is judged here: a test asserts over the [`Figures`], a benchmark prints them. The observer's clock is one, that of
-//! its own process. Start with [`Scene::run`].
+//! Tests assert on the [`Figures`] and the benchmark prints them. All times are from the observer's clock. Start with
+//! [`Scene::run`].
 
 mod figures;
 mod strike;
@@ -23,23 +22,23 @@ use crate::process::Build;
 use crate::small_disk::SmallDisk;
 use crate::{fleet, wait};
 
-/// `freshness.max_staleness` of the nodes and `--max-staleness` of the edge: no offer that is asked for later than this after
-/// a pause was acknowledged.
+/// `freshness.max_staleness` of the nodes and `--max-staleness` of the edge. A check sent this long after a pause was
+/// acknowledged must get no offer.
 pub const BOUND: Duration = Duration::from_secs(5);
 
-/// How long it is listened beyond the bound.
+/// How long checks are observed after the bound.
 const BEYOND: Duration = Duration::from_millis(1_500);
-/// Longest wait for anything to become right by itself.
-const PATIENCE: Duration = Duration::from_secs(60);
-/// How long what has become right is looked at.
+/// Timeout for recovery.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// How long checks are observed after recovery.
 const AFTERWARDS: Duration = Duration::from_millis(700);
 
-/// Which member it happens to.
+/// The role of the affected node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// The one that leads at that moment.
+    /// The current leader.
     Leader,
-    /// One that does not.
+    /// A follower.
     Follower,
 }
 
@@ -52,22 +51,22 @@ pub enum Way {
     Out,
 }
 
-/// What happens.
+/// A fault to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// SIGKILL; started again at the end.
     Kill(Role),
-    /// The network between it and the others is lost: it is the minority.
+    /// The node is partitioned from the majority.
     Cut(Role),
-    /// Half of that.
+    /// A partition in one direction.
     CutOneWay(Role, Way),
     /// SIGSTOP, and SIGCONT at the end.
     Stop(Role),
-    /// Its wall clock is set by so many hours, and back at the end.
+    /// The wall clock jumps by this many hours, and back at the end.
     Clock(Role, i64),
-    /// No room is left on its disk, and its log is used up.
+    /// The disk and the preallocated log segments are full.
     FullDisk(Role),
-    /// Its disk does not answer any more. It has to end by itself; started again at the end, with a disk that answers.
+    /// Disk I/O hangs. The node must exit by itself, and is restarted with a working disk.
     StalledDisk(Role),
     /// All nodes are killed at once, just after the pause was acknowledged, and started again at the end.
     KillAll,
@@ -97,7 +96,7 @@ impl Fault {
         Self::KillAll,
     ];
 
-    /// Whom it happens to.
+    /// The role of the affected node; `None` if all are affected.
     fn role(self) -> Option<Role> {
         match self {
             Self::Kill(role)
@@ -134,11 +133,11 @@ impl fmt::Display for Fault {
     }
 }
 
-/// Why a fault cannot be made here.
+/// Why this machine cannot inject a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Skipped(pub &'static str);
 
-/// A cluster of three with an edge of all of them, on which faults are made.
+/// Three nodes and an edge to inject faults into.
 pub struct Scene {
     /// The nodes.
     pub cluster: Cluster,
@@ -171,11 +170,11 @@ impl Scene {
         Ok(Self { cluster, edge, disk: disk.flatten() })
     }
 
-    /// Makes the fault under load, has the rollout paused while it lasts (at least `lasting`, and longer than the bound after
-    /// the pause was acknowledged), heals it, waits until everything is right again and resumes the rollout.
+    /// Injects the fault under load and pauses the rollout. Heals it after `lasting`, but not before the bound has passed since
+    /// the pause. Then waits for recovery and resumes the rollout.
     ///
     /// # Errors
-    /// When the run shows nothing: not everybody offers before it, or nobody acknowledges the pause.
+    /// A node does not offer the release beforehand, or the pause is not acknowledged.
     pub async fn run(&mut self, fault: Fault, lasting: Duration) -> anyhow::Result<Figures> {
         let affected = self.affected(fault).await;
         let healthy: Vec<usize> = (0..3).filter(|node| !affected.contains(node)).collect();
@@ -200,7 +199,7 @@ impl Scene {
 
         let healed = self.heal(fault, &affected).await;
         let is_paused = self.everywhere("PAUSED").await;
-        // What goes wrong again after it was right is seen by the load.
+        // Lets the load catch a relapse.
         tokio::time::sleep_until((Instant::now() + AFTERWARDS).into()).await;
         let ended = Instant::now();
         self.transition(&[0, 1, 2], Verb::Resume { acknowledge: true }).await?;
@@ -210,7 +209,7 @@ impl Scene {
         let mut figures = Figures::of(fault, affected, &outcome, times);
         figures.is_recovered = is_recovered;
         figures.agree =
-            wait::within(PATIENCE, || async { (self.cluster.try_run(&["cluster", "verify"]).await.0 == Some(0)).then_some(()) })
+            wait::within(TIMEOUT, || async { (self.cluster.try_run(&["cluster", "verify"]).await.0 == Some(0)).then_some(()) })
                 .await
                 .is_some();
         for node in 0..3 {
@@ -221,19 +220,19 @@ impl Scene {
 
     /// Pauses or resumes the rollout through these nodes; returns when it was acknowledged.
     async fn transition(&self, nodes: &[usize], verb: Verb) -> anyhow::Result<Instant> {
-        let client = fleet::client(&self.cluster, nodes, PATIENCE);
+        let client = fleet::client(&self.cluster, nodes, TIMEOUT);
         let release = ReleaseId::new(fleet::NEW).expect("a plain id");
         let transition = Transition { release, expected_version: None, reason: Some("a fault is tried".to_owned()), verb };
         client.transition(&transition, &client.request_id()).await.context("the rollout can be paused and resumed")?;
         Ok(Instant::now())
     }
 
-    /// Whether all nodes and the edge say this, in the end.
+    /// Whether all nodes and the edge eventually return this reason.
     async fn everywhere(&self, wanted: &str) -> bool {
         let nodes = self.cluster.nodes.iter().map(|node| &node.addresses.device);
         for address in nodes.chain([&self.edge.device]) {
             let device = Mutex::new(Device::new(address));
-            let said = wait::within(PATIENCE, || async {
+            let said = wait::within(TIMEOUT, || async {
                 let answer = device.lock().await.check(&fleet::request("dev-1"), Duration::from_secs(1)).await.ok()?;
                 (answer.body["reason"] == wanted).then_some(())
             })

@@ -15,7 +15,7 @@ pub const OLD: &str = "r0";
 pub const NEW: &str = "r1";
 
 /// Longest wait for a read of one node.
-const READ_PATIENCE: Duration = Duration::from_secs(30);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The product, its cohort and both releases.
 pub const MANIFEST: &str = "
@@ -40,15 +40,19 @@ version_scheme: semver
 pub async fn load(cluster: &Cluster) {
     cluster.apply(MANIFEST).await;
     cluster.run(&["rollout", "publish", NEW]).await;
+    catch_up(cluster).await;
+}
+
+/// Waits until every node has applied all acknowledged writes.
+pub async fn catch_up(cluster: &Cluster) {
     for node in 0..cluster.nodes.len() {
-        // Who answers such a read has everything that was acknowledged before; a check may be answered from a moment earlier.
-        let read = client(cluster, &[node], READ_PATIENCE).list(ObjectKind::Product, None, Consistency::Linearizable).await;
+        // A linearizable read makes the node apply all earlier writes; a check does not.
+        let read = client(cluster, &[node], READ_TIMEOUT).list(ObjectKind::Product, None, Consistency::Linearizable).await;
         read.expect("every node reads what was written");
     }
 }
 
-/// Waits until all nodes have the same digest. A node that still holds a connection to one that was away needs a moment to
-/// ask it again.
+/// Waits until all nodes have the same digest. Peers take a moment to reconnect to a restarted node.
 pub async fn agree(cluster: &Cluster) {
     wait::until("all nodes agree", Duration::from_secs(60), || async {
         (cluster.try_run(&["cluster", "verify"]).await.0 == Some(0)).then_some(())
@@ -56,7 +60,7 @@ pub async fn agree(cluster: &Cluster) {
     .await;
 }
 
-/// What a device of the fleet asks.
+/// The check request of a device on the old release.
 pub fn request(device: &str) -> serde_json::Value {
     crate::cluster::check_request("app", device, OLD)
 }

@@ -1,8 +1,8 @@
-//! What a process has on its disk.
+//! Disk usage.
 
 use std::path::Path;
 
-/// Bytes of everything below a folder; what is removed meanwhile counts nothing.
+/// Total size of the files below a directory. Files deleted meanwhile count as empty.
 pub fn bytes_of(folder: &Path) -> u64 {
     let Ok(entries) = std::fs::read_dir(folder) else { return 0 };
     let size = |entry: std::fs::DirEntry| match entry.metadata() {

@@ -32,13 +32,13 @@ impl Device {
     }
 
     /// `POST /v1/check`.
-    pub async fn check(&mut self, request: &serde_json::Value, patience: Duration) -> anyhow::Result<Answer> {
-        self.post("/v1/check", &[], request, patience).await
+    pub async fn check(&mut self, request: &serde_json::Value, timeout: Duration) -> anyhow::Result<Answer> {
+        self.post("/v1/check", &[], request, timeout).await
     }
 
     /// `POST /v1/events`.
-    pub async fn report(&mut self, events: &serde_json::Value, patience: Duration) -> anyhow::Result<Answer> {
-        self.post("/v1/events", &[], &serde_json::json!({ "events": events }), patience).await
+    pub async fn report(&mut self, events: &serde_json::Value, timeout: Duration) -> anyhow::Result<Answer> {
+        self.post("/v1/events", &[], &serde_json::json!({ "events": events }), timeout).await
     }
 
     /// `POST path` with further headers.
@@ -47,9 +47,9 @@ impl Device {
         path: &str,
         headers: &[(&str, &str)],
         body: &serde_json::Value,
-        patience: Duration,
+        timeout: Duration,
     ) -> anyhow::Result<Answer> {
-        self.send(Method::POST, path, headers, body.to_string(), patience).await
+        self.send(Method::POST, path, headers, body.to_string(), timeout).await
     }
 
     /// Any request.
@@ -59,20 +59,20 @@ impl Device {
         path: &str,
         headers: &[(&str, &str)],
         body: String,
-        patience: Duration,
+        timeout: Duration,
     ) -> anyhow::Result<Answer> {
         let request = Request::builder().method(method).uri(path);
         let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
-        self.call(path, request.body(Full::new(body.into()))?, patience).await
+        self.call(path, request.body(Full::new(body.into()))?, timeout).await
     }
 
     /// `GET path`.
-    pub async fn get(&mut self, path: &str, patience: Duration) -> anyhow::Result<Answer> {
-        self.call(path, Request::get(path).body(Full::default())?, patience).await
+    pub async fn get(&mut self, path: &str, timeout: Duration) -> anyhow::Result<Answer> {
+        self.call(path, Request::get(path).body(Full::default())?, timeout).await
     }
 
-    async fn call(&mut self, path: &str, request: Request<Full<Bytes>>, patience: Duration) -> anyhow::Result<Answer> {
-        match tokio::time::timeout(patience, self.call_once(request)).await {
+    async fn call(&mut self, path: &str, request: Request<Full<Bytes>>, timeout: Duration) -> anyhow::Result<Answer> {
+        match tokio::time::timeout(timeout, self.call_once(request)).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(error)) => {
                 self.sender = None;
@@ -80,7 +80,7 @@ impl Device {
             }
             Err(_) => {
                 self.sender = None;
-                bail!("{} did not answer {path} within {patience:?}", self.address)
+                bail!("{} did not answer {path} within {timeout:?}", self.address)
             }
         }
     }
@@ -111,7 +111,7 @@ impl Device {
 }
 
 /// `GET path` on a connection of its own, with further headers; the body as it came.
-pub async fn fetch(address: &str, path: &str, headers: &[(&str, &str)], patience: Duration) -> anyhow::Result<Response<Bytes>> {
+pub async fn fetch(address: &str, path: &str, headers: &[(&str, &str)], timeout: Duration) -> anyhow::Result<Response<Bytes>> {
     let fetched = async {
         let stream = TcpStream::connect(address).await.context("cannot connect")?;
         let (mut sender, connection) = handshake(TokioIo::new(stream)).await?;
@@ -121,5 +121,5 @@ pub async fn fetch(address: &str, path: &str, headers: &[(&str, &str)], patience
         let (head, body) = sender.send_request(request.body(Full::<Bytes>::default())?).await?.into_parts();
         Ok(Response::from_parts(head, body.collect().await?.to_bytes()))
     };
-    tokio::time::timeout(patience, fetched).await.with_context(|| format!("{address} did not send {path} within {patience:?}"))?
+    tokio::time::timeout(timeout, fetched).await.with_context(|| format!("{address} did not send {path} within {timeout:?}"))?
 }

@@ -15,6 +15,7 @@ pub mod http;
 pub mod link;
 pub mod load;
 pub mod object_store;
+pub mod permit;
 pub mod ports;
 pub mod process;
 pub mod report;

@@ -17,14 +17,14 @@ use tokio::sync::watch;
 /// A direction between two nodes, by id.
 pub type Direction = (u64, u64);
 
-/// What one direction is like; good unless something else is said.
+/// The condition of one direction. The default is a perfect link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Quality {
     /// Nothing arrives.
     pub is_cut: bool,
-    /// What is sent arrives so much later.
+    /// Added latency.
     pub delay: Duration,
-    /// So many pieces in a million are lost at first and sent again.
+    /// Chunks per million that are lost and retransmitted.
     pub loss_ppm: u32,
 }
 
@@ -32,10 +32,10 @@ impl Quality {
     const CUT: Self = Self { is_cut: true, delay: Duration::ZERO, loss_ppm: 0 };
 }
 
-/// What the loss of a piece costs the stream that it belongs to: the shortest time after which TCP sends it again.
-const SENT_AGAIN_AFTER: Duration = Duration::from_millis(200);
+/// The delay of a lost chunk: TCP's minimum retransmission timeout.
+const RETRANSMIT_DELAY: Duration = Duration::from_millis(200);
 
-/// Directions that are not simply good.
+/// The impaired directions.
 type Qualities = BTreeMap<Direction, Quality>;
 
 fn is_cut(qualities: &Qualities, direction: Direction) -> bool {
@@ -160,25 +160,26 @@ impl Links {
 
     /// The node whose process owns the socket of the connection between these two addresses.
     fn owner_of(&self, local: SocketAddr, remote: SocketAddr) -> Option<u64> {
-        let table = std::fs::read_to_string("/proc/net/tcp").ok()?;
-        let wanted = format!("socket:[{}]", inode_in(&table, local, remote)?);
+        // The table is no snapshot: a read can miss a row while other sockets close.
+        let mut tables = (0..3).filter_map(|_| std::fs::read_to_string("/proc/net/tcp").ok());
+        let wanted = tables.find_map(|table| Some(format!("socket:[{}]", inode_in(&table, local, remote)?)))?;
         let pids = self.pids.lock().expect("no panic under this lock").clone();
         pids.into_iter().find(|(_, pid)| owns(*pid, &wanted)).map(|(node, _)| node)
     }
 }
 
-/// How long a piece is held up by loss. Every so many pieces one is lost: `loss` is what has come together since the last one.
+/// The delay that loss adds to a chunk. Losses are evenly spaced; `loss` accumulates `ppm` between them.
 fn lost(loss: &mut u32, ppm: u32) -> Duration {
     *loss += ppm;
     if *loss < 1_000_000 {
         return Duration::ZERO;
     }
     *loss -= 1_000_000;
-    SENT_AGAIN_AFTER
+    RETRANSMIT_DELAY
 }
 
-/// The inode of the IPv4 socket between these addresses, in the kernel's table. The local address alone names no socket: the
-/// system gives a port again while a connection from it to somewhere else is still being forgotten.
+/// The inode of the IPv4 socket between these addresses. The local address alone is ambiguous: the kernel reuses a port while an
+/// earlier connection from it is in TIME_WAIT.
 fn inode_in(table: &str, local: SocketAddr, remote: SocketAddr) -> Option<&str> {
     let wanted = [in_table(local)?, in_table(remote)?];
     table.lines().skip(1).find_map(|line| {

@@ -1,5 +1,4 @@
-//! Load on a cluster while something happens to it: devices that ask at a steady rate, and a writer; with everything that
-//! they saw, for judging afterwards.
+//! Background load: checks and writes at a steady rate, with every result recorded for later assertions.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,15 +18,14 @@ use tokio::time::MissedTickBehavior;
 
 use crate::fleet;
 
-/// Pause between two checks of one asker.
-const CHECK_EVERY: Duration = Duration::from_millis(15);
-/// Pause between two writes.
-const WRITE_EVERY: Duration = Duration::from_millis(50);
-/// Longest wait for an answer to a write: two attempts of the client, of which one may hang at a node that goes away.
-const WRITE_PATIENCE: Duration = Duration::from_secs(10);
-/// Longest wait for an answer to a check.
-const CHECK_PATIENCE: Duration = Duration::from_secs(2);
-/// Checks at one place without an answer; with more, none is sent.
+/// Interval between the checks of one client.
+const CHECK_INTERVAL: Duration = Duration::from_millis(15);
+/// Interval between writes.
+const WRITE_INTERVAL: Duration = Duration::from_millis(50);
+/// Covers two attempts, because one may hang at a node that is stopping.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
+/// Most outstanding checks per listener. Beyond it, none is sent.
 const CHECKS_IN_FLIGHT_MAX: usize = 64;
 /// Nodes that one check is tried at.
 const TRIES_MAX: usize = 2;
@@ -41,17 +39,17 @@ pub struct Seen {
     /// Time until the answer, over all tries.
     pub took: Duration,
     /// Reason and target, or why there is no decision.
-    pub heard: Result<String, String>,
+    pub result: Result<String, String>,
     /// Nodes asked.
     pub tries: usize,
 }
 
-/// Whom an asker asks.
+/// How checks are routed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Asking {
-    /// Each node has an asker of its own, which hears of every failure.
+pub enum Routing {
+    /// One client per node, which sees every failure.
     EachNode,
-    /// As through a load balancer: the nodes in turn, and another one once if one does not answer or is not ready.
+    /// Like a load balancer: round robin, with one retry if a node is down or not ready.
     WithOneRetry,
 }
 
@@ -61,18 +59,18 @@ type Acknowledged = Arc<Mutex<Vec<(String, Instant)>>>;
 /// Running load.
 pub struct Load {
     stop: watch::Sender<bool>,
-    askers: JoinSet<Vec<Seen>>,
+    checkers: JoinSet<Vec<Seen>>,
     writers: JoinSet<Vec<String>>,
     acknowledged: Acknowledged,
 }
 
-/// What became of it.
+/// The results of a load.
 pub struct Outcome {
     /// Every check.
     pub seen: Vec<Seen>,
     /// Names of the registered devices whose write was acknowledged, and when.
     pub acknowledged: Vec<(String, Instant)>,
-    /// Writes that came to nothing, in the client's words.
+    /// Client errors of the failed writes.
     pub refused: Vec<String>,
 }
 
@@ -81,14 +79,14 @@ pub const EDGE: usize = 3;
 
 impl Load {
     /// Puts load on the first three nodes.
-    pub fn start(cluster: &Cluster, asking: Asking) -> Self {
+    pub fn start(cluster: &Cluster, routing: Routing) -> Self {
         let mut load = Self::idle();
         for node in 0..3 {
-            match asking {
-                Asking::EachNode => load.ask(node, &cluster.nodes[node].addresses.device),
-                Asking::WithOneRetry => {
+            match routing {
+                Routing::EachNode => load.spawn_checks(node, &cluster.nodes[node].addresses.device),
+                Routing::WithOneRetry => {
                     let devices = (0..3).map(|step| (node + step) % 3).map(|at| (at, cluster.device(at))).collect();
-                    load.askers.spawn(ask_in_turns(devices, load.stop.subscribe()));
+                    load.checkers.spawn(check_round_robin(devices, load.stop.subscribe()));
                 }
             }
         }
@@ -96,14 +94,14 @@ impl Load {
         load
     }
 
-    /// Puts load on each of the first three nodes and on an edge: checks at all four; writes through the `healthy` nodes, and
-    /// others through those to which something will happen as long as they answer.
+    /// Sends checks to the first three nodes and the edge. One writer uses the `healthy` nodes, and another prefers the
+    /// `affected` ones.
     pub fn around(cluster: &Cluster, edge: &Edge, healthy: &[usize], affected: &[usize]) -> Self {
         let mut load = Self::idle();
         for node in 0..3 {
-            load.ask(node, &cluster.nodes[node].addresses.device);
+            load.spawn_checks(node, &cluster.nodes[node].addresses.device);
         }
-        load.ask(EDGE, &edge.device);
+        load.spawn_checks(EDGE, &edge.device);
         load.write(cluster, if healthy.is_empty() { affected } else { healthy }, "w");
         load.write(cluster, &[affected, healthy].concat(), "a");
         load
@@ -111,18 +109,18 @@ impl Load {
 
     fn idle() -> Self {
         let (stop, _) = watch::channel(false);
-        Self { stop, askers: JoinSet::new(), writers: JoinSet::new(), acknowledged: Acknowledged::default() }
+        Self { stop, checkers: JoinSet::new(), writers: JoinSet::new(), acknowledged: Acknowledged::default() }
     }
 
-    fn ask(&mut self, place: usize, address: &str) {
-        self.askers.spawn(ask_steadily(place, address.to_owned(), self.stop.subscribe()));
+    fn spawn_checks(&mut self, place: usize, address: &str) {
+        self.checkers.spawn(check_open_loop(place, address.to_owned(), self.stop.subscribe()));
     }
 
     /// Writes through these nodes, in this order of preference, under names of its own.
     fn write(&mut self, cluster: &Cluster, nodes: &[usize], prefix: &str) {
         static RUNS: AtomicU32 = AtomicU32::new(0);
         let prefix = format!("{prefix}{}", RUNS.fetch_add(1, Ordering::Relaxed));
-        let client = fleet::client(cluster, nodes, WRITE_PATIENCE);
+        let client = fleet::client(cluster, nodes, WRITE_TIMEOUT);
         self.writers.spawn(write(client, prefix, Arc::clone(&self.acknowledged), self.stop.subscribe()));
     }
 
@@ -137,19 +135,18 @@ impl Load {
     /// Ends the load.
     pub async fn stop(self) -> Outcome {
         self.stop.send_replace(true);
-        let seen = self.askers.join_all().await.into_iter().flatten().collect();
+        let seen = self.checkers.join_all().await.into_iter().flatten().collect();
         let refused = self.writers.join_all().await.into_iter().flatten().collect();
         let acknowledged = self.acknowledged.lock().await.clone();
         Outcome { seen, acknowledged, refused }
     }
 }
 
-/// Asks one listener at a steady rate: no question waits for the answer to the one before it, so that one that hangs hides
-/// nothing.
-async fn ask_steadily(place: usize, address: String, stop: watch::Receiver<bool>) -> Vec<Seen> {
+/// Sends checks to one listener in an open loop, so that a hanging request hides no other failure.
+async fn check_open_loop(place: usize, address: String, stop: watch::Receiver<bool>) -> Vec<Seen> {
     let idle = Arc::new(std::sync::Mutex::new(Vec::<Device>::new()));
     let (mut seen, mut running) = (Vec::new(), JoinSet::new());
-    let mut ticks = tokio::time::interval(CHECK_EVERY);
+    let mut ticks = tokio::time::interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     for number in 0.. {
         ticks.tick().await;
@@ -167,20 +164,19 @@ async fn ask_steadily(place: usize, address: String, stop: watch::Receiver<bool>
             let kept = idle.lock().expect("no panic under this lock").pop();
             let mut device = kept.unwrap_or_else(|| Device::new(address));
             let sent = Instant::now();
-            let heard = check(&mut device, &fleet::request(&format!("dev-{number}"))).await;
+            let result = check(&mut device, &fleet::request(&format!("dev-{number}"))).await;
             idle.lock().expect("no panic under this lock").push(device);
-            Seen { node: place, sent, took: sent.elapsed(), heard, tries: 1 }
+            Seen { node: place, sent, took: sent.elapsed(), result, tries: 1 }
         });
     }
     seen.extend(running.join_all().await);
     seen
 }
 
-/// Asks at a steady rate, whatever the answers, until told to stop. The devices take turns in being asked first, and the next
-/// one has a second chance.
-async fn ask_in_turns(mut devices: Vec<(usize, Device)>, stop: watch::Receiver<bool>) -> Vec<Seen> {
+/// Sends checks round robin until stopped, and retries each once on the next node.
+async fn check_round_robin(mut devices: Vec<(usize, Device)>, stop: watch::Receiver<bool>) -> Vec<Seen> {
     let mut seen = Vec::new();
-    let mut ticks = tokio::time::interval(CHECK_EVERY);
+    let mut ticks = tokio::time::interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Burst);
     for number in 0.. {
         ticks.tick().await;
@@ -189,24 +185,24 @@ async fn ask_in_turns(mut devices: Vec<(usize, Device)>, stop: watch::Receiver<b
         }
         let request = fleet::request(&format!("dev-{number}"));
         let (sent, node) = (Instant::now(), devices[0].0);
-        let (mut heard, mut tries) = (Err("nobody was asked".to_owned()), 0);
-        while needs_another(&heard) && tries < TRIES_MAX {
+        let (mut result, mut tries) = (Err("no request was sent".to_owned()), 0);
+        while needs_retry(&result) && tries < TRIES_MAX {
             tries += 1;
-            heard = check(&mut devices[0].1, &request).await;
+            result = check(&mut devices[0].1, &request).await;
             devices.rotate_left(1);
         }
-        seen.push(Seen { node, sent, took: sent.elapsed(), heard, tries });
+        seen.push(Seen { node, sent, took: sent.elapsed(), result, tries });
     }
     seen
 }
 
-/// Whether a load balancer would ask elsewhere: no answer, or one of a node that has not proven itself fresh yet.
-fn needs_another(heard: &Result<String, String>) -> bool {
-    heard.as_ref().map_or(true, |heard| heard.starts_with("SNAPSHOT_STALE"))
+/// Whether a load balancer would retry: there is no response, or the node is stale.
+fn needs_retry(result: &Result<String, String>) -> bool {
+    result.as_ref().map_or(true, |result| result.starts_with("SNAPSHOT_STALE"))
 }
 
 async fn check(device: &mut Device, request: &serde_json::Value) -> Result<String, String> {
-    match device.check(request, CHECK_PATIENCE).await {
+    match device.check(request, CHECK_TIMEOUT).await {
         Ok(answer) if answer.status == 200 => {
             let target = answer.body["target_release"].as_str().unwrap_or("nothing");
             Ok(format!("{} {target}", answer.body["reason"].as_str().unwrap_or("no reason")))
@@ -226,7 +222,7 @@ pub fn device_document(name: &str) -> Vec<Document> {
 /// Writes at a steady rate and notes what was acknowledged; returns what was refused.
 async fn write(client: Client, prefix: String, acknowledged: Acknowledged, stop: watch::Receiver<bool>) -> Vec<String> {
     let mut running = JoinSet::new();
-    let mut ticks = tokio::time::interval(WRITE_EVERY);
+    let mut ticks = tokio::time::interval(WRITE_INTERVAL);
     for number in 0.. {
         ticks.tick().await;
         if *stop.borrow() {
@@ -245,21 +241,21 @@ async fn write(client: Client, prefix: String, acknowledged: Acknowledged, stop:
     running.join_all().await.into_iter().flatten().collect()
 }
 
-/// Every check heard of the release that is offered.
+/// Asserts that every check was offered the new release.
 ///
 /// # Panics
-/// When one did not, with what it heard instead.
-pub fn judge_offers(seen: &[Seen]) {
-    let others: Vec<_> = seen.iter().filter(|one| one.heard.as_deref() != Ok("OFFER_LATEST r1")).collect();
-    let told: Vec<_> = others.iter().map(|one| (one.node, one.tries, one.took, &one.heard)).collect();
-    assert!(told.is_empty(), "of {} checks these heard something else (first node, tries, time, answer): {told:?}", seen.len());
+/// If one was not.
+pub fn assert_all_offered(seen: &[Seen]) {
+    let others: Vec<_> = seen.iter().filter(|one| one.result.as_deref() != Ok("OFFER_LATEST r1")).collect();
+    let details: Vec<_> = others.iter().map(|one| (one.node, one.tries, one.took, &one.result)).collect();
+    assert!(details.is_empty(), "of {} checks these got no offer (first node, tries, time, answer): {details:?}", seen.len());
 }
 
 /// Every acknowledged write is on each of these nodes.
 ///
 /// # Panics
 /// When one is not.
-pub async fn judge_writes(cluster: &Cluster, nodes: &[usize], acknowledged: &[(String, Instant)]) {
+pub async fn assert_no_write_lost(cluster: &Cluster, nodes: &[usize], acknowledged: &[(String, Instant)]) {
     for &node in nodes {
         let lost = lost_writes(cluster, node, acknowledged).await;
         assert!(lost.is_empty(), "node index {node} lacks acknowledged writes: {lost:?}");

@@ -1,14 +1,15 @@
-//! Ports for listeners that a test starts by address. Of the standard library only: tests of lower floors include this file.
+//! Free ports for tests. Uses only the standard library, because the tests of other crates include this file.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// Ports that tests listen at: above those of well-known services, below the 32768 from which connections take theirs.
+/// Above the well-known ports, and below the ephemeral range, which starts at 32768.
 const FIRST_PORT: u32 = 12_000;
 const PORTS: u32 = 20_000;
 
-/// A port of loopback that was free a moment ago. It lies below those that the system gives to outgoing connections, so that
-/// none of them takes it before the listener does; processes begin at different places, and no process gives one twice.
+/// A loopback address that was free a moment ago. No outgoing connection can take it, and one process never returns it twice.
+/// Different processes start at different ports.
 ///
 /// # Panics
 /// When there is none.
@@ -20,7 +21,9 @@ pub fn free_address() -> SocketAddr {
         let next = begin.wrapping_add(GIVEN.fetch_add(1, Ordering::Relaxed)) % PORTS;
         let port = u16::try_from(FIRST_PORT + next).expect("the last one is below 2^16");
         let address = SocketAddr::from(([127, 0, 0, 1], port));
-        if TcpListener::bind(address).is_ok() {
+        if let Ok(listener) = TcpListener::bind(address) {
+            // Closing is not enough: a child that another thread is spawning holds a copy until it execs.
+            TcpStream::from(OwnedFd::from(listener)).shutdown(Shutdown::Both).ok();
             return address;
         }
     }

@@ -41,7 +41,7 @@ pub enum Build {
 }
 
 impl Build {
-    /// The program with the words before and after the configuration file, started by these words.
+    /// The command line that starts this build through `launcher`.
     fn command(self, launcher: &[String], config: &Path) -> Command {
         let more: &[&str] = match self {
             Self::Product | Self::Other(_) => {
@@ -66,7 +66,7 @@ impl Build {
     }
 }
 
-/// A program behind the words that start it, such as those that put it on a host of its own. It keeps their process id.
+/// A command that runs `program` through a wrapper, which must exec it so that the pid stays the same.
 pub(crate) fn launched(launcher: &[String], program: &Path) -> Command {
     let Some((first, rest)) = launcher.split_first() else { return Command::new(program) };
     let mut command = Command::new(first);
@@ -151,7 +151,7 @@ impl Process {
         child.wait().ok()?.code()
     }
 
-    /// Chooses the words before the program of the next start, which end by becoming it.
+    /// Sets a wrapper command for the next start, such as `env` or `nsenter`. It must exec the binary.
     pub fn set_launcher(&mut self, launcher: Vec<String>) {
         self.launcher = launcher;
     }
@@ -176,17 +176,17 @@ impl Process {
         self.command(&format!("clock {ahead_ms}"));
     }
 
-    /// Has the wall clock of a [`Build::Commanded`] node run so many parts in a million too fast, or too slow.
+    /// Sets the clock drift of a [`Build::Commanded`] node, in parts per million.
     pub fn set_clock_drift(&mut self, ppm: i64) {
         self.command(&format!("drift {ppm}"));
     }
 
-    /// Has every sync of a [`Build::Commanded`] node take so much longer.
+    /// Delays every fsync of a [`Build::Commanded`] node.
     pub fn slow_disk(&mut self, by: Duration) {
         self.command(&format!("disk slow {}", by.as_millis()));
     }
 
-    /// Has every sync of a [`Build::Commanded`] node fail.
+    /// Fails every fsync of a [`Build::Commanded`] node.
     pub fn fail_disk(&mut self) {
         self.command("disk fail");
     }
@@ -199,7 +199,7 @@ impl Process {
     fn command(&mut self, line: &str) {
         assert!(self.build.takes_commands(), "the product takes no commands");
         let stdin = self.child.as_mut().and_then(|child| child.stdin.as_mut()).expect("the node runs");
-        // Who has just ended by itself has no use for it.
+        // The node may have just exited.
         writeln!(stdin, "{line}").and_then(|()| stdin.flush()).ok();
     }
 
@@ -212,10 +212,10 @@ impl Process {
     }
 
     /// Waits for its end and returns its exit code; `None` after a signal.
-    pub async fn ended(&mut self, patience: Duration) -> Option<i32> {
+    pub async fn ended(&mut self, timeout: Duration) -> Option<i32> {
         let child = self.child.as_mut().expect("a node that runs can end");
         let mut look = || child.try_wait().expect("the process is ours");
-        let status = wait::until(&format!("node {} has ended", self.id), patience, || std::future::ready(look())).await;
+        let status = wait::until(&format!("node {} has ended", self.id), timeout, || std::future::ready(look())).await;
         self.child = None;
         status.code()
     }
@@ -230,7 +230,7 @@ impl Process {
         rustix::process::Pid::from_raw(i32::try_from(pid).expect("process ids are small")).expect("not zero")
     }
 
-    /// Whether every thread of it is stopped: a moment after the signal one may still finish what it is at.
+    /// Whether all threads are stopped. SIGSTOP takes a moment to reach them.
     pub fn is_stopped(&self) -> bool {
         let pid = self.pid().expect("a stopped node is there");
         let Ok(threads) = std::fs::read_dir(format!("/proc/{pid}/task")) else { return false };

@@ -16,10 +16,10 @@ pub enum FileSystem {
     Btrfs,
 }
 
-/// A small file system of its own, gone with this value.
+/// A small mounted file system, unmounted on drop.
 pub struct SmallDisk {
     folder: PathBuf,
-    /// The file that it lies in; none in memory.
+    /// The image file; `None` for a tmpfs.
     image: Option<PathBuf>,
 }
 
@@ -68,13 +68,13 @@ impl SmallDisk {
         run(&[&["mount", "-o", "loop"], options].concat(), image, Some(&self.folder))
     }
 
-    /// Mounts it anew, for reading only or whole. Nobody may use it.
+    /// Remounts it read-only or read-write. It must not be in use.
     pub fn remount(&self, is_read_only: bool) {
         run(&["umount"], &self.folder, None).expect("nobody uses it");
         self.attach(if is_read_only { &["-r"] } else { &[] }).expect("it was mounted before");
     }
 
-    /// From now on it refuses everything, as a disk that died does; what was not synced is lost. [`SmallDisk::remount`] mends it.
+    /// Shuts the file system down: all I/O fails, and unsynced data is lost. [`SmallDisk::remount`] restores it.
     ///
     /// # Errors
     /// What is missing here.
@@ -86,10 +86,10 @@ impl SmallDisk {
         self.folder.join("ballast")
     }
 
-    /// Takes all room that is left.
+    /// Fills all free space.
     pub fn fill(&self) {
         use std::io::Write as _;
-        // A disk that has died has no room either.
+        // A dead disk has no free space either.
         let Ok(mut file) = std::fs::File::create(self.ballast()) else { return };
         for size in [1 << 20, 1 << 12] {
             let zeros = vec![0; size];
@@ -100,7 +100,7 @@ impl SmallDisk {
         }
     }
 
-    /// Gives the room back, if it was taken.
+    /// Frees the space that [`SmallDisk::fill`] took.
     pub fn empty(&self) {
         std::fs::remove_file(self.ballast()).ok();
     }
@@ -127,7 +127,7 @@ pub fn large(number: u32) -> Vec<Document> {
     tidegate_manifest::parse(&[source]).expect("a manifest").into_iter().map(|located| located.value).collect()
 }
 
-/// Writes until the disk is said to be low; returns how many writes went through.
+/// Writes until the cluster returns DISK_LOW, and returns the number of successful writes.
 pub async fn until_low(client: &Client) -> u32 {
     for number in 0..2_000 {
         match client.apply(&large(number), &client.request_id(), Run::Commit).await {

@@ -3,26 +3,30 @@
 use std::future::Future;
 use std::time::{Duration, Instant};
 
+/// The polling interval is this multiple of the probe's duration, so that a probe that starts a process does not occupy a core.
+const INTERVAL_FACTOR: u32 = 5;
+const INTERVAL_MIN: Duration = Duration::from_millis(20);
+const INTERVAL_MAX: Duration = Duration::from_millis(200);
+
 /// Polls `probe` every few milliseconds until it gives a value.
 ///
 /// # Panics
-/// When `patience` is over; `what` names the condition.
-pub async fn until<T, F: Future<Output = Option<T>>>(what: &str, patience: Duration, probe: impl FnMut() -> F) -> T {
-    within(patience, probe).await.unwrap_or_else(|| panic!("not within {patience:?}: {what}"))
+/// When `timeout` is over; `what` names the condition.
+pub async fn until<T, F: Future<Output = Option<T>>>(what: &str, timeout: Duration, probe: impl FnMut() -> F) -> T {
+    within(timeout, probe).await.unwrap_or_else(|| panic!("not within {timeout:?}: {what}"))
 }
 
-/// Polls `probe` every few milliseconds until it gives a value; `None` when `patience` is over.
-pub async fn within<T, F: Future<Output = Option<T>>>(patience: Duration, mut probe: impl FnMut() -> F) -> Option<T> {
-    let deadline = Instant::now() + patience;
-    let mut ticks = tokio::time::interval(Duration::from_millis(20));
-    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+/// Polls `probe` every few milliseconds until it gives a value; `None` when `timeout` is over.
+pub async fn within<T, F: Future<Output = Option<T>>>(timeout: Duration, mut probe: impl FnMut() -> F) -> Option<T> {
+    let deadline = Instant::now() + timeout;
     loop {
-        ticks.tick().await;
+        let began = Instant::now();
         if let Some(value) = probe().await {
             return Some(value);
         }
         if Instant::now() >= deadline {
             return None;
         }
+        tokio::time::sleep_until((began + (began.elapsed() * INTERVAL_FACTOR).clamp(INTERVAL_MIN, INTERVAL_MAX)).into()).await;
     }
 }

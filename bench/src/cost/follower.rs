@@ -9,7 +9,7 @@ use tidegate_harness::http::Device;
 use crate::cost::ready;
 use crate::tap::{Passed, Tap};
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 /// An edge that proves its age so seldom that what passes is the catalog and nothing else.
 const QUIET: [&str; 4] = ["--max-staleness", "3600s", "--probe", "1700s"];
 
@@ -44,7 +44,7 @@ impl Follower {
         let tap = Tap::before(upstream).await?;
         let began = Instant::now();
         let edge = Edge::start_with(folder, name, &format!("http://{}", tap.address), &[], more);
-        ready::at(&edge.device, PATIENCE).await?;
+        ready::at(&edge.device, TIMEOUT).await?;
         let joined = Joined { after: began.elapsed(), passed: tap.passed() };
         Ok((Self { edge, tap, folder: folder.join(name) }, joined))
     }
@@ -52,10 +52,10 @@ impl Follower {
     /// Stops it, which writes its disk copy, and starts it again from that.
     pub async fn again(&mut self) -> anyhow::Result<Joined> {
         let code = tokio::task::block_in_place(|| self.edge.stop());
-        anyhow::ensure!(code == Some(0), "an edge that is asked to stop ends with {code:?}");
+        anyhow::ensure!(code == Some(0), "an edge exited with {code:?} on shutdown");
         let (before, began) = (self.tap.passed(), Instant::now());
         self.edge.run();
-        ready::at(&self.edge.device, PATIENCE).await?;
+        ready::at(&self.edge.device, TIMEOUT).await?;
         Ok(Joined { after: began.elapsed(), passed: self.tap.passed().since(before) })
     }
 
@@ -63,7 +63,7 @@ impl Follower {
     pub async fn shows(&self, config_version: u64) -> anyhow::Result<Passed> {
         let mut device = Device::new(&self.edge.device);
         let shown = |answer: &serde_json::Value| answer["config_version"].as_u64() >= Some(config_version);
-        ready::until(PATIENCE, async || {
+        ready::until(TIMEOUT, async || {
             let answer = device.get("/v1/snapshot", Duration::from_secs(1)).await.ok();
             answer.is_some_and(|answer| shown(&answer.body))
         })

@@ -16,7 +16,7 @@ use crate::cost::{Plan, disk, ready, start};
 use crate::usage::Usage;
 
 /// Longest wait for a snapshot that holds what was written.
-const SNAPSHOT_PATIENCE: Duration = Duration::from_secs(120);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(120);
 /// After so long without a change, everything that one leaves to be done is done.
 const SETTLED_AFTER: Duration = Duration::from_secs(5);
 
@@ -67,7 +67,7 @@ pub async fn measure(
     let (quiet, pulled) = Follower::start_quiet(&folder, &name("quiet"), &upstream).await?;
     let changes = changes::bytes(client, &quiet, size, plan.rounds).await?;
     drop(quiet);
-    ready::until(SNAPSHOT_PATIENCE, async || newest(cluster).is_some_and(|(index, _)| index >= loaded))
+    ready::until(SNAPSHOT_TIMEOUT, async || newest(cluster).is_some_and(|(index, _)| index >= loaded))
         .await
         .context("no snapshot")?;
     let (_, snapshot_bytes) = newest(cluster).context("there is one")?;

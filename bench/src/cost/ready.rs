@@ -9,18 +9,18 @@ use tidegate_harness::http::Device;
 const LOOK_EVERY: Duration = Duration::from_millis(2);
 
 /// Waits until the listener at this address answers `/readyz` with 200.
-pub async fn at(address: &str, patience: Duration) -> anyhow::Result<()> {
+pub async fn at(address: &str, timeout: Duration) -> anyhow::Result<()> {
     let mut device = Device::new(address);
-    until(patience, async || device.get("/readyz", Duration::from_millis(500)).await.is_ok_and(|answer| answer.status == 200))
+    until(timeout, async || device.get("/readyz", Duration::from_millis(500)).await.is_ok_and(|answer| answer.status == 200))
         .await
 }
 
 /// Waits until it holds.
-pub async fn until(patience: Duration, mut holds: impl AsyncFnMut() -> bool) -> anyhow::Result<()> {
+pub async fn until(timeout: Duration, mut holds: impl AsyncFnMut() -> bool) -> anyhow::Result<()> {
     let began = Instant::now();
     while !holds().await {
-        if began.elapsed() > patience {
-            bail!("not within {patience:?}");
+        if began.elapsed() > timeout {
+            bail!("not within {timeout:?}");
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }

@@ -7,7 +7,7 @@ use tidegate_harness::cluster::Cluster;
 use crate::cost::ready;
 
 /// A node with a million entries behind it needs seconds.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A follower is killed and started again, so often; the times in between are not counted. The middle one counts.
 pub async fn one(cluster: &mut Cluster, times: usize) -> anyhow::Result<Duration> {
@@ -17,7 +17,7 @@ pub async fn one(cluster: &mut Cluster, times: usize) -> anyhow::Result<Duration
         cluster.nodes[index].kill();
         let began = Instant::now();
         cluster.start_node(index);
-        ready::at(&cluster.nodes[index].addresses.device, PATIENCE).await?;
+        ready::at(&cluster.nodes[index].addresses.device, TIMEOUT).await?;
         took.push(began.elapsed());
     }
     Ok(middle(took))
@@ -31,7 +31,7 @@ pub async fn all(cluster: &mut Cluster, times: usize) -> anyhow::Result<Duration
         let began = Instant::now();
         (0..cluster.nodes.len()).for_each(|index| cluster.start_node(index));
         for node in &cluster.nodes {
-            ready::at(&node.addresses.device, PATIENCE).await?;
+            ready::at(&node.addresses.device, TIMEOUT).await?;
         }
         took.push(began.elapsed());
     }

@@ -101,7 +101,7 @@ impl Crowd {
     }
 
     /// Waits until every edge has shown this config version; gives the microseconds from `since` until each had.
-    pub async fn reached(&self, config_version: u64, since: Instant, patience: Duration) -> anyhow::Result<Times> {
+    pub async fn reached(&self, config_version: u64, since: Instant, timeout: Duration) -> anyhow::Result<Times> {
         let mut ticks = tokio::time::interval(TICK);
         let mut times = Times::default();
         let mut missing: Vec<&Follower> = self.followers.iter().collect();
@@ -112,22 +112,22 @@ impl Crowd {
                 let first = shown.iter().find(|(version, _)| *version >= config_version);
                 first.inspect(|(_, at)| times.add(signed_us(since, *at))).is_none()
             });
-            if since.elapsed() > patience {
-                bail!("{} edges have not reached config version {config_version} within {patience:?}", missing.len());
+            if since.elapsed() > timeout {
+                bail!("{} edges have not reached config version {config_version} within {timeout:?}", missing.len());
             }
         }
         Ok(times)
     }
 
     /// Waits for the first time until every edge can prove an age within the bound; counts from nothing.
-    pub async fn all_fresh(&self, since: Instant, patience: Duration) -> anyhow::Result<Recovery> {
-        let mut recovery = self.recovered(since, patience).await?;
+    pub async fn all_fresh(&self, since: Instant, timeout: Duration) -> anyhow::Result<Recovery> {
+        let mut recovery = self.recovered(since, timeout).await?;
         recovery.flow.total = self.counters.now();
         Ok(recovery)
     }
 
     /// Waits until every edge can prove an age within the bound, and notes what the network carried meanwhile.
-    pub async fn recovered(&self, since: Instant, patience: Duration) -> anyhow::Result<Recovery> {
+    pub async fn recovered(&self, since: Instant, timeout: Duration) -> anyhow::Result<Recovery> {
         let (mut recorder, mut times) = (self.record(), Times::default());
         let mut missing: Vec<&Follower> = self.followers.iter().collect();
         while !missing.is_empty() {
@@ -140,8 +140,8 @@ impl Crowd {
                 }
                 !is_fresh
             });
-            if since.elapsed() > patience {
-                bail!("{} edges are not fresh within {patience:?}", missing.len());
+            if since.elapsed() > timeout {
+                bail!("{} edges are not fresh within {timeout:?}", missing.len());
             }
         }
         Ok(Recovery { times, flow: recorder.flow() })

@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use crate::figures::Times;
 use crate::freshness::crowd::{Crowd, signed_us};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What nodes showed.
 pub struct AtNodes {
@@ -38,7 +38,7 @@ pub struct AtEdges {
 
 /// Pauses and resumes, and asks every node without pause meanwhile.
 pub async fn at_nodes(cluster: &Cluster, rounds: usize) -> anyhow::Result<AtNodes> {
-    let client = fleet::client(cluster, &[0, 1, 2], PATIENCE);
+    let client = fleet::client(cluster, &[0, 1, 2], TIMEOUT);
     let ears = Ears::of((0..3).map(|node| cluster.device(node)));
     let (mut each, mut everywhere) = (Times::default(), Times::default());
     for _ in 0..rounds {
@@ -58,14 +58,14 @@ pub async fn edge_processes(cluster: &Cluster) -> Vec<Edge> {
     let start = |number| Edge::start(cluster.folder.path(), &format!("edge-{number}"), &cluster.endpoints(), &[]);
     let edges: Vec<Edge> = (1..=3).map(start).collect();
     for edge in &edges {
-        edge.hears(&fleet::request("dev-1"), "OFFER_LATEST", PATIENCE).await;
+        edge.wait_for_reason(&fleet::request("dev-1"), "OFFER_LATEST", TIMEOUT).await;
     }
     edges
 }
 
 /// Pauses and resumes with all edges attached, and asks those that are processes without pause meanwhile.
 pub async fn at_edges(cluster: &Cluster, crowd: &Crowd, processes: &[Edge], rounds: usize) -> anyhow::Result<AtEdges> {
-    let client = fleet::client(cluster, &[0, 1, 2], PATIENCE);
+    let client = fleet::client(cluster, &[0, 1, 2], TIMEOUT);
     let ears = Ears::of(processes.iter().map(|edge| Device::new(&edge.device)));
     let mut found = AtEdges { each: Times::default(), everywhere: Times::default(), processes: Times::default() };
     for _ in 0..rounds {
@@ -73,12 +73,12 @@ pub async fn at_edges(cluster: &Cluster, crowd: &Crowd, processes: &[Edge], roun
         crowd.forget();
         let listening = ears.listen("PAUSED");
         let (moved, acknowledged) = turn(&client, Verb::Pause).await?;
-        let times = crowd.reached(moved.written.config_version, acknowledged, PATIENCE).await?;
+        let times = crowd.reached(moved.written.config_version, acknowledged, TIMEOUT).await?;
         found.processes.extend(&heard(listening, acknowledged).await?);
         found.everywhere.add(times.max().context("there are edges")?);
         found.each.extend(&times);
         let (moved, resumed) = turn(&client, Verb::Resume { acknowledge: false }).await?;
-        crowd.reached(moved.written.config_version, resumed, PATIENCE).await?;
+        crowd.reached(moved.written.config_version, resumed, TIMEOUT).await?;
     }
     Ok(found)
 }
@@ -107,11 +107,11 @@ impl Ears {
             listening.spawn(async move {
                 let (mut device, began) = (device.lock().await, Instant::now());
                 loop {
-                    let answer = device.check(&fleet::request("dev-1"), PATIENCE).await?;
+                    let answer = device.check(&fleet::request("dev-1"), TIMEOUT).await?;
                     if answer.body["reason"] == reason {
                         return Ok(Instant::now());
                     }
-                    anyhow::ensure!(began.elapsed() < PATIENCE, "no {reason} within {PATIENCE:?}: {}", answer.body);
+                    anyhow::ensure!(began.elapsed() < TIMEOUT, "no {reason} within {TIMEOUT:?}: {}", answer.body);
                 }
             });
         }

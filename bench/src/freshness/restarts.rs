@@ -8,7 +8,7 @@ use tidegate_harness::cluster::Cluster;
 use crate::freshness::crowd::{Crowd, Flow, Recovery};
 
 /// Longest wait for all edges.
-pub const PATIENCE: Duration = Duration::from_secs(90);
+pub const TIMEOUT: Duration = Duration::from_secs(90);
 /// How long the idle network is looked at.
 pub const IDLE: Duration = Duration::from_secs(10);
 /// How long all nodes are away: long enough for back-offs to reach their ceiling, and for every edge to go stale.
@@ -37,7 +37,7 @@ pub async fn all_at_once(cluster: &mut Cluster, crowd: &Crowd) -> anyhow::Result
             () = recorder.tick() => {}
         }
     };
-    let mut back = crowd.recovered(ready, PATIENCE).await?;
+    let mut back = crowd.recovered(ready, TIMEOUT).await?;
     back.flow = back.flow.after(recorder.flow());
     Ok(Outage { away, back })
 }
@@ -47,7 +47,7 @@ pub async fn one_after_another(cluster: &mut Cluster, crowd: &Crowd) -> anyhow::
     let mut recorder = crowd.record();
     for index in 0..cluster.nodes.len() {
         let code = tokio::task::block_in_place(|| cluster.nodes[index].stop());
-        anyhow::ensure!(code == Some(0), "a node that is asked to stop ends with {code:?}");
+        anyhow::ensure!(code == Some(0), "a node exited with {code:?} on shutdown");
         cluster.start_node(index);
         let node_ready = cluster.wait_node_ready(&cluster.nodes[index]);
         tokio::pin!(node_ready);
@@ -58,7 +58,7 @@ pub async fn one_after_another(cluster: &mut Cluster, crowd: &Crowd) -> anyhow::
             }
         }
     }
-    let mut back = crowd.recovered(Instant::now(), PATIENCE).await?;
+    let mut back = crowd.recovered(Instant::now(), TIMEOUT).await?;
     back.flow = back.flow.after(recorder.flow());
     Ok(back)
 }

@@ -41,7 +41,7 @@ pub struct Rate {
 pub async fn connect(address: &str) -> anyhow::Result<TcpStream> {
     let socket = TcpSocket::new_v4()?;
     socket.bind(SocketAddr::from((link::CLIENT, 0)))?;
-    socket.connect(address.parse()?).await.with_context(|| format!("nobody listens at {address}"))
+    socket.connect(address.parse()?).await.with_context(|| format!("cannot connect to {address}"))
 }
 
 /// Reads an answer to its end, and counts the bytes of its body; they are at least one.

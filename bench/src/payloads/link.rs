@@ -24,7 +24,7 @@ pub fn inside_a_namespace() -> anyhow::Result<Option<ExitStatus>> {
     let mut command = Command::new("unshare");
     command.args(["--net", "sh", "-c", &format!("{up} && exec \"$0\" \"$@\"")]).arg(std::env::current_exe()?);
     command.args(std::env::args_os().skip(1)).env(INSIDE, "1");
-    Ok(Some(command.status().context("this program cannot be started again")?))
+    Ok(Some(command.status().context("cannot re-execute the benchmark")?))
 }
 
 /// The link is narrow while this value is there.
@@ -33,7 +33,7 @@ pub struct Link;
 impl Link {
     /// Makes it so; fails where that is not possible.
     pub fn narrow() -> anyhow::Result<Self> {
-        anyhow::ensure!(is_inside(), "no network namespace of its own can be made here");
+        anyhow::ensure!(is_inside(), "cannot create a network namespace");
         let link = Self;
         for line in [
             "qdisc add dev lo root handle 1: htb default 2 r2q 1000".to_owned(),

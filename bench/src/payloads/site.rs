@@ -16,14 +16,14 @@ use crate::tap::Tap;
 
 const DEVICES: usize = 1_000;
 const BYTES: usize = 8_000_000;
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Bytes that pass between the edge and the node, by the size of the file.
 pub async fn fetch(cluster: &Cluster) -> anyhow::Result<Row> {
     let file = push(cluster, &noise(BYTES, 5), "4.0.0").await?;
     let tap = Tap::before(&cluster.nodes[0].addresses.admin).await?;
     let edge = Edge::start(cluster.folder.path(), "site", &format!("http://{}", tap.address), &[]);
-    wait::until("the edge is ready", PATIENCE, || async { (edge.readiness().await == 200).then_some(()) }).await;
+    wait::until("the edge is ready", TIMEOUT, || async { (edge.readiness().await == 200).then_some(()) }).await;
     let before = tap.passed();
     let mut devices = JoinSet::new();
     for _ in 0..DEVICES {

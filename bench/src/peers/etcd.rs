@@ -98,7 +98,7 @@ fn member(folder: &Path, at: usize, client: &str, peer: &str, cluster: &str) -> 
         .stdout(log.try_clone()?)
         .stderr(log)
         .spawn()
-        .context("etcd cannot be started")
+        .context("cannot start etcd")
 }
 
 /// A connection to one member.

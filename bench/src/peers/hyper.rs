@@ -97,7 +97,7 @@ impl Bare {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
-            .context("this program cannot be started again")?;
+            .context("cannot re-execute the benchmark")?;
         let mut address = String::new();
         BufReader::new(child.stdout.take().context("it was piped")?).read_line(&mut address)?;
         Ok(Self { child, address: address.trim().to_owned() })

@@ -49,7 +49,7 @@ impl Nats {
             let log = fs::File::create(folder.path().join(format!("n{number}.log")))?;
             let mut command = Command::new("nats-server");
             command.arg("-c").arg(file).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-            servers.push(command.spawn().context("nats-server cannot be started")?);
+            servers.push(command.spawn().context("cannot start nats-server")?);
         }
         let nats = Self { servers, addresses, _folder: folder };
         wait::until("the stream of NATS", Duration::from_secs(60), || async {

@@ -44,7 +44,7 @@ impl Nginx {
         std::fs::set_permissions(folder.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
         let mut command = Command::new(PROGRAM);
         command.arg("-c").arg(&config).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        let child = command.spawn().context("nginx cannot be started")?;
+        let child = command.spawn().context("cannot start nginx")?;
         let nginx = Self { child, address, _folder: folder };
         wait::until("nginx listens", Duration::from_secs(10), || async {
             tokio::net::TcpStream::connect(&nginx.address).await.ok().map(|_| ())

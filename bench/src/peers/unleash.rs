@@ -53,7 +53,7 @@ impl Unleash {
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()
-            .context("unleash-edge cannot be started")?;
+            .context("cannot start unleash-edge")?;
         let unleash = Self { child, address: address.to_string(), _folder: folder };
         let listens = || async { tokio::net::TcpStream::connect(&unleash.address).await.ok().map(|_| ()) };
         wait::within(Duration::from_secs(20), listens).await.context("unleash-edge does not listen within 20 s")?;

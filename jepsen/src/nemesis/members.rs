@@ -12,7 +12,7 @@ use crate::history::{Other, Recorder};
 use crate::network::Host;
 
 /// Longest time for each of the two changes, over all attempts.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A replacement under way.
 pub struct Replacement {
@@ -74,7 +74,7 @@ async fn remove(client: &Client, id: u64) -> Result<(), Error> {
 /// Until it is done or time is up: other faults may stand in its way for a while.
 async fn repeat<F: Future<Output = Result<(), Error>>>(change: impl Fn() -> F) -> Result<(), String> {
     let last = std::sync::Mutex::new(String::new());
-    let done = tidegate_harness::wait::within(PATIENCE, || async {
+    let done = tidegate_harness::wait::within(TIMEOUT, || async {
         match change().await {
             Ok(()) => Some(()),
             Err(error) => {

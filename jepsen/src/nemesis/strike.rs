@@ -126,7 +126,7 @@ impl Nemesis {
         let first = active.hosts[0];
         match active.step.fault {
             Fault::Votes => {
-                let (leader, term) = self.leader().await.ok_or("nobody leads")?;
+                let (leader, term) = self.leader().await.ok_or("there is no leader")?;
                 let (votes, conditions) = Votes::begin(leader, term, &self.cluster.node_hosts());
                 (active.hosts, active.conditions, active.work) = (vec![leader], conditions, Work::Voting(votes));
             }
@@ -144,7 +144,7 @@ impl Nemesis {
                 active.work = Work::Replacement(Box::new(replacement));
             }
             Fault::Upgrade => {
-                let newer = self.newer.take().ok_or("no node runs the released program")?;
+                let newer = self.newer.take().ok_or("no node runs the released binary")?;
                 self.cluster.set_build(newer);
                 active.work = Work::Rolling(Rolling::new(self.cluster.node_hosts(), Some(newer)));
             }

@@ -7,7 +7,7 @@ use crate::cluster::{self, Cluster};
 use crate::network::{Condition, Conditions, Host};
 
 /// Longest wait for the answer in which term a node is.
-const PATIENCE: Duration = Duration::from_millis(40);
+const TIMEOUT: Duration = Duration::from_millis(40);
 /// Between two followers, so that there is time between a vote and the first word of the new leader.
 const DELAY: Duration = Duration::from_millis(90);
 /// `NodeRole::Follower`.
@@ -43,7 +43,7 @@ impl Votes {
         }
         let others: Vec<Host> = cluster.node_hosts().into_iter().filter(|host| *host != self.leader).collect();
         for voter in others.iter().copied() {
-            let Ok(status) = cluster::client_at(cluster.place(voter), PATIENCE).cluster_status().await else { continue };
+            let Ok(status) = cluster::client_at(cluster.place(voter), TIMEOUT).cluster_status().await else { continue };
             if status.term > self.term && status.role == FOLLOWS && status.leader.is_none() {
                 self.has_happened = true;
                 let rest: Vec<Host> = others.into_iter().filter(|host| *host != voter).collect();

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 
-use super::{Host, namespaces};
+use super::{Host, address, sandbox};
 
 /// The records of all hosts.
 pub struct Dns {
@@ -23,12 +23,12 @@ pub fn name(host: Host) -> String {
 impl Dns {
     /// Makes the system resolver answer from this run's records only.
     pub(super) fn mount(hosts: Host) -> anyhow::Result<Self> {
-        ensure!(namespaces::is_inside(), "the hosts file is replaced in a private mount namespace only");
+        ensure!(sandbox::is_inside(), "the hosts file is replaced in a private mount namespace only");
         let dns = Self { file: File::create("/run/hosts")?, hosts };
         dns.rotate(&[])?;
         std::fs::write("/run/nsswitch.conf", "hosts: files\n")?;
         for paths in [["/run/hosts", "/etc/hosts"], ["/run/nsswitch.conf", "/etc/nsswitch.conf"]] {
-            let status = Command::new("mount").arg("--bind").args(paths).status().context("mount cannot be started")?;
+            let status = Command::new("mount").arg("--bind").args(paths).status().context("cannot start mount")?;
             ensure!(status.success(), "cannot mount {}", paths[1]);
         }
         Ok(dns)
@@ -41,7 +41,7 @@ impl Dns {
     pub fn rotate(&self, stale: &[Host]) -> std::io::Result<()> {
         let record = |host: Host| {
             let target = stale.iter().position(|other| *other == host).map_or(host, |at| stale[(at + 1) % stale.len()]);
-            format!("{} {}\n", namespaces::address(target, 0).ip(), name(host))
+            format!("{} {}\n", address(target, 0).ip(), name(host))
         };
         // The length never changes, so no lookup finds the file truncated.
         let records: String = (1..=self.hosts).map(record).collect();

@@ -119,7 +119,7 @@ fn fate(condition: Condition, dice: &mut ChaCha8Rng) -> Fate {
 
 /// The host that a packet is for: the last part of its IPv4 address, less one. Anything else is no packet of ours.
 fn destination(packet: &[u8]) -> Option<Host> {
-    let is_ours = packet.len() >= 20 && packet[0] >> 4 == 4 && packet[16..19] == super::namespaces::NETWORK;
+    let is_ours = packet.len() >= 20 && packet[0] >> 4 == 4 && packet[16..19] == super::NETWORK;
     is_ours.then(|| packet[19].checked_sub(1)).flatten()
 }
 

@@ -49,7 +49,7 @@ fn start(world: &World, number: u64) -> anyhow::Result<Child> {
     command.args(["agent", "--product", NAME, "--upstream", &places.join(","), "--device", &format!("a{number}")]);
     command.args(["--from-release", &format!("{NAME}-0"), "--install", INSTALL, "--health", "true", "--dir"]).arg(&folder);
     command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).kill_on_drop(true);
-    command.spawn().context("an agent cannot be started")
+    command.spawn().context("cannot start an agent")
 }
 
 /// How many events the agents have reported: so many at least, and so many at most. What waits may have arrived, too.
@@ -104,7 +104,7 @@ impl Workload for Agents {
     }
 
     fn promise(&self) -> &'static str {
-        "an agent installs whole files only, whatever ends it, and comes to the last release"
+        "an agent installs only verified files, even when killed, and reaches the latest release"
     }
 
     fn manifest(&self) -> String {
@@ -138,7 +138,7 @@ impl Workload for Agents {
                 // The last one may have reached nobody for long, and have decided to wait.
                 let mut approve = Command::new(binary::path());
                 approve.args(["agent", "approve", "--dir"]).arg(&folder).stdout(Stdio::null()).stderr(Stdio::null());
-                approve.status().await.context("an agent cannot be told")?;
+                approve.status().await.context("cannot run `agent approve`")?;
                 let _running = start(world, agent)?;
                 wait::within(CALM_MAX, || async {
                     let is_there = installed(&folder).last().is_some_and(|(release, _)| number(release) >= last);

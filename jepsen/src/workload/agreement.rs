@@ -10,7 +10,7 @@ use tidegate_harness::wait;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
-use super::{CHECK_PATIENCE, Workload, World, outcome_of_read};
+use super::{CHECK_TIMEOUT, Workload, World, outcome_of_read};
 use crate::checker::Verdict;
 use crate::cluster;
 use crate::history::{Call, Done, Event, operations};
@@ -20,7 +20,7 @@ pub struct Agreement;
 
 const NAME: &str = "agreement";
 /// Longest wait for all nodes to be comparable once the faults are over.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// `NodeRole::Leader`.
 const LEADS: i32 = 1;
 
@@ -39,12 +39,12 @@ impl Workload for Agreement {
             clients.spawn(async move {
                 let (mut dice, mut caller) = (world.dice(NAME, number), world.recorder.caller(NAME));
                 let mut device = Device::new(&place.device);
-                let client = cluster::client_at(&place, CHECK_PATIENCE);
+                let client = cluster::client_at(&place, CHECK_TIMEOUT);
                 while world.pause(&mut dice, 50..400).await {
                     let call = Call { f: "catalog", key: None, value: Value::Null, node: Some(&place.name) };
                     caller
                         .call(call, async {
-                            match device.get("/v1/snapshot", CHECK_PATIENCE).await {
+                            match device.get("/v1/snapshot", CHECK_TIMEOUT).await {
                                 Ok(answer) if answer.status == 200 => {
                                     let version = answer.body["config_version"].as_u64().unwrap_or(0);
                                     ((), Done::OkAt(answer.body["digest"].clone(), version))
@@ -76,7 +76,7 @@ impl Workload for Agreement {
         Box::pin(async move {
             let client = world.client(0);
             let caller = Mutex::new(world.recorder.caller(NAME));
-            wait::within(PATIENCE, || async {
+            wait::within(TIMEOUT, || async {
                 let call = Call { f: "verify", key: None, value: Value::Null, node: None };
                 let work = async {
                     match client.cluster_verify().await {

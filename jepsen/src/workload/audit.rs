@@ -116,7 +116,7 @@ impl Workload for Audit {
         Box::pin(async move {
             let mut caller = world.recorder.caller(NAME);
             for place in world.running_nodes().await {
-                let client = cluster::client_at(place, super::CALL_PATIENCE);
+                let client = cluster::client_at(place, super::CALL_TIMEOUT);
                 records(&client, &mut caller, &place.name).await;
                 for object in 0..OBJECTS {
                     versions(&client, &mut caller, &place.name, &key(object)).await;
@@ -155,7 +155,7 @@ impl Workload for Audit {
                 times
                     .iter()
                     .filter(|(_, times)| **times > 1)
-                    .map(|(request, times)| format!("{node}: {request} was carried out {times} times")),
+                    .map(|(request, times)| format!("{node}: {request} was applied {times} times")),
             );
             // All of them, or the newest ones only.
             if rows.len() < RECORDS_MAX {

@@ -15,7 +15,7 @@ use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::{CHECK_PATIENCE, Work, Workload, World};
+use super::{CHECK_TIMEOUT, Work, Workload, World};
 use crate::checker::Verdict;
 use crate::cluster::Place;
 use crate::history::{Call, Caller, Done, Event, Outcome, operations};
@@ -26,7 +26,7 @@ pub struct Events;
 const NAME: &str = "events";
 const DEVICES: u64 = 4;
 /// Longest wait for the answer to events: an edge tries its upstreams for eight seconds.
-const PATIENCE: Duration = Duration::from_secs(12);
+const TIMEOUT: Duration = Duration::from_secs(12);
 /// Times that a batch is sent until it is acknowledged.
 const ATTEMPTS: usize = 5;
 /// Longest wait until all nodes have come to the same, and what edges had kept has arrived.
@@ -49,7 +49,7 @@ async fn report(caller: &mut Caller, device: &mut Device, place: &Place, name: &
     let call = Call { f: "report", key: Some(name), value: json!(count), node: Some(&place.name) };
     caller
         .call(call, async {
-            match device.report(&batch(name, count), PATIENCE).await {
+            match device.report(&batch(name, count), TIMEOUT).await {
                 Ok(answer) if answer.status == 202 => (true, Done::Ok(answer.body)),
                 // Whatever else is said, it may have been taken in all the same.
                 Ok(answer) => (false, Done::Info(format!("{} {}", answer.status.as_u16(), answer.body["code"]))),
@@ -61,7 +61,7 @@ async fn report(caller: &mut Caller, device: &mut Device, place: &Place, name: &
 
 /// How many events a node has taken in.
 async fn count(place: &Place) -> Option<u64> {
-    let answer = Device::new(&place.device).get("/metrics", CHECK_PATIENCE).await.ok()?;
+    let answer = Device::new(&place.device).get("/metrics", CHECK_TIMEOUT).await.ok()?;
     let text = answer.body.as_str()?.to_owned();
     text.lines().find_map(|line| line.strip_prefix(METRIC)?.trim().parse().ok())
 }
@@ -129,7 +129,7 @@ impl Workload for Events {
                     .call(call, async {
                         match count(place).await {
                             Some(count) => ((), Done::Ok(json!(count))),
-                            None => ((), Done::Fail("the node does not say".to_owned())),
+                            None => ((), Done::Fail("the node reports no count".to_owned())),
                         }
                     })
                     .await;
@@ -158,7 +158,7 @@ impl Workload for Events {
             .filter_map(|operation| Some((operation.node.as_deref()?, operation.output()?.as_u64()?)))
             .collect();
         if counts.is_empty() && safe > 0 {
-            return Verdict::Unknown("no node says how many events it has taken in".to_owned());
+            return Verdict::Unknown("no node reports its count of ingested events".to_owned());
         }
         let mut wrong = Vec::new();
         for (node, count) in &counts {

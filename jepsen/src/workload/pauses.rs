@@ -14,7 +14,7 @@ use tidegate_harness::updaters::{self, Subject, Updater};
 use tidegate_model::{ReleaseId, Transition, Verb};
 use tokio::task::JoinSet;
 
-use super::{CHECK_PATIENCE, Workload, World, outcome};
+use super::{CHECK_TIMEOUT, Workload, World, outcome};
 use crate::checker::Verdict;
 use crate::cluster::{self, Place};
 use crate::history::{Call, Caller, Done, Event, Outcome, operations};
@@ -141,7 +141,7 @@ async fn check(caller: &mut Caller, device: &mut Device, place: &Place, updater:
     let call = Call { f: "poll", key: Some(key), value: json!(format!("{updater:?}")), node: Some(&place.name) };
     let poll = async {
         let release = |version: String| format!("{product}-{}", version.split('.').nth(1).unwrap_or_default());
-        match updater.check(device, subject, CHECK_PATIENCE).await {
+        match updater.check(device, subject, CHECK_TIMEOUT).await {
             Ok(version) => ((), Done::Ok(json!({"release": version.map(release)}))),
             Err(error) => ((), Done::Fail(format!("{error:#}"))),
         }

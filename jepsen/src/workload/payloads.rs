@@ -31,9 +31,9 @@ const DEVICES: u64 = 2;
 /// Files of each owner; later bundles have one of them again. They all have to fit on a small disk.
 const FILES_MAX: usize = 40;
 /// Longest wait until a majority has a file.
-const UPLOAD_PATIENCE: Duration = Duration::from_secs(30);
+const UPLOAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// Longest wait for a file.
-const FETCH_PATIENCE: Duration = Duration::from_secs(10);
+const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longest wait until a place has what it lacked, once all faults have ended.
 const CALM_MAX: Duration = Duration::from_secs(60);
 
@@ -76,10 +76,10 @@ pub(super) async fn upload(client: &Client, bytes: &[u8]) -> Result<(), Error> {
 
 /// Uploads a file, applies what is to be made of it, and publishes a release if one is named.
 pub(super) async fn publish(client: &Client, bytes: &[u8], manifest: String, release: Option<&str>) -> Done {
-    match tokio::time::timeout(UPLOAD_PATIENCE, upload(client, bytes)).await {
+    match tokio::time::timeout(UPLOAD_TIMEOUT, upload(client, bytes)).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => return Done::Fail(format!("upload: {error}")),
-        Err(_) => return Done::Fail("upload: not in time".to_owned()),
+        Err(_) => return Done::Fail("upload: timed out".to_owned()),
     }
     let source = tidegate_manifest::Source { name: NAME.to_owned(), text: manifest };
     let parsed = tidegate_manifest::parse(&[source]).expect("the manifest is one");
@@ -136,7 +136,7 @@ async fn fetch(caller: &mut Caller, f: &str, place: &Place, digest: &str) -> boo
     let call = Call { f, key: Some(digest), value: Value::Null, node: Some(&place.name) };
     caller
         .call(call, async {
-            match http::fetch(&place.device, &format!("/v1/payloads/{digest}"), &[], FETCH_PATIENCE).await {
+            match http::fetch(&place.device, &format!("/v1/payloads/{digest}"), &[], FETCH_TIMEOUT).await {
                 Ok(answer) if answer.status() == 200 => (true, Done::Ok(json!(sha256(answer.body())))),
                 Ok(answer) => (false, Done::Fail(answer.status().to_string())),
                 Err(error) => (false, Done::Fail(format!("{error:#}"))),
@@ -223,7 +223,7 @@ impl Workload for Payloads {
             }
         }
         if ready.is_empty() || last.is_empty() {
-            return Verdict::Unknown("no file was taken in, or none was fetched in the end".to_owned());
+            return Verdict::Unknown("no file was uploaded, or none was downloaded after the faults".to_owned());
         }
         for ((place, digest), is_there) in last {
             if !is_there && ready.contains(digest) {

@@ -144,7 +144,7 @@ impl Workload for Register {
             let world = Arc::clone(world);
             clients.spawn(async move {
                 let mut dice = world.dice(NAME, number);
-                let client = cluster::client_at(&place, super::CHECK_PATIENCE);
+                let client = cluster::client_at(&place, super::CHECK_TIMEOUT);
                 let mut registers = Registers { client, caller: world.recorder.caller(NAME), seen: [None; OBJECTS] };
                 while world.pause(&mut dice, 20..150).await {
                     registers.read(dice.random_range(0..OBJECTS)).await;

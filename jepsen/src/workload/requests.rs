@@ -141,7 +141,7 @@ impl Workload for Requests {
             let Outcome::Fail(error) = &operation.outcome else { continue };
             let name = operation.key.as_deref().unwrap_or_default();
             if error.starts_with("CONFLICT") {
-                wrong.push(format!("{name}: a repeated request was judged anew: {error} (operation {})", operation.index));
+                wrong.push(format!("{name}: a repeated request was evaluated again: {error} (operation {})", operation.index));
             }
         }
         Verdict::of(wrong)

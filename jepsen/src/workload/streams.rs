@@ -58,7 +58,7 @@ impl Workload for Streams {
     }
 
     fn promise(&self) -> &'static str {
-        "every watch hears every change, once, in order, and the same as the others"
+        "all watches receive the same changes, exactly once and in order"
     }
 
     fn manifest(&self) -> String {
@@ -100,7 +100,7 @@ impl Workload for Streams {
         for (watch, versions) in &heard {
             let (Some((first, _)), Some((last, _))) = (versions.first_key_value(), versions.last_key_value()) else { continue };
             let missing = known.range(first..=last).filter(|(version, _)| !versions.contains_key(version));
-            wrong.extend(missing.map(|(version, _)| format!("{watch} did not hear what happened at {version}")));
+            wrong.extend(missing.map(|(version, _)| format!("{watch} missed the change at {version}")));
         }
         Verdict::of(wrong)
     }

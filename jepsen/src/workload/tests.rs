@@ -86,7 +86,7 @@ impl Did {
         Self { node: Some(node.into()), ..self }
     }
 
-    fn hears(self, answer: impl Into<Value>) -> Self {
+    fn receives(self, answer: impl Into<Value>) -> Self {
         Self { ending: Ending::Ok(answer.into()), ..self }
     }
 
@@ -234,7 +234,7 @@ fn answer(reason: &str, release: Option<&str>) -> Value {
 fn a_history_is_in_order_and_nobody_is_heard_of_again_after_a_loss() {
     let dids = [
         did("w", "write", 7, (5, 9)).to("a").asks(1).on("n1").gets_lost(),
-        did("w", "read", 8, (1, 6)).hears(2).at(3),
+        did("w", "read", 8, (1, 6)).receives(2).at(3),
         told("left-alone", 7, json!([])),
         did("w", "read", 7, (9, 12)).fails("UNREACHABLE"),
     ];

@@ -5,10 +5,9 @@ use tidegate_harness::cluster::Cluster;
 use tidegate_harness::edge::Edge;
 use tidegate_harness::object_store::ObjectStore;
 use tidegate_harness::process::Build;
-use tidegate_harness::{http, wait};
+use tidegate_harness::{fleet, http, wait};
 
-use super::{PATIENCE, PRODUCT, everywhere};
-use crate::ONE_AT_A_TIME;
+use super::{PRODUCT, TIMEOUT, everywhere};
 
 const CONTENT: &str = "firmware";
 /// One failure stops this rollout.
@@ -34,8 +33,9 @@ async fn publish(cluster: &Cluster) -> (Edge, String) {
     push(cluster).await;
     cluster.apply(ROLLOUT).await;
     cluster.run(&["rollout", "publish", "r1"]).await;
+    fleet::catch_up(cluster).await;
     let edge = Edge::start(cluster.folder.path(), "edge-1", &cluster.endpoints(), &[]);
-    let offer = edge.hears(&request(), "OFFER_LATEST", PATIENCE).await;
+    let offer = edge.wait_for_reason(&request(), "OFFER_LATEST", TIMEOUT).await;
     (edge, format!("/v1/payloads/{}", offer["artifacts"][0]["sha256"].as_str().expect("it has a digest")))
 }
 
@@ -52,34 +52,33 @@ async fn assert_fails(cluster: &Cluster, command: &[&str], expected: &str) {
 }
 
 async fn assert_held_until_pushed(cluster: &Cluster, edge: &Edge) {
-    edge.hears(&request(), "HOLD_FREEZE", PATIENCE).await;
+    edge.wait_for_reason(&request(), "HOLD_FREEZE", TIMEOUT).await;
+    fleet::catch_up(cluster).await;
     assert_fails(cluster, &["bundle", "verify", "pump-1.0.0"], "NOT_AVAILABLE").await;
     assert_fails(cluster, &["doctor"], "pump.bin of bundle pump-1.0.0 is missing").await;
     assert!(cluster.run(&["bundle", "list"]).await.contains("FILES_MISSING"));
     let is_counted = || async {
-        let page = cluster.device(0).get("/metrics", PATIENCE).await.ok()?.body;
+        let page = cluster.device(0).get("/metrics", TIMEOUT).await.ok()?.body;
         page.as_str()?.contains("\ntidegate_payload_files_missing 1").then_some(())
     };
-    wait::until("the metric counts the file", PATIENCE, is_counted).await;
+    wait::until("the metric counts the file", TIMEOUT, is_counted).await;
     push(cluster).await;
     cluster.run(&["bundle", "verify", "pump-1.0.0"]).await;
-    edge.hears(&request(), "OFFER_LATEST", PATIENCE).await;
+    edge.wait_for_reason(&request(), "OFFER_LATEST", TIMEOUT).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_lost_from_all_disks_is_found_without_a_download() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(3).await;
     let (edge, path) = publish(&cluster).await;
     everywhere(&cluster).await;
     delete_on_all_nodes(&cluster, "payloads");
     assert_held_until_pushed(&cluster, &edge).await;
-    assert_eq!(http::fetch(&edge.device, &path, &[], PATIENCE).await.expect("it answers").body(), CONTENT);
+    assert_eq!(http::fetch(&edge.device, &path, &[], TIMEOUT).await.expect("it answers").body(), CONTENT);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn damage_in_a_bucket_is_repaired_by_a_push_and_fails_no_gate() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let store = ObjectStore::start().await;
     let mut cluster = Cluster::prepare(3, "", Build::Product).await;
     cluster.nodes.iter_mut().for_each(|node| node.set_launcher(store.launcher()));
@@ -91,11 +90,11 @@ async fn damage_in_a_bucket_is_repaired_by_a_push_and_fails_no_gate() {
         store.state().objects.remove(&piece);
         store.state().objects.extend(damaged.map(|bytes| (piece.clone(), bytes.into())));
         delete_on_all_nodes(&cluster, "payload-cache");
-        let download = http::fetch(&cluster.nodes[index].addresses.device, &path, &[], PATIENCE).await.expect("it answers");
+        let download = http::fetch(&cluster.nodes[index].addresses.device, &path, &[], TIMEOUT).await.expect("it answers");
         assert_eq!(download.status(), 503, "{damaged:?}");
         let failure =
             json!({"event_id": format!("e{index}"), "product": "pump", "device": "d1", "release": "r1", "kind": "failed"});
-        let answer = cluster.device(index).report(&json!([failure]), PATIENCE).await.expect("it answers").body;
+        let answer = cluster.device(index).report(&json!([failure]), TIMEOUT).await.expect("it answers").body;
         assert_eq!(answer["accepted"], 1, "{answer}");
         if damaged.is_some_and(|bytes| bytes.len() == CONTENT.len()) {
             // A listing of the bucket does not show the next leader this damage.
@@ -110,7 +109,7 @@ async fn damage_in_a_bucket_is_repaired_by_a_push_and_fails_no_gate() {
     assert_fails(&cluster, &["doctor"], "InvalidAccessKeyId").await;
     let (_, _, error) = cluster.try_run(&["--timeout", "2", "bundle", "verify", "pump-1.0.0"]).await;
     assert!(error.contains("error: UNREACHABLE: cannot use s3://"), "{error}");
-    edge.hears(&request(), "OFFER_LATEST", PATIENCE).await;
+    edge.wait_for_reason(&request(), "OFFER_LATEST", TIMEOUT).await;
     store.state().denies_access = false;
 
     // Neither a write nor the scan that `doctor` starts may cost a request per file.

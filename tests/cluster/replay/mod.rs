@@ -11,10 +11,7 @@ use std::path::Path;
 use judge::Judge;
 use rules::{Document, age};
 use tidegate_harness::cluster::Cluster;
-
-use tidegate_harness::report;
-
-use crate::ONE_AT_A_TIME;
+use tidegate_harness::{permit, report};
 
 /// One line of the history: a document, and when it was committed.
 #[derive(serde::Deserialize)]
@@ -65,7 +62,7 @@ fn instants(document: &Document, from_s: i64, until_s: i64) -> Vec<i64> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_edit_of_a_real_stream_is_decided_as_its_own_rules_say() {
-    let _one = ONE_AT_A_TIME.lock().await;
+    let _permit = permit::exclusive().await;
     let cluster = Cluster::start(3).await;
     let edits = history();
     let mut judge = Judge::new(&cluster, "fcos", 200);
@@ -87,7 +84,7 @@ async fn every_edit_of_a_real_stream_is_decided_as_its_own_rules_say() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dead_ends_and_rolling_barriers_are_decided_as_the_rules_say() {
-    let _one = ONE_AT_A_TIME.lock().await;
+    let _permit = permit::exclusive().await;
     let cluster = Cluster::start(3).await;
     let seed = 0x7469_6465;
     report::line(format!("seed {seed:#x}"));

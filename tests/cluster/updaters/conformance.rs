@@ -12,12 +12,10 @@ use tidegate_harness::cluster::Cluster;
 use tidegate_harness::edge::Edge;
 use tidegate_harness::http::Device;
 use tidegate_harness::updaters::{self, Subject, Updater};
-use tidegate_harness::{report, wait};
+use tidegate_harness::wait;
 use tidegate_model::HoldKind;
 
-use crate::ONE_AT_A_TIME;
-
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const OLD: &str = "1.0.0";
 const NEW: &str = "2.0.0";
 const PLACES: [&str; 2] = ["node", "edge"];
@@ -41,7 +39,6 @@ struct Suite {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_protocol_obeys_every_rule() {
-    let _one = ONE_AT_A_TIME.lock().await;
     let cluster = Cluster::start(3).await;
     let edge = Edge::start(cluster.folder.path(), "edge-1", &cluster.endpoints(), &[]);
     let mut suite = Suite { cluster, edge, has_predecessor: false, passed: BTreeMap::new(), failures: Vec::new() };
@@ -58,7 +55,7 @@ async fn every_protocol_obeys_every_rule() {
     }
     suite.stale(&offered).await;
     for (rule, clients) in &suite.passed {
-        report::line(format!("{rule:26} {clients:?}"));
+        eprintln!("{rule:26} {clients:?}");
     }
     assert!(suite.failures.is_empty(), "{} failures:\n{}", suite.failures.len(), suite.failures.join("\n"));
 }
@@ -79,17 +76,19 @@ impl Suite {
         self.cluster.apply(&format!("{{kind: policy, release: {}, stages: {stages}}}", case.release)).await;
         self.publish(&case).await;
         for (place, updater) in clients(&Updater::all()) {
-            let mut admitted = 0;
-            for number in 0..10 {
-                let key = key(&format!("d{number}"), place, updater);
+            let (mut sampled, mut admitted) = (0, 0);
+            // The salt differs between runs, so ten devices can all fall on one side.
+            while sampled < 10 || !(1..sampled).contains(&admitted) {
+                assert!(sampled < 64, "{updater:?}: {admitted} of {sampled} devices are admitted at 50%");
+                let key = key(&format!("d{sampled}"), place, updater);
                 // The protocol goes first. `/v1/check` reports the device's version, which the cluster learns asynchronously; between
                 // a DDI poll and its fetch, that would cancel the offer of the predecessor.
                 let found = self.check(&case, place, updater, &key, OLD).await;
                 let native = self.check(&case, place, Updater::Native, &key, OLD).await.expect("/v1/check responds");
                 admitted += u32::from(native.is_some());
+                sampled += 1;
                 self.judge(&case, updater, &key, found, native.as_deref().filter(|_| updater != Updater::Sparkle));
             }
-            assert!((1..10).contains(&admitted), "the sample of {updater:?} must have devices on both sides");
         }
         self.run(&["rollout", "advance", &case.release, "--yes"]).await;
         self.expect(&case, &Updater::all(), "d0", OLD, Some(NEW)).await;
@@ -155,9 +154,9 @@ impl Suite {
         let request = json!({"product": cases[0].product, "version": OLD});
         for place in PLACES {
             let is_stale = || async {
-                (self.connect(place).check(&request, PATIENCE).await.ok()?.body["reason"] == "SNAPSHOT_STALE").then_some(())
+                (self.connect(place).check(&request, TIMEOUT).await.ok()?.body["reason"] == "SNAPSHOT_STALE").then_some(())
             };
-            wait::until(&format!("the {place} is stale"), PATIENCE, is_stale).await;
+            wait::until(&format!("the {place} is stale"), TIMEOUT, is_stale).await;
         }
         for case in cases {
             self.expect(case, &Updater::all(), "known", OLD, None).await;
@@ -201,15 +200,15 @@ impl Suite {
         let is_level = || async {
             let mut versions = Vec::new();
             for mut connection in (0..3).map(|node| self.cluster.device(node)).chain([self.connect("edge")]) {
-                connection.get("/readyz", PATIENCE).await.ok().filter(|response| response.status == 200)?;
-                versions.push(connection.get("/v1/snapshot", PATIENCE).await.ok()?.body["config_version"].as_u64()?);
+                connection.get("/readyz", TIMEOUT).await.ok().filter(|response| response.status == 200)?;
+                versions.push(connection.get("/v1/snapshot", TIMEOUT).await.ok()?.body["config_version"].as_u64()?);
             }
             let unlock = json!({"client_params": {"group": "probe", "id": "probe"}});
             let unlocked =
-                self.connect("node").post("/v1/steady-state", &[("fleet-lock-protocol", "true")], &unlock, PATIENCE).await;
+                self.connect("node").post("/v1/steady-state", &[("fleet-lock-protocol", "true")], &unlock, TIMEOUT).await;
             (unlocked.ok()?.status == 200 && versions.iter().all(|version| *version == versions[0])).then_some(())
         };
-        wait::until("all nodes and the edge have the change", PATIENCE, is_level).await;
+        wait::until("all nodes and the edge have the change", TIMEOUT, is_level).await;
     }
 
     /// Nothing is offered: not to a device that had the offer, nor to a new one, nor to one that has already updated.
@@ -238,7 +237,7 @@ impl Suite {
         version: &str,
     ) -> anyhow::Result<Option<String>> {
         let subject = Subject { product: &case.product, key, version, flag: (&case.release, NEW) };
-        updater.check(&mut self.connect(place), subject, PATIENCE).await
+        updater.check(&mut self.connect(place), subject, TIMEOUT).await
     }
 
     fn judge(&mut self, case: &Case, updater: Updater, key: &str, found: anyhow::Result<Option<String>>, expected: Option<&str>) {

@@ -1,4 +1,4 @@
-//! What was seen of one fault, as plain figures.
+//! The measurements of one fault.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -26,16 +26,16 @@ pub struct Figures {
     pub fault: Fault,
     /// Indices of the nodes that it happened to.
     pub affected: Vec<usize>,
-    /// What the affected nodes said.
+    /// Responses of the affected nodes.
     pub affected_side: Side,
-    /// What the other nodes said.
+    /// Responses of the other nodes.
     pub healthy_side: Side,
-    /// What the edge said, which followed an affected node when it began.
+    /// Responses of the edge, which initially followed an affected node.
     pub edge: Side,
     /// From the beginning of the fault until the pause was acknowledged: elections and retries are part of it. Zero for
     /// [`Fault::KillAll`], which follows the pause.
     pub paused_after: Duration,
-    /// From the end of the fault until the affected nodes said nothing wrong any more. `None` if they never did.
+    /// Recovery time: from healing until the affected nodes respond correctly. `None` if they never do.
     pub right_again_after: Option<Duration>,
     /// Whether the affected nodes and the edge refused, and offered again after the resume, without an operator.
     pub is_recovered: bool,
@@ -45,7 +45,7 @@ pub struct Figures {
     pub writes_acknowledged: usize,
     /// Acknowledged writes that a node does not show in the end, counted once for each node.
     pub writes_lost: usize,
-    /// Writes that were refused or whose outcome nobody knows, in the client's words.
+    /// Client errors of the writes that failed or have an unknown outcome.
     pub writes_refused: Vec<String>,
     /// Longest time without an acknowledgement of a write through the healthy nodes.
     pub writes_gap: Duration,
@@ -58,19 +58,19 @@ pub struct Side {
     pub checks: usize,
     /// Checks without a decision: no answer in time, no connection, or an HTTP error. One of them is kept as a sample.
     pub unanswered: usize,
-    /// What one of them heard instead.
+    /// The error of one of them.
     pub unanswered_sample: Option<String>,
-    /// Checks that heard SNAPSHOT_STALE.
+    /// Checks that returned SNAPSHOT_STALE.
     pub stale: usize,
     /// Reasons that nothing in the run explains, with how often.
     pub unexpected: BTreeMap<String, usize>,
     /// Longest wait for a decision.
     pub slowest: Duration,
-    /// When the last check that heard an offer was sent, after the acknowledgement of the pause; `None` if none was.
+    /// Time from the acknowledgement of the pause to the last check that got an offer, if there was one.
     pub last_offer: Option<Duration>,
     /// Offers to checks that were sent later than the bound after the acknowledgement of the pause.
     pub late_offers: usize,
-    /// Checks that were sent so late and answered: what the figure above is worth.
+    /// Checks answered after the bound: the sample size of `late_offers`.
     pub late_checks: usize,
 }
 
@@ -101,8 +101,8 @@ impl Side {
         let mut side = Self { checks: seen.len(), ..Self::default() };
         let late = times.acknowledged + BOUND;
         for one in seen {
-            let heard = match &one.heard {
-                Ok(heard) => heard,
+            let result = match &one.result {
+                Ok(result) => result,
                 Err(error) => {
                     side.unanswered += 1;
                     side.unanswered_sample.get_or_insert_with(|| error.clone());
@@ -110,8 +110,8 @@ impl Side {
                 }
             };
             side.slowest = side.slowest.max(one.took);
-            let is_offer = heard.starts_with("OFFER");
-            match heard.split(' ').next().unwrap_or_default() {
+            let is_offer = result.starts_with("OFFER");
+            match result.split(' ').next().unwrap_or_default() {
                 "SNAPSHOT_STALE" => side.stale += 1,
                 "OFFER_LATEST" | "PAUSED" => {}
                 other => *side.unexpected.entry(other.to_owned()).or_default() += 1,
@@ -120,7 +120,7 @@ impl Side {
             if one.sent + one.took > times.ended {
                 continue;
             }
-            // The observer knows when it asked, not when was decided, which was later.
+            // The send time is a lower bound for the time of the decision.
             if is_offer && one.sent > times.acknowledged {
                 side.last_offer = side.last_offer.max(Some(one.sent.duration_since(times.acknowledged)));
             }
@@ -138,7 +138,7 @@ fn right_again(seen: &[&Seen], times: Times) -> Option<Duration> {
     let mut after: Vec<&&Seen> =
         seen.iter().filter(|one| one.sent >= times.healed && one.sent + one.took <= times.ended).collect();
     after.sort_by_key(|one| one.sent);
-    let is_right = |one: &Seen| one.heard.as_ref().is_ok_and(|heard| heard.starts_with("PAUSED"));
+    let is_right = |one: &Seen| one.result.as_ref().is_ok_and(|result| result.starts_with("PAUSED"));
     let first = after.iter().rposition(|one| !is_right(one)).map_or(0, |wrong| wrong + 1);
     after.get(first).map(|one| (one.sent + one.took).duration_since(times.healed))
 }

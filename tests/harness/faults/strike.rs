@@ -1,4 +1,4 @@
-//! How each fault is made, and healed.
+//! Injects and heals each fault.
 
 use std::time::Instant;
 
@@ -6,7 +6,7 @@ use anyhow::bail;
 use rustix::process::Signal;
 use tidegate_client::{Error, Run};
 
-use super::{Fault, PATIENCE, Role, Scene, Way};
+use super::{Fault, Role, Scene, TIMEOUT, Way};
 use crate::{fleet, small_disk, wait};
 
 /// Size of the disk that can be filled: room for the log of a run, not for much more.
@@ -21,7 +21,7 @@ const LARGE_WRITES: u32 = 100;
 const HOUR_MS: i64 = 3_600_000;
 
 impl Scene {
-    /// The nodes that it will happen to. The one with the small disk is given the role that is asked for.
+    /// Selects the affected nodes. For a full disk, moves leadership so that the node on the small disk has the requested role.
     pub(super) async fn affected(&self, fault: Fault) -> Vec<usize> {
         let Some(role) = fault.role() else { return vec![0, 1, 2] };
         let leader = self.cluster.leader().await;
@@ -51,7 +51,7 @@ impl Scene {
             Fault::Stop(_) => {
                 let node = &self.cluster.nodes[victim];
                 node.signal(Signal::STOP);
-                wait::until("every thread is stopped", PATIENCE, || async { node.is_stopped().then_some(()) }).await;
+                wait::until("every thread is stopped", TIMEOUT, || async { node.is_stopped().then_some(()) }).await;
             }
             Fault::Clock(_, hours) => self.cluster.nodes[victim].set_clock(hours * HOUR_MS),
             Fault::FullDisk(role) => return self.use_up_disk(role).await,
@@ -64,7 +64,7 @@ impl Scene {
     pub(super) async fn heal(&mut self, fault: Fault, affected: &[usize]) -> Instant {
         let victim = affected[0];
         if let Fault::StalledDisk(_) = fault {
-            self.cluster.nodes[victim].ended(PATIENCE).await;
+            self.cluster.nodes[victim].ended(TIMEOUT).await;
         }
         let healed = Instant::now();
         match fault {
@@ -79,10 +79,10 @@ impl Scene {
         healed
     }
 
-    /// Takes all room, and writes until the log has no ready segments left either.
+    /// Fills the disk, then writes until the preallocated log segments are full too.
     async fn use_up_disk(&self, role: Role) -> anyhow::Result<()> {
         self.disk.as_ref().expect("the scene was set for this fault").fill();
-        let client = fleet::client(&self.cluster, &[0, 1, 2], PATIENCE);
+        let client = fleet::client(&self.cluster, &[0, 1, 2], TIMEOUT);
         for number in 0..LARGE_WRITES {
             match client.apply(&small_disk::large(number), &client.request_id(), Run::Commit).await {
                 Ok(_) => {}

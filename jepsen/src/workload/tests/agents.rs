@@ -15,7 +15,7 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
         let did = did("agents", "release", 0, (now, now + 5)).to(release.as_str()).asks(digest.as_str());
         now += 6;
         let is_lost = number < 7 && dice.random_ratio(1, 4);
-        dids.push(if is_lost { did.gets_lost() } else { did.hears(100).at(number) });
+        dids.push(if is_lost { did.gets_lost() } else { did.receives(100).at(number) });
         for files in &mut installed {
             if number == 7 || dice.random_ratio(1, 2) {
                 // A command that was broken off is run again.
@@ -27,7 +27,7 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
     let mut now = 10_000;
     for (agent, files) in (0..).zip(installed) {
         let mut tell = |f, value: Value| {
-            dids.push(did("agents", f, 1, (now, now + 5)).to(format!("a{agent}")).hears(value));
+            dids.push(did("agents", f, 1, (now, now + 5)).to(format!("a{agent}")).receives(value));
             now += 6;
         };
         files.into_iter().for_each(|file| tell("installed", file));

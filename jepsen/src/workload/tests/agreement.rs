@@ -7,7 +7,7 @@ const JUDGE: Judge = Judge { workload: &Agreement, honest };
 const PLACES: [&str; 5] = ["n1", "n2", "n3", "e1", "e2"];
 
 fn verify(time: (u64, u64)) -> Did {
-    did("agreement", "verify", 9, time).hears(json!({"agree": true, "missing": []}))
+    did("agreement", "verify", 9, time).receives(json!({"agree": true, "missing": []}))
 }
 
 /// Catalogs of all places, some behind, and leaders, of whom two can be at one time, as one has not heard of the other.
@@ -28,11 +28,11 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
                 let term = (time.0 - dice.random_range(0..3_000.min(time.0))) / 3_000 + 1;
                 let leader = term * 7 % 3 + 1;
                 let leads = did("agreement", "leads", client, time).on(place);
-                dids.push(if place.ends_with(&leader.to_string()) { leads.hears(leader).at(term) } else { leads });
+                dids.push(if place.ends_with(&leader.to_string()) { leads.receives(leader).at(term) } else { leads });
                 continue;
             }
             let version = (time.0 / 100).saturating_sub(dice.random_range(0..50));
-            dids.push(did("agreement", "catalog", client, time).on(place).hears(format!("digest {version}")).at(version));
+            dids.push(did("agreement", "catalog", client, time).on(place).receives(format!("digest {version}")).at(version));
         }
     }
     let mut now = 70_000;
@@ -41,7 +41,7 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
         dids.push(if dice.random() {
             early.fails("UNREACHABLE")
         } else {
-            early.hears(json!({"agree": true, "missing": ["n2 is behind"]}))
+            early.receives(json!({"agree": true, "missing": ["n2 is behind"]}))
         });
         now += 100;
     }
@@ -52,7 +52,7 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
 /// Says something else than was said here, at another place.
 fn contradict(dids: &mut Vec<Did>, f: &str, other: Value, dice: &mut Dice) -> Option<()> {
     let said = any(dids.iter().filter(|did| did.f == f && did.version.is_some()).cloned(), dice)?;
-    dids.push(Did { client: STRANGER, ..said }.on("n9").hears(other));
+    dids.push(Did { client: STRANGER, ..said }.on("n9").receives(other));
     Some(())
 }
 
@@ -76,8 +76,8 @@ fn nodes_that_do_not_agree_in_the_end_are_found() {
     JUDGE.finds("the nodes do not agree", |dids, dice| {
         let last = dids.pop()?;
         dids.push(match dice.random_range(0..3) {
-            0 => last.hears(json!({"agree": false, "missing": []})),
-            1 => last.hears(json!({"agree": true, "missing": ["n2 cannot be reached"]})),
+            0 => last.receives(json!({"agree": false, "missing": []})),
+            1 => last.receives(json!({"agree": true, "missing": ["n2 cannot be reached"]})),
             _ => last.fails("UNREACHABLE"),
         });
         Some(())

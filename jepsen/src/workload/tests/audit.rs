@@ -35,7 +35,7 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
                 }
                 _ => {
                     writes.push((within(time, dice), request.clone(), object, Some(dids.len())));
-                    dids.push(write.hears(request));
+                    dids.push(write.receives(request));
                 }
             }
         }
@@ -57,7 +57,7 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
     let mut now = 100_000;
     let mut read = |f, node: &str, rows: &[Value]| {
         now += 10;
-        did("audit", f, STRANGER, (now - 9, now)).on(node).hears(rows)
+        did("audit", f, STRANGER, (now - 9, now)).on(node).receives(rows)
     };
     for node in NODES {
         dids.push(read("records", node, &records));
@@ -114,7 +114,7 @@ fn an_acknowledged_write_without_a_record_is_found() {
 
 #[test]
 fn a_write_that_was_carried_out_twice_is_found() {
-    JUDGE.finds("was carried out 2 times", |dids, dice| {
+    JUDGE.finds("was applied 2 times", |dids, dice| {
         let rows = journal(dids, "records", dice)?;
         let again = any(rows.iter().filter(|row| !row[2].is_null()), dice)?[2].clone();
         let number = rows.len() + 1;

@@ -130,8 +130,8 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
             let check = did(workload, "check", client, time).to("d1").on(place);
             dids.push(match proof {
                 _ if !is_up => check.fails("cannot connect"),
-                Some(at) if decided - at <= BOUND => check.hears(answer("OFFER_LATEST", Some("availability-1"))),
-                _ => check.hears(answer("SNAPSHOT_STALE", None)),
+                Some(at) if decided - at <= BOUND => check.receives(answer("OFFER_LATEST", Some("availability-1"))),
+                _ => check.receives(answer("SNAPSHOT_STALE", None)),
             });
         }
     }
@@ -146,7 +146,7 @@ fn ask(places: &[&'static str], (from, to): (u64, u64), dice: &mut Dice) -> Opti
 }
 
 fn is_stale(dids: &mut Vec<Did>, places: &[&'static str], time: (u64, u64), dice: &mut Dice) -> Option<()> {
-    let check = ask(places, time, dice)?.hears(answer("SNAPSHOT_STALE", None));
+    let check = ask(places, time, dice)?.receives(answer("SNAPSHOT_STALE", None));
     dids.push(check);
     Some(())
 }

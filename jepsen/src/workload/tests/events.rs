@@ -22,13 +22,13 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
                 // The first batch of each client is acknowledged.
                 let is_safe = number == 0 || attempt + 1 == attempts && dice.random_ratio(3, 4);
                 is_there |= is_safe || dice.random_ratio(1, 3);
-                dids.push(if is_safe { report.hears(json!({"accepted": count})) } else { report.gets_lost() });
+                dids.push(if is_safe { report.receives(json!({"accepted": count})) } else { report.gets_lost() });
             }
             counted += if is_there { count } else { 0 };
         }
     }
     for (node, place) in (0..).zip(["n1", "n2", "n3"]) {
-        dids.push(did("events", "counted", 10, (10_000 + node * 10, 10_005 + node * 10)).on(place).hears(counted));
+        dids.push(did("events", "counted", 10, (10_000 + node * 10, 10_005 + node * 10)).on(place).receives(counted));
     }
     dids
 }

@@ -30,10 +30,10 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
             dids.push(did("exclusions", "all", 0, (time.0 - 3, time.0)).fails("UNREACHABLE"));
         }
         let (f, said) = if is_all { ("all", json!(open)) } else { ("changed", json!({&release: open[&release]})) };
-        dids.push(did("exclusions", f, 0, time).hears(said).at(version));
+        dids.push(did("exclusions", f, 0, time).receives(said).at(version));
         // Operators are in the same history.
         if dice.random_ratio(1, 5) {
-            dids.push(did("exclusions", "pause", 1, time).to(release).hears("PAUSED").at(version));
+            dids.push(did("exclusions", "pause", 1, time).to(release).receives("PAUSED").at(version));
         }
     }
     dids
@@ -77,7 +77,7 @@ fn a_domain_that_opens_while_another_rollout_holds_the_other_is_found() {
         let places = dids.iter().enumerate().filter(|(_, did)| is_west_open(did)).map(|(place, _)| place);
         let place = any(places, dice)?;
         let (time, version) = (dids[place].ended, dids[place].version?);
-        dids.push(did("exclusions", "changed", 0, (time, time + 1)).hears(json!({"exclusions-c-1": ["east"]})).at(version));
+        dids.push(did("exclusions", "changed", 0, (time, time + 1)).receives(json!({"exclusions-c-1": ["east"]})).at(version));
         Some(())
     });
 }

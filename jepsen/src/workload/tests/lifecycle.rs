@@ -69,7 +69,7 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
         let rows = replay(moves, &mut dids, dice);
         let kept = &rows[rows.len().saturating_sub(KEPT)..];
         let read = did("lifecycle", "history", 9, (1_000_000 + release, 1_000_001 + release));
-        dids.push(read.to(name).hears(kept));
+        dids.push(read.to(name).receives(kept));
     }
     dids
 }
@@ -92,7 +92,7 @@ fn replay(mut moves: Vec<(u64, &'static str, Option<usize>)>, dids: &mut [Did], 
         if let Some(place) = waits {
             let did = dids[place].clone();
             dids[place] = match moved {
-                Some(state) => did.hears(state).at(version),
+                Some(state) => did.receives(state).at(version),
                 None => did.fails(format!("ILLEGAL_TRANSITION: cannot {f} while {state}")),
             };
         }
@@ -129,7 +129,7 @@ fn an_illegal_transition_is_found() {
         let pairs = states.iter().flat_map(|from| states.iter().map(move |to| (*from, *to)));
         let (from, to) = any(pairs.filter(|(from, to)| !is_legal(*from, *to)), dice)?;
         let read = did("lifecycle", "history", STRANGER, (1, 2)).to("lifecycle-9");
-        dids.push(read.hears(json!([[4, from], [5, to]])));
+        dids.push(read.receives(json!([[4, from], [5, to]])));
         Some(())
     });
 }
@@ -181,7 +181,7 @@ fn a_move_and_a_withdrawal_that_made_one_version_are_found() {
         let withdrawals = dids.iter().filter(|did| did.f == "withdraw" && did.client == 5);
         let withdrawal = any(withdrawals.cloned(), dice)?;
         let pause = Did { client: STRANGER, f: "pause", began: withdrawal.began - 1, ..withdrawal };
-        dids.push(pause.hears("PAUSED"));
+        dids.push(pause.receives("PAUSED"));
         Some(())
     });
 }

@@ -75,7 +75,7 @@ impl Operator {
                 }
                 did.gets_lost()
             }
-            _ if self.cluster.take(release, f, within(time, dice)) => did.hears(f),
+            _ if self.cluster.take(release, f, within(time, dice)) => did.receives(f),
             _ => did.fails("ILLEGAL_TRANSITION"),
         };
         let is_done = did.heard().is_some();
@@ -125,8 +125,8 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
             let check = did("pauses", "check", client, time).to("d1").on(place);
             dids.push(match &offered {
                 _ if dice.random_ratio(1, 30) => check.fails("did not answer"),
-                Some(release) => check.hears(answer("OFFER_LATEST", Some(release))),
-                None => check.hears(answer("PAUSED", None)),
+                Some(release) => check.receives(answer("OFFER_LATEST", Some(release))),
+                None => check.receives(answer("PAUSED", None)),
             });
         }
     }
@@ -137,7 +137,7 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
 fn offer_late(dids: &mut Vec<Did>, stop: &Did, until: u64, dice: &mut Dice) -> Option<()> {
     let began = dice.random_range(stop.ended + BOUND + 1..until - 10);
     let check = did("pauses", "check", STRANGER, (began, dice.random_range(began + 1..until)));
-    dids.push(check.to("d2").on("n2").hears(answer("OFFER_LATEST", stop.key.as_deref())));
+    dids.push(check.to("d2").on("n2").receives(answer("OFFER_LATEST", stop.key.as_deref())));
     Some(())
 }
 
@@ -188,7 +188,7 @@ fn an_offer_that_was_on_its_way_when_the_rollout_was_resumed_is_fine() {
         let (pause, resume) = first_pause(dids)?;
         let at = dids[resume].began;
         let check = did("pauses", "check", STRANGER, (at - 1_000, at + 1)).to("d2").on("n2");
-        dids.push(check.hears(answer("OFFER_LATEST", pause.key.as_deref())));
+        dids.push(check.receives(answer("OFFER_LATEST", pause.key.as_deref())));
         Some(())
     });
 }

@@ -20,12 +20,12 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
             1 if number > 0 => push.gets_lost(),
             _ => {
                 ready.push(digest.clone());
-                push.hears(100).at(number)
+                push.receives(100).at(number)
             }
         });
         let fetch = did("payloads", "fetch", 1, (now, now + 5)).to(ready[0].as_str()).on("n2");
         now += 6;
-        dids.push(if dice.random_ratio(1, 3) { fetch.fails("503") } else { fetch.hears(ready[0].as_str()) });
+        dids.push(if dice.random_ratio(1, 3) { fetch.fails("503") } else { fetch.receives(ready[0].as_str()) });
     }
     for (client, place) in (10..).zip(PLACES) {
         let mut now = 10_000;
@@ -35,7 +35,7 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
                 dids.push(last(now).fails("404"));
                 now += 6;
             }
-            dids.push(last(now).hears(digest.as_str()));
+            dids.push(last(now).receives(digest.as_str()));
             now += 6;
         }
     }

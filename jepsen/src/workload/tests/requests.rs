@@ -20,7 +20,7 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
             let ends = [began + dice.random_range(2..300), began + dice.random_range(2..300)];
             now = ends[0].max(ends[1]);
             let version = began * 3 + client;
-            let made = |did: Did| did.hears(format!("{name} created, version 1")).at(version);
+            let made = |did: Did| did.receives(format!("{name} created, version 1")).at(version);
             // The first object of each client goes all the way.
             let fates = if count == 1 { [9, 9] } else { [dice.random_range(0..8), dice.random_range(0..8)] };
             for (at, fate) in fates.into_iter().enumerate() {
@@ -43,7 +43,7 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
             dids.push(delete.at(version + 1));
             let again = create(10 + client * 10, (now + 1, now + 20), &name);
             dids.push(if count > 1 && dice.random_ratio(1, 8) { again.gets_lost() } else { made(again) });
-            dids.push(did("requests", "exists", client, (now + 21, now + 30)).to(name.as_str()).hears(false));
+            dids.push(did("requests", "exists", client, (now + 21, now + 30)).to(name.as_str()).receives(false));
             now += 30;
         }
     }

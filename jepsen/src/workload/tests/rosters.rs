@@ -30,7 +30,7 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
             }
             _ => {
                 counts.push((within(time, dice), count));
-                dids.push(raise.hears(count));
+                dids.push(raise.receives(count));
             }
         }
     }
@@ -59,9 +59,9 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
         let is_in = admitted.get(&device).is_some_and(|since| *since <= version);
         dids.push(match dice.random_range(0..30) {
             0 => check.fails("did not answer"),
-            1 => check.hears(answer("SNAPSHOT_STALE", None)).at(version),
-            _ if is_in => check.hears(answer("OFFER_LATEST", Some(RELEASE))).at(version),
-            _ => check.hears(answer("NOT_IN_PHASE", None)).at(version),
+            1 => check.receives(answer("SNAPSHOT_STALE", None)).at(version),
+            _ if is_in => check.receives(answer("OFFER_LATEST", Some(RELEASE))).at(version),
+            _ => check.receives(answer("NOT_IN_PHASE", None)).at(version),
         });
     }
     dids
@@ -76,7 +76,7 @@ fn fill(dids: &mut Vec<Did>, more: u64) {
     for stranger in offered.len() as u64..most + more {
         let time = (END + 10_000 + stranger * 10, END + 10_005 + stranger * 10);
         let check = did("rosters", "check", STRANGER, time).to(format!("stranger {stranger}")).on("n3");
-        dids.push(check.hears(answer("OFFER_LATEST", Some(RELEASE))).at(time.0));
+        dids.push(check.receives(answer("OFFER_LATEST", Some(RELEASE))).at(time.0));
     }
 }
 
@@ -86,7 +86,7 @@ fn send_away(dids: &mut Vec<Did>, time: (u64, u64), dice: &mut Dice) -> Option<(
     let offer = any(offers.cloned(), dice)?;
     let version = offer.version? + dice.random_range(0..2_000);
     let check = did("rosters", "check", STRANGER, time).to(offer.key?).on("n1");
-    dids.push(check.hears(answer("NOT_IN_PHASE", None)).at(version));
+    dids.push(check.receives(answer("NOT_IN_PHASE", None)).at(version));
     Some(())
 }
 

@@ -33,9 +33,9 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
             let check = did("sessions", "check", client, time).to(format!("d{client}")).asks(known).on(PLACES[place]);
             dids.push(match dice.random_range(0..20) {
                 0 => check.fails("did not answer"),
-                1 => check.hears(answer("SNAPSHOT_STALE", None)).at(version),
-                _ if version < known => check.hears(answer("REPLICA_BEHIND", None)).at(version),
-                _ => check.hears(answer("UP_TO_DATE", None)).at(version),
+                1 => check.receives(answer("SNAPSHOT_STALE", None)).at(version),
+                _ if version < known => check.receives(answer("REPLICA_BEHIND", None)).at(version),
+                _ => check.receives(answer("UP_TO_DATE", None)).at(version),
             });
             known = known.max(dids.last().and_then(|did| did.version).unwrap_or(0));
         }
@@ -59,7 +59,7 @@ fn an_answer_from_below_what_the_device_knew_is_found() {
         let seen = seen(dids, dice)?;
         let known = seen.version? + dice.random_range(1..9);
         let check = Did { client: STRANGER, input: json!(known), ..seen };
-        dids.push(check.hears(answer(any(["UP_TO_DATE", "OFFER_LATEST"], dice)?, None)));
+        dids.push(check.receives(answer(any(["UP_TO_DATE", "OFFER_LATEST"], dice)?, None)));
         Some(())
     });
 }
@@ -72,7 +72,7 @@ fn a_node_that_goes_back_is_found() {
         // Also one that is behind says so from what it had before.
         let reason = any(["UP_TO_DATE", "SNAPSHOT_STALE"], dice)?;
         let check = did("sessions", "check", STRANGER, (END + 1_000, END + 1_009)).to("new").asks(0).on(node);
-        dids.push(check.hears(answer(reason, None)).at(highest - dice.random_range(1..9)));
+        dids.push(check.receives(answer(reason, None)).at(highest - dice.random_range(1..9)));
         Some(())
     });
 }
@@ -81,7 +81,7 @@ fn a_node_that_goes_back_is_found() {
 fn an_edge_that_begins_anew_is_fine() {
     JUDGE.accepts(|dids, dice| {
         let check = did("sessions", "check", STRANGER, (END + 1_000, END + 1_009)).to("new").asks(0).on(any(["e1", "e2"], dice)?);
-        dids.push(check.hears(answer("UP_TO_DATE", None)).at(1));
+        dids.push(check.receives(answer("UP_TO_DATE", None)).at(1));
         Some(())
     });
 }
@@ -90,7 +90,7 @@ fn an_edge_that_begins_anew_is_fine() {
 fn a_host_that_has_another_node_now_is_fine() {
     JUDGE.accepts(|dids, _| {
         let check = did("sessions", "check", STRANGER, (END + 1_000, END + 1_009)).to("new").asks(0).on("n2");
-        dids.push(check.hears(json!({"reason": "UP_TO_DATE", "release": null, "age": 100, "by": "n2-anew"})).at(1));
+        dids.push(check.receives(json!({"reason": "UP_TO_DATE", "release": null, "age": 100, "by": "n2-anew"})).at(1));
         Some(())
     });
 }

@@ -47,13 +47,13 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
             }
             // The first message only says where a watch begins.
             let heard = if place.is_none() { json!([0, "nothing"]) } else { said(next as u64) };
-            dids.push(changes.hears(heard).at(next as u64));
+            dids.push(changes.receives(heard).at(next as u64));
             place = Some(next);
         }
     }
     for (version, at) in made.iter().enumerate().skip(1).filter(|(version, _)| version % 4 == 0) {
         let time = (at - 1, at + dice.random_range(1..50));
-        dids.push(did("requests", "create", 100 + version as u64, time).to("q").hears("made").at(version as u64));
+        dids.push(did("requests", "create", 100 + version as u64, time).to("q").receives("made").at(version as u64));
     }
     dids
 }

@@ -1,14 +1,12 @@
 //! The Debian package: made of the program of this build, installed into a folder in place of a system, and what its units start
-//! are three nodes that go on through an upgrade and leave their data behind. Where there is no `dpkg`, nobody needs the package.
+//! are three nodes that go on through an upgrade and leave their data behind.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
 
 use tidegate_harness::http::Device;
-use tidegate_harness::{binary, ports, wait};
-
-use crate::ONE_AT_A_TIME;
+use tidegate_harness::{binary, permit, ports, wait};
 
 const BUILD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../packaging/build-deb");
 
@@ -86,11 +84,7 @@ impl Drop for Nodes {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_package_brings_three_nodes_up_and_leaves_their_data() {
-    if Command::new("dpkg-deb").arg("--version").output().is_err() {
-        eprintln!("there is no dpkg here");
-        return;
-    }
-    let _one = ONE_AT_A_TIME.lock().await;
+    let _permit = permit::exclusive().await;
     let folder = tempfile::TempDir::new().expect("there is a temporary folder");
     let system = System::new(folder.path());
     let (old, new) = (build(folder.path(), "1.0"), build(folder.path(), "1.1"));

@@ -33,9 +33,9 @@ expect() {
   pass "$1"
 }
 
-# wait_for DESCRIPTION COMMAND...: retries the command for up to PATIENCE seconds (default 60).
+# wait_for DESCRIPTION COMMAND...: retries the command for up to TIMEOUT seconds (default 60).
 wait_for() {
-  local deadline=$((SECONDS + ${PATIENCE:-60})) output
+  local deadline=$((SECONDS + ${TIMEOUT:-60})) output
   until output=$("${@:2}" 2>&1); do
     [ $SECONDS -lt $deadline ] || fail "timed out waiting until $1"$'\n'"$output"
     sleep 0.2
@@ -101,4 +101,10 @@ create_product() {
   printf '%s\n---\n%s\n' "{kind: product, id: $1, default_cohort: stable, allow_unregistered: true, protocols: [$2]}" \
     "{kind: cohort, id: stable, product: $1}" > product.yaml
   change apply -f product.yaml
+}
+
+# system_tests MODULE: runs a module of tests/system. The suite's prepare.sh must source build-system-tests.sh.
+system_tests() {
+  env -u TIDEGATE_BIN INTEROP_BINARY="$TIDEGATE_BIN" "$INTEROP_CACHE/system" "$1::" | tee system.log
+  grep -q '^test result: ok. [1-9]' system.log || fail "no test of $1 ran"
 }

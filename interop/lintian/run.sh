@@ -11,3 +11,5 @@ pass "all files have standard modes"
 
 lintian --allow-root --fail-on error tidegate_*.deb || fail "lintian reports errors"
 pass "lintian reports no errors"
+
+system_tests package

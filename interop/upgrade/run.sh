@@ -1,0 +1,113 @@
+# A rolling upgrade from the previous release under load, with the old CLI, and an old agent behind an old edge.
+. "$(dirname "$0")/../lib.sh"
+new=$TIDEGATE_BIN old=$INTEROP_CACHE/tidegate
+! cmp -s "$old" "$new" || fail "the old and the new binary are the same"
+TIDEGATE_BIN=$old
+loads=(checks events downloads writes)
+edge=http://127.0.0.4:7400
+
+start_edge() {
+  spawn edge env -u TIDEGATE_BIN "$1" edge --name edge --data-dir edge --upstream "$TIDEGATE_ENDPOINT" \
+    --listen-device 127.0.0.4:7400 --listen-admin 127.0.0.4:7500
+  wait_for "the edge is ready" curl -sf $edge/readyz
+}
+start_agent() {
+  spawn agent env -u TIDEGATE_TOKEN_FILE -u TIDEGATE_CA "$1" agent --dir agent --product pump --device pump-1 --from-version 0.9.0 \
+    --upstream $edge --install "cp \"\$TIDEGATE_FILE\" $work/installed" --health true --probation 1s
+}
+write_devices() {
+  local number=0
+  until [ -e stop ]; do
+    echo "{kind: device, id: writes-$((++number)), product: load}" > device.yaml
+    quietly tidegate apply -f device.yaml
+    echo "writes-$number"
+    sleep 0.1
+  done
+}
+count() { wc -l < "$1.log"; }
+has_progressed() { [ "$(count "$1")" -ge "$2" ] || ! kill -0 "${pids[$1]}"; }
+has_reported() { tidegate -o json events tail --release "$1" --kind succeeded | jq -e 'length > 0'; }
+leads() { tidegate -o json cluster status | jq -e ".leader == $1" || { tidegate cluster transfer-leader --to "$1"; false; }; }
+
+# exercise DESCRIPTION: uploads a release, which the agent must install and report, while every load makes progress.
+releases=0
+exercise() {
+  local version=$((++releases)).0.0 load
+  head -c 200K /dev/urandom > "pump-$version"
+  quietly tidegate release create $version --product pump --file "pump-$version" --publish --yes
+  wait_for "the agent installs $version" cmp installed "pump-$version"
+  wait_for "the agent reports $version" has_reported "pump-$version"
+  quietly tidegate rollout complete "pump-$version"
+  for load in "${loads[@]}"; do
+    wait_for "$load make progress" has_progressed "$load" $(($(count "$load") + 6))
+    kill -0 "${pids[$load]}" || fail "$1: $(tail -5 "$load.log")"
+  done
+  wait_for "all nodes agree" tidegate cluster verify
+  pass "$1"
+}
+
+# restart NODE BINARY
+restart() {
+  kill "${pids[node-$1]}"
+  wait "${pids[node-$1]}" || fail "node $1 exited with $?"
+  TIDEGATE_BIN=$2 start_node "$1"
+  wait_for "node $1 is ready" is_ready "$1"
+  wait_for "all nodes agree" tidegate cluster verify
+  [ "/proc/${pids[node-$1]}/exe" -ef "$2" ] || fail "node $1 does not run $2"
+}
+
+start_cluster
+create_product load ""
+create_product pump ""
+sed -i 's/allow_unregistered/poll_interval: 1s, &/' product.yaml
+change apply -f product.yaml
+head -c 5M /dev/urandom > load.bin
+change release create 1.0.0 --product load --file load.bin --publish --yes
+start_edge "$old"
+start_agent "$old"
+for load in checks events downloads; do spawn $load python3 "$suite/load.py" $load load.bin https://127.0.0.{1,2,3}:7400; done
+spawn writes write_devices
+exercise "three old nodes"
+mkdir backups
+quietly tidegate cluster backup backups/old
+
+for n in 1 2; do
+  restart $n "$new"
+  wait_for "an old node leads" leads 3
+  exercise "$n of 3 nodes upgraded, old leader"
+  wait_for "a new node leads" leads $n
+  exercise "$n of 3 nodes upgraded, new leader"
+done
+wait_for "the last old node leads" leads 3
+restart 3 "$new"
+exercise "three new nodes with the old CLI, edge and agent"
+
+TIDEGATE_BIN=$new
+stop edge
+start_edge "$new"
+stop agent
+start_agent "$new"
+exercise "the new CLI, and a new edge and agent on their old data"
+
+touch stop
+for load in "${loads[@]}"; do
+  wait "${pids[$load]}" || fail "$(tail -5 "$load.log")"
+  unset "pids[$load]"
+  pass "$(count "$load") $load, none failed"
+done
+
+# lists LOAD FIELD ARGUMENTS...: the command lists every acknowledged request of the load exactly once.
+lists() { diff <(sort "$1.log") <(tidegate -o json "${@:3}" | jq -r ".[].$2" | sort); }
+for n in 1 2 3; do
+  endpoint=--endpoint=https://127.0.0.$n:7500
+  wait_for "node $n has every write" lists writes id "$endpoint" get device --product load
+  wait_for "node $n has every event" lists events event_id "$endpoint" events tail --product load --after 0
+  for file in load.bin pump-*.0.0; do
+    quietly curl -sSf --cacert ca.pem -o downloaded "$(device_url $n)/v1/payloads/$(sha256sum < "$file" | cut -c1-64)"
+    quietly cmp downloaded "$file"
+  done
+  pass "node $n has every acknowledged write, event and file"
+done
+quietly tidegate cluster backup --verify backups/old
+pass "the new CLI verifies the old backup"
+! grep panicked node-?.log edge.log agent.log || fail "a process panicked"

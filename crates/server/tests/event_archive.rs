@@ -35,7 +35,9 @@ async fn a_node_that_lacks_old_events_answers_with_those_of_others_and_fetches_t
     let calls = Calls::to(&first).await;
     calls.apply(product(2), "").await.unwrap();
     for batch in 0..10 {
-        assert_eq!(calls.record(events(batch * 100..batch * 100 + 100)).await.unwrap().accepted, 100);
+        // If the node had to retry its proposal, it reports the events as duplicates. The archive counts them below.
+        let counts = calls.record(events(batch * 100..batch * 100 + 100)).await.unwrap();
+        assert_eq!(counts.accepted + counts.duplicates, 100);
     }
     until("all events on the second node", || log(&second).archive.newest() == 1_000).await;
     log(&second).log.build_snapshot().await;

@@ -25,7 +25,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let client = Client::new(Options::new(&[endpoint])?, &platform, platform.network.clone());
     let local = client.snapshot(&[ProductId::new(product)?]).await?;
 
-    // Decide first, then read the clock: a stop in between makes the answer older, never falsely fresh.
+    // Measure staleness after deciding: a stall in between can then only overstate the age.
     let now = local.decision_time(platform.clock.wall_ms(), platform.clock.boot());
     let request = Request { product, device: Some(device.as_str()), version: Some(version.as_str()), ..Request::default() };
     let decision = local.decide(&request, now);

@@ -1,4 +1,4 @@
-//! What devices ask and report, at their own listener: for a client whose endpoints are those of devices.
+//! Calls of the device API. The client's endpoints must be device ports.
 
 use tidegate_proto::device::v1 as device;
 use tidegate_proto::device::v1::device_service_client::DeviceServiceClient;
@@ -7,7 +7,7 @@ use crate::client::{Client, Kind};
 use crate::error::Error;
 
 impl Client {
-    /// Asks for an update, as the device itself.
+    /// Checks for an update, as a device does.
     ///
     /// # Errors
     /// [`Error::Refused`] `INVALID_REQUEST` or `UNKNOWN_PRODUCT`; a negative decision is no error.
@@ -16,10 +16,10 @@ impl Client {
             .await
     }
 
-    /// Reports what became of updates, as the devices themselves. Events are known by their ids, so a call may be repeated.
+    /// Reports install events, as a device does. Events are deduplicated by id, so retries are safe.
     ///
     /// # Errors
-    /// [`Error::Refused`] `INVALID_REQUEST` names the first malformed event; then none was taken in.
+    /// [`Error::Refused`] `INVALID_REQUEST` names the first malformed event; none is ingested then.
     pub async fn report_as_device(&self, events: Vec<device::InstallEvent>) -> Result<device::RecordInstallEventResponse, Error> {
         let message = device::RecordInstallEventRequest { events };
         self.call(Kind::Read, &message, |channel, request| async move {

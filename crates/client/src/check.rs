@@ -1,4 +1,4 @@
-//! Asking what devices would hear. Nothing is written by it.
+//! Update checks and install events on behalf of devices, through the admin API.
 
 use tidegate_model::Timestamp;
 use tidegate_proto::admin::v1 as admin;
@@ -11,10 +11,10 @@ use crate::error::Error;
 use crate::limits;
 use crate::read::{Consistency, wire};
 
-/// What a device would hear.
+/// The result of a simulated update check.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Checked {
-    /// The answer, as the device would get it.
+    /// The response that the device would receive.
     pub decision: device::CheckResponse,
     /// True if it was decided as of another instant than now.
     pub is_hypothetical: bool,
@@ -23,7 +23,7 @@ pub struct Checked {
 }
 
 impl Client {
-    /// What a device would hear from the node that answers; as of `at`, on the present catalog, if given.
+    /// Simulates an update check on the current catalog, as of `at` if given. Writes nothing.
     ///
     /// # Errors
     /// [`Error::Refused`] `INVALID_REQUEST` or `UNKNOWN_PRODUCT`; a negative decision is no error.
@@ -44,11 +44,11 @@ impl Client {
         })
     }
 
-    /// Hands in install events. They are known by their ids, so a call may be repeated. Once it is answered they are on the disks of a
-    /// majority, if the cluster is at version 3 or later.
+    /// Submits install events. They are deduplicated by id, so retries are safe. From cluster version 3, success means that a
+    /// majority has stored them.
     ///
     /// # Errors
-    /// [`Error::Refused`] `INVALID_REQUEST` names the first malformed event; then none was taken in.
+    /// [`Error::Refused`] `INVALID_REQUEST` names the first malformed event; none is ingested then.
     pub async fn record_install_events(
         &self,
         events: Vec<device::InstallEvent>,
@@ -60,11 +60,11 @@ impl Client {
         .await
     }
 
-    /// What many devices would hear at many instants (none: now), on one snapshot of the node that answers. Answers come
-    /// in columns: per instant the distinct ones, and for each device which of them.
+    /// Simulates checks of many devices at many instants (empty: now) on one snapshot. For each instant, the response lists the
+    /// distinct decisions, and each device's index into them.
     ///
     /// # Errors
-    /// As for [`check`](Self::check), and [`Error::Answer`] if the columns do not fit the question.
+    /// As for [`check`](Self::check), and [`Error::Answer`] if the response does not match the request.
     pub async fn check_fleet(
         &self,
         product: &str,

@@ -1,8 +1,7 @@
-//! The handle, and the loop that every call goes through.
+//! The client handle and its retry loop.
 //!
-//! A call goes to the endpoint that answered last and moves on when that one fails. What may be repeated is decided
-//! here and nowhere else: reads always; writes because each carries a request id under which the cluster answers the
-//! same result again. If in the end nobody can say whether a write happened, the caller is told so, with the id.
+//! A call starts at the endpoint that last responded and fails over to the others. Reads are always retried; so are writes,
+//! because the cluster deduplicates them by request id. If the outcome of a write stays unknown, the error carries that id.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -19,7 +18,9 @@ use crate::limits;
 use crate::options::Options;
 use crate::pool::Pool;
 
-/// A cluster as its callers see it: any node takes any call. Cheap to clone; all clones share connections.
+/// A client of one cluster. Any node accepts any call. Clones are cheap and share connections.
+///
+/// Every call can fail with an [`Error`]; methods list only the refusals that are specific to them.
 #[derive(Clone)]
 pub struct Client {
     inner: Arc<Inner>,
@@ -33,26 +34,26 @@ struct Inner {
     clock: Arc<dyn Clock>,
 }
 
-/// Whether a call changes anything, which decides what a lost answer means.
+/// Whether a call may be retried after a lost response.
 #[derive(Clone, Copy)]
 pub(crate) enum Kind<'a> {
     Read,
-    /// A write under this request id: may be sent again.
+    /// A write that is deduplicated by this request id.
     Write(&'a RequestId),
-    /// A change of the cluster itself, which carries no request id: never sent again once it may have arrived.
+    /// A call without a request id: never retried once it may have arrived.
     Once,
 }
 
-/// What is known after some attempts of one call.
+/// The failed attempts of one call.
 struct Progress<'a> {
     kind: Kind<'a>,
     failures: Vec<Attempt>,
-    /// Set once an attempt of a write may have taken effect unseen.
+    /// Set once a write may have taken effect without a response.
     doubt: Option<String>,
 }
 
 impl Client {
-    /// A client for `options`. Nothing is connected yet. `network` must speak TLS if the endpoints ask for it.
+    /// Creates a client, which connects lazily. For `https` endpoints, `network` must provide TLS.
     #[must_use]
     pub fn new(options: Options, platform: &Platform, network: Arc<dyn Network>) -> Self {
         let inner = Inner {
@@ -71,7 +72,7 @@ impl Client {
         &self.inner.options
     }
 
-    /// A client of the same process for other options, with connections of its own.
+    /// A client with other options and its own connections.
     #[must_use]
     pub fn with_options(&self, options: Options) -> Self {
         let inner = Inner {
@@ -99,7 +100,7 @@ impl Client {
         self.inner.random.as_ref()
     }
 
-    /// Makes one call: `send` is tried until there is an answer, a definite refusal, or no time left.
+    /// Retries `send` until it succeeds, is definitely refused, or the deadline passes.
     pub(crate) async fn call<Q, A, F, W>(&self, kind: Kind<'_>, message: &Q, send: F) -> Result<A, Error>
     where
         Q: Clone,
@@ -130,7 +131,7 @@ impl Client {
         Err(progress.give_up())
     }
 
-    /// One attempt at one endpoint; `None`: go on elsewhere.
+    /// One attempt at one endpoint. `None`: try the next one.
     async fn attempt<Q, A, F, W>(
         &self,
         pooled: usize,
@@ -188,7 +189,7 @@ impl Client {
                 Verdict::Unknown(reason) => {
                     pool.forget(pooled);
                     match pool.misheard(pooled) {
-                        // Whoever cannot read the call has not carried it out.
+                        // A server of another protocol cannot have executed the call.
                         Some(reason) => {
                             progress.failures.push(failed(reason));
                             None
@@ -204,8 +205,7 @@ impl Client {
         }
     }
 
-    /// Opens a stream on the first endpoint that gives one. Tries each endpoint once: whoever reads the stream decides
-    /// when to come back.
+    /// Opens a stream, trying each endpoint once. The caller decides when to reconnect.
     pub(crate) async fn open<Q, A, F, W>(&self, message: &Q, send: F) -> Result<A, Error>
     where
         Q: Clone,
@@ -229,7 +229,7 @@ impl Client {
         Err(progress.give_up())
     }
 
-    /// Moves on from the endpoint that served last, for streams that broke off.
+    /// Fails over to the next endpoint after a stream broke.
     pub(crate) fn avoid_preferred(&self) {
         let pool = &self.inner.pool;
         let pooled = pool.preferred();
@@ -237,7 +237,7 @@ impl Client {
         pool.prefer((pooled + 1) % pool.len());
     }
 
-    /// What a stream that broke off means for its reader: nothing was changed by it.
+    /// The error for a broken read stream.
     pub(crate) fn broken(&self, status: &Status) -> Error {
         match judge(status) {
             Verdict::Refused(refusal) => Error::Refused(refusal),
@@ -259,7 +259,7 @@ impl Client {
 }
 
 impl Progress<'_> {
-    /// Takes note of an attempt whose fate nobody knows; `None`: it may be repeated.
+    /// Records an attempt with an unknown outcome. `None`: it may be retried.
     fn lost<A>(&mut self, attempt: Attempt) -> Option<Result<A, Error>> {
         if !matches!(self.kind, Kind::Read) {
             self.doubt = Some(format!("{}: {}", attempt.endpoint, attempt.reason));
@@ -283,7 +283,7 @@ fn may_be_misdirected(status: &Status) -> bool {
     matches!(status.code(), Code::Unavailable | Code::Unauthenticated | Code::Unimplemented)
 }
 
-/// Full jitter: anything from nothing to `pause`.
+/// Full jitter: uniform between zero and `delay`.
 pub(crate) fn jittered(pause: Duration, random: u64) -> Duration {
     let nanos = u64::try_from(pause.as_nanos()).unwrap_or(u64::MAX);
     Duration::from_nanos(u64::try_from((u128::from(nanos) * u128::from(random)) >> 64).unwrap_or(0))

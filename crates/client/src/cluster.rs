@@ -1,7 +1,7 @@
-//! The cluster itself: status, membership, settings, tokens.
+//! Cluster administration: status, membership, settings, tokens.
 //!
-//! Changes of the membership carry no request id. If such a call gets lost its outcome is unknown, it is not sent again,
-//! and [`Client::cluster_status`] shows what became of it.
+//! Membership changes carry no request id, so they are never retried. After [`Error::UnknownOutcome`], check
+//! [`Client::cluster_status`].
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::options::Options;
 use crate::read::{Consistency, wire};
 
 impl Client {
-    /// The view of the node that answers.
+    /// The cluster status as one node sees it.
     ///
     /// # Errors
     /// As for every call.
@@ -29,7 +29,7 @@ impl Client {
         self.call(Kind::Read, &message, |channel, request| async move { cluster(channel).get_status(request).await }).await
     }
 
-    /// Webhooks of the node that answers, and how far they were told.
+    /// One node's webhook receivers and their delivery status.
     ///
     /// # Errors
     /// As for every call.
@@ -40,16 +40,16 @@ impl Client {
         Ok(answer.await?.webhooks)
     }
 
-    /// Makes a cluster of the nodes that listen at these peer addresses; once in its life.
+    /// Bootstraps a cluster from the nodes at these peer addresses.
     ///
     /// # Errors
-    /// [`Error::Refused`] if it exists already; [`Error::UnknownOutcome`] if the answer got lost.
+    /// [`Error::Refused`] if it already exists; [`Error::UnknownOutcome`] if the response was lost.
     pub async fn cluster_init(&self, peer_addrs: &[String]) -> Result<admin::InitResponse, Error> {
         let message = admin::InitRequest { peer_addrs: peer_addrs.to_vec() };
         self.call(Kind::Once, &message, |channel, request| async move { cluster(channel).init(request).await }).await
     }
 
-    /// Takes a node in: as a learner first, as a voter once it has caught up.
+    /// Adds a node as a learner, and promotes it once it has caught up.
     ///
     /// # Errors
     /// As for [`cluster_init`](Self::cluster_init).
@@ -58,7 +58,7 @@ impl Client {
         self.call(Kind::Once, &message, |channel, request| async move { cluster(channel).join(request).await }).await
     }
 
-    /// Takes a node in as a read replica.
+    /// Adds a node as a read replica.
     ///
     /// # Errors
     /// As for [`cluster_init`](Self::cluster_init).
@@ -67,7 +67,7 @@ impl Client {
         self.call(Kind::Once, &message, |channel, request| async move { cluster(channel).add_learner(request).await }).await
     }
 
-    /// Makes a learner that has caught up a voter.
+    /// Promotes a learner that has caught up to voter.
     ///
     /// # Errors
     /// As for [`cluster_init`](Self::cluster_init).
@@ -78,7 +78,7 @@ impl Client {
             .map(|admin::PromoteResponse {}| ())
     }
 
-    /// Takes a node out; refused if too few healthy voters would remain.
+    /// Removes a node. Refused if too few healthy voters would remain.
     ///
     /// # Errors
     /// As for [`cluster_init`](Self::cluster_init).
@@ -89,7 +89,7 @@ impl Client {
             .map(|admin::RemoveResponse {}| ())
     }
 
-    /// Hands leadership over: to this node, or to the most up-to-date voter. Returns the new leader's id.
+    /// Transfers leadership to a node, by default the most up-to-date voter. Returns the new leader's id.
     ///
     /// # Errors
     /// As for [`cluster_init`](Self::cluster_init).
@@ -100,16 +100,13 @@ impl Client {
             .map(|answer| answer.leader)
     }
 
-    /// Compares the digests of all nodes.
-    ///
-    /// # Errors
-    /// As for every call; nodes that differ are no error.
+    /// Compares the digests of all nodes. A mismatch is reported in the response, not as an error.
     pub async fn cluster_verify(&self) -> Result<admin::VerifyResponse, Error> {
         let message = admin::VerifyRequest {};
         self.call(Kind::Read, &message, |channel, request| async move { cluster(channel).verify(request).await }).await
     }
 
-    /// Asks for the whole state as a backup file: it holds everything acknowledged before this call.
+    /// Streams a backup that contains every write acknowledged before this call.
     ///
     /// # Errors
     /// As for every call.
@@ -199,10 +196,10 @@ impl Client {
         self.call(Kind::Read, &message, |channel, request| async move { cluster(channel).list_tokens(request).await }).await
     }
 
-    /// Waits until every endpoint says that it is ready, at most `wait`.
+    /// Waits up to `wait` until every endpoint is ready.
     ///
     /// # Errors
-    /// [`Error::Unreachable`] naming the last answer of each endpoint that is not.
+    /// [`Error::Unreachable`] with the last state of each endpoint that is not.
     pub async fn wait_ready(&self, wait: Duration) -> Result<(), Error> {
         let deadline = Instant::now() + wait;
         loop {
@@ -231,7 +228,7 @@ impl Client {
     }
 }
 
-/// A backup file on its way. Whether it is whole, the file says: read it back before relying on it.
+/// A backup download. The file carries its own checksum: verify it before relying on it.
 pub struct Backup {
     client: Client,
     stream: Streaming<admin::BackupResponse>,
@@ -241,7 +238,7 @@ impl Backup {
     /// The next bytes of the file; `None` at its end.
     ///
     /// # Errors
-    /// The stream broke off or stalled for longer than the deadline of a call; what came so far is of no use.
+    /// The stream broke, or stalled beyond the call deadline. Discard the partial file.
     pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         let next = tokio::time::timeout(self.client.options().deadline, self.stream.message()).await;
         let message = next.map_err(|_| Error::answer("the backup stalled"))?;

@@ -1,4 +1,4 @@
-//! What can become of a call, typed, so that a caller never has to read a message to know what to do.
+//! Typed errors of a call, so that callers never parse messages.
 
 use std::fmt;
 
@@ -8,24 +8,24 @@ use tidegate_proto::admin::v1 as admin;
 use tonic::{Code, Status};
 use tonic_types::pb;
 
-/// Why a call has no good answer.
+/// Why a call failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The cluster understood the call and refused it: nothing changed.
     #[error("{0}")]
     Refused(Box<Refusal>),
-    /// The write may or may not have happened. Calling again with this request id is safe, and tells.
+    /// The write may or may not have happened. A retry with this request id is safe, and returns the result.
     #[error("outcome unknown{}: {detail}", repeat_with(.request_id.as_ref()))]
     UnknownOutcome {
-        /// To repeat the call with; absent for changes of the cluster itself, whose effect its status shows.
+        /// The id to retry with. Absent for membership changes: check the cluster status instead.
         request_id: Option<RequestId>,
-        /// What happened last.
+        /// The last failure.
         detail: String,
     },
-    /// No endpoint answered in time; nothing happened.
+    /// No endpoint served the call before the deadline; nothing changed.
     #[error("no endpoint could do it in time: {}", Attempts(.0))]
     Unreachable(Vec<Attempt>),
-    /// The answer cannot be understood: a newer server, or damage.
+    /// The response is corrupt, or from a newer server.
     #[error("answer of the server cannot be understood: {0}")]
     Answer(String),
 }
@@ -60,12 +60,12 @@ fn repeat_with(request_id: Option<&RequestId>) -> String {
     request_id.map(|id| format!(", repeat with request id {id}")).unwrap_or_default()
 }
 
-/// One attempt that came to nothing.
+/// A failed attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attempt {
-    /// Where.
+    /// The endpoint's URL.
     pub endpoint: String,
-    /// Why.
+    /// Why it failed.
     pub reason: String,
 }
 
@@ -86,7 +86,7 @@ impl fmt::Display for Attempts<'_> {
     }
 }
 
-/// A refusal with everything that the cluster says about it.
+/// The details of a refused call.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Refusal {
     /// Stable code, such as `CONFLICT`; the name of the gRPC status where a server gave no better one.
@@ -97,13 +97,13 @@ pub struct Refusal {
     pub message: String,
     /// The object that it is about.
     pub object: Option<ObjectRef>,
-    /// Its present compare-and-set number, where that matters.
+    /// The object's current revision, where relevant.
     pub current_version: Option<u64>,
     /// Every value that breaks a rule.
     pub fields: Vec<FieldViolation>,
-    /// `COMPACTED`: changes after this config version are still kept.
+    /// `COMPACTED`: changes after this config version are still retained.
     pub floor: Option<u64>,
-    /// Node id of the leader, where known and of use.
+    /// Node id of the leader, where known and relevant.
     pub leader: Option<u64>,
 }
 
@@ -139,18 +139,17 @@ pub struct FieldViolation {
     pub rule: String,
 }
 
-/// What one attempt's status means for the call.
+/// The classification of a failed attempt.
 #[derive(Debug)]
 pub(crate) enum Verdict {
-    /// Definite: asking again changes nothing.
+    /// Permanent: a retry would fail too.
     Refused(Box<Refusal>),
-    /// The server says that nothing happened, and that another moment or node may do.
+    /// The server did nothing; a retry or another node may succeed.
     Later(String),
-    /// Nobody can say whether it happened.
+    /// The call may have been executed.
     Unknown(String),
 }
 
-/// Judges the status of one attempt.
 pub(crate) fn judge(status: &Status) -> Verdict {
     let details = details(status);
     let text = || format!("{:?}: {}", status.code(), status.message());
@@ -169,15 +168,15 @@ pub(crate) fn judge(status: &Status) -> Verdict {
     }
     match status.code() {
         Code::Unavailable | Code::Cancelled => Verdict::Later(refusal.to_string()),
-        // Of all that can be exhausted only this passes within the deadline of a call.
+        // No other exhausted resource recovers within a call's deadline.
         Code::ResourceExhausted if refusal.code == "BUSY" => Verdict::Later(refusal.to_string()),
         Code::DeadlineExceeded | Code::Unknown | Code::Internal => Verdict::Unknown(text()),
         _ => Verdict::Refused(Box::new(refusal)), // Every other code says that it was judged.
     }
 }
 
-/// Whether a refusal was given by the replicated state machine (or repeats what it gave), so that it settles the fate of
-/// earlier attempts under the same request id. What a leader says about versions it says before the log.
+/// Whether the refusal comes from the state machine, and so also covers earlier attempts with the same request id. The leader
+/// checks cluster versions before it appends to the log.
 pub(crate) fn is_settling(refusal: &Refusal) -> bool {
     !matches!(refusal.code.as_str(), "CLUSTER_TOO_OLD" | "MEMBER_TOO_OLD")
         && matches!(
@@ -215,7 +214,7 @@ fn refusal(status: &Status, details: Option<admin::Refusal>) -> Refusal {
         code: details.code,
         status: status.code(),
         message: status.message().to_owned(),
-        // A name that this build cannot read is left out: the code and the message stand without it.
+        // Code and message are still useful if this build cannot decode the reference.
         object: details.object.and_then(|object| ObjectRef::try_from(object).ok()),
         current_version: details.current_version,
         fields: details.fields.into_iter().map(field).collect(),

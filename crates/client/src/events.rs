@@ -1,4 +1,4 @@
-//! What devices reported, in order: from any position on, the newest, or as it comes.
+//! Reading and tailing install events.
 
 use std::collections::VecDeque;
 
@@ -12,23 +12,23 @@ use crate::error::{Attempt, Error, Verdict, judge};
 use crate::limits;
 use crate::read::{Consistency, wire};
 
-/// Some events, and where to go on.
+/// A page of events.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Events {
     /// In the order of their positions.
     pub events: Vec<admin::RecordedEvent>,
-    /// Keep it, and go on from it: at any node, after any time for which events are kept.
+    /// The cursor for the next page. It is valid on every node while the events are retained.
     pub next: u64,
-    /// Position of the last event that there is, as far as the asked node knows.
+    /// Position of the newest event that the node knows.
     pub newest: u64,
 }
 
 impl Client {
-    /// The next events after a position, at most `events_max` and no more than a page; without a position, from the oldest on that is
-    /// kept. There may be more although none is returned: only if `next` is `after` there is nothing yet.
+    /// One page of at most `events_max` events after a position, or from the oldest retained event. A page can be empty although
+    /// more follow: the end is reached only when `next` equals `after`.
     ///
     /// # Errors
-    /// [`Error::Refused`] `COMPACTED` if the next event is gone; its `floor` is the first position to go on from.
+    /// [`Error::Refused`] `COMPACTED` if the next event was deleted; resume from its `floor`.
     pub async fn events(
         &self,
         after: Option<u64>,
@@ -43,7 +43,7 @@ impl Client {
         Ok(Events { events: answer.events, next: answer.next, newest: answer.newest })
     }
 
-    /// The newest events that the filter admits, at most `count`, oldest first.
+    /// The newest `count` events that match the filter, oldest first.
     ///
     /// # Errors
     /// As for every call.
@@ -51,7 +51,7 @@ impl Client {
         let end = self.events(Some(u64::MAX), filter, 1, Consistency::Linearizable).await?.newest;
         let (mut found, mut before) = (VecDeque::new(), end);
         let mut window = limits::EVENTS_WINDOW_FIRST.max(count as u64);
-        // Back in steps that grow: a filter may admit few of very many.
+        // Scan backwards in growing windows: matches may be sparse.
         while found.len() < count && before > 0 {
             let begin = before.saturating_sub(window);
             let (events, is_first) = self.events_within(begin, before, filter).await?;
@@ -65,7 +65,7 @@ impl Client {
         Ok(Events { events: found.into_iter().skip(surplus).collect(), next: end, newest: end })
     }
 
-    /// The events after `begin` up to `end`, and whether there is none before them any more.
+    /// The events in `(begin, end]`, and whether the range reaches the oldest retained event.
     async fn events_within(
         &self,
         mut begin: u64,
@@ -75,7 +75,7 @@ impl Client {
         let (mut events, mut is_first) = (Vec::new(), begin == 0);
         while begin < end {
             match self.events(Some(begin), filter, limits::PAGE_OBJECTS, Consistency::Local).await {
-                // A node that is behind the one that told the end.
+                // This node lags behind the one that reported `end`.
                 Ok(page) if page.next == begin => break,
                 Ok(page) => {
                     events.extend(page.events.into_iter().take_while(|event| event.position <= end));
@@ -83,7 +83,7 @@ impl Client {
                 }
                 Err(Error::Refused(refusal)) if refusal.code == "COMPACTED" => {
                     is_first = true;
-                    // What came before a gap is as good as gone.
+                    // Return no events from before a gap.
                     events.clear();
                     begin = refusal.floor.unwrap_or(end).max(begin + 1);
                 }
@@ -93,14 +93,14 @@ impl Client {
         Ok((events, is_first))
     }
 
-    /// Follows events after a position. Nothing is asked before the first [`EventTail::next`].
+    /// Tails the events after a position. Connects at the first [`EventTail::next`].
     #[must_use]
     pub fn tail_events(&self, after: u64, filter: admin::EventFilter) -> EventTail {
         EventTail { client: self.clone(), filter, at: after, stream: None, failures: Vec::new() }
     }
 }
 
-/// Events as they come, each once, resumed by itself when a node goes away.
+/// A stream that delivers each event once, and reconnects when a node fails.
 pub struct EventTail {
     client: Client,
     filter: admin::EventFilter,
@@ -110,16 +110,16 @@ pub struct EventTail {
 }
 
 impl EventTail {
-    /// Everything up to here has been handed out. Keep it, and go on from it.
+    /// The cursor to resume from: all events up to it were delivered.
     #[must_use]
     pub fn position(&self) -> u64 {
         self.at
     }
 
-    /// Waits for the next events; there may be none if the filter has left none of those that came. Dropping the future loses nothing.
+    /// Waits for the next batch, which is empty if no event matched the filter. Cancel-safe.
     ///
     /// # Errors
-    /// [`Error::Refused`] `COMPACTED` if the next event is gone, [`Error::Unreachable`] once no node was reached for long.
+    /// [`Error::Refused`] `COMPACTED` if the next event was deleted; [`Error::Unreachable`] after too many reconnects.
     pub async fn next(&mut self) -> Result<Vec<admin::RecordedEvent>, Error> {
         loop {
             let Some(stream) = &mut self.stream else {

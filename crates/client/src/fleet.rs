@@ -1,4 +1,4 @@
-//! Which devices are there, and what they run.
+//! Fleet inventory and reboot coordination.
 
 use std::collections::BTreeMap;
 
@@ -12,14 +12,14 @@ use crate::error::Error;
 use crate::limits;
 use crate::read::{Consistency, wire};
 
-/// What a device has to have, all of it.
+/// Conditions on a device; all must match.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeviceFilter {
-    /// Attributes with these values; `cohort` is the cohort that it is in.
+    /// Required attribute values. `cohort` matches the device's cohort.
     pub attributes: BTreeMap<String, String>,
-    /// These tags.
+    /// Required tags.
     pub tags: Vec<String>,
-    /// This release.
+    /// The installed release.
     pub runs: Option<ReleaseId>,
 }
 
@@ -77,7 +77,7 @@ impl Client {
         answer.device.ok_or_else(|| Error::answer("an answer without device"))
     }
 
-    /// How many devices run each release, by the values of `attribute` if one is given; also since an instant of the past.
+    /// Counts devices by installed release, optionally grouped by `attribute`, with the history from `since`.
     ///
     /// # Errors
     /// [`Error::Refused`] `NOT_FOUND` if there is no such product.
@@ -97,7 +97,7 @@ impl Client {
         self.call(Kind::Read, &message, |channel, request| async move { calls(channel).count_versions(request).await }).await
     }
 
-    /// What became of the devices that were offered a release, by the values of `attribute` if one is given.
+    /// Counts the install outcomes of a release, optionally grouped by `attribute`.
     ///
     /// # Errors
     /// [`Error::Refused`] `NOT_FOUND` if there is no such release.
@@ -117,27 +117,27 @@ impl Client {
 }
 
 impl Client {
-    /// Which machines may reboot now that ask before they do.
+    /// Lists reboot groups and the machines that hold a slot.
     ///
     /// # Errors
-    /// [`Error::Refused`] `CLUSTER_TOO_OLD` if not all nodes know of that.
+    /// [`Error::Refused`] `CLUSTER_TOO_OLD` if the cluster version does not support them.
     pub async fn reboots(&self) -> Result<Vec<admin::RebootGroup>, Error> {
         let message = admin::ListRebootsRequest {};
         let call = self.call(Kind::Read, &message, |channel, request| async move { calls(channel).list_reboots(request).await });
         Ok(call.await?.groups)
     }
 
-    /// Sets how many machines of a group may reboot at once. Sent twice, it does no more than once.
+    /// Sets how many machines of a group may reboot at once. Idempotent.
     ///
     /// # Errors
-    /// [`Error::Refused`] with the field that is wrong.
+    /// [`Error::Refused`] with the invalid field.
     pub async fn set_reboot_slots(&self, group: &str, slots: u32) -> Result<(), Error> {
         let message = admin::SetRebootSlotsRequest { group: group.to_owned(), slots };
         self.call(Kind::Read, &message, |channel, request| async move { calls(channel).set_reboot_slots(request).await }).await?;
         Ok(())
     }
 
-    /// Takes the slot of a machine back.
+    /// Releases a machine's reboot slot.
     ///
     /// # Errors
     /// [`Error::Refused`] if it has none.

@@ -1,5 +1,4 @@
-//! What the other side speaks, by the first byte that comes from it: whoever named the wrong port or scheme is told so, instead of
-//! reading about frames.
+//! Detects the server's protocol from its first byte, so that a wrong port or scheme gets a useful error.
 
 use std::io;
 use std::pin::Pin;
@@ -10,18 +9,15 @@ use std::task::{Context, Poll};
 use tidegate_platform::Io;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// What was heard on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HeardProtocol {
-    /// Nothing yet.
+    /// No byte received yet.
     Nothing,
-    /// A frame of HTTP/2, as it should be: the first one is short.
+    /// An HTTP/2 frame. The first one is short, so its length starts with 0.
     Http2,
-    /// An alert of TLS: it wanted a handshake.
+    /// A TLS alert.
     Tls,
-    /// An answer of HTTP/1.
     Http1,
-    /// Something else.
     Other,
 }
 
@@ -38,7 +34,7 @@ impl HeardProtocol {
     }
 }
 
-/// What the newest connection to an endpoint has heard.
+/// The protocol detected on the newest connection to an endpoint.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Heard(Arc<AtomicU8>);
 
@@ -51,22 +47,22 @@ impl Heard {
         self.0.store(speech as u8, Ordering::Relaxed);
     }
 
-    /// Listens to a new connection.
+    /// Starts detection on a new connection.
     pub(crate) fn listen(&self, io: Box<dyn Io>) -> SniffedStream {
         self.note(HeardProtocol::Nothing);
         SniffedStream { io, heard: Some(self.clone()) }
     }
 }
 
-/// A stream whose first byte is noted.
+/// A stream that records its first received byte.
 pub(crate) struct SniffedStream {
     io: Box<dyn Io>,
-    /// Until something was heard.
+    /// `None` after the first byte.
     heard: Option<Heard>,
 }
 
 impl SniffedStream {
-    /// Whoever hangs up has often said why. It is heard now, since nobody reads from a connection that takes no more.
+    /// A server often sends an error before it closes, but HTTP/2 stops reading after a failed write. Read that byte now.
     fn last_word<T>(&mut self, cx: &mut Context<'_>, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         if matches!(polled, Poll::Ready(Err(_))) && self.heard.is_some() {
             let mut byte = [0];

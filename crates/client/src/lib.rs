@@ -1,8 +1,7 @@
 //! The SDK: typed calls to a cluster, and decisions made locally from a fetched snapshot.
 //!
-//! It knows the public API and nothing behind it, and builds without the server. Start with [`Client`]; the `client`
-//! module holds the one loop that decides where a call goes and what may be repeated. `examples/local_evaluation.rs`
-//! shows how to decide without asking.
+//! It depends only on the public API and builds without the server. Start with [`Client`]. `examples/local_evaluation.rs` decides
+//! checks locally.
 //!
 //! ```no_run
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
@@ -52,7 +51,7 @@ pub use snapshot::LocalSnapshot;
 pub use tidegate_eligibility as eligibility;
 pub use tidegate_proto::{admin, device, edge, storage};
 pub use watch::{Changes, Filter, Watch, WatchError, WatchPosition};
-// The name that it had in the first release.
+// The name in the first release.
 #[doc(hidden)]
 pub use watch::WatchPosition as Place;
 pub use write::{Effect, Moved, ObjectOutcome, Run, Warning, Written};

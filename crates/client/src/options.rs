@@ -1,4 +1,4 @@
-//! What a caller says about the cluster it wants to reach.
+//! Connection options.
 
 use std::fmt;
 use std::time::Duration;
@@ -10,9 +10,9 @@ use crate::limits;
 /// How to reach a cluster.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Admin endpoints. Any node takes any call; the first one that answers is used, the others when it fails.
+    /// Admin endpoints, in failover order.
     pub endpoints: Vec<Endpoint>,
-    /// Bearer token, if the cluster asks for one.
+    /// Bearer token, if the cluster requires one.
     pub token: Option<Token>,
     /// Longest time for one call, all attempts together.
     pub deadline: Duration,
@@ -24,7 +24,7 @@ impl Options {
     /// # Errors
     /// [`OptionsError`] if there is no endpoint, there are too many, or one cannot be read.
     pub fn new<T: AsRef<str>>(endpoints: &[T]) -> Result<Self, OptionsError> {
-        // A list that was written by hand may end with its separator.
+        // Tolerate a trailing separator.
         let endpoints: Vec<&str> = endpoints.iter().map(|text| text.as_ref().trim()).filter(|text| !text.is_empty()).collect();
         if endpoints.is_empty() || endpoints.len() > limits::ENDPOINTS_MAX {
             return Err(OptionsError::Endpoints { count: endpoints.len(), max: limits::ENDPOINTS_MAX });
@@ -36,7 +36,7 @@ impl Options {
         Ok(Self { endpoints, token: None, deadline: Duration::from_secs(10) })
     }
 
-    /// True if the endpoints ask for TLS: the network handed to the client must then speak it.
+    /// True if the endpoints use TLS. The client's network must then provide it.
     #[must_use]
     pub fn is_tls(&self) -> bool {
         self.endpoints.iter().any(|endpoint| endpoint.is_tls)
@@ -84,16 +84,16 @@ impl Endpoint {
         &self.authority
     }
 
-    /// Why there is no connection, with the likely mistake.
+    /// Explains a connect error, naming the likely mistake.
     pub(crate) fn not_connected(&self, causes: &str) -> String {
-        // So the TLS library calls an answer that is no TLS at all.
+        // rustls reports a plaintext response this way.
         if self.is_tls && causes.contains("InvalidContentType") {
             return format!("it does not speak TLS: write http://{}", self.authority);
         }
         causes.to_owned()
     }
 
-    /// What it means that nobody there knows a call of the admin API.
+    /// Explains an `UNIMPLEMENTED` status.
     pub(crate) fn without_call(&self) -> String {
         let admin = self.admin_beside().map_or(String::new(), |admin| format!(", here probably {admin}"));
         format!(
@@ -102,8 +102,7 @@ impl Endpoint {
         )
     }
 
-    /// The admin endpoint beside a port for devices or other nodes, where nothing but an offset was changed: 7400, 7500 and 7600
-    /// + node.
+    /// Guesses the admin endpoint from a device or peer port, assuming the default layout: 7400, 7500 and 7600 plus the node id.
     fn admin_beside(&self) -> Option<Self> {
         let (host, port) = self.authority.rsplit_once(':')?;
         let port = port.parse::<u16>().ok()?;
@@ -116,7 +115,7 @@ impl Endpoint {
     }
 }
 
-/// The rule that is broken most, and answered with an example.
+/// The most common mistake; its message includes an example.
 const NO_PORT: &str = "must name a port";
 
 fn example(text: &str, rule: &str) -> String {
@@ -140,7 +139,7 @@ impl fmt::Display for Endpoint {
 pub struct Token(MetadataValue<Ascii>);
 
 impl Token {
-    /// Takes the text of a token; white space around it is dropped, as files end in a line break.
+    /// Creates a token. Surrounding whitespace, such as a file's final newline, is trimmed.
     ///
     /// # Errors
     /// [`OptionsError::Token`] if it is empty or holds anything but printable ASCII.
@@ -154,7 +153,7 @@ impl Token {
         Ok(Self(value))
     }
 
-    /// The `authorization` header that shows it; a secret like the token itself.
+    /// The value of the `authorization` header. It is as secret as the token.
     #[must_use]
     pub fn header(&self) -> MetadataValue<Ascii> {
         self.0.clone()
@@ -175,10 +174,10 @@ pub enum OptionsError {
     Endpoints {
         /// How many were given.
         count: usize,
-        /// How many may be.
+        /// The limit.
         max: usize,
     },
-    /// An endpoint that cannot be read.
+    /// A malformed endpoint.
     #[error("endpoint `{text}` {rule}{}", example(text, rule))]
     Endpoint {
         /// As given.
@@ -189,7 +188,7 @@ pub enum OptionsError {
     /// Plain and TLS endpoints together: a token would travel in the clear to some of them.
     #[error("endpoints must all be http or all be https")]
     MixedSchemes,
-    /// A token that cannot travel in a header.
+    /// The token is not a valid header value.
     #[error("token must be printable ASCII without spaces")]
     Token,
 }

@@ -1,4 +1,4 @@
-//! Files that the cluster keeps: sent in pieces, each of which may be sent again.
+//! Uploads and downloads of hosted files, in pieces that can be retried individually.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::limits;
 pub const PIECE_BYTES: u32 = 4 * 1024 * 1024;
 
 impl Client {
-    /// The same client with time to send and fetch pieces over a slow line.
+    /// A client whose deadline allows piece transfers over a slow link.
     #[must_use]
     pub fn for_files(&self) -> Self {
         let mut options = self.options().clone();
@@ -23,10 +23,10 @@ impl Client {
         self.with_options(options)
     }
 
-    /// Says which pieces of a file the cluster lacks, by their numbers.
+    /// Starts an upload. Returns the indexes of the missing pieces.
     ///
     /// # Errors
-    /// [`Error::Refused`] if the list breaks a rule, or there is no room.
+    /// [`Error::Refused`] if the list is invalid or disk space is low.
     pub async fn begin_upload(&self, list: &admin::PieceList) -> Result<Vec<u32>, Error> {
         let message = admin::BeginUploadRequest { list: Some(list.clone()) };
         let answer = self.call(Kind::Read, &message, |channel, request| async move {
@@ -35,22 +35,22 @@ impl Client {
         Ok(answer.await?.missing)
     }
 
-    /// Sends one piece. After a failure it may be sent again.
+    /// Uploads one piece. Safe to retry.
     ///
     /// # Errors
-    /// [`Error::Refused`] if the bytes are not those of the piece, or there is no room.
+    /// [`Error::Refused`] if the data does not match its hash or disk space is low.
     pub async fn put_piece(&self, piece: &admin::PutPieceRequest) -> Result<(), Error> {
-        // One attempt for each call: it may take long, and the caller knows best what to do next.
+        // An attempt may take long, so retries are left to the caller.
         let sent = self.call(Kind::Once, piece, |channel, request| async move {
             PayloadServiceClient::new(channel).put_piece(request).await
         });
         sent.await.map(drop)
     }
 
-    /// Has a file put together. To be asked again until it is ready.
+    /// Verifies and replicates an uploaded file. Poll until the response is `ready`.
     ///
     /// # Errors
-    /// [`Error::Refused`] if a piece has not been sent, or the pieces make up another file.
+    /// [`Error::Refused`] if a piece is missing or the file does not match its hash.
     pub async fn finish_upload(&self, list: &admin::PieceList) -> Result<admin::FinishUploadResponse, Error> {
         let message = admin::FinishUploadRequest { list: Some(list.clone()) };
         self.call(Kind::Once, &message, |channel, request| async move {
@@ -59,7 +59,7 @@ impl Client {
         .await
     }
 
-    /// Says which nodes have a file.
+    /// Lists the nodes that store a file.
     ///
     /// # Errors
     /// [`Error::Refused`] `NOT_FOUND`.
@@ -114,7 +114,7 @@ impl Client {
         .await
     }
 
-    /// Some bytes of a piece, from a position on; at least one.
+    /// Downloads part of a piece from an offset: at least one byte.
     ///
     /// # Errors
     /// As for every read.

@@ -11,7 +11,7 @@ use crate::heard::{Heard, HeardProtocol};
 use crate::limits;
 use crate::options::Endpoint;
 
-/// Connections to all endpoints, and which of them answered last.
+/// The connections, and the endpoint that last responded.
 pub(crate) struct Pool {
     network: Arc<dyn Network>,
     endpoints: Vec<PooledEndpoint>,
@@ -38,7 +38,6 @@ impl Pool {
         self.endpoints.len()
     }
 
-    /// The endpoint that answered last.
     pub(crate) fn preferred(&self) -> usize {
         self.preferred.load(Ordering::Relaxed)
     }
@@ -51,8 +50,8 @@ impl Pool {
         &self.endpoints[pooled].endpoint
     }
 
-    /// The connection to this endpoint. An error means that nothing was sent. Two callers may connect at once; the last
-    /// connection stays, the other serves its caller.
+    /// Returns the connection, connecting if needed; an error means that nothing was sent. If two callers connect at once, each
+    /// uses its own connection and the later one is cached.
     pub(crate) async fn channel(&self, pooled: usize) -> Result<Channel, String> {
         let pooled = &self.endpoints[pooled];
         if let Some(channel) = pooled.channel.lock().expect("no panic happens under this lock").clone() {
@@ -66,7 +65,7 @@ impl Pool {
         Ok(channel)
     }
 
-    /// Why nobody there can have taken a call: it speaks something else. `None` if it may have.
+    /// An explanation if the server uses another protocol, and so cannot have executed a call.
     pub(crate) fn misheard(&self, pooled: usize) -> Option<String> {
         let PooledEndpoint { endpoint, heard, .. } = &self.endpoints[pooled];
         match heard.speech() {
@@ -79,7 +78,7 @@ impl Pool {
         }
     }
 
-    /// Forgets the connection, so that the next call makes a new one.
+    /// Drops the connection, so that the next call reconnects.
     pub(crate) fn forget(&self, pooled: usize) {
         *self.endpoints[pooled].channel.lock().expect("no panic happens under this lock") = None;
     }
@@ -87,7 +86,7 @@ impl Pool {
     async fn connect(&self, pooled: &PooledEndpoint) -> Result<Channel, tonic::transport::Error> {
         let (network, endpoint, heard) = (Arc::clone(&self.network), &pooled.endpoint, pooled.heard.clone());
         let authority = endpoint.authority().to_owned();
-        // The network speaks TLS where it must; for gRPC the stream is plain either way.
+        // `network` handles TLS, so gRPC always sees a plain stream.
         let connector = tower::service_fn(move |_uri: http::Uri| {
             let (network, authority, heard) = (Arc::clone(&network), authority.clone(), heard.clone());
             async move { network.connect(&authority).await.map(|io| TokioIo::new(heard.listen(io))) }

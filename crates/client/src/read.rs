@@ -1,4 +1,4 @@
-//! Looking at the catalog: objects, their history, and where rollouts stand.
+//! Reads of objects, their history and rollout status.
 
 use tidegate_model::{Object, ObjectKind, ObjectRef, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
@@ -19,11 +19,11 @@ pub enum Consistency {
     /// Everything acknowledged before the call is seen.
     #[default]
     Linearizable,
-    /// What the asked node has, perhaps a little behind.
+    /// The node's local state, which may lag.
     Local,
 }
 
-/// What was read, and of which state.
+/// A value and the config version at which it was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Read<T> {
     /// The value.
@@ -32,7 +32,7 @@ pub struct Read<T> {
     pub config_version: u64,
 }
 
-/// Where a rollout stands.
+/// The status of a rollout.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RolloutStatus {
     /// The release with its rollout.
@@ -45,16 +45,15 @@ pub struct RolloutStatus {
     pub stage: String,
     /// Number of stages.
     pub stage_count: u32,
-    /// Share that the current stage admits at `as_of`, where one number can say it.
+    /// Share that the current stage admits at `as_of`, if its exposure is a share.
     pub share_ppm: Option<u32>,
-    /// When the next stretch begins by itself, where known.
+    /// When the trigger fires or the ramp next grows, if known.
     pub next_change_at: Option<Timestamp>,
     /// Whether it is the latest release of its cohort.
     pub is_latest: bool,
     /// The instant that share and sub-status are about.
     pub as_of: Timestamp,
-    /// What was counted, what the gate says and who waits for what, by the evidence of the leader; absent if none could be
-    /// asked.
+    /// Counts, gate verdict and blockers from the leader; absent if it was unreachable.
     pub progress: Option<admin::RolloutProgress>,
 }
 
@@ -72,9 +71,8 @@ impl Client {
         Ok(Read { value, config_version: answer.config_version })
     }
 
-    /// Reads all objects of a kind, in the order of their ids, page by page. The pages are of one state unless somebody
-    /// keeps writing meanwhile: then the list is begun anew, at last as it comes. [`export`](Self::export) is always of
-    /// one state.
+    /// Lists all objects of a kind, ordered by id. A write between pages restarts the list; the third attempt is returned even if
+    /// its pages span config versions. [`export`](Self::export) is always consistent.
     ///
     /// # Errors
     /// As for every call.
@@ -95,7 +93,7 @@ impl Client {
         Ok(listed.0)
     }
 
-    /// One pass over all pages, and whether they were of one state.
+    /// Reads all pages once. The flag is true if they share one config version.
     async fn list_once(
         &self,
         kind: ObjectKind,
@@ -128,7 +126,7 @@ impl Client {
         Err(Error::answer(format!("a list of more than {} pages", limits::PAGES_MAX)))
     }
 
-    /// All objects of one state, kind by kind.
+    /// All objects at one config version, ordered by kind.
     ///
     /// # Errors
     /// As for every call; also if the stream breaks off.
@@ -146,7 +144,7 @@ impl Client {
         Ok(Read { value, config_version })
     }
 
-    /// The newest versions of one object, newest first, at most `rows_max`.
+    /// Up to `rows_max` revisions of an object, newest first.
     ///
     /// # Errors
     /// As for every call.
@@ -199,7 +197,7 @@ impl Client {
         Ok(rows)
     }
 
-    /// Where a rollout stands.
+    /// The status of a rollout.
     ///
     /// # Errors
     /// [`Error::Refused`] `NOT_FOUND` if there is no such release.

@@ -1,4 +1,4 @@
-//! Deciding without asking: fetch the catalog once, compile it here, answer from memory.
+//! Local evaluation: fetch the catalog once, compile it, and decide from memory.
 //!
 //! Whoever holds a snapshot holds the salts of all its rollouts, and can compute in advance which devices a share will
 //! admit. Fetch it into services that you run, never into devices. The permission for it is a role of its own right.
@@ -18,11 +18,11 @@ use crate::client::Client;
 use crate::error::Error;
 use crate::limits;
 
-/// A compiled catalog of one config version, and how old it was when it came.
+/// A compiled catalog and its age.
 #[derive(Clone)]
 pub struct LocalSnapshot {
     snapshot: Snapshot,
-    /// Boot time just before the question left.
+    /// Boot time just before the request was sent.
     asked_at: BootTime,
     /// The sender's own staleness when it took the snapshot.
     sender_staleness: Option<Duration>,
@@ -31,8 +31,7 @@ pub struct LocalSnapshot {
 }
 
 impl LocalSnapshot {
-    /// Decides one check. The answer is the same that a node would give on this snapshot at `now`; whether the snapshot
-    /// is fresh enough is for the caller to judge, **after** this returns, by [`staleness`](Self::staleness).
+    /// Decides a check as a node would on this snapshot at `now`. Test [`staleness`](Self::staleness) **after** this returns.
     #[must_use]
     pub fn decide(&self, request: &Request<'_>, now: Timestamp) -> Decision<'_> {
         decide(&self.snapshot, request, now)
@@ -44,16 +43,16 @@ impl LocalSnapshot {
         &self.snapshot
     }
 
-    /// How old the snapshot is at most, at boot time `now` of this machine: it holds everything acknowledged before that.
-    /// `None` if the sender did not know; that counts as too old.
+    /// Upper bound on the snapshot's age at boot time `now`: it contains every write acknowledged before that. `None` means
+    /// unknown; treat it as stale.
     #[must_use]
     pub fn staleness(&self, now: BootTime) -> Option<Duration> {
         let since = now.since(self.asked_at);
         Some(self.sender_staleness? + padded(since))
     }
 
-    /// The time to decide at: the smaller of the local wall clock and the sender's time carried on, so that a fast local
-    /// clock opens nothing early. The time that the question travelled makes it a little late, never early.
+    /// The time to decide at: the earlier of the local wall clock and the sender's time plus the time since the request, so that
+    /// a fast local clock cannot open a stage early.
     #[must_use]
     pub fn decision_time(&self, wall_ms: i64, now: BootTime) -> Timestamp {
         let since = i64::try_from(now.since(self.asked_at).as_millis()).unwrap_or(i64::MAX);
@@ -62,11 +61,10 @@ impl LocalSnapshot {
 }
 
 impl Client {
-    /// Fetches the whole catalog (of these products; none named: all), checks it against the digest that the sender
-    /// names, and compiles it. Keep the result and fetch again before it is too old.
+    /// Fetches, verifies and compiles the catalog of these products (empty: all). Fetch again before it is stale.
     ///
     /// # Errors
-    /// [`Error::Answer`] if the stream is not whole or its content does not hash to the digest; else as for every call.
+    /// [`Error::Answer`] if the stream is incomplete or does not match its digest.
     pub async fn snapshot(&self, products: &[ProductId]) -> Result<LocalSnapshot, Error> {
         let asked_at = self.clock().boot();
         let message = edge::FetchSnapshotRequest { products: products.iter().map(ToString::to_string).collect() };
@@ -137,7 +135,7 @@ impl Client {
     }
 }
 
-/// The content must hash to what the sender says: the whole, or each product for a part.
+/// Verifies the catalog digest or, for a partial catalog, each product's root.
 fn verify(catalog: &Catalog, roots: Option<&edge::Roots>) -> Result<(), Error> {
     let roots = roots.ok_or_else(|| Error::answer("a trailer without roots"))?;
     if !roots.digest.is_empty() && roots.digest[..] != catalog.digest().0 {

@@ -1,4 +1,4 @@
-//! Changes as they happen: complete, in order, resumed by itself when a node goes away.
+//! Watches catalog changes in order and without gaps, reconnecting when a node fails.
 
 use tidegate_model::{CatalogChange, ObjectKind, ProductId};
 use tidegate_proto::admin::v1 as admin;
@@ -10,7 +10,7 @@ use crate::client::{Client, jittered};
 use crate::error::{Attempt, Error, Refusal, Verdict, judge};
 use crate::limits;
 
-/// A place in the order of changes. It survives restarts of the caller: keep it, and go on from it.
+/// A cursor in the change stream. Persist it to resume after a restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct WatchPosition {
     /// Generation of the cluster; 0 stands for the current one.
@@ -22,13 +22,13 @@ pub struct WatchPosition {
 /// All changes of one config version.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Changes {
-    /// Where the watch stands once these are taken in.
+    /// The cursor after these changes.
     pub place: WatchPosition,
     /// The changes, in the order of the log. Empty if the filter left none.
     pub changes: Vec<CatalogChange>,
 }
 
-/// Which changes to hear of.
+/// Which changes to receive.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
     /// Only these kinds; none: all.
@@ -40,16 +40,16 @@ pub struct Filter {
 /// Why a watch ends.
 #[derive(Debug, thiserror::Error)]
 pub enum WatchError {
-    /// Changes after the place are no longer kept, or this watcher was too slow for its buffer: read the objects anew
-    /// and watch from the config version of that read.
+    /// The changes are no longer retained, or the watcher overflowed its buffer. List the objects again and watch from that
+    /// config version.
     #[error("changes after config version {} are no longer kept", .place.config_version)]
     Compacted {
-        /// Where the watch stood.
+        /// The last cursor.
         place: WatchPosition,
-        /// Changes after this config version are kept, if the cluster said so.
+        /// Changes after this config version are retained, if known.
         floor: Option<u64>,
     },
-    /// Refused, or out of reach for too long.
+    /// Refused, or unreachable for too long.
     #[error(transparent)]
     Call(#[from] Error),
 }
@@ -60,7 +60,7 @@ pub struct Watch {
     filter: Filter,
     place: WatchPosition,
     stream: Option<Streaming<admin::WatchResponse>>,
-    /// Of a config version whose last message has not come yet.
+    /// Changes of a config version that is still incomplete.
     partial: Vec<CatalogChange>,
     failures: Vec<Attempt>,
 }
@@ -74,18 +74,17 @@ impl Client {
 }
 
 impl Watch {
-    /// Where the watch stands: everything up to here has been handed out.
+    /// The cursor to resume from: all changes up to it were delivered.
     #[must_use]
     pub fn place(&self) -> WatchPosition {
         self.place
     }
 
-    /// Waits for the next config version with changes, whole. The first one of a watch from "whatever is current" has no
-    /// changes and says where that is. Streams that break off are opened again elsewhere, from where the watch stands.
-    /// Dropping the future loses nothing.
+    /// Waits for all changes of the next config version, reconnecting as needed. A watch from version 0 first yields the current
+    /// position without changes. Cancel-safe.
     ///
     /// # Errors
-    /// [`WatchError::Compacted`], or [`WatchError::Call`] once no node was reached for long.
+    /// [`WatchError::Compacted`], or [`WatchError::Call`] after too many reconnects.
     pub async fn next(&mut self) -> Result<Changes, WatchError> {
         loop {
             let Some(stream) = &mut self.stream else {
@@ -152,7 +151,7 @@ impl Watch {
         WatchError::Call(Error::Refused(refusal))
     }
 
-    /// Takes one message in; hands out a config version once it is whole.
+    /// Buffers a message, and returns the config version once it is complete.
     fn take(&mut self, message: admin::WatchResponse) -> Result<Option<Changes>, WatchError> {
         let place = WatchPosition { epoch: message.epoch, config_version: message.config_version };
         if place < self.place {
@@ -167,7 +166,7 @@ impl Watch {
         if message.is_partial {
             return Ok(None);
         }
-        // The first message of a stream only says where it begins; a resumed watch has said that before.
+        // A stream's first message only carries its start, which a resumed watch has already delivered.
         let is_news = place != self.place || !self.partial.is_empty();
         self.place = place;
         let changes = std::mem::take(&mut self.partial);

@@ -1,4 +1,4 @@
-//! Changes of the catalog: apply, batch, delete and the moves of rollouts.
+//! Catalog writes: apply, batch, delete and rollout transitions.
 
 use tidegate_model::{Command, Document, ObjectRef, RequestId, RolloutState, Transition};
 use tidegate_proto::admin::v1 as admin;
@@ -10,34 +10,34 @@ use crate::client::{Client, Kind};
 use crate::error::Error;
 use crate::limits;
 
-/// Whether a call is carried out.
+/// Whether a write is a dry run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Run {
-    /// It is.
+    /// Apply the write.
     Commit,
-    /// It is judged on the leader's present state, and changes nothing.
+    /// Validate it against the leader's state, and change nothing.
     Dry,
 }
 
-/// What a write did.
+/// The result of a write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Written {
-    /// Config version at which it took effect; of a dry run, of the state that was judged.
+    /// Config version at which it took effect, or against which a dry run was validated.
     pub config_version: u64,
-    /// What became of each object: first those named by the call, in its order, then whatever changed with them.
+    /// The objects of the request in its order, then others that changed with them.
     pub objects: Vec<ObjectOutcome>,
-    /// What the author should know.
+    /// Warnings for the author.
     pub warnings: Vec<Warning>,
 }
 
-/// What became of one object.
+/// The effect of a write on one object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectOutcome {
     /// Its name.
     pub object: ObjectRef,
     /// What happened to it.
     pub effect: Effect,
-    /// Its compare-and-set number afterwards; of a deleted object the last one.
+    /// Its new revision, or its last one if it was deleted.
     pub version: u64,
 }
 
@@ -51,7 +51,7 @@ pub enum Effect {
     Deleted,
 }
 
-/// Something that the author should know and that is no reason to refuse.
+/// A likely mistake that does not prevent the write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Warning {
     /// A stable code.
@@ -62,14 +62,14 @@ pub struct Warning {
     pub message: String,
 }
 
-/// What a move of a rollout did.
+/// The result of a rollout transition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Moved {
-    /// Compare-and-set number of the release afterwards.
+    /// The release's new revision.
     pub version: u64,
     /// State afterwards; `None` if the release is gone (discard).
     pub state: Option<RolloutState>,
-    /// The rest.
+    /// The changed objects and warnings.
     pub written: Written,
 }
 
@@ -90,7 +90,7 @@ impl Client {
         written(answer.config_version, answer.objects, answer.warnings)
     }
 
-    /// Carries out several commands in one log entry, one after the other; the first refusal refuses all.
+    /// Applies several commands atomically, in order.
     ///
     /// # Errors
     /// As for [`apply`](Self::apply).
@@ -129,7 +129,7 @@ impl Client {
         written(answer.config_version, Vec::new(), answer.warnings)
     }
 
-    /// Moves a rollout, or changes what goes with it.
+    /// Applies a transition, such as publish or pause, to a rollout.
     ///
     /// # Errors
     /// [`Error::Refused`] with the code of the rule, such as `ILLEGAL_TRANSITION` or `CONFLICT`.

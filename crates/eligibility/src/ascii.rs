@@ -1,10 +1,9 @@
-//! What the bytes of short texts are, eight at a time: nearly all that devices tell is plain ASCII, and every decision looks.
+//! ASCII class tests on eight bytes at a time (SWAR). Every decision runs them on the request's strings.
 
 const ONES: u64 = u64::MAX / 255;
 const HIGH: u64 = ONES * 0x80;
 
-/// What is wrong with the bytes, looked at in words of eight, some of them twice: the highest bit of each byte that `wrong` dislikes.
-/// Room that a short text leaves is filled with its own bytes.
+/// True if `wrong` sets the high bit of no byte. Words may overlap, and short input is padded with its own bytes.
 #[inline(always)]
 fn look(bytes: &[u8], wrong: impl Fn(u64) -> u64) -> bool {
     let half = |bytes: &[u8; 4]| u64::from(u32::from_le_bytes(*bytes));
@@ -28,7 +27,7 @@ fn look(bytes: &[u8], wrong: impl Fn(u64) -> u64) -> bool {
     found & HIGH == 0
 }
 
-/// Sets the highest bit of a byte that is below `LOWEST` or above the tilde. A byte can spoil another only by being outside itself.
+/// Sets the high bit of each byte outside `LOWEST..=b'~'`. A carry can only come from a byte that is itself outside.
 #[inline(always)]
 fn outside<const LOWEST: u64>(word: u64) -> u64 {
     (word.wrapping_sub(ONES * LOWEST) & !word) | word.wrapping_add(ONES) | word
@@ -40,7 +39,7 @@ pub(crate) fn is_printable(bytes: &[u8]) -> bool {
     look(bytes, outside::<0x20>)
 }
 
-/// True if all bytes are from the exclamation mark to the tilde: letters, digits and signs, and no space.
+/// True if all bytes are printable and not a space.
 #[inline]
 pub(crate) fn is_graphic(bytes: &[u8]) -> bool {
     look(bytes, outside::<0x21>)
@@ -49,7 +48,7 @@ pub(crate) fn is_graphic(bytes: &[u8]) -> bool {
 /// True if all bytes are graphic, and none is a capital.
 #[inline]
 pub(crate) fn is_graphic_without_capitals(bytes: &[u8]) -> bool {
-    // Added to a byte that is graphic, the first sets its highest bit from `A` on, the second from what follows `Z`.
+    // For a graphic byte, the first sum sets the high bit from `A` up, the second above `Z`.
     let capitals = |word: u64| word.wrapping_add(ONES * 0x3f) & !word.wrapping_add(ONES * 0x25);
     look(bytes, |word| outside::<0x21>(word) | capitals(word))
 }

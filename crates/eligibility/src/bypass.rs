@@ -1,6 +1,6 @@
-//! What bypasses what: the one table that says which caution urgency, a user's own request or an override sets aside.
+//! The table of which checks a critical release, an interactive check or an override bypasses.
 
-/// A check or a kind of hold, as far as bypassing tells them apart.
+/// A row of the table: a check or a kind of hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Caution {
     /// Recalled, unsigned, not attested (and not complete).
@@ -33,31 +33,29 @@ pub(crate) enum Caution {
     Consent,
     /// Back-off holds that end.
     Backoff,
-    /// The memory of a local roll-back: a back-off without end.
+    /// The permanent back-off after a local rollback.
     Memory,
     /// Repair, Quarantine, Freeze, Safeguard.
     Hard,
 }
 
-/// Who may set cautions aside.
+/// A column of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Bypass {
     /// A release that is critical for the device.
     Critical,
-    /// A user who asks.
+    /// A check that a user started.
     Interactive,
     /// An override with `force`.
     Override,
 }
 
-/// Whether it does.
+/// Whether the bypass applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BypassRule {
-    /// Never.
     No,
-    /// Always.
     Yes,
-    /// An override gives a bundle, not a release: the row does not concern it.
+    /// The row concerns releases, and an override names a bundle.
     NotConcerned,
     /// If the release's policy has `interactive_bypasses_phase`.
     IfInteractiveBypasses,

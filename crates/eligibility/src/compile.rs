@@ -1,10 +1,8 @@
-//! From a catalog to a snapshot, by what changed.
+//! Incremental compilation of a catalog into a snapshot.
 //!
-//! Each change touches some objects of one product; what depends on them is found through an index of names and compiled again,
-//! everything else is shared with the previous snapshot. A release that changes its state, or that is published after the latest, patches
-//! the graph of its cohort in a few places; one that comes or goes in the middle costs time in proportion to the linked releases
-//! of its cohort (the graph is laid out anew, its unchanged releases are reused). A product whose keys, attestations or version scheme
-//! change is compiled again as a whole; every other change costs its own size and a logarithm.
+//! A reverse index finds what depends on the changed objects; everything else is shared with the previous snapshot. A release
+//! that changes state or is appended patches its cohort's graph. An insertion or removal rebuilds that graph in linear time. A
+//! change of a product's keys, attestations or version scheme recompiles the product. All else is logarithmic per object.
 
 mod copies;
 mod touched;
@@ -18,9 +16,8 @@ use crate::compile::touched::touched;
 use crate::compile::update::update;
 use crate::snapshot::{Snapshot, Stamp};
 
-/// Compiles `catalog`, which came about from the catalog of `previous` by `changes`. The result equals that of compiling
-/// from empty; the cost grows with the change, not with the catalog. Changes that name an object more than once, or that
-/// did not change anything, do no harm; one that is missing leaves its object as it was.
+/// Compiles `catalog`, which is that of `previous` plus `changes`. The result equals a full compilation, but the cost depends on
+/// the changes. Duplicate and no-op changes are harmless; an omitted one leaves its object stale.
 #[must_use]
 pub fn compile(previous: &Snapshot, catalog: &Catalog, changes: &[CatalogChange], stamp: Stamp) -> Snapshot {
     let before = previous.catalog();

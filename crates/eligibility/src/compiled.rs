@@ -1,7 +1,7 @@
-//! The compiled form: the objects of one product as a decision wants them, parsed, checked once and filed.
+//! The compiled form of a product: its objects parsed, checked and indexed.
 //!
-//! All parts are shared with the previous snapshot where nothing changed. They hold the model's objects themselves, so
-//! that a decision can borrow from them; what is beside them is derived and could be derived again.
+//! Unchanged parts are shared between snapshots. Views hold the model objects, so that decisions can borrow from them; all other
+//! fields are derived.
 
 mod bundle;
 mod graph;

@@ -1,8 +1,7 @@
-//! Which releases are copies of which: the same bundle, handed on into another cohort. While a rollout is PAUSED its copies are not
-//! offered either, whatever their own state is.
+//! Finds the copies of a release: the same bundle in another cohort. While a rollout is PAUSED, its copies are not offered.
 //!
-//! Releases that follow are named `RELEASE@COHORT`. An import gives the same name where the version alone is taken, by the release
-//! that it copies or by another product; so of an import both may bear it, and a further attempt at one ends in `~NUMBER`.
+//! Copies are named `RELEASE@COHORT`. Imports use that form too when the plain version is taken, so both an imported origin and
+//! its copy may have it. A repeated import appends `~NUMBER`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,7 +34,6 @@ pub fn copies(catalog: &Catalog, release: &ReleaseId) -> Vec<ReleaseId> {
     all.filter(|copy| is_copy(catalog, copy, origin)).map(|copy| copy.id.clone()).collect()
 }
 
-/// True if the rollout is PAUSED.
 pub(crate) fn is_paused(release: &Release) -> bool {
     release.rollout.state == RolloutState::Paused
 }
@@ -46,20 +44,20 @@ pub(crate) fn is_copy(catalog: &Catalog, release: &Release, origin: &Release) ->
     let Some(name) = handed_on(release).filter(|_| release.id != origin.id && is_same(origin)) else { return false };
     let above = followed(catalog, &release.product, &release.cohort);
     let follows = above.contains(&origin.cohort);
-    // A copy stays one when its cohort follows no more; what is itself followed is none, whatever its name.
+    // A copy remains one after its cohort stops following. A release upstream of the origin is never its copy.
     if !follows && (!above.is_empty() || followed(catalog, &origin.product, &origin.cohort).contains(&release.cohort)) {
         return false;
     }
     let between = catalog.releases().get(name).map(|stored| &stored.body).filter(|between| is_same(between));
     let came_together = handed_on(origin) == Some(name) && (follows || between.is_none());
-    // Names grow shorter on the way, so it ends.
+    // The recursion terminates because names get shorter.
     name == origin.id.as_str()
         || name == first_attempt(&origin.id)
         || came_together
         || between.is_some_and(|between| is_copy(catalog, between, origin))
 }
 
-/// What a release is a copy of, if its name says that it is one.
+/// The origin's name, if the release is named like a copy.
 fn handed_on(release: &Release) -> Option<&str> {
     let length_of_name = |id: &str| {
         let rest = id.strip_suffix(release.cohort.as_str())?;
@@ -71,14 +69,14 @@ fn handed_on(release: &Release) -> Option<&str> {
     Some(&id[..length])
 }
 
-/// The id without the number of an import's further attempt.
+/// The id without an import's `~NUMBER` suffix.
 fn first_attempt(id: &ReleaseId) -> &str {
     let id = id.as_str();
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     id.rsplit_once('~').filter(|(_, number)| is_number(number)).map_or(id, |(first, _)| first)
 }
 
-/// The cohorts that a cohort follows, directly or through others. There are no rings.
+/// The cohorts that a cohort follows, transitively.
 fn followed(catalog: &Catalog, product: &ProductId, cohort: &CohortId) -> BTreeSet<CohortId> {
     let mut found = BTreeSet::new();
     let mut next = Some(cohort.clone());

@@ -38,7 +38,7 @@ use crate::snapshot::Snapshot;
 use crate::table::KeyHash;
 use crate::trace::{Entry, TraceSink, Trail};
 
-/// Decides what the device of `request` hears at `now`. Pure and total; allocates nothing.
+/// Decides an update check at `now`. Pure and total; allocates nothing.
 #[must_use]
 pub fn decide<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp) -> Decision<'s> {
     answer(snapshot, request, &Query::Update, now, &mut Trail(None))
@@ -50,16 +50,15 @@ pub fn decide_query<'s>(snapshot: &'s Snapshot, request: &Request<'_>, query: Qu
     answer(snapshot, request, &query, now, &mut Trail(None))
 }
 
-/// As [`decide`], for a request whose texts are known to stand as they are compared ([`crate::spelling::plain`]), each tag of a
-/// text with commas beside it, which saves a look at all of them. Any other misses what the catalog says of it, holds included.
+/// As [`decide`], but skips normalization. All strings must already be normalized ([`crate::spelling::plain`]) and tag lists
+/// expanded; otherwise selectors fail to match, including those of holds.
 #[must_use]
 pub fn decide_plain<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp) -> Decision<'s> {
     debug_assert!(!request.is_well_formed() || request.is_finished(), "{request:?}");
     answer_tidy(snapshot, request, &Query::Update, request.is_well_formed(), now, &mut Trail(None))
 }
 
-/// As [`decide`], and tells `trace` what led there, naming every candidate. Costs time and memory in proportion to the
-/// length of the path.
+/// As [`decide`], and records every step and candidate in `trace`. Time and memory are linear in the path length.
 pub fn decide_traced<'s>(
     snapshot: &'s Snapshot,
     request: &Request<'_>,
@@ -69,7 +68,7 @@ pub fn decide_traced<'s>(
     answer(snapshot, request, &Query::Update, now, &mut Trail(Some(trace)))
 }
 
-/// What the steps come to; [`Decision`] adds what is the same for every answer.
+/// The result of the steps, without the fields that all decisions share.
 #[derive(Clone, Copy)]
 struct Answer<'s> {
     reason: Reason,
@@ -100,7 +99,7 @@ impl From<Failure> for Answer<'_> {
 }
 
 impl<'s> Answer<'s> {
-    /// Names a release.
+    /// Sets the target release.
     fn naming(self, context: &Context<'s, '_>, view: &'s ReleaseView, source: Source) -> Self {
         let Some(bundle) = &view.bundle else { return self };
         let urgency = if context.is_critical(view) { Urgency::Critical } else { Urgency::Normal };
@@ -114,7 +113,7 @@ impl<'s> Answer<'s> {
     }
 }
 
-/// The answer to a request as its texts are compared. Nearly all come like that; only others cost memory.
+/// Normalizes the request if needed, which is rare and allocates, and decides it.
 fn answer<'s>(
     snapshot: &'s Snapshot,
     request: &Request<'_>,
@@ -132,8 +131,7 @@ fn answer<'s>(
     tidied.with(request, |request| answer_tidy(snapshot, request, query, tidied.is_sound(), now, trail))
 }
 
-/// Steps 1 and 2, and what every answer carries. A node that is behind says so before it says that it does not know the
-/// product: nobody who has seen a later state may be answered from an earlier one.
+/// Steps 1 and 2, and the common fields. `REPLICA_BEHIND` precedes `UNKNOWN_PRODUCT`, so that reads stay monotonic.
 fn answer_tidy<'s>(
     snapshot: &'s Snapshot,
     request: &Request<'_>,

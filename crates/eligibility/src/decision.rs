@@ -1,10 +1,10 @@
-//! The answer, borrowed from the snapshot that it was taken from.
+//! A decision, which borrows from its snapshot.
 
 use tidegate_model::{Bundle, ReleaseId, Span, Timestamp, VersionText};
 
 use crate::reason::Reason;
 
-/// What a device is told. Everything is a function of (snapshot, request, now).
+/// The result of an update check: a function of (snapshot, request, now).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Decision<'s> {
     /// The one reason code.
@@ -17,7 +17,7 @@ pub struct Decision<'s> {
     pub install_mode: InstallMode,
     /// Where the target comes from; absent without a target.
     pub source: Option<Source>,
-    /// First instant at which asking again can help, if one is known.
+    /// The earliest time at which the decision can change, if known.
     pub next_eligible_at: Option<Timestamp>,
     /// Config version of the snapshot.
     pub config_version: u64,
@@ -38,10 +38,10 @@ pub struct Target<'s> {
     pub version: Option<&'s VersionText>,
 }
 
-/// Whether haste is due.
+/// The urgency of an offer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Urgency {
-    /// No.
+    /// A regular update.
     #[default]
     Normal,
     /// Critical for this device.
@@ -67,7 +67,7 @@ pub enum Source {
     Release,
     /// An override.
     Override,
-    /// A withdrawal with somewhere to go back to.
+    /// The revert target of a withdrawn release.
     Revert,
 }
 
@@ -87,7 +87,7 @@ impl Decision<'_> {
         self.reason.is_offer()
     }
 
-    /// What the device may hear: itself, or `UP_TO_DATE` if the product wants such answers flattened.
+    /// The decision to send to the device: `UP_TO_DATE` if the product flattens this reason.
     #[must_use]
     pub fn public(self) -> Self {
         if !self.flatten || !self.reason.is_flattened() {

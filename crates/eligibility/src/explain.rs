@@ -1,4 +1,4 @@
-//! A decision in words: why this device hears what it hears, and what has to happen for it to hear something else.
+//! Explains a decision, and what would change it.
 
 use std::fmt;
 
@@ -6,8 +6,7 @@ use crate::decision::Decision;
 use crate::reason::Reason;
 use crate::trace::Entry;
 
-/// The answer, the steps that led to it, and the way out, one sentence each. `trace` is what
-/// [`crate::decide_traced`] told on the way to `decision`; without it, the steps are left out.
+/// One line each for the decision, the steps of `trace` (from [`crate::decide_traced`]; may be empty) and the remedy.
 #[must_use]
 pub fn explain(decision: &Decision<'_>, trace: &[Entry<'_>]) -> Vec<String> {
     let mut lines = vec![answer(decision)];
@@ -48,7 +47,7 @@ impl fmt::Display for Sentence<'_, '_> {
 }
 
 impl Reason {
-    /// What the code means, as half a sentence.
+    /// A short description of the code.
     #[must_use]
     pub const fn meaning(self) -> &'static str {
         match self {
@@ -103,7 +102,7 @@ impl Reason {
         }
     }
 
-    /// What has to happen for the device to hear something else; absent where nothing stands in its way.
+    /// What would unblock the device; `None` if it is not blocked.
     #[must_use]
     pub const fn way_out(self) -> Option<&'static str> {
         Some(match self {

@@ -1,4 +1,4 @@
-//! What is known of the device at the moment of a check: its record and the request, put together.
+//! A device's record merged with its request.
 
 use tidegate_model::device::is_authoritative;
 use tidegate_model::{CohortId, Device, DeviceFacts, DottedVersion};
@@ -25,7 +25,7 @@ impl<'a> Facts<'a> {
     pub(crate) fn framework(&self, name: &str) -> Option<DottedVersion> {
         let names_it = |attribute: &str| attribute.strip_prefix(FRAMEWORK_PREFIX) == Some(name);
         let told = self.request.attributes.iter().find(|(attribute, _)| names_it(attribute)).map(|(_, version)| *version);
-        // All of them, because putting the name together would allocate; there are few.
+        // Scan the few attributes, because building the name would allocate.
         let recorded = || self.device?.attributes.iter().find(|(attribute, _)| names_it(attribute)).map(|(_, version)| version);
         DottedVersion::read(told.or_else(recorded)?)
     }

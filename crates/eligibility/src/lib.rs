@@ -1,14 +1,11 @@
 //! Decides which device may take which release: [`compile`] turns a catalog into a [`Snapshot`], [`decide`] answers one
 //! request from it.
 //!
-//! Both are pure. An answer is a function of (snapshot, request, now), allocates nothing and borrows everything from
-//! the snapshot; what led to it goes to a [`TraceSink`] if somebody wants to know. This crate must not know how the
-//! catalog came about (`tidegate-machine`): edges and SDKs carry it without the write side. It does no I/O, reads no
-//! clock and draws nothing.
+//! Both are pure. A decision is a function of (snapshot, request, now), allocates nothing and borrows from the snapshot; a
+//! [`TraceSink`] can record its steps. The crate must not depend on `tidegate-machine`, because edges and SDKs embed it.
 //!
-//! Start with the `decide` module, which follows the numbered steps of `docs/reference/decisions.md` one by one; the `compile`
-//! module says what is prepared for it. The `naive` module (tests only) is the same procedure straight from the catalog,
-//! slow and obvious.
+//! Start with the `decide` module, which follows the steps of `docs/reference/decisions.md`. The `naive` module is the reference
+//! implementation for tests.
 
 mod ascii;
 mod bypass;

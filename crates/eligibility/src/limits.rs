@@ -18,17 +18,16 @@ pub const GROUP_MAX: u8 = 6;
 /// Most candidates below the end of one path that are tested against the device, not counting those that nobody could
 /// be offered; of a longer path the highest ones are tested, and lower ones are never offered by back-off.
 pub const CANDIDATES_TESTED_MAX: usize = 1_024;
-/// Most selectors of one product (holds and overrides together) that no index serves. Every decision of the product
-/// tries each of them: beyond this, decisions stay right and grow slower; [`crate::Snapshot::unindexed_selectors`]
-/// tells the shell, which refuses to add one more.
+/// Most unindexed selectors (holds and overrides) of one product. Every decision tests each of them, so the server rejects more;
+/// see [`crate::Snapshot::unindexed_selectors`].
 pub const SELECTORS_UNINDEXED_MAX: usize = 256;
 /// Most chains that one path can run through. Each change of chain at least doubles the number of releases behind, so
 /// that more would need more releases than there can be.
 pub const CHAINS_MAX: usize = 64;
-// The name that it had in the first release.
+// The name in the first release.
 #[doc(hidden)]
 pub const LANES_MAX: usize = CHAINS_MAX;
-/// How often devices are asked to check when their product does not say.
+/// The check interval of products that set none.
 pub const POLL_INTERVAL_DEFAULT: Span = Span::from_secs(300);
 /// How far around an instant the opening of a window is sought, in days: eight years and a day, the longest that a
 /// leap day stays away. A window without an opening within it counts as closed for ever.

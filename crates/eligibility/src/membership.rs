@@ -1,5 +1,4 @@
-//! Which cohort a device is in, straight from the catalog: for those who look at a whole fleet and have no snapshot.
-//! [`crate::decide()`] finds the same through its indexes, which a test shows.
+//! Cohort assignment from the catalog, for fleet scans without a snapshot. A test shows that [`crate::decide()`] agrees.
 
 use std::borrow::Cow;
 
@@ -7,7 +6,7 @@ use tidegate_model::{Catalog, Cohort, CohortId, Created, Device, DeviceFacts, Pr
 
 use crate::spelling::Tidy as _;
 
-/// The cohorts of one product, ready to place devices.
+/// The cohort rules of one product.
 #[derive(Clone, Debug)]
 pub struct Membership<'c> {
     /// Rules, of the earliest created cohort first.
@@ -36,8 +35,8 @@ impl<'c> Membership<'c> {
         Self { rules, cohorts, default: product.default_cohort.as_ref() }
     }
 
-    /// The cohort of a device: that of its record; else of the first rule that matches; else, without a record, the one that
-    /// it names itself; else the default one. A name that no cohort bears puts a device of record in none.
+    /// The device's cohort, by precedence: its record's, the first matching rule's, the reported one (unregistered devices only),
+    /// the default. `None` if its record names a missing cohort.
     #[must_use]
     pub fn cohort(&self, record: Option<&Device>, facts: &impl DeviceFacts) -> Option<&'c CohortId> {
         if let Some(named) = record.and_then(|device| device.cohort.as_ref()) {

@@ -1,9 +1,6 @@
-//! The decision procedure straight from the catalog: slow, obvious, and written without the compiled form, so that the
-//! two can be held against each other. It searches whole lists where the compiler keeps indexes and owns what the fast
-//! one borrows. Only tests use it.
+//! A slow reference implementation of decisions, for differential tests. It scans the catalog and uses no compiled form.
 //!
-//! Four things are shared with the fast path, because each is shown right by itself: what a ramp admits (model), when
-//! one window is open, the limits of a request, and how texts are compared that are not written alike.
+//! It shares only separately tested code with the fast path: ramps, windows, request limits and normalization.
 
 mod candidate;
 mod copies;
@@ -24,7 +21,7 @@ use crate::request::Request;
 use crate::snapshot::Stamp;
 use crate::spelling::{Tidy as _, tidy};
 
-/// What a device hears, owned.
+/// An owned decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
     /// The reason.
@@ -37,7 +34,7 @@ pub struct Outcome {
     pub urgency: Urgency,
     /// Who decides on the device.
     pub install_mode: InstallMode,
-    /// When asking again can help.
+    /// The earliest time at which the decision can change.
     pub next_eligible_at: Option<Timestamp>,
 }
 
@@ -83,7 +80,7 @@ pub fn decide(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Times
     }
 }
 
-/// The catalog as if everybody had written it cleanly.
+/// The catalog with all strings normalized.
 fn spelled_alike(catalog: &Catalog) -> Catalog {
     let mut alike = catalog.clone();
     for object in catalog.objects() {
@@ -129,7 +126,7 @@ fn steps(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp)
     for (release, verdict) in &verdicts {
         let Ok(as_critical) = verdict else { continue };
         match device.soft_holds(release) {
-            // The user is there; to devices like Sparkle's, an update that needs no question still comes first.
+            // Even in an interactive check, Sparkle prefers an update that needs no prompt.
             Ok(also_as_critical) if device.product.client_phased && device.needs_user(&release.body) => {
                 asking = asking.or(Some((*release, *as_critical || also_as_critical)));
             }
@@ -163,7 +160,7 @@ type Linked<'c> = &'c Stored<Release>;
 type Walk<'c> = (Option<Linked<'c>>, Vec<Linked<'c>>);
 
 impl<'c> Device<'c> {
-    /// Step 5: the one that counts.
+    /// Step 5: the override that takes precedence.
     fn active_override(&self) -> Option<&'c Stored<Override>> {
         let concerns = |stored: &&Stored<Override>| match &stored.body.target {
             OverrideTarget::Devices(keys) => self.key().is_some_and(|key| keys.iter().any(|listed| listed.as_str() == key)),

@@ -6,7 +6,7 @@ use tidegate_model::HoldKind;
 
 macro_rules! reasons {
     ($($(#[$doc:meta])* $name:ident $text:literal,)*) => {
-        /// Why a device hears what it hears. The texts are part of the public interface and never change.
+        /// The reason for a decision. The codes are public API and never change.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Reason {
             $($(#[$doc])* $name,)*
@@ -42,7 +42,7 @@ reasons! {
     OfferOverride "OFFER_OVERRIDE",
     /// Back to an earlier release, after a withdrawal.
     OfferRevert "OFFER_REVERT",
-    /// The request is out of shape or over a limit.
+    /// The request is malformed or exceeds a limit.
     InvalidRequest "INVALID_REQUEST",
     /// No such product.
     UnknownProduct "UNKNOWN_PRODUCT",
@@ -60,7 +60,7 @@ reasons! {
     HoldQuarantine "HOLD_QUARANTINE",
     /// Held: in maintenance.
     HoldRepair "HOLD_REPAIR",
-    /// Held: nothing moves.
+    /// Held: a freeze is active.
     HoldFreeze "HOLD_FREEZE",
     /// Held: known to harm this kind of device.
     HoldSafeguard "HOLD_SAFEGUARD",
@@ -68,9 +68,9 @@ reasons! {
     HoldOptedOut "HOLD_OPTED_OUT",
     /// Held: the owner must agree first.
     HoldConsent "HOLD_CONSENT",
-    /// Held: failed too often, or rolled back by itself.
+    /// Held: failed too often, or rolled back locally.
     HoldBackoff "HOLD_BACKOFF",
-    /// Held: outside the hours for updates.
+    /// Held: outside the maintenance window.
     HoldWindow "HOLD_WINDOW",
     /// The device runs the bundle of its override.
     UpToDateOverride "UP_TO_DATE_OVERRIDE",
@@ -80,7 +80,7 @@ reasons! {
     NoCohort "NO_COHORT",
     /// The cohort has no releases.
     NoReleases "NO_RELEASES",
-    /// Nothing tells where in the graph the device is.
+    /// The device's position in the graph is unknown.
     PositionUnknown "POSITION_UNKNOWN",
     /// Nothing newer.
     UpToDate "UP_TO_DATE",
@@ -139,9 +139,8 @@ impl Reason {
         (Self::HoldQuarantine..=Self::HoldWindow).contains(&self)
     }
 
-    /// True for negative answers which say that there is something, but not for this device now: a product may want
-    /// them to look like `UP_TO_DATE` in public. Errors, answers about the device itself and `NEEDS_USER` (which the
-    /// client needs to prompt) are not of this kind.
+    /// True for reasons that reveal a withheld update, which a product may hide as `UP_TO_DATE`. Excludes errors, reasons about
+    /// the device itself, and `NEEDS_USER`, which the client needs for its prompt.
     #[must_use]
     pub fn is_flattened(self) -> bool {
         let beyond_position = self > Self::UpToDate && self != Self::NeedsUser;

@@ -1,10 +1,10 @@
-//! What a device asks and tells.
+//! The request of an update check.
 
 use crate::ascii::is_printable;
 use crate::limits;
 use crate::spelling::{attribute_name, is_known_name, is_one_tag, is_plain, plain, same_attribute, tags_in};
 
-/// Whether somebody looks at the screen.
+/// Whether a user started the check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Mode {
     /// The device checks by itself.
@@ -14,8 +14,8 @@ pub enum Mode {
     Interactive,
 }
 
-/// One update check, borrowed from wherever it was read. An empty text is the same as an absent one. White space around texts is no
-/// part of them, but for the device key; an attribute of [`crate::spelling::KNOWN_ATTRIBUTES`] may be written in capitals.
+/// A borrowed update check. Empty strings count as absent. All strings but the device key are trimmed, and the names in
+/// [`crate::spelling::KNOWN_ATTRIBUTES`] are case-insensitive.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Request<'r> {
     /// Product; the only mandatory field.
@@ -31,17 +31,17 @@ pub struct Request<'r> {
     /// Reported attributes, in any order; of two with one name the first counts. One attribute under two names (`model`, `Model`)
     /// is `INVALID_REQUEST`.
     pub attributes: &'r [(&'r str, &'r str)],
-    /// Reported tags, in any order; heard from unregistered devices only. A text with commas lists several.
+    /// Reported tags; ignored for registered devices. An entry may be a comma-separated list.
     pub tags: &'r [&'r str],
-    /// Whether somebody looks at the screen.
+    /// Whether a user started the check.
     pub mode: Mode,
     /// Security epoch that the device runs.
     pub security_epoch: Option<u64>,
-    /// The client has seen this config version elsewhere and wants no older answer.
+    /// The oldest config version that the client accepts, for monotonic reads.
     pub min_config_version: Option<u64>,
-    /// Group of a Sparkle-like ramp (0 to 6); heard for `client_phased` products only.
+    /// Ramp group (0 to 6); only used for `client_phased` products.
     pub group: Option<u8>,
-    /// The offer that the device is about to install. It changes no decision: the answer says whether it still stands.
+    /// The offer that the device is about to install. It does not affect the decision.
     pub pending: Option<&'r str>,
 }
 
@@ -50,7 +50,7 @@ impl<'r> Request<'r> {
     pub(crate) fn is_well_formed(&self) -> bool {
         let short = |text: Option<&str>| text.is_none_or(|text| text.len() <= limits::REPORTED_BYTES_MAX);
         let named = |text: &str| text.len() <= limits::ATTRIBUTE_BYTES_MAX;
-        // Most keys are ASCII, of which bytes tell.
+        // Fast path for ASCII keys.
         let key_is_plain = |key: &str| {
             key.len() <= limits::DEVICE_KEY_BYTES_MAX && (is_printable(key.as_bytes()) || !key.chars().any(char::is_control))
         };
@@ -68,12 +68,12 @@ impl<'r> Request<'r> {
             && self.tags.iter().all(|tag| named(tag))
     }
 
-    /// True if all texts stand as they are compared, as in nearly every request. Costs one pass over them.
+    /// True if all strings are already normalized, as they usually are.
     pub(crate) fn is_tidy(&self) -> bool {
         self.has_plain_texts() && self.tags.iter().all(|tag| is_one_tag(tag))
     }
 
-    /// The same for a request that may also list, beside a tag with commas, what stands between them.
+    /// The same, but allows tag lists whose items are also present.
     pub(crate) fn is_finished(&self) -> bool {
         let mut said = self.tags.iter().flat_map(|tag| tags_in(tag));
         self.has_plain_texts() && self.tags.iter().all(|tag| is_plain(tag)) && said.all(|tag| self.tags.contains(&tag))
@@ -85,7 +85,7 @@ impl<'r> Request<'r> {
             && self.attributes.iter().all(|(name, value)| is_known_name(name) && is_plain(value))
     }
 
-    /// All texts as they are compared. Device keys stay as they came: their bytes decide who is admitted.
+    /// Normalizes all strings except the device key, whose exact bytes determine its position.
     pub(crate) fn tidied(&self) -> NormalizedTexts {
         let names: Vec<_> = self.attributes.iter().map(|(name, _)| *name).collect();
         NormalizedTexts {
@@ -111,7 +111,7 @@ impl<'r> Request<'r> {
     }
 }
 
-/// The texts of a request in which not all stood as they are compared.
+/// Owned, normalized strings of a request.
 pub(crate) struct NormalizedTexts {
     product: String,
     release: Option<String>,
@@ -120,12 +120,12 @@ pub(crate) struct NormalizedTexts {
     pending: Option<String>,
     attributes: Vec<(String, String)>,
     tags: Vec<String>,
-    /// Nobody can tell which of two values is meant.
+    /// One attribute was reported in two spellings.
     names_one_twice: bool,
 }
 
 impl NormalizedTexts {
-    /// What `use_it` makes of the request with these texts.
+    /// Calls `use_it` with the normalized request.
     pub(crate) fn with<T>(&self, request: &Request<'_>, use_it: impl FnOnce(&Request<'_>) -> T) -> T {
         let attributes: Vec<_> = self.attributes.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
         let tags: Vec<_> = self.tags.iter().map(String::as_str).collect();
@@ -141,7 +141,7 @@ impl NormalizedTexts {
         })
     }
 
-    /// False if it names one attribute under two names, or lists more tags than there may be.
+    /// False if an attribute is ambiguous or the expanded tags exceed the limit.
     pub(crate) fn is_sound(&self) -> bool {
         !self.names_one_twice && self.tags.len() <= limits::TAGS_MAX
     }

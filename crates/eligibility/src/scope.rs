@@ -1,7 +1,7 @@
-//! Who is meant, indexed: from one device to the holds, overrides and cohort rules that concern it, without trying all.
+//! An inverted index from a device to its holds, overrides and cohort rules.
 //!
-//! A selector is filed under one thing that it requires: a device key, else the attribute with the fewest accepted
-//! values, else a tag. What asks for nothing of the kind is tried for every device.
+//! A selector is indexed by one of its conditions: device keys, else the attribute with the fewest values, else tags. Selectors
+//! without any of these are tested for every device.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use tidegate_model::{CohortId, DeviceFacts, DeviceKey, Selector};
 use crate::facts::Facts;
 use crate::table::Table;
 
-/// Whom something concerns.
+/// The devices that an item applies to.
 pub(crate) enum Scope<'a> {
     Everybody,
     Cohort(&'a CohortId),
@@ -19,24 +19,22 @@ pub(crate) enum Scope<'a> {
     Selector(&'a Selector),
 }
 
-/// Something that concerns some devices.
+/// An item that can be indexed.
 pub(crate) trait Scoped: PartialEq {
     /// Unique among its kind; orders the lists, so that equal content has equal shape.
     fn id(&self) -> &str;
-    /// Whom it concerns.
     fn scope(&self) -> Scope<'_>;
-    /// The selector that must hold, besides what it is filed under.
+    /// The selector to test after an index hit.
     fn selector(&self) -> Option<&Selector>;
 }
 
 /// Short lists, replaced as a whole: a decision walks them without allocating.
 type List<T> = Arc<[Filed<T>]>;
 
-/// Something in a list.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Filed<T> {
     item: Arc<T>,
-    /// Whether its selector asks for more than what it is filed under.
+    /// Whether its selector has conditions beyond the index key.
     asks_for_more: bool,
 }
 
@@ -46,7 +44,7 @@ impl<T> Clone for Filed<T> {
     }
 }
 
-/// Things by whom they concern.
+/// Items by scope.
 #[derive(Debug, PartialEq)]
 pub(crate) struct ScopeIndex<T> {
     everybody: List<T>,
@@ -86,7 +84,6 @@ impl<T> Clone for ScopeIndex<T> {
 }
 
 impl<T: Scoped> ScopeIndex<T> {
-    /// True if it concerns nobody at all.
     pub(crate) fn is_empty(&self) -> bool {
         self.everybody.is_empty()
             && self.unindexed.is_empty()
@@ -101,8 +98,7 @@ impl<T: Scoped> ScopeIndex<T> {
         self.unindexed.len()
     }
 
-    /// Takes `gone` out and files `new`, which must not be filed yet under their ids. Each list is written once, however
-    /// many of them lie in it.
+    /// Removes `gone` and adds `new`, whose ids must not be indexed yet. Each affected list is rebuilt once.
     pub(crate) fn change(&mut self, gone: &[Arc<T>], new: &[Arc<T>]) {
         let mut places: BTreeMap<ListKey<'_>, Change<'_, T>> = BTreeMap::new();
         for (items, is_new) in [(gone, false), (new, true)] {
@@ -162,7 +158,6 @@ impl<T: Scoped> ScopeIndex<T> {
     }
 }
 
-/// One of the lists.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum ListKey<'a> {
     Everybody,
@@ -175,7 +170,7 @@ enum ListKey<'a> {
     Attribute(&'a str, &'a str),
 }
 
-/// The lists in which something is found by those whom it concerns.
+/// The index keys of an item.
 fn places_of<T: Scoped>(item: &T) -> Vec<ListKey<'_>> {
     let selector = match item.scope() {
         Scope::Everybody => return vec![ListKey::Everybody],
@@ -197,7 +192,7 @@ fn places_of<T: Scoped>(item: &T) -> Vec<ListKey<'_>> {
     }
 }
 
-/// What comes into one list and what goes out of it.
+/// The pending edits of one list.
 struct Change<'a, T> {
     gone: Vec<&'a Arc<T>>,
     new: Vec<&'a Arc<T>>,
@@ -226,7 +221,7 @@ fn edit_table<T: Scoped>(table: &mut Table<List<T>>, key: &str, change: &Change<
     if list.is_empty() { table.remove(key) } else { table.insert(key, list) }
 }
 
-/// False for a selector that asks for one attribute alone, which it is filed under.
+/// False if the selector's only condition is the attribute that it is indexed by.
 fn asks_for_more(selector: &Selector) -> bool {
     let Selector { attributes, tags_any_of, tags_all_of, tags_none_of, devices } = selector;
     let is_one_attribute = attributes.len() == 1

@@ -1,7 +1,5 @@
-//! What a text says, whatever surrounds it unseen, and by which name an attribute is known. Whoever compares what a device tells with
-//! what the catalog asks for does so on texts that have passed here: a guard that an invisible character can switch off is none.
-//!
-//! Device keys never pass here: their very bytes decide who is admitted.
+//! String normalization. Requests and catalog values are both normalized before comparison, so that an invisible character cannot
+//! disable a hold. Device keys are exempt: their exact bytes determine positions.
 
 mod catalog;
 
@@ -12,11 +10,10 @@ use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
 
 use crate::ascii::{is_graphic, is_graphic_without_capitals};
 
-/// Attributes that mean the same to every product. Nobody tells two of them apart by capitals.
+/// Built-in attributes. Their names are case-insensitive.
 pub const KNOWN_ATTRIBUTES: [&str; 8] = ["cohort", "region", "env", "mf", "fd", "model", "arch", "os"];
 
-/// The text without what nobody sees around it: white space, control characters (a device tree ends its texts with NUL) and
-/// marks without width.
+/// Trims whitespace, zero-width marks and control characters (device tree strings end in NUL).
 #[must_use]
 pub fn trimmed(text: &str) -> &str {
     let is_seen = |byte: Option<&u8>| byte.is_none_or(u8::is_ascii_graphic);
@@ -25,8 +22,7 @@ pub fn trimmed(text: &str) -> &str {
     if is_seen(bytes.first()) && is_seen(bytes.last()) { text } else { text.trim_matches(is_unseen) }
 }
 
-/// The text with each accent and its letter as one character, as nearly everybody writes them: texts that look alike are
-/// then equal.
+/// The text in Unicode NFC.
 #[must_use]
 pub fn composed(text: &str) -> Cow<'_, str> {
     if is_composed(text) { Cow::Borrowed(text) } else { Cow::Owned(text.nfc().collect()) }
@@ -36,20 +32,20 @@ fn is_composed(text: &str) -> bool {
     text.is_ascii() || is_nfc_quick(text.chars()) == IsNormalized::Yes
 }
 
-/// The text as it is compared: [`trimmed`] and [`composed`].
+/// Normalizes a string: [`trimmed`] and [`composed`].
 #[must_use]
 pub fn plain(text: &str) -> String {
     composed(trimmed(text)).into_owned()
 }
 
-/// True if the text stands as it is compared, as nearly every one does.
+/// True if the string is already normalized.
 #[inline]
 #[must_use]
 pub fn is_plain(text: &str) -> bool {
     is_graphic(text.as_bytes()) || is_plain_with_more(text)
 }
 
-/// The same for texts with spaces, or letters that are not ASCII.
+/// The slow path, for spaces and non-ASCII text.
 #[cold]
 fn is_plain_with_more(text: &str) -> bool {
     trimmed(text).len() == text.len() && is_composed(text)
@@ -59,7 +55,7 @@ fn is_unseen(c: char) -> bool {
     c.is_whitespace() || c.is_control() || matches!(c, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
 }
 
-/// The name by which an attribute is known that somebody wrote like this.
+/// Trims an attribute name, and lowercases it if it is built in.
 #[must_use]
 pub fn attribute_name(written: &str) -> &str {
     let name = trimmed(written);
@@ -69,13 +65,12 @@ pub fn attribute_name(written: &str) -> &str {
     KNOWN_ATTRIBUTES.into_iter().find(|known| known.eq_ignore_ascii_case(name)).unwrap_or(name)
 }
 
-/// True if the name stands as it is compared.
 #[inline]
 pub(crate) fn is_known_name(name: &str) -> bool {
     is_graphic_without_capitals(name.as_bytes()) || (attribute_name(name) == name && is_plain(name))
 }
 
-/// Two of these names that are written differently and mean the same attribute.
+/// Finds two different spellings of one attribute.
 #[must_use]
 pub fn same_attribute<'n>(names: &[&'n str]) -> Option<(&'n str, &'n str)> {
     let mut known: Vec<_> = names.iter().map(|name| (attribute_name(name), *name)).collect();
@@ -84,18 +79,16 @@ pub fn same_attribute<'n>(names: &[&'n str]) -> Option<(&'n str, &'n str)> {
     known.windows(2).find(is_same).map(|pair| (pair[0].1, pair[1].1))
 }
 
-/// The tags that a device says in one text: itself, and what stands between its commas and semicolons if it is a list of them. Blank
-/// ones say nothing.
+/// Expands a tag into itself and its comma- or semicolon-separated items, omitting blank ones.
 pub fn tags_in(told: &str) -> impl Iterator<Item = &str> {
     let whole = trimmed(told);
     let parts = whole.split(SEPARATORS).map(trimmed).filter(move |part| part.len() < whole.len());
     std::iter::once(whole).chain(parts).filter(|tag| !tag.is_empty())
 }
 
-/// What separates tags in a text that lists several.
 const SEPARATORS: [char; 2] = [',', ';'];
 
-/// True if the tag says itself and nothing else.
+/// True if the tag is normalized and not a list.
 pub(crate) fn is_one_tag(told: &str) -> bool {
     is_plain(told) && !told.bytes().any(|byte| matches!(byte, b',' | b';'))
 }

@@ -1,6 +1,5 @@
-//! A persistent map from texts, found by hash: looking one up reads one word for each factor of 32 in its size, compares one
-//! text and allocates nothing. The hash is fixed and a text stands where its hash says, so equal content has equal shape
-//! on every node, however it came about.
+//! A persistent hash array mapped trie with string keys. Lookups allocate nothing. The hash is fixed, so equal content has the
+//! same shape on every node.
 
 use std::sync::Arc;
 
@@ -11,9 +10,8 @@ use smol_str::SmolStr;
 pub(crate) struct KeyHash(u64);
 
 impl KeyHash {
-    /// The hash of `key`: words of eight bytes, folded together by a wide multiplication, as wyhash and its kin do. A decision
-    /// takes up to ten hashes, so it is made for speed; keys that are chosen to share one cost whoever stored them a longer
-    /// list to compare, and nobody a wrong answer.
+    /// A fast multiply-and-fold hash, like wyhash; a decision computes up to ten. Crafted collisions only slow down lookups of
+    /// those stored keys.
     pub(crate) fn of(key: &str) -> Self {
         let bytes = key.as_bytes();
         let mut hash = LENGTH.wrapping_mul(bytes.len() as u64 + 1);
@@ -25,7 +23,7 @@ impl KeyHash {
         // One to sixteen bytes are left, or none at all: their first and their last word, which overlap.
         let (first, last) = match rest.len() {
             0 => (0, 0),
-            // All of three bytes, and no two texts of one length alike.
+            // Covers all of up to three bytes.
             len @ 1..4 => (u64::from(rest[0]) << 16 | u64::from(rest[len / 2]) << 8 | u64::from(rest[len - 1]), 0),
             len @ 4..8 => (half(rest), half(&rest[len - 4..])),
             len => (word(rest), word(&rest[len - 8..])),
@@ -56,7 +54,7 @@ fn fold(a: u64, b: u64) -> u64 {
 /// Bits of the hash that one level of the trie takes; a branch has up to 32 children.
 const BITS: u32 = 5;
 
-/// Children by the next bits of their hash: bit n of `map` says that there is a child for n, and they stand in order.
+/// Bit n of `map` is set if there is a child for hash chunk n. Children are in that order.
 #[derive(Clone, Debug, PartialEq)]
 struct Branch<V> {
     map: u32,
@@ -65,11 +63,11 @@ struct Branch<V> {
 
 #[derive(Clone, Debug, PartialEq)]
 enum Child<V> {
-    /// Texts of up to 23 bytes, as nearly all are, stand in the leaf itself: nothing else has to be read to compare them.
+    /// Keys of up to 23 bytes are inline, which saves a cache miss.
     Leaf(KeyHash, SmolStr, V),
-    /// Texts that share a whole hash, ordered; at least two.
+    /// Two or more keys with the same hash, sorted.
     Several(KeyHash, Arc<[(SmolStr, V)]>),
-    /// At least two texts that share all bits so far and no whole hash.
+    /// Keys whose hashes share the prefix so far.
     Branch(Branch<V>),
 }
 
@@ -86,17 +84,14 @@ impl<V: Clone> Default for Table<V> {
 }
 
 impl<V: Clone> Table<V> {
-    /// True if nothing is in it.
     pub(crate) fn is_empty(&self) -> bool {
         self.root.map == 0
     }
 
-    /// The value under `key`.
     pub(crate) fn get(&self, key: &str) -> Option<&V> {
         if self.is_empty() { None } else { self.get_hashed(KeyHash::of(key), key) }
     }
 
-    /// The value under `key`, whose hash is known.
     pub(crate) fn get_hashed(&self, hash: KeyHash, key: &str) -> Option<&V> {
         let mut branch = &self.root;
         let mut rest = hash.0;
@@ -112,12 +107,10 @@ impl<V: Clone> Table<V> {
         }
     }
 
-    /// Sets the value under `key`.
     pub(crate) fn insert(&mut self, key: &str, value: V) {
         self.edit(KeyHash::of(key), key, Some(value));
     }
 
-    /// Forgets `key`.
     pub(crate) fn remove(&mut self, key: &str) {
         self.edit(KeyHash::of(key), key, None);
     }
@@ -125,7 +118,7 @@ impl<V: Clone> Table<V> {
     fn edit(&mut self, hash: KeyHash, key: &str, value: Option<V>) {
         match value {
             Some(value) => self.root.set(0, (hash, key), value),
-            // Only what is there is taken out: nothing is copied for what is not.
+            // Check first, so that removing a missing key copies nothing.
             None if self.get_hashed(hash, key).is_some() => self.root.take(0, (hash, key)),
             None => {}
         }
@@ -171,7 +164,7 @@ impl<V: Clone> Branch<V> {
                 *child = Child::Several(hash, Arc::from(both));
             }
             Child::Leaf(KeyHash(other), ..) | Child::Several(KeyHash(other), ..) => {
-                // Two hashes that differ part at the thirteenth level at the latest.
+                // Different hashes diverge by the thirteenth level.
                 let map = bit_of(*other >> ((level + 1) * BITS));
                 let mut below = Self { map, children: Arc::from(vec![child.clone()]) };
                 below.set(level + 1, (hash, key), value);
@@ -180,7 +173,7 @@ impl<V: Clone> Branch<V> {
         }
     }
 
-    /// Takes out what is there. What was one text's way before the other came is so again when it has gone.
+    /// Removes an existing key, and collapses branches with a single leaf.
     fn take(&mut self, level: u32, (hash, key): (KeyHash, &str)) {
         let bit = bit_of(hash.0 >> (level * BITS));
         let place = self.place(bit);

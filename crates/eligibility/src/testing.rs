@@ -1,5 +1,4 @@
-//! Catalogs for tests, made directly: every object is in whatever state a test wants, without the machine. A world
-//! answers through the compiled form and through the naive twin, and insists that they agree.
+//! Builds test catalogs in any state, without the state machine. Every decision is compared with the reference implementation.
 
 mod dice;
 mod plausible;
@@ -247,7 +246,7 @@ impl World {
         Snapshot::of(&self.catalog, self.stamp())
     }
 
-    /// What the device hears; the compiled form and the naive twin agree on it, traced or not.
+    /// Decides, asserting that the compiled, traced and reference implementations agree.
     pub(crate) fn hears(&self, request: &Request<'_>, now: Timestamp) -> Outcome {
         let snapshot = self.snapshot();
         let slow = naive::decide(&self.catalog, self.stamp(), request, now);

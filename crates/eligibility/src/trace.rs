@@ -1,4 +1,4 @@
-//! What led to a decision, told step by step to whoever wants to know.
+//! Decision traces.
 
 use std::fmt;
 
@@ -29,7 +29,7 @@ pub enum Field {
     Version,
 }
 
-/// What told the device's place in the graph.
+/// The source of the device's position in the graph.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PositionedBy {
     /// The reported release, by its id or by the version that it alone has.
@@ -54,10 +54,10 @@ pub enum Entry<'s> {
     Hold {
         /// The hold.
         hold: &'s HoldId,
-        /// Its code; whether a target pierces it shows in the candidate's entry.
+        /// Its code. The candidate's entry shows whether it was bypassed.
         reason: Reason,
     },
-    /// This override is the one that counts (step 5).
+    /// This override applies (step 5).
     Override {
         /// The override.
         id: &'s OverrideId,
@@ -73,7 +73,7 @@ pub enum Entry<'s> {
     },
     /// The device is at this release, or enters the graph at it (step 7).
     Position {
-        /// What told.
+        /// The source of the position.
         by: PositionedBy,
         /// The current release, or the first candidate for an entry by version or by the cohort.
         release: &'s ReleaseId,
@@ -93,30 +93,29 @@ pub enum Entry<'s> {
         /// When the failure ends, if that is known.
         next_eligible_at: Option<Timestamp>,
     },
-    /// Where the device may go back to (step 10a), and what speaks against it.
+    /// The revert target (step 10a).
     Revert {
         /// The release to go back to.
         release: &'s ReleaseId,
-        /// What speaks against it; `None`: it is offered.
+        /// Its first failed check, if any.
         failure: Option<Reason>,
     },
-    /// The answer.
+    /// The final decision.
     Decided {
         /// The code, never flattened.
         reason: Reason,
     },
 }
 
-/// The way to a sink, if somebody listens.
+/// An optional sink.
 pub(crate) struct Trail<'t, 's>(pub(crate) Option<&'t mut dyn TraceSink<'s>>);
 
 impl<'s> Trail<'_, 's> {
-    /// True if somebody listens: only then is work done for the trace alone.
+    /// Whether tracing is enabled. Guards work that only the trace needs.
     pub(crate) fn is_on(&self) -> bool {
         self.0.is_some()
     }
 
-    /// One step.
     pub(crate) fn record(&mut self, entry: Entry<'s>) {
         if let Some(sink) = &mut self.0 {
             sink.record(entry);

@@ -1,6 +1,4 @@
-//! Versions as a decision compares them: borrowed, whatever their length, so that reading one out of a request allocates
-//! nothing. The results are those of `tidegate_model::Version`, which a property shows; a request is read as
-//! `Version::read` does it, however its device writes versions.
+//! Borrowed versions, so that parsing a request allocates nothing. A property test shows that they agree with `Version::read`.
 
 use std::cell::OnceCell;
 use std::cmp::Ordering;
@@ -33,8 +31,8 @@ pub fn is_newer(scheme: VersionScheme, reported: &str, other: &str) -> bool {
 }
 
 impl<'a> VersionRef<'a> {
-    /// Reads a text that [`told`] has laid bare under `scheme`; `None` if it is no version, or could be several. The numbers of
-    /// a dotted one are kept in `dotted`, which must be empty, so that what is handed about stays small.
+    /// Parses the output of [`reported`]; `None` if it is invalid or ambiguous. A dotted version is stored in the empty cell
+    /// `dotted`, to keep this type small.
     pub(crate) fn read(scheme: VersionScheme, text: &'a str, dotted: &'a OnceCell<DottedVersion>) -> Option<Self> {
         if text.len() > tidegate_model::limits::VERSION_BYTES_MAX {
             return None;
@@ -84,7 +82,7 @@ impl<'a> VersionRef<'a> {
     }
 }
 
-/// What a device tells of its version, and nothing around it; nothing if there is nothing in it.
+/// The reported version without decoration; `None` if that leaves nothing.
 pub(crate) fn told(version: Option<&str>) -> Option<&str> {
     version.map(bare).filter(|text| !text.is_empty())
 }
@@ -103,7 +101,7 @@ impl<'a> Semantic<'a> {
         if rest.is_empty() {
             return Some(Self { core, pre: "" });
         }
-        // The `+` of an address that nobody escaped has arrived as a blank.
+        // An unescaped `+` in a URL arrives as a space.
         let (rest, build) = split_at(rest, |byte| matches!(byte, b'+' | b' '));
         let pre = if rest.is_empty() { None } else { Some(rest.strip_prefix('-')?) };
         if !pre.is_none_or(|pre| are_identifiers(pre, true)) || !build.is_none_or(|build| are_identifiers(build, false)) {
@@ -121,7 +119,7 @@ impl<'a> Semantic<'a> {
         let [major, minor, patch] = self.core;
         let core = [comparator.major, comparator.minor.unwrap_or(0), comparator.patch.unwrap_or(0)];
         let order = self.cmp(&Semantic { core, pre: comparator.pre.as_str() });
-        // Over the numbers that the comparator names: a line of versions is left with the next number, pre-releases included.
+        // Compare only the components that the comparator gives, ignoring pre-releases.
         let line = major
             .cmp(&comparator.major)
             .then(comparator.minor.map_or(Ordering::Equal, |named| minor.cmp(&named)))
@@ -172,7 +170,7 @@ impl Ord for Semantic<'_> {
     }
 }
 
-/// What stands before an ASCII character, and after it if it is there. (Texts are short: byte by byte beats a search.)
+/// Splits at the first matching ASCII byte. A plain scan is fastest for short strings.
 fn split_at(text: &str, is_mark: impl Fn(u8) -> bool) -> (&str, Option<&str>) {
     match text.bytes().position(is_mark) {
         Some(at) => (&text[..at], Some(&text[at + 1..])),
@@ -180,8 +178,7 @@ fn split_at(text: &str, is_mark: impl Fn(u8) -> bool) -> (&str, Option<&str>) {
     }
 }
 
-/// The numbers at the beginning, below 2^64 each, and what follows them. Those that are not there are 0, and of more than
-/// three the others must be.
+/// Parses the leading dotted numbers and returns the rest. Missing components are 0; any after the third must be 0.
 #[inline]
 fn numbers(text: &str) -> Option<([u64; 3], &str)> {
     let bytes = text.as_bytes();

@@ -1,12 +1,11 @@
-//! When a Window hold lets updates through: local times of a cron expression, each the start of an opening.
+//! Evaluates maintenance windows.
 //!
-//! Expression and zone are read once, at compile time. What remains are bit masks, so that an evaluation allocates
-//! nothing. The zone data is the one that the binary carries: every node of one build answers alike.
+//! Cron expressions are compiled to bit masks, so evaluation allocates nothing. Time zone data is bundled, so all nodes of one
+//! build agree.
 //!
-//! A local time that the clock skips opens the window at the end of the gap, one that occurs twice at the first. So the
-//! instant of an opening never decreases with its local time, and both searches below may stop at the first hit. If the hour
-//! is a wildcard, the second occurrence opens it as well: what opens every hour does so in the hour that is repeated. These
-//! openings are looked for apart.
+//! A local time in a DST gap opens the window at the gap's end, and a repeated one at its first occurrence. Openings are thus
+//! monotonic in local time, and searches can stop at the first hit. With a wildcard hour, the second occurrence opens it too;
+//! those openings are searched separately.
 
 mod fault;
 mod seen;
@@ -22,14 +21,13 @@ pub use fault::window_fault;
 use crate::limits;
 use crate::window::seen::Seen;
 
-/// True if the window can ever let anything through: its cron expression has five readable fields, its time zone is known,
-/// and it lasts some time. A hold with any other window holds always, so whoever accepts one should ask first.
+/// True if cron expression, time zone and duration are valid. An invalid window never opens, so check before storing one.
 #[must_use]
 pub fn window_is_readable(window: &Window) -> bool {
     Openings::compile(window).is_some()
 }
 
-/// Openings, ready to be asked about.
+/// A compiled window.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Openings {
     minutes: u64,
@@ -63,7 +61,7 @@ const WEEKDAYS: [Weekday; 7] = [
 const MONTH_OF_LENGTH: [(i32, u32); 4] = [(2001, 2), (2000, 2), (2001, 4), (2001, 1)];
 
 impl Openings {
-    /// Reads a window; `None` if its expression or zone is none, or it lasts no time: then it never opens.
+    /// `None` if the window is invalid.
     pub(crate) fn compile(window: &Window) -> Option<Self> {
         let cron = read_cron(&window.cron)?;
         let zone = match window.timezone.as_deref() {
@@ -93,7 +91,7 @@ impl Openings {
         if let Some(is_open) = self.seen.at(now_ms) {
             return is_open;
         }
-        // Only the last opening can still be running longest: all last equally long.
+        // All openings are equally long, so the last one ends last.
         let Some(opened) = self.last_opening(now) else { return false };
         let shuts = opened.saturating_add(self.duration_ms);
         if now_ms < shuts {
@@ -123,7 +121,7 @@ impl Openings {
             local = self.last_local(local.checked_sub(jiff::Span::new().minutes(1)).ok()?)?;
             opened = self.instant(local)?;
         }
-        // What has opened it for the second time by now, has done so for the first time as well; and no other local time since.
+        // A second occurrence implies a first one in the same fold, with no other local time in between.
         let again = match self.offset(local) {
             AmbiguousOffset::Fold { after, .. } if self.opens_again => {
                 let again = self.last_local(after.to_datetime(instant).min(local));
@@ -480,7 +478,7 @@ mod tests {
             }
             let open = opened.iter().any(|at| *at <= now.as_millis() && now.as_millis() - at < window.duration_ms);
             prop_assert_eq!(window.is_open(now), open);
-            // What it has seen answers alike, wherever it has been asked before.
+            // The cache must not depend on the order of queries.
             let mut asked = window.clone();
             for minutes in [0, -300, 1, 59, 300, -1, 0, 90, -60] {
                 let now = Timestamp::from_millis(now.as_millis() + minutes * 60_000 + shift);

@@ -1,8 +1,7 @@
-//! Applying entries: the one way in which the state changes.
+//! Applies log entries, the only way in which the state changes.
 //!
-//! The order is: time, credentials, remembered answers, the command itself, and the records (change table, answers, audit).
-//! A command works on an [`Edit`], a view that is thrown away when it is refused, so that a refusal leaves no trace but
-//! the records.
+//! The order is: log time, authorization, deduplication, the command, and then the change table, request table and audit. A
+//! command runs in an [`Edit`], which is discarded on rejection.
 
 use std::sync::Arc;
 
@@ -18,34 +17,32 @@ use crate::requests::RequestRecord;
 use crate::settings::{CONTROLLER, is_for_the_controller, role_needed};
 use crate::state::State;
 
-/// What applying one entry gave.
+/// The result of applying one entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied {
-    /// The answer for the caller.
+    /// The response for the caller.
     pub result: Result<Outcome, Rejection>,
-    /// How the catalog changed: one change per object, its new content or its removal. These are also the rows for the
-    /// history of the objects. Policies come after their release, so that a catalog can be brought forward with them.
+    /// One change per object, in an order in which they can be applied to a catalog. They are also the history rows.
     pub changes: Arc<[CatalogChange]>,
-    /// What each of them took the place of.
+    /// The previous state of each changed object.
     pub replaced: Vec<Replaced>,
     /// The record for the audit.
     pub audit: AuditRecord,
-    /// Whether the answer was remembered: the entry was a retry and had no effect.
+    /// Whether the entry was a retry, served from the request table.
     pub replayed: bool,
 }
 
-/// What an object was before a change. Told here so that nobody has to keep the catalog of before: while it is held, each
-/// entry copies its way through the tables.
+/// An object's state before a change. It saves callers from retaining the old catalog, which would force copy-on-write.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Replaced {
-    /// Its compare-and-set number; 0 if there was none of this name.
+    /// Its revision; 0 if it did not exist.
     pub version: u64,
-    /// The product that it belonged to; `None` for one of the whole cluster and for one that was not there.
+    /// Its product; `None` if it was cluster-wide or did not exist.
     pub product: Option<ProductId>,
 }
 
-/// Applies the entry at `index`. Total and deterministic: it depends on nothing but its arguments, never panics, and a
-/// refusal changes nothing but log time, the remembered answers and the audit head.
+/// Applies the entry at `index`. Deterministic, and never panics. A rejection changes only log time, the request table and the
+/// audit head.
 pub fn apply(state: &mut State, index: u64, entry: &Entry) -> Applied {
     state.applied_index = index;
     state.log_time = state.log_time.max(entry.proposed_at);
@@ -72,7 +69,7 @@ pub fn apply(state: &mut State, index: u64, entry: &Entry) -> Applied {
     Applied { result, changes: changes.into(), replaced, audit, replayed }
 }
 
-/// Notes an entry that holds no command (blank, membership): only the applied index moves.
+/// Advances the applied index past an entry without a command (blank, membership).
 pub fn skip(state: &mut State, index: u64) {
     state.applied_index = index;
 }
@@ -82,7 +79,7 @@ enum Admitted {
     Replay(Result<Outcome, Rejection>),
 }
 
-/// Who asks, and whether it was asked before.
+/// Authorizes the caller and detects retries.
 fn admit(state: &State, entry: &Entry, digest: Digest) -> Result<Admitted, Cause> {
     let (principal, needs) = (&entry.principal, role_needed(&entry.command));
     let has = state.role_of(principal);
@@ -104,10 +101,10 @@ fn admit(state: &State, entry: &Entry, digest: Digest) -> Result<Admitted, Cause
     }
 }
 
-/// Changes, and what each of them took the place of.
+/// Changes, and the previous state of each object.
 pub(crate) type Changes = (Vec<CatalogChange>, Vec<Replaced>);
 
-/// The command itself. Nothing of it is visible in the state unless all of it succeeded.
+/// Executes the command atomically.
 pub(crate) fn carry_out(state: &mut State, index: u64, entry: &Entry) -> Result<(Outcome, Changes), Cause> {
     let config_version = state.genesis.version_base.saturating_add(index);
     let mut edit = Edit::new(state, config_version, entry);

@@ -1,4 +1,4 @@
-//! One record per entry, also for refused ones, chained by hashes so that none can be taken out unseen.
+//! The audit log: one record per entry, including rejected ones, hash-chained so that removals are detectable.
 
 mod description;
 
@@ -16,9 +16,9 @@ pub struct AuditRecord {
     pub index: u64,
     /// Log time of the entry.
     pub at: Timestamp,
-    /// Who asked.
+    /// The caller.
     pub principal: Principal,
-    /// Under which id.
+    /// The request id.
     pub request_id: RequestId,
     /// Verbs and objects, such as `pause r1` or `recall bundle b1`.
     pub action: String,
@@ -28,7 +28,7 @@ pub struct AuditRecord {
     pub command: Digest,
     /// The config version after the entry, or why it was refused.
     pub result: AuditResult,
-    /// Whether it was a retry that was answered from memory.
+    /// Whether it was a retry, served from the request table.
     pub replayed: bool,
     /// The objects that changed.
     pub objects: Vec<ObjectRef>,

@@ -9,11 +9,11 @@ use tidegate_model::ObjectRef;
 
 use crate::limits;
 
-/// The config version asked for is older than what is kept.
+/// The requested config version is no longer retained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("changes after config version {asked} are not kept, only those after {floor}")]
 pub struct Compacted {
-    /// The config version that was asked for.
+    /// The requested config version.
     pub asked: u64,
     /// The oldest config version from which changes can be followed.
     pub floor: u64,
@@ -24,7 +24,7 @@ pub struct Compacted {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeTable {
     rows: OrdMap<u64, Arc<[ObjectRef]>>,
-    // Invariant: the number of names in `rows`, and below every key of it stands the floor.
+    // Invariant: `names` counts the references in `rows`, and all keys exceed `floor`.
     names: usize,
     floor: u64,
 }
@@ -41,7 +41,7 @@ impl ChangeTable {
         self.floor
     }
 
-    /// Number of object names that are kept.
+    /// Number of retained references.
     #[must_use]
     pub fn len(&self) -> usize {
         self.names
@@ -53,13 +53,12 @@ impl ChangeTable {
         self.names == 0
     }
 
-    /// All that is kept, oldest first.
+    /// All rows, oldest first.
     pub fn iter(&self) -> impl Iterator<Item = (u64, &Arc<[ObjectRef]>)> {
         self.rows.iter().map(|(config_version, names)| (*config_version, names))
     }
 
-    /// The changes after `config_version`, oldest first, each config version whole. An object that the catalog no longer
-    /// has was removed.
+    /// The changes after `config_version`, oldest first. A listed object that is missing from the catalog was deleted.
     ///
     /// # Errors
     /// [`Compacted`] if some of them are no longer kept.
@@ -71,8 +70,7 @@ impl ChangeTable {
         Ok(self.rows.range(range).map(|(config_version, names)| (*config_version, names)))
     }
 
-    /// Adds the changes of a config version above all others; drops the oldest ones beyond the bound. The newest one is
-    /// always kept whole.
+    /// Appends a config version and evicts the oldest ones beyond the limit, but never the newest.
     pub(crate) fn push(&mut self, config_version: u64, names: Vec<ObjectRef>) {
         self.names += names.len();
         if let Some(replaced) = self.rows.insert(config_version, names.into()) {

@@ -11,8 +11,7 @@ pub(crate) fn of(edit: &Edit, release: &Release) -> Option<Policy> {
     cohort.body.default_policy.as_ref().map(|policy| policy.of(release.id.clone()))
 }
 
-/// Gives a new draft the default policy of its cohort, unless it has one. One that is to stand before another release gets none: it
-/// is offered to everybody on that path at once, whatever a policy says.
+/// Assigns the cohort's default policy to a new draft without one. Insertions get none, since they ignore policies.
 pub(crate) fn give(edit: &mut Edit, id: &ReleaseId) {
     let Some(release) = edit.release(id).filter(|release| !release.body.linked) else { return };
     let is_insertion = graph::resolve(edit, &release.body).is_ok_and(|spot| spot.next.is_some());

@@ -1,7 +1,6 @@
-//! The state as a command sees it while it works: the frozen catalog, and on top of it what the command has changed.
+//! A transaction: an overlay of one command's changes on the catalog.
 //!
-//! An edit that is thrown away was never there. Compare-and-set numbers grow once per entry, however often an object is
-//! put, and not at all if it ends as it began.
+//! Dropping it rolls back. An object's revision grows at most once per entry, and only if its content changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,7 +19,7 @@ use crate::settings::{Settings, Token};
 use crate::stages;
 use crate::state::State;
 
-/// A command at work.
+/// The uncommitted changes of a command.
 pub(crate) struct Edit {
     before: Catalog,
     slots: BTreeMap<ObjectRef, Slot>,
@@ -34,11 +33,11 @@ pub(crate) struct Edit {
     pub(crate) now: Timestamp,
     /// The config version of the entry, if it changes the catalog.
     pub(crate) config_version: u64,
-    /// Who asks.
+    /// The caller.
     pub(crate) principal: Principal,
     /// Randomness of the proposer.
     pub(crate) seed: Seed,
-    /// Whether signatures without text are good ones.
+    /// Whether signatures without a value count as valid.
     pub(crate) bare_signatures: bool,
     pub(crate) settings: Settings,
     pub(crate) tokens: OrdMap<Principal, Token>,
@@ -50,7 +49,7 @@ struct Slot {
     after: Option<Object>,
 }
 
-/// What an edit has come to.
+/// The changes to commit.
 pub(crate) struct Done {
     pub(crate) changes: Vec<CatalogChange>,
     pub(crate) objects: Vec<ObjectOutcome>,
@@ -61,11 +60,11 @@ pub(crate) struct Done {
     pub(crate) auth_epoch: u64,
 }
 
-/// Whether a change counts for the compare-and-set number.
+/// Whether a change increments the revision.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Counts {
     Yes,
-    /// Edges gained through a neighbour, approvals, consents.
+    /// For example new graph edges, approvals and consents.
     No,
 }
 
@@ -108,27 +107,22 @@ impl Edit {
         self.get(name).as_ref().and_then(T::of).cloned()
     }
 
-    /// A product.
     pub(crate) fn product(&self, id: &ProductId) -> Option<Arc<Stored<Product>>> {
         self.stored(&ObjectRef::Product(id.clone()))
     }
 
-    /// A cohort.
     pub(crate) fn cohort(&self, product: &ProductId, id: &CohortId) -> Option<Arc<Stored<Cohort>>> {
         self.stored(&ObjectRef::Cohort(product.clone(), id.clone()))
     }
 
-    /// A bundle.
     pub(crate) fn bundle(&self, id: &BundleId) -> Option<Arc<Stored<Bundle>>> {
         self.stored(&ObjectRef::Bundle(id.clone()))
     }
 
-    /// A release.
     pub(crate) fn release(&self, id: &ReleaseId) -> Option<Arc<Stored<Release>>> {
         self.stored(&ObjectRef::Release(id.clone()))
     }
 
-    /// The policy of a release.
     pub(crate) fn policy(&self, id: &ReleaseId) -> Option<Arc<Stored<Policy>>> {
         self.stored(&ObjectRef::Policy(id.clone()))
     }
@@ -138,7 +132,6 @@ impl Edit {
         self.policy(&release.id).unwrap_or_else(|| stages::implicit_policy(&release.id))
     }
 
-    /// A device record.
     pub(crate) fn device(&self, product: &ProductId, key: &DeviceKey) -> Option<Arc<Stored<Device>>> {
         self.stored(&ObjectRef::Device(product.clone(), key.clone()))
     }
@@ -150,7 +143,7 @@ impl Edit {
             if let ObjectRef::Exclusion(id) = name {
                 match &slot.after {
                     Some(Object::Exclusion(exclusion)) => drop(all.insert(id.clone(), exclusion.clone())),
-                    // A name of this kind names nothing else.
+                    // It was deleted.
                     _ => drop(all.remove(id)),
                 }
             }
@@ -174,14 +167,13 @@ impl Edit {
         ids
     }
 
-    /// Puts the object into the answer, at this place among the others.
+    /// Appends the object to the outcome.
     pub(crate) fn name(&mut self, name: ObjectRef) {
         if self.is_named.insert(name.clone()) {
             self.named.push(name);
         }
     }
 
-    /// Tells the author something.
     pub(crate) fn warn(&mut self, code: WarningCode, subject: ObjectRef, text: impl Into<String>) {
         if self.warnings.len() < limits::WARNINGS_MAX {
             self.warnings.push(Warning { code, subject, text: text.into() });
@@ -217,7 +209,6 @@ impl Edit {
         self.set(name, Some(T::into_object(Arc::new(Stored { version, created, body }))));
     }
 
-    /// Removes an object.
     pub(crate) fn remove(&mut self, name: &ObjectRef) {
         self.set(name.clone(), None);
     }
@@ -230,7 +221,7 @@ impl Edit {
         slot.after = after;
     }
 
-    /// Sums up: the changes in an order in which they can be carried out, and what became of each object.
+    /// Computes the changes, in an order in which they can be applied, and the outcome of each object.
     pub(crate) fn finish(self) -> Done {
         let (mut puts, mut removes, mut others) = (Vec::new(), Vec::new(), Vec::new());
         for (name, slot) in &self.slots {
@@ -245,10 +236,10 @@ impl Edit {
                 others.push(name.clone());
             }
         }
-        // Parts before what they belong to when removing: the order of kinds, backwards.
+        // Delete children before parents.
         removes.reverse();
         puts.append(&mut removes);
-        // Remembered for a day with the answer: as long as they are, and no longer.
+        // Exact capacity, because the request table retains this for a day.
         let mut objects = Vec::with_capacity(self.named.len() + others.len());
         objects.extend(self.named.iter().chain(&others).filter_map(|name| self.outcome_of(name)));
         Done {

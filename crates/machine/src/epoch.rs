@@ -1,8 +1,7 @@
-//! The beginning of a new epoch: what a restored or recovered cluster goes on from.
+//! Starts a new epoch after a restore or recovery.
 //!
-//! Nobody of the old epoch may be mistaken for one of the new, and no follower may see a config version twice with
-//! different content. So the version base jumps by [`VERSION_LEAP`] for each epoch, which is more than an old cluster can
-//! have handed out after the state was kept, and followers find nothing from before in the change table.
+//! No follower may see one config version with two contents. So the version base jumps by [`VERSION_LEAP`] per epoch, more than
+//! the old cluster can have used since the backup, and the change table is cleared.
 
 use thiserror::Error;
 use tidegate_model::{CatalogChange, Command, Digest, Entry, Principal, RequestId, Seed, Timestamp};
@@ -15,7 +14,7 @@ use crate::outcome::Outcome;
 use crate::precautions::Precautions;
 use crate::state::State;
 
-/// How a state came into its new epoch.
+/// The source of a new epoch's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
     /// From a backup.
@@ -24,20 +23,20 @@ pub enum Origin {
     Recovered,
 }
 
-/// A new epoch, as its founder wants it.
+/// The parameters of a new epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewEpoch {
     /// Its number.
     pub epoch: u64,
     /// Where its state comes from.
     pub origin: Origin,
-    /// The founder's wall time.
+    /// Wall time of the restore or recovery.
     pub at: Timestamp,
-    /// In whose name.
+    /// The principal for the audit record.
     pub principal: Principal,
-    /// Under which id.
+    /// The request id for the audit record.
     pub request_id: RequestId,
-    /// What is to be known about it later.
+    /// The reason for the audit record.
     pub reason: String,
     /// When the state was current. Pauses count from then, so that ramps and bakes resume where they stood.
     pub as_of: Timestamp,
@@ -74,11 +73,11 @@ pub enum EpochError {
     },
 }
 
-/// The state with which `new` begins, and its changes for history and audit. It stands at an index of its own, after
-/// everything of the old epoch, and has a config version above all that the old epoch handed out.
+/// The first state of the epoch, and its changes for history and audit. It has its own log index, and a config version above all
+/// of the old epoch.
 ///
 /// # Errors
-/// [`EpochError`]; nothing is changed by this function anyway.
+/// [`EpochError`].
 pub fn begin_epoch(state: &State, new: &NewEpoch) -> Result<(State, Applied), EpochError> {
     let present = state.genesis.epoch;
     let raised = new.epoch.checked_sub(present).filter(|raised| *raised > 0);
@@ -127,7 +126,7 @@ pub fn begin_epoch(state: &State, new: &NewEpoch) -> Result<(State, Applied), Ep
     Ok((next, Applied { result: Ok(outcome), changes: changes.into(), replaced, audit: record, replayed: false }))
 }
 
-/// Carries out the commands at the epoch's own index. No role is checked: whoever holds the backup founds the cluster.
+/// Executes the commands at the epoch's index. No role is checked: holding the backup is sufficient.
 fn take_precautions(state: &mut State, commands: Vec<Command>, new: &NewEpoch) -> Result<Changes, EpochError> {
     let mut all = Changes::default();
     for command in commands {

@@ -17,7 +17,7 @@ pub struct Holder {
     pub domain: String,
 }
 
-/// What the guard looks at: a state, or a command at work.
+/// Read access to a state or an uncommitted edit.
 pub(crate) trait View {
     fn release_body(&self, id: &ReleaseId) -> Option<Release>;
     /// The attribute whose values are the domains of the release's current stage.
@@ -27,7 +27,7 @@ pub(crate) trait View {
     fn all_exclusions(&self) -> Vec<Exclusion>;
 }
 
-/// Who keeps the release's cell of this value closed; `None` if it may open. Its own other cells count too.
+/// The open cell, possibly of the same release, that blocks this one.
 pub(crate) fn blocker(view: &impl View, release: &Release, value: &str) -> Option<Holder> {
     let key = view.domain_key(release)?;
     for exclusion in view.all_exclusions().iter().filter(|exclusion| exclusion.key == key) {
@@ -43,7 +43,7 @@ pub(crate) fn blocker(view: &impl View, release: &Release, value: &str) -> Optio
     None
 }
 
-/// Why a cell stays closed, for whoever wanted to open it.
+/// The rejection text for a blocked cell.
 pub(crate) fn closed_by(value: &str, holder: &Holder) -> String {
     format!("an exclusion keeps domain {value} closed while {} is open in {}", holder.domain, holder.release)
 }

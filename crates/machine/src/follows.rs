@@ -11,8 +11,7 @@ pub(crate) fn copy_name(release: &ReleaseId, cohort: &CohortId) -> String {
     format!("{release}@{cohort}")
 }
 
-/// A draft of the same bundle in another cohort of the product, at the place of the latest. What is numbered or decided
-/// anew in each cohort (version, disabled, ramp origin, consents) starts empty.
+/// A draft of the same bundle in another cohort. Per-cohort fields (version, disabled, ramp origin, consents) are reset.
 pub(crate) fn draft_of(source: &Release, id: ReleaseId, cohort: CohortId) -> Release {
     Release {
         id,
@@ -30,8 +29,8 @@ pub(crate) fn draft_of(source: &Release, id: ReleaseId, cohort: CohortId) -> Rel
     }
 }
 
-/// The copies of a release, also copies of copies. A copy is known by its name and bundle, so that it stays one when its
-/// cohort follows no more; what stands in a cohort that follows others, or is itself followed, is none, whatever its name.
+/// The copies of a release, transitively. They are identified by name and bundle, so they remain copies after their cohort stops
+/// following. Releases in cohorts that follow others, or are upstream of the source, never are.
 pub(crate) fn copies(edit: &Edit, source: &Release) -> Vec<Release> {
     let above = followed(edit, &source.product, &source.cohort);
     let can_be_in = |cohort: &CohortId| {
@@ -43,7 +42,7 @@ pub(crate) fn copies(edit: &Edit, source: &Release) -> Vec<Release> {
     for id in edit.releases_beginning_with(&format!("{}@", source.id)) {
         let Some(release) = edit.release(&id).map(|release| release.body.clone()) else { continue };
         let is_same = release.product == source.product && release.bundle == source.bundle;
-        // Ids come in order, so that a copy comes after what it is a copy of.
+        // Ids are sorted, so a copy comes after its origin.
         let is_copy = names.iter().any(|name| copy_name(name, &release.cohort) == id.as_str());
         if is_same && is_copy && can_be_in(&release.cohort) {
             names.push(id);
@@ -53,7 +52,7 @@ pub(crate) fn copies(edit: &Edit, source: &Release) -> Vec<Release> {
     found
 }
 
-/// The cohorts that a cohort follows, directly or through others. There are no rings.
+/// The cohorts that a cohort follows, transitively.
 fn followed(edit: &Edit, product: &ProductId, cohort: &CohortId) -> BTreeSet<CohortId> {
     let mut found = BTreeSet::new();
     let mut next = Some(cohort.clone());

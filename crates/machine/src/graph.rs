@@ -51,7 +51,7 @@ pub(crate) fn resolve(edit: &Edit, draft: &Release) -> Result<LinkPosition, Caus
     }
 }
 
-/// Writes a release that is now linked at this spot, and the edges of its neighbours.
+/// Links a release at `spot`, and points its predecessors to it.
 pub(crate) fn link(edit: &mut Edit, mut release: Release, spot: &LinkPosition) {
     release.linked = true;
     release.next.clone_from(&spot.next);
@@ -62,7 +62,7 @@ pub(crate) fn link(edit: &mut Edit, mut release: Release, spot: &LinkPosition) {
     }
 }
 
-/// Gives a release another next one. An edge gained through a neighbour does not count for its version.
+/// Sets a release's successor, without changing its revision.
 pub(crate) fn point_to(edit: &mut Edit, from: &ReleaseId, to: &ReleaseId) {
     if let Some(release) = edit.release(from) {
         edit.put(Release { next: Some(to.clone()), ..release.body.clone() }, Counts::No);
@@ -81,7 +81,6 @@ pub(crate) fn neighbour(edit: &Edit, release: &Release, id: &ReleaseId) -> Resul
     Ok(found.body.clone())
 }
 
-/// The graph cannot be as it is asked for.
 pub(crate) fn invalid(release: &Release, rule: impl Into<String>) -> Cause {
     Cause::guard(Code::GraphInvalid, ObjectRef::Release(release.id.clone()), rule)
 }

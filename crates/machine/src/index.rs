@@ -1,5 +1,4 @@
-//! What can be derived from the catalog and would be slow to look for: who refers to whom, the latest release of each
-//! cohort, drafts by place. Kept beside the catalog and rebuilt from it; never written anywhere.
+//! Secondary indexes of the catalog: reverse references, latest releases, drafts by placement. They are derived and never stored.
 
 use imbl::{OrdMap, OrdSet};
 use tidegate_model::{CohortId, GraphPlacement, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, RolloutState};
@@ -23,7 +22,7 @@ pub(crate) struct Index {
 impl Index {
     /// Follows one change of the catalog.
     pub(crate) fn replace(&mut self, before: Option<&Object>, after: Option<&Object>) {
-        // The most frequent change of all, and mostly of something that nothing here is about.
+        // Fast path: device updates are the most frequent change, and rarely affect an index.
         if let (Some(Object::Device(before)), Some(Object::Device(after))) = (before, after)
             && (&before.body.product, &before.body.cohort) == (&after.body.product, &after.body.cohort)
         {
@@ -77,7 +76,7 @@ impl Index {
         self.holding.get(value).into_iter().flatten()
     }
 
-    /// A reference to an object that does not exist, with one that has it.
+    /// Finds a missing object and one of its referrers.
     pub(crate) fn dangling(&self, exists: impl Fn(&ObjectRef) -> bool) -> Option<(ObjectRef, ObjectRef)> {
         let used = self.users.iter().find(|(object, _)| !exists(object));
         let by_others = used.and_then(|(object, users)| users.get_min().map(|user| (object.clone(), user.clone())));
@@ -150,7 +149,6 @@ fn tokens_of(release: &Release) -> impl Iterator<Item = &String> {
     release.rollout.cells.iter().filter(move |(_, cell)| is_on && cell.holds_token()).map(|(value, _)| value)
 }
 
-/// The cohort of a release.
 pub(crate) fn cohort_of(release: &Release) -> CohortKey {
     (release.product.clone(), release.cohort.clone())
 }

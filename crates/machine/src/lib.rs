@@ -1,11 +1,9 @@
-//! The replicated state machine of Tidegate: what may be done with the catalog, and what comes of it.
+//! The replicated state machine: validates commands and applies them to the catalog.
 //!
-//! [`apply()`] takes the [`State`] and one log entry and answers an [`Outcome`] or a [`Rejection`]; it has no other error.
-//! Everything that is chance or time travels in the entry, so every node comes to the same state. This crate must not
-//! read a clock, draw a random number, use a hash map or a float, or know how anything is stored or sent.
+//! [`apply()`] takes the [`State`] and a log entry, and returns an [`Outcome`] or a [`Rejection`]. Time and randomness come from
+//! the entry, so all nodes reach the same state. The crate must not use clocks, random numbers, hash maps, floats or I/O.
 //!
-//! Start with [`apply()`] for the way of an entry, [`lifecycle`] for the table of what is legal when, and the
-//! scripts under `src/scripts/` for what it looks like from outside.
+//! Start with [`apply()`], the [`lifecycle`] table, and the golden scripts in `src/scripts/`.
 
 mod apply;
 pub mod audit;

@@ -86,7 +86,7 @@ impl Action {
     }
 }
 
-/// What the table says of one cell.
+/// An entry of the lifecycle table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Illegal.
@@ -108,9 +108,8 @@ const TO_ROLLED_BACK: Step = Step::To(RolloutState::RolledBack);
 
 /// One row per action, one column per state in the order DRAFT, ACTIVE, PAUSED, COMPLETED, ROLLED_BACK.
 ///
-/// ROLLED_BACK is terminal: what is still legal there moves nothing and can offer nothing (a disabled one that counts as
-/// required bars the way, which is the point of disabling it). A paused or withdrawn release is in doubt, so it is not
-/// promoted. Consent to a withdrawn release could never be heard.
+/// ROLLED_BACK is terminal; the actions left there offer nothing (a disabled required release blocks its path, as intended).
+/// Paused and withdrawn releases are suspect, so they cannot be promoted.
 const TABLE: [(Action, [Step; 5]); 14] = [
     (Action::Publish, [TO_ACTIVE, No, No, No, No]),
     (Action::Pause, [No, TO_PAUSED, No, No, No]),
@@ -128,7 +127,7 @@ const TABLE: [(Action, [Step; 5]); 14] = [
     (Action::EditPolicy, [Stays, Stays, Stays, No, No]),
 ];
 
-/// What the lifecycle says of an action in a state.
+/// Looks up an action in the lifecycle table.
 #[must_use]
 pub fn step(state: RolloutState, action: Action) -> Step {
     let column = match state {

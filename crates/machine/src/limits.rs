@@ -2,16 +2,14 @@
 
 use tidegate_model::Span;
 
-/// Requests whose answers are remembered. At the bound, writes are refused with `REQUEST_TABLE_FULL` until the oldest
-/// answers are [`REQUEST_AGE`] old; nothing is forgotten early, because a forgotten answer turns a retry into a second
-/// effect.
+/// Entries of the request table. At the limit, writes fail with `REQUEST_TABLE_FULL` until the oldest expire. Early eviction
+/// would let a retry take effect twice.
 pub const REQUESTS_MAX: usize = 1_000_000;
-/// Further answers that are kept for requests that only stop things (pause, withdraw, disable, discard): an emergency
-/// stop must not fail because the table is full. Beyond this, they are refused too.
+/// Extra entries for stop commands (pause, withdraw, disable, discard), so that a full table cannot block an emergency stop.
 pub const REQUESTS_RESERVE: usize = 10_000;
-/// How long, in log time, an answer is remembered at least.
+/// Minimum retention of a response, in log time.
 pub const REQUEST_AGE: Span = Span::from_days(1);
-/// Most old answers that one entry forgets; the rest waits for later entries, so that no entry takes long.
+/// Expired responses that one entry evicts, which bounds its latency.
 pub const REQUESTS_FORGOTTEN_PER_ENTRY: usize = 16;
 
 /// How far the config version jumps with each new epoch: an old cluster would have to write so often after a backup before
@@ -21,8 +19,8 @@ pub const VERSION_LEAP: u64 = 1 << 32;
 /// epoch number that would lead beyond it is refused.
 pub const CONFIG_VERSION_MAX: u64 = 1 << 52;
 
-/// Object names in the change table. Beyond it the oldest config versions are dropped and the floor rises: whoever
-/// follows from below hears `Compacted` and starts again from a full copy.
+/// References in the change table. Beyond it the oldest config versions are dropped; followers behind them get `Compacted` and
+/// resynchronize.
 pub const CHANGES_MAX: usize = 100_000;
 
 /// Most documents of one apply; more is `INVALID_OBJECT`.
@@ -39,9 +37,9 @@ pub const TOKENS_MAX: usize = 10_000;
 pub const CONSENTS_MAX: usize = 100_000;
 /// Most people who approve one stage; one more is `INVALID_OBJECT`.
 pub const APPROVALS_MAX: usize = tidegate_model::limits::APPROVALS_MAX;
-/// Largest number of versions of one object that the history may be told to keep.
+/// Maximum of the setting `history_versions_max`.
 pub const HISTORY_VERSIONS_MAX: u32 = 100_000;
-/// Largest number of records that the audit may be told to keep.
+/// Maximum of the setting `audit_records_max`.
 pub const AUDIT_RECORDS_MAX: u64 = 100_000_000;
 /// Most objects that an audit action names per verb; the rest are counted. The record's `objects` lists every changed one.
 pub const AUDIT_NAMES_MAX: usize = 8;

@@ -1,29 +1,28 @@
-//! What a command that was carried out has done.
+//! The result of a successful command.
 
 use std::fmt;
 
 use tidegate_model::ObjectRef;
 
-/// The answer to a command that was carried out, also if it changed nothing.
+/// The response to a successful command, even one that changed nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// The config version at which the effect stands: that of this entry if it changed the catalog, else the present one.
+    /// This entry's config version if it changed the catalog, else the current one.
     pub config_version: u64,
-    /// What became of each object: the named ones in the order in which they were named, then others that changed with
-    /// them. Neighbours that only gained an edge are not listed.
+    /// The command's objects in its order, then others that changed with them. Releases that only gained an edge are omitted.
     pub objects: Vec<ObjectOutcome>,
-    /// What the author may not have meant. At most [`crate::limits::WARNINGS_MAX`].
+    /// Likely mistakes; at most [`crate::limits::WARNINGS_MAX`].
     pub warnings: Vec<Warning>,
 }
 
-/// What became of one object.
+/// The effect on one object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectOutcome {
     /// The object.
     pub reference: ObjectRef,
     /// What happened to it.
     pub effect: Effect,
-    /// Its compare-and-set number now; of a deleted object, the last one it had.
+    /// Its new revision, or its last one if it was deleted.
     pub version: u64,
 }
 
@@ -44,7 +43,7 @@ impl Effect {
     /// All effects.
     pub const ALL: [Self; 4] = [Self::Created, Self::Changed, Self::Unchanged, Self::Deleted];
 
-    /// The effect as answers write it.
+    /// Its name in responses.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -56,9 +55,7 @@ impl Effect {
     }
 }
 
-/// Something that is legal, and that its author may not have meant.
-///
-/// The sentence is part of the replicated answer: a retry hears the same one, whatever build answers it.
+/// A likely mistake in a legal command. The text is replicated, so a retry returns the same one from every build.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Warning {
     /// What kind of warning.
@@ -88,15 +85,15 @@ pub enum WarningCode {
     NothingSuperseded,
     /// The release to revert to has a lower security epoch: devices that ran this one are never offered it.
     RevertBelowEpoch,
-    /// `clear` found no memory of that device.
+    /// `clear` found no back-off hold for the device.
     NothingToClear,
-    /// A freeze of a product or cohort holds devices, and the ramps in it run on. No longer given; old answers have it.
+    /// Ramps continue during a freeze. No longer produced, but present in stored responses.
     RampsRunOn,
     /// The product asks for signatures, and this build verifies none: its bundles cannot be published.
     SignaturesNotVerified,
     /// An exclusion is in force that no stage of the policy is bound by: none has domains on its key.
     ExclusionNotBinding,
-    /// Clients of a protocol that the product's devices speak ask for something that no artifact has: they are offered nothing.
+    /// No artifact has the fields that an enabled protocol requires, so its clients get no offer.
     MissingForProtocol,
 }
 
@@ -115,7 +112,7 @@ impl WarningCode {
         Self::MissingForProtocol,
     ];
 
-    /// The code as answers write it.
+    /// Its name in responses.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -132,7 +129,7 @@ impl WarningCode {
         }
     }
 
-    /// Reads a code as answers write it.
+    /// The inverse of [`as_str`](Self::as_str).
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|code| code.as_str() == text)

@@ -1,4 +1,4 @@
-//! May a bundle go out: is it here, not recalled, signed, attested.
+//! Checks that a bundle can be published: uploaded, not recalled, signed and attested.
 
 use tidegate_model::{AttestationKind, BundleId, BundleState, ObjectRef};
 

@@ -1,4 +1,4 @@
-//! Why a command was refused. A refusal is deterministic and part of the replicated result.
+//! Rejections of commands. They are deterministic and replicated.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -8,10 +8,10 @@ use tidegate_model::{Invalid, ObjectRef, Principal, ProductId, ReleaseId, Reques
 
 use crate::lifecycle::Action;
 
-/// The answer to a command that was understood and refused. Nothing of the command took effect.
+/// The response to a rejected command, which had no effect.
 ///
-/// It is flat, so that it can be stored and sent as it is: a retry hears the same sentence, whatever build answers it.
-/// The machine makes it from a typed `Cause` and never reads it again.
+/// It is stored in the request table, text included, so that a retry returns the same response from every build. Reword a message
+/// in the client, not here.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{}: {sentence}", code.as_str())]
 pub struct Rejection {
@@ -19,7 +19,7 @@ pub struct Rejection {
     pub code: Code,
     /// The object that the refusal is about, if it is about one.
     pub subject: Option<ObjectRef>,
-    /// The subject's compare-and-set number, if it exists.
+    /// The subject's revision, if it exists.
     pub current_version: Option<u64>,
     /// Broken rules, one per field; at most [`crate::limits::FIELD_ERRORS_MAX`].
     pub fields: Vec<FieldError>,
@@ -49,7 +49,7 @@ impl fmt::Display for FieldError {
 
 macro_rules! codes {
     ($($(#[$doc:meta])* $name:ident = $text:literal,)*) => {
-        /// Stable codes of refused commands, in the order in which they are tested: the first that applies is the answer.
+        /// Stable rejection codes, in order of precedence.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Code {
             $($(#[$doc])* $name,)*
@@ -59,7 +59,7 @@ macro_rules! codes {
             /// All codes, in order.
             pub const ALL: &[Self] = &[$(Self::$name,)*];
 
-            /// The code as answers write it.
+            /// Its name in responses.
             #[must_use]
             pub const fn as_str(self) -> &'static str {
                 match self {
@@ -71,11 +71,11 @@ macro_rules! codes {
 }
 
 codes! {
-    /// The caller's role does not allow the command, or its credentials were changed since it was let in.
+    /// The caller's role is insufficient, or its token changed after authentication.
     Forbidden = "FORBIDDEN",
     /// The request id was used for another command.
     RequestIdReused = "REQUEST_ID_REUSED",
-    /// Too many answers are remembered.
+    /// The request table is full.
     RequestTableFull = "REQUEST_TABLE_FULL",
     /// The object does not exist.
     NotFound = "NOT_FOUND",
@@ -118,14 +118,14 @@ codes! {
 }
 
 impl Code {
-    /// Reads a code as answers write it.
+    /// The inverse of [`as_str`](Self::as_str).
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|code| code.as_str() == text)
     }
 }
 
-/// Why a command is refused, with everything that the sentence names.
+/// The typed cause of a rejection.
 #[derive(Clone, Debug, Error)]
 pub(crate) enum Cause {
     #[error("{principal} has role {has} and needs {needs}", has = .has.map_or("none", role_name), needs = role_name(*.needs))]
@@ -203,7 +203,7 @@ impl Cause {
         }
     }
 
-    /// Makes the answer; `version_of` tells the current version of the subject in the state before the command.
+    /// `version_of` looks up the subject's revision before the command.
     pub(crate) fn into_rejection(self, version_of: impl FnOnce(&ObjectRef) -> Option<u64>) -> Rejection {
         let (code, subject, sentence) = (self.code(), self.subject(), self.to_string());
         let current_version = match &self {
@@ -250,7 +250,7 @@ fn invalid_sentence(fields: &[FieldError]) -> String {
     }
 }
 
-/// The role as answers write it.
+/// The role's name in rejections and audit records.
 pub(crate) fn role_name(role: Role) -> &'static str {
     match role {
         Role::Backup => "backup",

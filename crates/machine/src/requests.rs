@@ -1,4 +1,4 @@
-//! Answers that were given, so that a retry has one effect and hears the same answer.
+//! The request table, which deduplicates retries by storing responses.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
@@ -10,39 +10,38 @@ use crate::limits;
 use crate::outcome::Outcome;
 use crate::rejection::Rejection;
 
-/// Who asked under which id.
+/// The idempotency key of a request.
 pub type RequestKey = (Principal, RequestId);
 
-/// An answer that was given.
+/// A stored response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequestRecord {
     /// Digest of the command; another one under the same id is `REQUEST_ID_REUSED`.
     pub digest: Digest,
-    /// Log index of the entry that was answered.
+    /// Log index of its entry.
     pub index: u64,
     /// Log time of that entry.
     pub at: Timestamp,
-    /// The answer.
+    /// The response.
     pub result: Result<Outcome, Rejection>,
 }
 
-/// A remembered answer with the key that it was given to.
+/// An entry of the request table.
 pub type Remembered = (RequestKey, RequestRecord);
 
-/// The answers of at least the last [`limits::REQUEST_AGE`] of log time, in a bounded table.
+/// The responses of at least the last [`limits::REQUEST_AGE`] of log time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RequestTable {
     /// By log index. Log time never goes back, so index order is age order.
     by_index: OrdMap<u64, Arc<Remembered>>,
-    // Invariant: exactly the index of each, by the hash of its key and a number that counts those of one hash, oldest first
-    // and from 0. Numbers lie side by side in the tree; keys would be looked up one by one all over the memory, which took
-    // longer than carrying out a command.
+    // Invariant: maps (key hash, collision number) to each log index. Collision numbers are dense from 0, oldest first. Integer
+    // keys avoid the cache misses of string keys, which cost more than executing a command.
     by_hash: OrdMap<(u64, u32), u64>,
-    /// How many answers this table stands for without holding them; see [`RequestTable::counted`].
+    /// Entries that are counted but not held; see [`RequestTable::counted`].
     counted: usize,
 }
 
-/// The hash that a key is found by. It is kept nowhere but in memory and orders nothing that anybody sees.
+/// The hash is never stored and affects no visible order, so it need not be stable.
 fn hash_of(principal: &Principal, request_id: &RequestId) -> u64 {
     let mut hasher = DefaultHasher::new();
     (principal.as_str(), request_id.as_str()).hash(&mut hasher);
@@ -50,12 +49,12 @@ fn hash_of(principal: &Principal, request_id: &RequestId) -> u64 {
 }
 
 impl RequestTable {
-    /// A table that tells how many answers there are and holds none of them.
+    /// A table with the same length but no entries.
     pub(crate) fn counted(&self) -> Self {
         Self { counted: self.len(), ..Self::default() }
     }
 
-    /// Number of remembered answers.
+    /// Number of stored responses.
     #[must_use]
     pub fn len(&self) -> usize {
         self.by_index.len() + self.counted
@@ -67,36 +66,35 @@ impl RequestTable {
         self.len() == 0
     }
 
-    /// The answer that was given, if it is remembered.
+    /// The stored response to a request.
     #[must_use]
     pub fn get(&self, principal: &Principal, request_id: &RequestId) -> Option<&RequestRecord> {
         self.find(hash_of(principal, request_id), |key| key.0 == *principal && key.1 == *request_id)
     }
 
     fn find(&self, hash: u64, is_meant: impl Fn(&RequestKey) -> bool) -> Option<&RequestRecord> {
-        // Mostly there is none, else hardly ever more than one.
         self.of_hash(hash).find_map(|index| {
             let (key, record) = self.by_index.get(&index)?.as_ref();
             is_meant(key).then_some(record)
         })
     }
 
-    /// Log indexes of the answers whose keys have this hash.
+    /// Log indexes of the entries with this key hash.
     fn of_hash(&self, hash: u64) -> impl Iterator<Item = u64> {
         (0..).map_while(move |number| self.by_hash.get(&(hash, number)).copied())
     }
 
-    /// All remembered answers, oldest first.
+    /// All entries, oldest first.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Remembered>> {
         self.by_index.values()
     }
 
-    /// True if one more answer can be remembered; those to commands that only stop things may use the reserve.
+    /// True if the command's response can be stored. Stop commands may use the reserve.
     pub(crate) fn has_room(&self, command: &Command) -> bool {
         self.len() < room(command)
     }
 
-    /// Remembers an answer. Returns false, and remembers nothing, if the key or index is taken.
+    /// Returns false, and stores nothing, if the key or index exists.
     pub(crate) fn remember(&mut self, answer: Arc<Remembered>) -> bool {
         let (key, record) = answer.as_ref();
         let (hash, index) = (hash_of(&key.0, &key.1), record.index);
@@ -115,7 +113,7 @@ impl RequestTable {
         true
     }
 
-    /// Forgets answers that are old enough, oldest first, a few at a time.
+    /// Evicts a bounded number of expired entries, oldest first.
     pub(crate) fn forget_old(&mut self, now: Timestamp) {
         for _ in 0..limits::REQUESTS_FORGOTTEN_PER_ENTRY {
             let Some((index, oldest)) = self.by_index.get_min() else { return };
@@ -129,7 +127,7 @@ impl RequestTable {
         }
     }
 
-    /// Forgets where an answer lies; those after it of its hash move down by one.
+    /// Removes a hash index entry and renumbers later collisions.
     fn forget_hash(&mut self, hash: u64, index: u64) {
         let from_it: Vec<(u32, u64)> = (0..).zip(self.of_hash(hash)).skip_while(|(_, found)| *found != index).collect();
         for ((number, _), (_, next)) in from_it.iter().zip(from_it.iter().skip(1)) {
@@ -141,7 +139,6 @@ impl RequestTable {
     }
 }
 
-/// Most answers that may be remembered when this command comes.
 fn room(command: &Command) -> usize {
     if command.only_stops() { limits::REQUESTS_MAX + limits::REQUESTS_RESERVE } else { limits::REQUESTS_MAX }
 }

@@ -1,12 +1,11 @@
-//! Rosters that are counted: keeping them at the size that their stages ask for, without giving a slot to anybody else.
+//! Resizes count-based rosters without reassigning slots.
 
 use tidegate_model::{Basis, DeviceKey, Exposure, Policy, Position, Release, Rollout, Salt};
 
 use crate::stages;
 
-/// Brings the roster to the greatest count that a reached stage asks for, as far as devices are there that were on it
-/// before: whoever is too many is dismissed, highest position first, and comes back first when the count is raised. A
-/// roster by share never shrinks.
+/// Fits the roster to the largest count of the reached stages. Surplus devices are dismissed, highest position first, and are the
+/// first to return when the count grows. A share-based roster never shrinks.
 pub(crate) fn fit(release: &mut Release, policy: &Policy) {
     let Some(size) = counted_size(release, policy) else { return };
     let rollout = &mut release.rollout;

@@ -4,21 +4,21 @@ use tidegate_model::{Command, Digest, Principal, Role};
 
 /// Newest cluster version that this build knows.
 pub const CLUSTER_VERSION_MAX: u32 = 6;
-/// The cluster version from which a new product says that a version identifies a release.
+/// The cluster version from which new products default to `version_identifies_release`.
 pub const IDENTIFYING_VERSIONS: u32 = 2;
-/// The cluster version from which manifests may write versions in other forms than their scheme's.
+/// The cluster version from which versions in manifests are normalized.
 pub const FORMS_OF_VERSIONS: u32 = 2;
-/// The cluster version from which rollouts keep what their gates counted.
+/// The cluster version from which rollouts store gate evidence.
 pub const KEPT_EVIDENCE: u32 = 2;
-/// The cluster version from which policies may ask for tests, deadlines, isolation and pace by proof.
+/// The cluster version from which policies support sequential tests, deadlines, isolation and `proven` exposure.
 pub const PROVEN_ROLLOUTS: u32 = 4;
 /// The cluster version from which cohorts may have a default policy.
 pub const DEFAULT_POLICIES: u32 = 5;
-/// The cluster version from which devices may speak other protocols, and artifacts have what these ask for.
+/// The cluster version from which other updaters' protocols and their artifact fields are supported.
 pub const PROTOCOLS: u32 = 5;
-/// The cluster version from which tokens may be for backups alone.
+/// The cluster version from which the role `backup` exists.
 pub const BACKUP_TOKENS: u32 = 5;
-/// The cluster version from which what devices report is kept in a replicated log.
+/// The cluster version from which install events are replicated.
 pub const EVENT_LOG: u32 = 3;
 /// The cluster version from which audit records name every verb and object, and cover operations that are not commands.
 pub const DETAILED_AUDIT: u32 = 6;
@@ -26,11 +26,11 @@ pub const DETAILED_AUDIT: u32 = 6;
 /// Cluster-wide settings. Per-process ones live in each node's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Compare-and-set number: starts at 1, +1 per change.
+    /// The revision, for compare-and-set.
     pub version: u64,
-    /// Versions of one object that the history keeps.
+    /// Revisions retained per object.
     pub history_versions_max: u32,
-    /// Records that the audit keeps.
+    /// Audit records retained.
     pub audit_records_max: u64,
     /// Feature level: the newest kind of command that may be proposed. Never goes down.
     pub cluster_version: u32,
@@ -51,7 +51,7 @@ pub struct Token {
     pub hash: Digest,
     /// What its bearer may do.
     pub role: Role,
-    /// Generation of the credentials at which it was created or replaced. Callers that were let in earlier are refused.
+    /// The auth epoch of its last change. Callers that were authenticated earlier are rejected.
     pub auth_epoch: u64,
     /// +1 each time that it is replaced.
     pub version: u64,
@@ -76,8 +76,7 @@ pub(crate) fn is_for_the_controller(command: &Command) -> bool {
     }
 }
 
-/// The least role that may give this command. A batch needs what its most demanding part needs: the effect is judged, not
-/// the way in which it was asked for.
+/// The minimum role for a command. A batch needs the highest role of its parts.
 #[must_use]
 pub fn role_needed(command: &Command) -> Role {
     match command {

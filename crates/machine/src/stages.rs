@@ -1,4 +1,4 @@
-//! How far a rollout has come: which stages were reached, what they admit now, and whether that is everybody.
+//! Queries on a rollout's progress: reached stages, their exposure and the sub-status.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ pub enum SubStatus {
 }
 
 impl SubStatus {
-    /// The sub-status as answers write it.
+    /// Its name in responses.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -63,13 +63,12 @@ pub fn sub_status(release: &Release, now: Timestamp) -> Option<SubStatus> {
     })
 }
 
-/// True if the stage was in doubt for want of devices, and is empty no longer: it has not settled, so it runs.
+/// True if a formerly empty stage now has devices but has not settled.
 fn waits_for_its_first(rollout: &Rollout) -> bool {
     rollout.stage_settled_at.is_none() && rollout.reason != EMPTY_STAGE
 }
 
-/// What an open stage is doing, by its cells: what runs comes before what bakes, and that before what waits. A stage
-/// without cells runs.
+/// The status of an open stage is that of its most active cell, or `Running` without cells.
 fn status_of_cells(rollout: &Rollout) -> SubStatus {
     let on_the_way = rollout.cells.values().filter(|cell| cell.state != CellState::Passed);
     // The order of the enum.

@@ -11,14 +11,14 @@ use crate::requests::RequestTable;
 use crate::settings::{CONTROLLER, Settings, Token};
 use crate::stages;
 
-/// What a cluster is born with.
+/// The fixed parameters of a cluster's epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Genesis {
     /// Added to log indexes to make config versions, so that a restored cluster goes on above the one it was copied from.
     pub version_base: u64,
-    /// Which life of the cluster this is: +1 with each restore.
+    /// The epoch, which each restore increments.
     pub epoch: u64,
-    /// Whether a signature without text counts as a good one of its key. Only rollout tests say yes.
+    /// Whether signatures without a value count as valid. Only for rollout tests.
     pub bare_signatures: bool,
 }
 
@@ -59,7 +59,7 @@ impl State {
         }
     }
 
-    /// The same state in a cluster of this version. For states without a log, in which nobody could raise it.
+    /// Sets the cluster version of a state that has no log.
     #[must_use]
     pub fn at_cluster_version(mut self, version: u32) -> Self {
         self.settings.cluster_version = version;
@@ -78,13 +78,13 @@ impl State {
         self.config_version
     }
 
-    /// What the cluster was born with.
+    /// The fixed parameters of this epoch.
     #[must_use]
     pub fn genesis(&self) -> Genesis {
         self.genesis
     }
 
-    /// Which life of the cluster this is.
+    /// The current epoch.
     #[must_use]
     pub fn epoch(&self) -> u64 {
         self.genesis.epoch
@@ -96,7 +96,7 @@ impl State {
         self.applied_index
     }
 
-    /// The time that the log tells: it never goes back.
+    /// The greatest proposal time so far.
     #[must_use]
     pub fn log_time(&self) -> Timestamp {
         self.log_time
@@ -114,8 +114,7 @@ impl State {
         &self.tokens
     }
 
-    /// Generation of the credentials: +1 each time that a token is created, replaced or revoked. Whoever lets a caller in
-    /// puts the generation at which it looked into the entry.
+    /// Incremented by each token change. Each entry carries the value at which its caller was authenticated.
     #[must_use]
     pub fn auth_epoch(&self) -> u64 {
         self.auth_epoch
@@ -141,14 +140,14 @@ impl State {
         self.tokens.iter().find(|(_, token)| !differs(token))
     }
 
-    /// Answers that are remembered.
+    /// The request table.
     #[must_use]
     pub fn requests(&self) -> &RequestTable {
         &self.requests
     }
 
-    /// The same state for those who read objects: it tells how many answers are remembered and holds none of them, so
-    /// that remembering the next one need not copy what this view shares. No entry may be applied to it in earnest.
+    /// A read-only view without the request table's entries, so that readers do not force copy-on-write of it. Apply entries to
+    /// it only as a dry run.
     #[must_use]
     pub fn without_answers(&self) -> Self {
         // Field by field: a clone of everything would share the table, if only for a moment.
@@ -162,14 +161,13 @@ impl State {
         }
     }
 
-    /// The whole state again, from such a view and the answers of the same moment.
+    /// Recombines such a view with the request table of the same log index.
     #[must_use]
     pub fn with_answers(self, requests: RequestTable) -> Self {
         Self { requests, ..self }
     }
 
-    /// Who keeps a cell of the release's current stage closed by an exclusion; `None` if it may open, or if there is no
-    /// such release or stage.
+    /// The open cell that blocks this domain of the release through an exclusion, if any.
     #[must_use]
     pub fn exclusion_holder(&self, release: &ReleaseId, domain: &str) -> Option<Holder> {
         let release = self.catalog.releases().get(release)?;
@@ -188,8 +186,8 @@ impl State {
         self.audit
     }
 
-    /// Digest of the whole state: equal on nodes that applied the same log, however they came to it. The chain of audit
-    /// records stands for everything that is not in the catalog, because it covers every entry and its result.
+    /// Digest of the state, equal on nodes that applied the same log. The audit chain covers everything outside the catalog,
+    /// since it hashes every entry and its result.
     #[must_use]
     pub fn digest(&self) -> Digest {
         let mut out = self.catalog.digest().0.to_vec();

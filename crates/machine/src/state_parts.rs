@@ -1,4 +1,4 @@
-//! The whole state taken apart and put together again, for snapshots. How the parts are written is not known here.
+//! Converts the state to and from the parts that a snapshot stores.
 
 use std::sync::Arc;
 
@@ -13,8 +13,7 @@ use crate::requests::{Remembered, RequestTable};
 use crate::settings::{Settings, Token};
 use crate::state::{Genesis, State};
 
-/// Everything that must be written so that the state can be put together again. Catalog and answers are shared with the
-/// state, so that taking it costs a pointer for each answer.
+/// The contents of a snapshot. They are shared with the state, at the cost of one pointer per stored response.
 #[derive(Clone, Debug)]
 pub struct StateParts {
     /// See [`State`]; likewise for the other fields.
@@ -35,7 +34,7 @@ pub struct StateParts {
     pub audit: AuditHead,
     /// All objects. To make one, put the objects in the order in which [`Catalog::objects`] gives them.
     pub catalog: Catalog,
-    /// Remembered answers, oldest first.
+    /// The request table, oldest first.
     pub requests: Vec<Arc<Remembered>>,
     /// The oldest config version from which changes can be followed.
     pub changes_floor: u64,
@@ -43,7 +42,7 @@ pub struct StateParts {
     pub changes: Vec<(u64, Vec<ObjectRef>)>,
 }
 
-/// Parts that do not make a state: the snapshot is damaged, or of another build with other rules.
+/// An inconsistent snapshot: corrupt, or from a build with other rules.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum InvalidState {
     /// The config version is not of this log.
@@ -56,12 +55,12 @@ pub enum InvalidState {
         /// Applied index.
         applied_index: u64,
     },
-    /// Two answers share a key or an index, or are not in order.
+    /// Request table entries are duplicated or out of order.
     #[error("the answer to request {request} of {principal} is out of order or occurs twice")]
     Request {
-        /// Who asked.
+        /// The caller.
         principal: Principal,
-        /// Under which id.
+        /// The request id.
         request: String,
     },
     /// The change table is not in order.
@@ -111,7 +110,7 @@ pub enum InvalidState {
 }
 
 impl State {
-    /// Takes the state apart.
+    /// The parts to store in a snapshot.
     #[must_use]
     pub fn parts(&self) -> StateParts {
         StateParts {
@@ -130,10 +129,10 @@ impl State {
         }
     }
 
-    /// Puts a state together. Everything that [`crate::apply()`] relies on is checked again.
+    /// Rebuilds a state, checking every invariant that [`crate::apply()`] relies on.
     ///
     /// # Errors
-    /// [`InvalidState`] naming the first thing that cannot be.
+    /// The first violated invariant.
     pub fn from_parts(parts: StateParts) -> Result<Self, InvalidState> {
         let base = parts.genesis.version_base;
         let (config_version, applied_index) = (parts.config_version, parts.applied_index);
@@ -191,7 +190,7 @@ fn changes_of(floor: u64, rows: Vec<(u64, Vec<ObjectRef>)>, present: u64) -> Res
     Ok(table)
 }
 
-/// Builds the index, and checks that no reference leads nowhere.
+/// Builds the index and checks for dangling references.
 fn index_of(catalog: &Catalog) -> Result<Index, InvalidState> {
     let mut index = Index::default();
     for object in catalog.objects() {

@@ -7,31 +7,31 @@ use crate::kind::{ObjectBody, ObjectSpec};
 use crate::time::Timestamp;
 use crate::validate::Broken;
 
-/// Somebody vouches for a bundle.
+/// A statement about a bundle, such as a QA sign-off.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attestation {
     /// The bundle.
     pub bundle: BundleId,
     /// What is attested.
     pub kind: AttestationKind,
-    /// By whom.
+    /// The attester.
     pub by: Principal,
     /// When, by log time.
     pub at: Timestamp,
-    /// Where to look.
+    /// A reference to the evidence, such as a URL.
     pub evidence: String,
 }
 
-/// Evidence for a bundle.
+/// The desired state of an attestation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AttestationSpec {
     /// The bundle.
     pub bundle: BundleId,
     /// What is attested.
     pub kind: AttestationKind,
-    /// By whom; left out: the caller.
+    /// The attester; defaults to the caller.
     pub by: Option<Principal>,
-    /// Where to look.
+    /// A reference to the evidence, such as a URL.
     pub evidence: String,
 }
 

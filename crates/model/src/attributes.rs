@@ -1,11 +1,9 @@
-//! What a registry says of one device, by name.
+//! The attributes of a device record.
 
 use std::fmt;
 
-/// Texts by name, in the order of their names, each name once.
-///
-/// Records have few of them and there may be millions of records: a tree takes half a kilobyte for the first one, and is
-/// copied with every change.
+/// A string map, stored as a sorted vector. There may be millions of records with few attributes each, and a `BTreeMap` allocates
+/// half a kilobyte for its first entry.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Attributes(Vec<(String, String)>);
 
@@ -49,7 +47,7 @@ impl Attributes {
     }
 }
 
-/// Of several values of one name, the last one stands.
+/// For duplicate names, the last value wins.
 impl FromIterator<(String, String)> for Attributes {
     fn from_iter<I: IntoIterator<Item = (String, String)>>(pairs: I) -> Self {
         let mut all: Vec<(String, String)> = pairs.into_iter().collect();

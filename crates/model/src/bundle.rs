@@ -28,17 +28,17 @@ pub struct Bundle {
     pub provides: Vec<Provides>,
     /// Devices never go to a lower epoch.
     pub security_epoch: u64,
-    /// Where it is in its life.
+    /// Lifecycle state.
     pub state: BundleState,
     /// Signatures over the bundle's statement.
     pub signatures: Vec<Signature>,
 }
 
 impl Bundle {
-    /// True if a product with these trusted keys may let it out: there are none, or one of them has signed it.
+    /// True if `trusted_keys` is empty or one of them has signed the bundle.
     ///
-    /// Signature texts cannot be verified yet and count for nothing, so that a key in `trusted_keys` never seems to
-    /// protect more than it does. A signature without text is the good one of rollout tests; a cluster stores none.
+    /// Signature values cannot be verified yet and are ignored, so that `trusted_keys` never appears to protect more than it
+    /// does. Only rollout tests use signatures without a value, which count as valid; a cluster rejects them.
     #[must_use]
     pub fn is_signed(&self, trusted_keys: &BTreeSet<String>) -> bool {
         trusted_keys.is_empty() || self.signatures.iter().any(|by| by.signature.is_none() && trusted_keys.contains(&by.key))
@@ -52,12 +52,11 @@ pub enum BundleState {
     Uploading,
     /// May be offered.
     Ready,
-    /// Never offered again, by nobody.
+    /// Never offered again.
     Recalled,
 }
 
-/// Where nodes and edges serve the files that the cluster keeps itself; their SHA-256 follows. An artifact with such an address, which
-/// names no host, is fetched from wherever the device asks.
+/// URL prefix of hosted files; the SHA-256 follows. Such a URL is relative to the node or edge that the device uses.
 pub const PAYLOADS: &str = "/v1/payloads/";
 
 /// One file of a bundle.
@@ -73,15 +72,15 @@ pub struct Artifact {
     pub base_sha256: Option<String>,
     /// Where to fetch it.
     pub url: Option<String>,
-    /// Further digests, for clients that ask for them.
+    /// Additional digests that other updaters require.
     pub digests: Digests,
-    /// A signature of the file, in whatever form the clients of the product read.
+    /// A signature of the file, in the updater's own format.
     pub signature: Option<String>,
-    /// What it is for, such as `linux-x86_64`; absent: for every device of the bundle.
+    /// Target platform, such as `linux-x86_64`; absent: all.
     pub platform: Option<String>,
 }
 
-/// Digests that other updaters ask for, in lower-case hexadecimal digits.
+/// Digests that other updaters require, in lower-case hex.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs, reason = "each field is the digest of its name")]
 pub struct Digests {
@@ -162,19 +161,19 @@ impl ObjectSpec for Bundle {
 }
 
 impl Artifact {
-    /// Whether it has anything that older builds do not know.
+    /// Whether it sets a field that needs cluster version 5.
     #[must_use]
     pub fn has_more(&self) -> bool {
         self.digests != Digests::default() || self.signature.is_some() || self.platform.is_some()
     }
 
-    /// Whether the cluster keeps the file itself.
+    /// Whether the cluster hosts the file.
     #[must_use]
     pub fn is_kept(&self) -> bool {
         self.url.as_deref().and_then(|url| url.strip_prefix(PAYLOADS)) == Some(self.sha256.as_str())
     }
 
-    /// All field rules that this artifact breaks.
+    /// Returns all field errors.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
         let mut broken = Broken::default();
@@ -209,7 +208,7 @@ impl Canonical for Artifact {
         size.encode(out);
         sha256.encode(out);
         base_sha256.encode(out);
-        // One byte says what is there of the rest: an artifact stands amid a list, so that nothing can follow it unnoticed.
+        // A presence bitmap, because trailing optional fields would be ambiguous inside a list.
         let rest = [url, md5, sha1, sha512, signature, platform];
         rest.iter().enumerate().fold(0, |byte, (bit, text)| byte | u8::from(text.is_some()) << bit).encode(out);
         rest.into_iter().flatten().for_each(|text| text.encode(out));

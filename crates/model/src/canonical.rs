@@ -1,15 +1,15 @@
-//! The canonical encoding of catalog objects: what the digest is taken over.
+//! The canonical encoding over which digests are computed. It is never decoded, and unrelated to storage and wire formats.
 //!
-//! Each kind writes its own in the file of its name. It is written, never read: every field in declaration order, integers big-endian, texts and lists with their length,
-//! variants with a tag. So two objects have equal bytes exactly if they are equal. A change of it is a new schema number,
-//! which the cluster adopts together. It has nothing to do with how objects are stored or sent.
+//! Fields are in declaration order, integers big-endian, strings and lists length-prefixed, variants tagged, so equal bytes mean
+//! equal objects. Each kind defines its encoding in its own file. A change needs a new schema number, which the whole cluster
+//! adopts together.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::attributes::Attributes;
 use crate::digest::Digest;
 
-/// Writes the fields of types, in this order. All are named, so that a forgotten one does not compile.
+/// Encodes struct fields in the given order. Omitting one is a compile error.
 macro_rules! encode_fields {
     ($($name:ident { $($field:ident),* $(,)? })*) => {$(
         impl $crate::canonical::Canonical for $name {
@@ -21,7 +21,7 @@ macro_rules! encode_fields {
     )*};
 }
 
-/// Writes the tag of a variant and what the variant holds. Likewise.
+/// Encodes a variant's tag and fields.
 macro_rules! encode_variants {
     ($($name:ident { $($tag:literal $variant:ident $(($($item:ident),*))? $({$($field:ident),*})?),* $(,)? })*) => {$(
         impl $crate::canonical::Canonical for $name {
@@ -42,7 +42,7 @@ pub(crate) use {encode_fields, encode_variants};
 mod commands;
 mod values;
 
-/// Number of this encoding.
+/// Version of this encoding.
 pub const SCHEMA: u32 = 1;
 
 /// Something with a canonical encoding.
@@ -50,7 +50,7 @@ pub(crate) trait Canonical {
     fn encode(&self, out: &mut Vec<u8>);
 }
 
-/// Hash of something, under a name that says what it is.
+/// Hashes a value, with `name` for domain separation.
 pub(crate) fn hash(name: &str, value: &impl Canonical) -> Digest {
     let mut out = Vec::new();
     value.encode(&mut out);
@@ -177,7 +177,7 @@ mod tests {
     use crate::time::Span;
     use crate::version::VersionScheme;
 
-    /// What was stored before gates could fail on new problems keeps its digest, and no flag is taken for another.
+    /// Optional fields that were added later must not change the digests of stored objects.
     #[test]
     fn a_gate_without_later_flags_is_encoded_as_ever() {
         let bytes = |allow_empty, fail_on_new_problem| {
@@ -196,7 +196,6 @@ mod tests {
         assert_eq!(out, [&first(2)[..], &10_000_u32.to_be_bytes(), &50_000_u32.to_be_bytes()].concat());
     }
 
-    /// Likewise a product that never said whether a version identifies a release.
     #[test]
     fn a_product_without_later_fields_is_encoded_as_ever() {
         let bytes = |flatten_reasons, version_identifies_release| {
@@ -228,7 +227,6 @@ mod tests {
         assert_eq!((bytes(false, Some(false)), bytes(true, Some(true))), (first(16), first(33)));
     }
 
-    /// Likewise a cohort without a default policy.
     #[test]
     fn a_cohort_without_a_default_policy_is_encoded_as_ever() {
         let bytes = |fixed_salt: Option<Salt>, policy: Option<&Policy>| {
@@ -255,7 +253,6 @@ mod tests {
         assert_eq!(bytes(None, Some(&policy))[first.len()], 2);
     }
 
-    /// Likewise an artifact without what came later.
     #[test]
     fn an_artifact_without_later_fields_is_encoded_as_ever() {
         let bytes = |url: Option<&str>, sha1: Option<&str>| {
@@ -274,7 +271,6 @@ mod tests {
         assert_eq!(bytes(Some("u"), Some("s")), [&first[..], &[5], &one(b'u'), &one(b's')].concat());
     }
 
-    /// Likewise a verdict without evidence, in the log and in store.
     #[test]
     fn evidence_is_written_only_if_there_is_any() {
         let bytes = |evidence| {

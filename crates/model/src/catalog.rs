@@ -55,7 +55,7 @@ macro_rules! catalog {
         #[derive(Clone, Default)]
         pub struct Catalog {
             $($field: OrdMap<$key, Arc<Stored<$body>>>,)*
-            // Keyed by product; cluster-wide objects stand under None.
+            // Keyed by product; `None` for cluster-wide objects.
             trees: OrdMap<Option<ProductId>, HashTree>,
         }
 
@@ -150,7 +150,7 @@ impl Catalog {
         self.len() == 0
     }
 
-    /// Carries out one change; returns what stood there before. The cost is logarithmic in the size of the catalog.
+    /// Applies a change in logarithmic time. Returns the previous object.
     pub fn apply(&mut self, change: &CatalogChange) -> Option<Object> {
         let reference = change.reference();
         let before = match change {
@@ -181,7 +181,7 @@ impl Catalog {
         }
     }
 
-    /// The same for a name, as far as it and this catalog tell: the object itself may be gone.
+    /// As [`product_of`](Self::product_of), for a reference whose object may have been deleted.
     #[must_use]
     pub fn product_named(&self, name: &ObjectRef) -> Option<ProductId> {
         match name {
@@ -189,13 +189,13 @@ impl Catalog {
             ObjectRef::Cohort(product, _) | ObjectRef::Device(product, _) => Some(product.clone()),
             ObjectRef::Policy(release) => self.releases.get(release).map(|release| release.body.product.clone()),
             ObjectRef::Attestation(bundle, ..) => self.bundles.get(bundle).map(|bundle| bundle.body.product.clone()),
-            // Names that say nothing of a product.
+            // These references do not imply a product.
             _ => self.product_of(&self.get(name)?),
         }
     }
 
     fn edit_tree(&mut self, product: Option<ProductId>, edit: impl FnOnce(&mut HashTree)) {
-        // In place: a tree of which somebody holds a clone is copied where it changes.
+        // Edit in place; nodes shared with a clone are copied on write.
         if let Some(tree) = self.trees.get_mut(&product) {
             edit(tree);
             if tree.is_empty() {
@@ -221,8 +221,7 @@ impl Catalog {
         self.trees.iter().map(|(product, tree)| (product.as_ref(), tree.root()))
     }
 
-    /// The digest of the whole catalog: the hash of the sorted (product, root) pairs. Equal content has an equal digest,
-    /// whatever the order in which it came about.
+    /// The hash of the sorted (product, root) pairs. It depends on the content, not on the order of changes.
     #[must_use]
     pub fn digest(&self) -> Digest {
         roots_hash(self.roots())

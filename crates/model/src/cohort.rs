@@ -25,7 +25,7 @@ pub struct Cohort {
     pub follows: Option<CohortId>,
     /// The salt of all its rollouts, so that the same devices go first every time, or move together with another cohort.
     pub fixed_salt: Option<Salt>,
-    /// How its new releases are let out that have no policy of their own.
+    /// The policy for new releases that have none.
     pub default_policy: Option<DefaultPolicy>,
 }
 
@@ -83,7 +83,7 @@ impl Canonical for Cohort {
         rules.encode(out);
         entry_release.encode(out);
         follows.encode(out);
-        // One byte says what is there of the rest: a wanted cohort stands amid its document, so that nothing can follow it unnoticed.
+        // A presence bitmap, because trailing optional fields would be ambiguous inside a document.
         (u8::from(fixed_salt.is_some()) | u8::from(default_policy.is_some()) << 1).encode(out);
         fixed_salt.iter().for_each(|salt| salt.encode(out));
         default_policy.iter().for_each(|policy| policy.encode(out));

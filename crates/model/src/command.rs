@@ -1,7 +1,7 @@
-//! What can be asked of the replicated state: the content of a log entry.
+//! Commands and the log entries that carry them.
 //!
-//! Everything that is chance or time was chosen by the proposer and travels in the [`Entry`]: applying it reads no clock
-//! and draws nothing. Whether a command is legal is the business of `tidegate-machine`.
+//! The proposer puts time and randomness into the [`Entry`], so applying it is deterministic. `tidegate-machine` decides whether
+//! a command is legal.
 
 use crate::controller_step::{ControllerStep, StepAction};
 use crate::digest::Digest;
@@ -15,15 +15,15 @@ use crate::time::Timestamp;
 pub struct Entry {
     /// Wall time of the leader that proposed it.
     pub proposed_at: Timestamp,
-    /// Who asks.
+    /// The caller.
     pub principal: Principal,
-    /// Generation of the credentials under which the caller was let in; an entry of an older one is refused.
+    /// Auth epoch at which the caller was authenticated. The entry is rejected if its token has changed since.
     pub auth_epoch: u64,
-    /// Chosen by the caller: the same one from the same principal answers the same result again.
+    /// Idempotency key, scoped to the principal.
     pub request_id: RequestId,
     /// Randomness drawn by the proposer; salts and ids are derived from it.
     pub seed: Seed,
-    /// What is asked.
+    /// The command.
     pub command: Command,
 }
 
@@ -42,28 +42,27 @@ impl Seed {
     }
 }
 
-/// A command. It takes effect as a whole or not at all.
+/// A command. It is applied atomically.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// Creates and changes objects; the rules are judged on the result, so names may refer forward.
+    /// Creates and updates objects. The result is validated, so forward references are allowed.
     Apply(Vec<Document>),
-    /// Moves a rollout.
+    /// Changes a rollout's state.
     Transition(Transition),
     /// Removes an object.
     Delete(Delete),
-    /// Several commands, one after the other, in one entry; the first refusal refuses all. Batches do not nest.
+    /// Several commands, applied atomically in order. Batches do not nest.
     Batch(Vec<Command>),
     /// Changes cluster-wide settings.
     Settings(SettingsChange),
     /// Creates, replaces or revokes an API token.
     Token(TokenChange),
-    /// A step of a rollout that has fallen due; only the controller may propose it.
+    /// An automatic rollout step; only the controller may propose it.
     ControllerStep(ControllerStep),
 }
 
 impl Command {
-    /// True if it can only take something out of circulation. Nothing may hold that up: neither a full table of answers, nor a disk
-    /// that is short of room, nor the wait for other writes to travel with.
+    /// True if it can only stop offers. Such a command must not be blocked by a full request table, low disk space or batching.
     #[must_use]
     pub fn only_stops(&self) -> bool {
         match self {
@@ -77,23 +76,23 @@ impl Command {
     }
 }
 
-/// One object as its author wants it.
+/// The desired state of one object, with an optional precondition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Document {
-    /// The wanted object.
+    /// The desired state.
     pub spec: Spec,
     /// Compare-and-set: absent is unconditional, 0 is "must not exist".
     pub expected_version: Option<u64>,
 }
 
-/// Moves a rollout, or changes what goes with it.
+/// An operator action on a rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transition {
     /// The release.
     pub release: ReleaseId,
     /// Compare-and-set on the release; absent is unconditional.
     pub expected_version: Option<u64>,
-    /// For humans; some transitions ask for one.
+    /// Free text; some transitions require it.
     pub reason: Option<String>,
     /// What to do.
     pub verb: Verb,
@@ -116,11 +115,11 @@ pub enum Verb {
         /// Acknowledges a failed gate.
         acknowledge: bool,
     },
-    /// To ROLLED_BACK, for ever; again: sets these three as given.
+    /// To ROLLED_BACK, permanently. Repeating it updates these options.
     Withdraw {
-        /// Where devices on it go back to.
+        /// The release that its devices revert to.
         revert_to: Option<ReleaseId>,
-        /// Share of them, by position.
+        /// The share of devices that revert, by position.
         revert_share: Ppm,
         /// No longer counted as required.
         open_barrier: bool,
@@ -141,9 +140,9 @@ pub enum Verb {
     },
     /// Deletes a draft that was never published.
     Discard,
-    /// Not a target for now.
+    /// Stops offering the release until it is enabled.
     Disable,
-    /// A target again.
+    /// Offers a disabled release again.
     Enable,
     /// Forgets failures and local roll-back of the release's bundle on a device.
     Clear {
@@ -164,31 +163,31 @@ pub enum Verb {
 /// Removes an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delete {
-    /// What.
+    /// The object to delete.
     pub object: ObjectRef,
     /// Compare-and-set; absent is unconditional.
     pub expected_version: Option<u64>,
 }
 
-/// Changes of cluster-wide settings; what is absent stays.
+/// An update of cluster-wide settings. Absent fields are unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct SettingsChange {
     /// Compare-and-set on the settings' version.
     pub expected_version: Option<u64>,
-    /// Versions of one object kept in the history.
+    /// Revisions retained per object.
     pub history_versions_max: Option<u32>,
-    /// Audit records kept.
+    /// Audit records retained.
     pub audit_records_max: Option<u64>,
     /// Feature level: the newest kind of command that may be proposed.
     pub cluster_version: Option<u32>,
 }
 
-/// What a caller may do. Each role includes the ones before it, but that only administrators include backups.
+/// A caller's permissions. Each role includes the earlier ones, except that only `Admin` includes `Backup`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Role {
     /// Take backups, and nothing else.
     Backup,
-    /// Look.
+    /// Read only.
     Read,
     /// Move rollouts and change objects.
     Operate,
@@ -197,7 +196,7 @@ pub enum Role {
 }
 
 impl Role {
-    /// Whether whoever has this role may do what needs the other one.
+    /// Whether this role has the permissions of `needed`.
     #[must_use]
     pub fn includes(self, needed: Self) -> bool {
         match needed {
@@ -210,7 +209,7 @@ impl Role {
 /// Creates, replaces or revokes an API token. Only its hash is stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TokenChange {
-    /// Name of the token; the principal of whoever bears it.
+    /// Name of the token, and its bearer's principal.
     pub name: Principal,
     /// SHA-256 of the secret and what it allows; absent: revoked.
     pub grant: Option<(Digest, Role)>,

@@ -1,8 +1,7 @@
-//! What the controller asks for: the steps of a rollout that fall due by themselves.
+//! Automatic rollout steps, which the controller proposes.
 //!
-//! The controller runs on the leader and sees evidence that is not replicated (health, sightings). What it concludes goes
-//! through the log as a [`ControllerStep`], so that every node comes to the same state. The machine judges again what can be judged
-//! from the replicated state alone: exclusions, bakes, approvals, triggers.
+//! The controller runs on the leader and uses evidence from outside the catalog (health, sightings). Its conclusions go through
+//! the log, so all nodes agree. The state machine rechecks exclusions, bakes, approvals and triggers.
 
 use std::collections::BTreeSet;
 
@@ -11,22 +10,22 @@ use crate::evidence::Evidence;
 use crate::ids::{BundleId, CohortId, DeviceKey, HoldId, ProductId, ReleaseId};
 use crate::time::Timestamp;
 
-/// A step of one rollout that has fallen due. Only the principal `controller` may propose it.
+/// An automatic step of one rollout. Only the principal `controller` may propose it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ControllerStep {
     /// The release.
     pub release: ReleaseId,
-    /// Compare-and-set on the release, always: an operator who came first wins, and the controller hears `CONFLICT`.
+    /// The release's expected revision, so that a concurrent operator action wins with `CONFLICT`.
     pub expected_version: u64,
-    /// What is due.
+    /// The action.
     pub step: StepAction,
 }
 
-/// What can fall due.
+/// The actions of the controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepAction {
-    /// This release has come to its end: drafts whose trigger waits for it are published if it is COMPLETED, all in one
-    /// entry, a refusal being noted as their flag; if it is ROLLED_BACK they are flagged `AFTER_WITHDRAWN`.
+    /// Fires the triggers that wait for this release. If it is COMPLETED, their drafts are published in one entry, or flagged
+    /// with the rejection code. If it is ROLLED_BACK, they are flagged `AFTER_WITHDRAWN`.
     Fire,
     /// Opens these closed cells of the current stage.
     OpenCells(BTreeSet<String>),
@@ -35,18 +34,18 @@ pub enum StepAction {
         /// Only this cell.
         domain: Option<String>,
     },
-    /// The bake is over, nothing failed, and something lacks.
+    /// The bake ended without a failure, but the gate is inconclusive.
     Doubt {
         /// Only this cell.
         domain: Option<String>,
-        /// What lacks.
+        /// What is missing.
         lack: Lack,
     },
     /// The evidence is complete: the stage, or one cell, has passed by its gate.
     Pass {
         /// Only this cell.
         domain: Option<String>,
-        /// What was counted. Empty until all members keep it.
+        /// The counts behind the verdict. Empty below cluster version 2.
         evidence: Evidence,
     },
     /// The gate failed: PAUSED or ROLLED_BACK, as the policy says.
@@ -55,14 +54,14 @@ pub enum StepAction {
         domain: Option<String>,
         /// The rollout's reason from then on, such as `GATE_FAILED`.
         reason: String,
-        /// What was counted. Empty until all members keep it.
+        /// The counts behind the verdict. Empty below cluster version 2.
         evidence: Evidence,
     },
     /// The roster grows.
     Admit {
-        /// Who joins.
+        /// The added devices.
         devices: BTreeSet<DeviceKey>,
-        /// The size that the exposure asks for.
+        /// The target size of the roster.
         size: u32,
     },
     /// An unlimited freeze of the product or cohort began.
@@ -85,7 +84,7 @@ pub enum StepAction {
 }
 
 impl StepAction {
-    /// The step as refusals, audit records and logs write it, however many devices it is about.
+    /// The name used in rejections, audit records and logs.
     #[must_use]
     pub const fn as_str(&self) -> &'static str {
         match self {
@@ -104,8 +103,8 @@ impl StepAction {
     }
 }
 
-/// Reason of a rollout that was stopped because devices of a stage that had passed fail: the one reason with which a gate may fail
-/// that is not that of the current stage.
+/// The reason of a rollout that was stopped by failures in a stage that had already passed. It is the only gate failure that does
+/// not concern the current stage.
 pub const LATE_TROUBLE: &str = "LATE_TROUBLE";
 
 /// What a gate lacks when its bake is over and nothing has failed.
@@ -121,8 +120,8 @@ pub enum Lack {
     Devices,
 }
 
-/// The id of the hold that remembers what a device went through with a bundle: that it rolled back by itself, or failed
-/// too often. One per device and bundle, so that `clear` finds it and a repetition replaces it.
+/// The id of the hold that records a device's local rollback or repeated failures with a bundle. It is deterministic, so `clear`
+/// can find the hold and a repeat replaces it.
 #[must_use]
 pub fn memory_id(product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> HoldId {
     let mut bytes = Vec::new();

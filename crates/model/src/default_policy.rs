@@ -1,11 +1,11 @@
-//! How the releases of a cohort are let out that come without a policy of their own.
+//! A cohort's policy for releases that have none.
 
 use crate::canonical::encode_fields;
 use crate::ids::ReleaseId;
 use crate::invalid::Invalid;
 use crate::policy::{OnGateFail, Policy, Stage, Trigger};
 
-/// A policy without its release. Each new release of the cohort gets a copy, so that a later change leaves it alone.
+/// A policy template. Each new release gets a copy, which later edits of the template do not affect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DefaultPolicy {
     /// In order; at least one.
@@ -14,14 +14,14 @@ pub struct DefaultPolicy {
     pub on_gate_fail: OnGateFail,
     /// Whether the rollout completes by itself when its last stage has passed.
     pub auto_complete: bool,
-    /// Whether a user's own request passes stage and exposure.
+    /// Whether an interactive check bypasses stage and exposure.
     pub interactive_bypasses_phase: bool,
-    /// Whether a critical release passes domains.
+    /// Whether a critical release bypasses domains.
     pub critical_ignores_domains: bool,
 }
 
 impl DefaultPolicy {
-    /// The policy that it is for a release. It begins with the publication.
+    /// The policy for a release, triggered by its publication.
     #[must_use]
     pub fn of(&self, release: ReleaseId) -> Policy {
         let Self { stages, on_gate_fail, auto_complete, interactive_bypasses_phase, critical_ignores_domains } = self.clone();
@@ -29,7 +29,7 @@ impl DefaultPolicy {
         Policy { release, trigger, stages, on_gate_fail, auto_complete, interactive_bypasses_phase, critical_ignores_domains }
     }
 
-    /// All field rules that it breaks: those of a policy.
+    /// Validates it like a policy.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
         Policy::validate_stages(&self.stages)

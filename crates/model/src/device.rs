@@ -1,4 +1,4 @@
-//! Device records: what the registry says of a device, which the device cannot contradict.
+//! Device records: registered facts, which a device cannot override.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use crate::validate::Broken;
 /// Attribute keys that a registered device cannot claim: they come from its record alone, also when it has none.
 pub const AUTHORITATIVE_ATTRIBUTES: [&str; 5] = ["cohort", "region", "env", "mf", "fd"];
 
-/// True for one of [`AUTHORITATIVE_ATTRIBUTES`]; spelled out, since every attribute that a decision reads is asked about.
+/// True for [`AUTHORITATIVE_ATTRIBUTES`]. A `match` is faster, and this runs for every attribute that a decision reads.
 #[must_use]
 pub fn is_authoritative(name: &str) -> bool {
     matches!(name, "cohort" | "region" | "env" | "mf" | "fd")
@@ -27,9 +27,9 @@ pub struct Device {
     pub key: DeviceKey,
     /// The product that the record is about.
     pub product: ProductId,
-    /// The cohort it was put in by hand.
+    /// Explicit cohort assignment.
     pub cohort: Option<CohortId>,
-    /// What the registry knows.
+    /// Registered attributes.
     pub attributes: Attributes,
     /// Tags; authoritative.
     pub tags: BTreeSet<String>,
@@ -37,7 +37,7 @@ pub struct Device {
     pub state: DeviceState,
     /// Greatest security epoch that it is known to have run.
     pub security_epoch: u64,
-    /// SHA-256 of the token that it shows if it speaks DDI, in lower-case hexadecimal digits.
+    /// SHA-256 of its device token, in lower-case hex.
     pub token_sha256: Option<String>,
 }
 
@@ -46,7 +46,7 @@ pub struct Device {
 pub enum DeviceState {
     /// In service.
     Active,
-    /// Out of service: hears `DEVICE_DECOMMISSIONED`.
+    /// Out of service: checks return `DEVICE_DECOMMISSIONED`.
     Decommissioned,
 }
 
@@ -115,7 +115,7 @@ impl Canonical for Device {
         cohort.encode(out);
         attributes.encode(out);
         tags.encode(out);
-        // The state says whether a token follows: a device stands amid its document, so that nothing can follow it unnoticed.
+        // The top bit marks a token, because a trailing optional field would be ambiguous inside a document.
         let state: u8 = match state {
             DeviceState::Active => 1,
             DeviceState::Decommissioned => 2,

@@ -14,7 +14,7 @@ use sha2::{Digest as _, Sha256};
 pub struct Digest(pub [u8; 32]);
 
 impl Digest {
-    /// The hash of `bytes` in a domain of its own.
+    /// Hashes `bytes`, with `domain` for domain separation.
     #[must_use]
     pub fn of(domain: &str, bytes: &[u8]) -> Self {
         let mut hasher = Self::hasher(domain);
@@ -57,7 +57,7 @@ enum Node {
 
 type Children = [Option<Node>; 16];
 
-/// The hash is over the hashes of the children. It is worked out when somebody asks: many changes may come before that.
+/// Its hash covers those of its children. It is computed lazily, since many changes may precede a read.
 #[derive(Clone, Default)]
 struct Branch {
     children: Children,
@@ -81,7 +81,7 @@ impl Branch {
         })
     }
 
-    /// The children, to change one of them.
+    /// Invalidates the cached hash.
     fn edit(&mut self) -> &mut Children {
         self.hash = OnceLock::new();
         &mut self.children
@@ -100,7 +100,6 @@ impl Node {
         }
     }
 
-    /// Puts in a leaf.
     fn insert(self, depth: usize, key: Digest, leaf: Self) -> Self {
         let mut branch = match self {
             Self::Leaf { key: old, .. } if old == key => return leaf,

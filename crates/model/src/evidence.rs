@@ -1,28 +1,28 @@
-//! What a gate's verdict rests on, as it is kept with the rollout.
+//! The counts behind a gate's verdict, stored with the rollout.
 
 use std::collections::BTreeMap;
 
-/// What was counted when a gate gave its verdict; empty where nobody counted, or nobody had tried.
+/// The counts at the time of a verdict. Empty if none were recorded or no device attempted the update.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Evidence {
-    /// Of the whole stage.
+    /// Totals of the stage.
     pub stage: Outcomes,
-    /// Of its cells, by domain value; those in which nothing was counted are left out.
+    /// Counts by domain value, omitting empty cells.
     pub cells: BTreeMap<String, Outcomes>,
 }
 
-/// Devices, each with one outcome.
+/// Device counts by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Outcomes {
-    /// Devices that tried.
+    /// Devices that attempted the update.
     pub attempted: u64,
     /// Of these, devices that run the release.
     pub succeeded: u64,
     /// Of these, devices that failed, local roll-backs included.
     pub failed: u64,
-    /// Of the failed ones, devices that went back by themselves.
+    /// Failed devices that rolled back locally.
     pub rolled_back: u64,
-    /// Of these, devices that have told no outcome yet.
+    /// Devices whose attempt has no outcome yet.
     pub running: u64,
     /// Known devices that are admitted and have not tried.
     pub silent: u64,
@@ -35,7 +35,7 @@ impl Evidence {
         *self == Self::default()
     }
 
-    /// What was counted of the stage, or of one cell.
+    /// The counts of the stage, or of one cell.
     #[must_use]
     pub fn of(&self, domain: Option<&str>) -> Outcomes {
         match domain {

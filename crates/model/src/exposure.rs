@@ -7,7 +7,7 @@ use crate::position::{Position, Ppm, share_threshold};
 use crate::time::{Span, Timestamp};
 use crate::validate::Broken;
 
-/// How much of those whom a stage selects is admitted.
+/// Which of a stage's selected devices are admitted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Exposure {
     /// Everybody.
@@ -21,34 +21,33 @@ pub enum Exposure {
     },
     /// This many devices, by roster.
     Count(u32),
-    /// Devices that bear at least one of these tags.
+    /// Devices with at least one of these tags.
     Tags(BTreeSet<String>),
     /// A share that grows with time.
     Ramp(Ramp),
-    /// As many devices as those before them have proved, by roster.
+    /// A roster that grows with the number of healthy devices.
     Proven(Proven),
 }
 
-/// Pace by proof: each device that stays healthy lets others in. Devices that fail, or tell nothing, let in nobody.
+/// Slow start: each healthy device admits more. Failed and silent devices admit none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Proven {
-    /// Devices that are admitted at once.
+    /// Devices admitted initially.
     pub first: u32,
-    /// Devices that each healthy one lets in.
+    /// Additional devices per healthy one.
     pub factor: u32,
     /// How long a device must have run the release to count as healthy.
     pub soak: Span,
 }
 
 impl Proven {
-    /// Devices that are admitted once so many have been healthy for the soak, as far as a roster goes.
+    /// The roster size for this many healthy devices, capped at the roster limit.
     #[must_use]
     pub fn places(self, healthy: u64) -> u32 {
         let places = u64::from(self.first).saturating_add(u64::from(self.factor).saturating_mul(healthy));
         u32::try_from(places.min(crate::limits::DEVICE_KEYS_MAX as u64)).unwrap_or(u32::MAX)
     }
 
-    /// All field rules that it breaks.
     pub(crate) fn validate(self) -> Vec<Invalid> {
         let mut broken = Broken::default();
         let max = crate::limits::DEVICE_KEYS_MAX;
@@ -64,7 +63,7 @@ impl Proven {
 /// How a share is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Basis {
-    /// By the device's position: no list, about the share.
+    /// By the device's position: stateless and approximate.
     Hash,
     /// By a list of admitted devices: exact.
     Roster,
@@ -93,7 +92,7 @@ pub enum Ramp {
     },
     /// 1, 2, 5, 10, 20, 50, 100 percent, a day each.
     Apple,
-    /// From a share to everybody in a straight line, at a grain of one minute.
+    /// Linear growth to 100%, in steps of one minute.
     Linear {
         /// Share at the origin.
         from: Ppm,

@@ -1,4 +1,4 @@
-//! Gates: what must be seen before a stage passes, and what stops it.
+//! Gates: the conditions for passing or failing a stage.
 
 use crate::canonical::{Canonical, encode_fields};
 use crate::invalid::Invalid;
@@ -7,7 +7,7 @@ use crate::position::Ppm;
 use crate::time::Span;
 use crate::validate::Broken;
 
-/// What must be seen before a stage passes.
+/// The conditions for passing a stage.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Gate {
     /// Time to wait after it has settled.
@@ -24,37 +24,35 @@ pub struct Gate {
     pub approvals: u32,
     /// Whether a stage without any device may pass.
     pub allow_empty: bool,
-    /// Whether a failure with a code that was told of no other release of the product fails it, at once and whatever the
-    /// sample. It asks for no devices: by itself it makes no gate wait, and no stage is found empty because of it.
+    /// Fail immediately on a failure code that no other release of the product has reported. This needs no sample, so by itself
+    /// it neither delays the gate nor makes a stage count as empty.
     pub fail_on_new_problem: bool,
-    /// The failure rate that is borne, and the one that is not.
+    /// The tolerated and the unacceptable failure rate.
     pub sequential_test: Option<SequentialTest>,
-    /// A device that has begun and tells nothing more for this long counts as failed.
+    /// A device that starts the update and is then silent for this long counts as failed.
     pub deadline: Option<Span>,
-    /// Attributes: if the devices with one value fail, and few have it, these are held and the others go on.
+    /// Attributes for isolating failures: if a small group with one value fails, it is held and the rollout continues.
     pub isolate: Vec<String>,
-    /// Attribute that says where a device is: of the failures of one site within an hour only some count.
+    /// The attribute that identifies a device's site. Counted failures are capped per site and hour.
     pub site: Option<String>,
 }
 
-/// A sequential probability ratio test between two failure rates. It may be looked at after every device: that raises no false
-/// alarms.
+/// A sequential probability ratio test between two failure rates. Evaluating it after every device adds no false alarms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SequentialTest {
-    /// A release that fails on this share of the devices may pass.
+    /// The failure rate at which a release may pass.
     pub tolerate: Ppm,
-    /// One that fails on this share is to be stopped.
+    /// The failure rate at which it must be stopped.
     pub stop: Ppm,
 }
 
 impl Gate {
-    /// All field rules that this gate breaks.
+    /// Returns all field errors.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
         let mut broken = Broken::default();
         broken.span("bake", self.bake);
-        // `fail_on_new_problem` is no such limit: it watches for as long as the stage is open, by ramp, bake or approvals. A
-        // sequential test waits by itself.
+        // `fail_on_new_problem` needs no wait: it applies while the stage is open. A sequential test waits for its own sample.
         let has_limit = self.max_failure_share.is_some() || self.max_failures.is_some() || self.min_success_share.is_some();
         let waits = self.min_sample >= 1 || self.bake > Span::ZERO || self.sequential_test.is_some();
         let rule = "must be at least 1, or bake more than 0s: a gate with a limit would pass at its own opening";
@@ -85,7 +83,7 @@ impl Gate {
         broken.into_vec()
     }
 
-    /// True if it has a field that came later than the fixed limits: older builds would overlook it.
+    /// Whether it sets a field that needs cluster version 4. Older builds would ignore it.
     #[must_use]
     pub fn asks_for_a_judge(&self) -> bool {
         self.sequential_test.is_some() || self.deadline.is_some() || !self.isolate.is_empty() || self.site.is_some()
@@ -114,8 +112,7 @@ impl Canonical for Gate {
         max_failures.encode(out);
         min_success_share.encode(out);
         approvals.encode(out);
-        // Flags in one byte, and what came later behind it if its flag is set: a gate stands amid its policy, so that nothing can
-        // follow it unnoticed.
+        // A presence bitmap, because trailing optional fields would be ambiguous inside a policy.
         let isolate = (!isolate.is_empty()).then_some(isolate);
         let flags = [
             (0, *allow_empty),

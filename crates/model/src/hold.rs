@@ -1,4 +1,4 @@
-//! Holds keep devices where they are.
+//! Holds block updates.
 
 use crate::canonical::{encode_fields, encode_variants};
 use crate::ids::{BundleId, CohortId, DeviceKey, HoldId, ObjectRef, Principal, ProductId, ReleaseId};
@@ -9,14 +9,14 @@ use crate::selector::Selector;
 use crate::time::{Span, Timestamp};
 use crate::validate::Broken;
 
-/// A reason to leave devices alone. Hard kinds beat everything; soft ones can be bypassed.
+/// A rule that blocks updates. Soft kinds can be bypassed; hard ones cannot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hold {
     /// Unique in the cluster.
     pub id: HoldId,
     /// The product it is about.
     pub product: ProductId,
-    /// Whom it holds.
+    /// The affected devices.
     pub scope: HoldScope,
     /// What kind it is.
     pub kind: HoldKind,
@@ -30,7 +30,7 @@ pub struct Hold {
     pub until: Option<Timestamp>,
     /// The openings of a hold of kind Window.
     pub window: Option<Window>,
-    /// Whether a critical release pierces an opt-out.
+    /// Whether a critical release bypasses an opt-out.
     pub critical_pierces: bool,
     /// For humans.
     pub reason: String,
@@ -38,7 +38,7 @@ pub struct Hold {
     pub author: Principal,
 }
 
-/// Whom a hold holds, within its product.
+/// The devices of the product that a hold affects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HoldScope {
     /// One device.
@@ -58,7 +58,7 @@ pub enum HoldKind {
     Quarantine,
     /// In maintenance.
     Repair,
-    /// Nothing moves.
+    /// A change freeze.
     Freeze,
     /// Known to harm this kind of device.
     Safeguard,
@@ -66,9 +66,9 @@ pub enum HoldKind {
     OptOut,
     /// The owner must agree first.
     Consent,
-    /// Failed too often, or rolled back by itself.
+    /// Failed too often, or rolled back locally.
     Backoff,
-    /// Only at certain hours.
+    /// A maintenance window.
     Window,
 }
 
@@ -98,7 +98,7 @@ impl Hold {
     }
 }
 
-/// Openings: a window opens at each local time of its cron and lasts its duration.
+/// A maintenance window. It opens at each local time that matches `cron`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Window {
     /// Five-field cron expression.
@@ -109,14 +109,14 @@ pub struct Window {
     pub timezone: Option<String>,
 }
 
-/// A wanted hold.
+/// The desired state of a hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HoldSpec {
     /// See [`Hold`]; likewise for the fields of the same name.
     pub id: HoldId,
     /// Product.
     pub product: ProductId,
-    /// Whom it holds.
+    /// The affected devices.
     pub scope: HoldScope,
     /// Kind.
     pub kind: HoldKind,
@@ -128,9 +128,9 @@ pub struct HoldSpec {
     pub from: Option<Timestamp>,
     /// End.
     pub until: Option<Timestamp>,
-    /// Openings.
+    /// The maintenance window.
     pub window: Option<Window>,
-    /// Whether critical pierces an opt-out.
+    /// Whether a critical release bypasses an opt-out.
     pub critical_pierces: bool,
     /// For humans.
     pub reason: String,
@@ -209,8 +209,7 @@ impl ObjectSpec for HoldSpec {
 }
 
 impl Window {
-    /// All field rules that this window breaks. That the cron expression and the time zone can be read is judged where
-    /// they are read.
+    /// Validates the fields. `tidegate-eligibility` parses the cron expression and the time zone.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
         let mut broken = Broken::default();

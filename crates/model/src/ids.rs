@@ -1,5 +1,4 @@
-//! Ids of objects, and references, which say of which kind an object is too. Ids are short texts in newtypes, so that a release
-//! id can never stand where a bundle id is meant.
+//! Typed object ids, and references that pair an id with its kind.
 
 use std::fmt;
 
@@ -16,7 +15,7 @@ fn is_id(text: &str) -> bool {
         && bytes.iter().all(|b| b.is_ascii_alphanumeric() || b"._@:+~-".contains(b))
 }
 
-/// An id: `id!(/** Id of a product. */ ProductId);`. One with rules of its own names them too.
+/// Defines an id type, optionally with its own validator and rule text.
 macro_rules! id {
     ($(#[$doc:meta])* $name:ident) => {
         id! { $(#[$doc])* $name, is_id, ID_RULE }
@@ -173,7 +172,7 @@ impl ObjectKind {
 }
 
 impl ObjectRef {
-    /// The kind of what it names.
+    /// The object's kind.
     #[must_use]
     pub const fn kind(&self) -> ObjectKind {
         match self {
@@ -190,7 +189,7 @@ impl ObjectRef {
         }
     }
 
-    /// Reads the id of an object of this kind as [`ObjectRef::id`] writes it.
+    /// Parses the output of [`ObjectRef::id`].
     ///
     /// # Errors
     /// [`Invalid`] naming the rule that it breaks.

@@ -1,4 +1,4 @@
-//! The one shape of "this value breaks that rule", so that every layer above can name field, value and rule.
+//! The validation error that all layers share: field, value and rule.
 
 use thiserror::Error;
 
@@ -26,7 +26,7 @@ impl Invalid {
         Self { field: field.into(), value, rule: rule.into() }
     }
 
-    /// The same error seen from the object that contains the field.
+    /// Prefixes the field path with that of the enclosing object.
     #[must_use]
     pub fn within(mut self, outer: &str) -> Self {
         self.field =

@@ -1,9 +1,7 @@
-//! The nouns of Tidegate: ids, versions, the stored objects, the catalog that holds them, selector matching and bucket
-//! positions.
+//! Tidegate's domain types: ids, versions, stored objects, the catalog, selectors and rollout positions.
 //!
-//! Every other crate speaks in these types. This crate must not know serialization, clocks or tasks: instants come in as
-//! [`Timestamp`], chance as a [`Salt`]. Start with [`catalog::Catalog`], the set of everything that a decision depends on,
-//! and [`object::Object`], one entry of it. The words are those of `docs/reference/glossary.md`.
+//! The crate has no serialization, clocks or tasks: time is a [`Timestamp`], randomness a [`Salt`]. Start with [`Catalog`], which
+//! holds every [`Object`] that decisions depend on. Terms are defined in `docs/reference/glossary.md`.
 
 pub mod attestation;
 pub mod attributes;
@@ -76,6 +74,6 @@ pub use rollout::{Cell, CellState, PassedStage, Rollout, RolloutState, SaltOrigi
 pub use selector::{DeviceFacts, Selector};
 pub use time::{Span, Timestamp};
 pub use version::{DottedVersion, Version, VersionRequirement, VersionScheme, VersionText};
-// Names that they had in the first release.
+// Names in the first release.
 #[doc(hidden)]
 pub use {controller_step::ControllerStep as Steer, controller_step::StepAction as SteerStep, release::GraphPlacement as Place};

@@ -33,7 +33,7 @@ pub const DOMAINS_MAX: usize = 1_000;
 pub const APPROVALS_MAX: usize = 100;
 /// Most attributes by which one gate isolates failures.
 pub const ISOLATING_ATTRIBUTES_MAX: usize = 8;
-/// Most places that one healthy device proves.
+/// Most additional devices that one healthy device admits.
 pub const PROVEN_FACTOR_MAX: u32 = 100;
 /// Most artifacts of one bundle.
 pub const ARTIFACTS_MAX: usize = 64;

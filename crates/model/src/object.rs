@@ -1,5 +1,4 @@
-//! Objects of all kinds, their names, and how their authors write them. What a kind says of itself is in the file of its
-//! name, by the traits of [`crate::kind`].
+//! Enums over all object kinds. Each kind implements the traits of [`crate::kind`] in its own file.
 
 use std::sync::Arc;
 
@@ -19,19 +18,19 @@ use crate::product::Product;
 use crate::release::{Release, ReleaseSpec};
 use crate::version::VersionScheme;
 
-/// When an object came into being: the order of "created earlier".
+/// An object's position in creation order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Created {
     /// Config version of the log entry that created it.
     pub config_version: u64,
-    /// Its place within that entry: nearer to the top is earlier.
+    /// Its index within that entry.
     pub seq: u32,
 }
 
 /// An object as it is stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stored<T> {
-    /// Compare-and-set number: starts at 1, +1 per change.
+    /// The revision, for compare-and-set: 1 at creation, incremented by each change.
     pub version: u64,
     /// When it was created.
     pub created: Created,
@@ -55,7 +54,7 @@ pub enum Object {
     Attestation(Arc<Stored<Attestation>>),
 }
 
-/// A wanted object of any kind: what a manifest says, without what the cluster adds.
+/// The desired state of an object of any kind, as in a manifest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "each variant is the kind of its name")]
 pub enum Spec {
@@ -71,7 +70,7 @@ pub enum Spec {
     Attestation(AttestationSpec),
 }
 
-/// The same expression for whatever kind an [`Object`] or [`Spec`] is of: `each_kind!(Object, object, stored => stored.version)`.
+/// Evaluates an expression for any variant of [`Object`] or [`Spec`]: `each_kind!(Object, object, stored => stored.version)`.
 #[macro_export]
 macro_rules! each_kind {
     ($all:ident, $value:expr, $one:ident => $then:expr) => {
@@ -95,7 +94,7 @@ pub trait StoredBody: ObjectBody {
     /// The object, if it is of this kind.
     fn of(object: &Object) -> Option<&Arc<Stored<Self>>>;
 
-    /// The same object among those of all kinds.
+    /// Wraps it in its [`Object`] variant.
     fn into_object(stored: Arc<Stored<Self>>) -> Object;
 }
 
@@ -116,13 +115,13 @@ macro_rules! stored_as {
 stored_as! { Product Cohort Bundle Release Policy Device Hold Override Exclusion Attestation }
 
 impl Object {
-    /// Its name.
+    /// The reference to this object.
     #[must_use]
     pub fn reference(&self) -> ObjectRef {
         each_kind!(Self, self, stored => stored.body.reference())
     }
 
-    /// Its compare-and-set number.
+    /// Its revision.
     #[must_use]
     pub fn version(&self) -> u64 {
         each_kind!(Self, self, stored => stored.version)
@@ -134,20 +133,19 @@ impl Object {
         each_kind!(Self, self, stored => stored.created)
     }
 
-    /// What it belongs to: its product, or an object that is never removed before it; nothing if it belongs to the whole
-    /// cluster.
+    /// Its product, or another parent that outlives it. `None` for cluster-wide objects.
     #[must_use]
     pub fn owner(&self) -> Option<ObjectRef> {
         each_kind!(Self, self, stored => stored.body.owner())
     }
 
-    /// The objects that it refers to, none of which may be deleted before it.
+    /// The objects whose deletion it blocks.
     #[must_use]
     pub fn uses(&self) -> Vec<ObjectRef> {
         each_kind!(Self, self, stored => stored.body.uses())
     }
 
-    /// What an author would have to write to get it.
+    /// The spec that would produce this object.
     #[must_use]
     pub fn wanted(&self) -> Spec {
         match self {
@@ -164,7 +162,7 @@ impl Object {
         }
     }
 
-    /// True if two objects differ in nothing but their compare-and-set numbers and creation.
+    /// Compares two objects, ignoring revision and creation order.
     #[must_use]
     pub fn has_body_of(&self, other: &Self) -> bool {
         each_kind!(Self, self, stored => is_same_body(stored, other))
@@ -176,7 +174,7 @@ fn is_same_body<T: StoredBody>(stored: &Arc<Stored<T>>, other: &Object) -> bool 
 }
 
 impl Spec {
-    /// The kind of what is wanted.
+    /// The object's kind.
     #[must_use]
     pub const fn kind(&self) -> ObjectKind {
         match self {
@@ -193,19 +191,19 @@ impl Spec {
         }
     }
 
-    /// The name of the object that is wanted. An attestation without author is that of `author`.
+    /// The reference to the described object. `author` is the default attester.
     #[must_use]
     pub fn reference(&self, author: &Principal) -> ObjectRef {
         each_kind!(Self, self, spec => spec.target(author))
     }
 
-    /// All field rules that this object breaks; empty if it is well-formed.
+    /// Returns all field errors.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
         each_kind!(Self, self, spec => spec.validate())
     }
 
-    /// All versions and version requirements in this object that cannot be read under the scheme of its product.
+    /// Returns an error for each version or version requirement that is invalid under `scheme`.
     #[must_use]
     pub fn validate_versions(&self, scheme: VersionScheme) -> Vec<Invalid> {
         each_kind!(Self, self, spec => spec.validate_versions(scheme))

@@ -1,4 +1,4 @@
-//! Overrides give devices one bundle, past the release graph. (The module cannot be called `override`: a reserved word.)
+//! Overrides pin devices to a bundle, bypassing the release graph. (`override` is a reserved word.)
 
 use std::collections::BTreeSet;
 
@@ -18,21 +18,21 @@ pub struct Override {
     pub id: OverrideId,
     /// The product it is about.
     pub product: ProductId,
-    /// Who is meant.
+    /// The affected devices.
     pub target: OverrideTarget,
-    /// What they get.
+    /// The bundle to offer.
     pub bundle: BundleId,
     /// First instant at which it is active.
     pub starts_at: Timestamp,
     /// First instant at which it is no longer active.
     pub ends_at: Option<Timestamp>,
-    /// Whether it goes past soft holds.
+    /// Whether it bypasses soft holds.
     pub force: bool,
     /// Whether it may lower the version.
     pub allow_downgrade: bool,
 }
 
-/// Whom an override is for.
+/// The devices that an override affects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OverrideTarget {
     /// These devices.
@@ -49,22 +49,22 @@ impl Override {
     }
 }
 
-/// A wanted override.
+/// The desired state of an override.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OverrideSpec {
     /// See [`Override`]; likewise for the fields of the same name.
     pub id: OverrideId,
     /// Product.
     pub product: ProductId,
-    /// Who is meant.
+    /// The affected devices.
     pub target: OverrideTarget,
-    /// What they get.
+    /// The bundle to offer.
     pub bundle: BundleId,
     /// Left out: when created.
     pub starts_at: Option<Timestamp>,
     /// End.
     pub ends_at: Option<Timestamp>,
-    /// Whether it goes past soft holds.
+    /// Whether it bypasses soft holds.
     pub force: bool,
     /// Whether it may lower the version.
     pub allow_downgrade: bool,

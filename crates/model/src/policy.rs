@@ -11,7 +11,7 @@ use crate::selector::Selector;
 use crate::time::Timestamp;
 use crate::validate::Broken;
 
-/// How a release is let out.
+/// How a release is rolled out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Policy {
     /// The release it belongs to; also the policy's id.
@@ -24,9 +24,9 @@ pub struct Policy {
     pub on_gate_fail: OnGateFail,
     /// Whether the rollout completes by itself when its last stage has passed.
     pub auto_complete: bool,
-    /// Whether a user's own request passes stage and exposure.
+    /// Whether an interactive check bypasses stage and exposure.
     pub interactive_bypasses_phase: bool,
-    /// Whether a critical release passes domains.
+    /// Whether a critical release bypasses domains.
     pub critical_ignores_domains: bool,
 }
 
@@ -50,22 +50,22 @@ pub enum OnGateFail {
     Withdraw,
 }
 
-/// One widening of the circle.
+/// One step of a rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stage {
     /// Unique within the policy.
     pub name: String,
-    /// Who is meant.
+    /// The targeted devices.
     pub selector: Selector,
     /// How many of them.
     pub exposure: Exposure,
-    /// One part of them after the other.
+    /// Splits the stage into domains that are updated in turn.
     pub domains: Option<Domains>,
-    /// What must be seen before the next stage; absent: left only by hand.
+    /// The conditions for passing; absent: only an operator advances.
     pub gate: Option<Gate>,
 }
 
-/// One domain value after the other.
+/// Fault domains that are updated in turn.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Domains {
     /// Attribute whose values are the domains.
@@ -106,7 +106,7 @@ impl Policy {
         }
     }
 
-    /// All rules that these stages break, by themselves and together.
+    /// Validates each stage, and that their names are unique.
     pub(crate) fn validate_stages(stages: &[Stage]) -> Vec<Invalid> {
         let mut broken = Broken::default();
         broken.count("stages", stages.len(), 1, limits::STAGES_MAX);
@@ -131,7 +131,7 @@ impl ObjectBody for Policy {
     }
 
     fn uses(&self) -> Vec<ObjectRef> {
-        // Its own release takes it along.
+        // It is deleted with its own release, so that one is not listed.
         match &self.trigger {
             Trigger::After(release) => vec![ObjectRef::Release(release.clone())],
             Trigger::Now | Trigger::At(_) => Vec::new(),
@@ -172,7 +172,7 @@ impl Stage {
         Self { name: "all".to_owned(), selector: Selector::default(), exposure: Exposure::All, domains: None, gate: None }
     }
 
-    /// All field rules that this stage breaks.
+    /// Returns all field errors.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
         let mut broken = Broken::default();
@@ -200,7 +200,7 @@ impl Stage {
 }
 
 impl Exposure {
-    /// All field rules that this exposure breaks.
+    /// Returns all field errors.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
         let mut broken = Broken::default();
@@ -231,7 +231,7 @@ impl Exposure {
 }
 
 impl Domains {
-    /// All field rules that these domains break.
+    /// Returns all field errors.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
         let mut broken = Broken::default();

@@ -1,4 +1,4 @@
-//! Where a device stands in a rollout: a 64-bit position from salt and key, compared with a threshold from a share.
+//! A device's rollout position: a 64-bit hash of salt and key, compared with a share's threshold.
 //!
 //! Anybody can compute it again (SipHash-2-4); a device that does not know the salt cannot choose it.
 
@@ -66,7 +66,7 @@ impl fmt::Display for Ppm {
     }
 }
 
-/// 16 random bytes that make a rollout's positions its own. Travels to edges, not to devices.
+/// 16 random bytes that give each rollout its own positions. Sent to edges, never to devices.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Salt(pub [u8; 16]);
 
@@ -108,7 +108,7 @@ impl fmt::Debug for Salt {
     }
 }
 
-/// Where a device stands in a rollout, uniform over all 64-bit numbers.
+/// A device's rollout position, uniform over all 64-bit numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Position(pub u64);
 

@@ -19,34 +19,32 @@ pub struct Product {
     pub id: ProductId,
     /// How its releases and bundles write their versions. Fixed once the product has a release or bundle.
     pub version_scheme: VersionScheme,
-    /// Whether devices without a record may ask; they are taken at their word.
+    /// Whether devices without a record are served. Their reported attributes are trusted.
     pub allow_unregistered: bool,
-    /// Where devices go that no other rule places.
+    /// The cohort of devices that no rule assigns.
     pub default_cohort: Option<CohortId>,
     /// Tightest staleness that this product accepts; the node's own bound applies if it is tighter.
     pub max_staleness: Option<Span>,
     /// Attestations without which none of its bundles may be published.
     pub required_attestations: BTreeSet<AttestationKind>,
-    /// How often devices are asked to check.
+    /// The check interval sent to devices.
     pub poll_interval: Option<Span>,
     /// Keys whose signature makes a bundle acceptable; empty asks for no signature.
     pub trusted_keys: BTreeSet<String>,
-    /// Whether a group (0 to 6) named by the device is heard.
+    /// Whether a device may report its own ramp group (0 to 6).
     pub client_phased: bool,
     /// How recently a device must have been seen to count for a roster.
     pub active_window: Span,
-    /// After how many failed attempts a device is left alone, and for how long; absent: never.
+    /// Backoff after repeated failures; absent: none.
     pub retry: Option<Retry>,
-    /// Whether negative answers are flattened to `UP_TO_DATE` in public; the trace keeps the truth.
+    /// Whether devices see negative decisions as `UP_TO_DATE`. Traces keep the real reason.
     pub flatten_reasons: bool,
-    /// Whether a device that tells only its version stands at the one release of its cohort that has exactly this version.
-    /// Absent in a manifest: the stored value stays, and a new product says yes. Absent in store: no, because the product was
-    /// made before it could say.
+    /// Whether a reported version places a device at the only release of its cohort with that version. Absent in a spec:
+    /// unchanged, or true for a new product. Absent in a stored product: false, since it predates the field.
     pub version_identifies_release: Option<bool>,
-    /// Protocols of other updaters that its devices may speak.
+    /// Enabled protocols of other updaters.
     pub protocols: BTreeSet<Protocol>,
-    /// SHA-256 of the token that every device may show which speaks DDI, in lower-case hexadecimal digits; with one, none is answered
-    /// without a token.
+    /// SHA-256 of a token shared by all its devices, in lower-case hex. If set, DDI requests need a token.
     pub gateway_token_sha256: Option<String>,
 }
 
@@ -55,12 +53,12 @@ impl Product {
     pub const ACTIVE_WINDOW_DEFAULT: Span = Span::from_days(30);
 }
 
-/// When to leave a failing device alone.
+/// Backoff for a device that keeps failing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retry {
-    /// Failed attempts of one release that are borne.
+    /// Failed attempts allowed per release.
     pub limit: u32,
-    /// How long the device then hears `HOLD_BACKOFF`.
+    /// How long its checks then return `HOLD_BACKOFF`.
     pub backoff: Span,
 }
 
@@ -80,7 +78,7 @@ impl ObjectBody for Product {
     }
 
     fn wanted(&self) -> Self::Spec {
-        // Told only if it was denied: a new product says yes, and what was never said stays so.
+        // Only false is exported: true is the default for new products, and unset must stay unset.
         let version_identifies_release = self.version_identifies_release.filter(|identifies| !identifies);
         Self { version_identifies_release, ..self.clone() }
     }
@@ -127,7 +125,7 @@ impl Canonical for Product {
             trusted_keys, client_phased, active_window, retry;
             flatten_reasons, version_identifies_release, protocols, gateway_token_sha256
         }
-        // In one byte: a wanted product stands amid its document, so that nothing can follow it unnoticed.
+        // A presence bitmap, because trailing optional fields would be ambiguous inside a document.
         let identifies = version_identifies_release.map_or(0, |identifies| 1 + u8::from(identifies));
         let protocols = (!protocols.is_empty()).then_some(protocols);
         let has_token = u8::from(gateway_token_sha256.is_some());

@@ -1,9 +1,9 @@
-//! Protocols of other updaters that devices of a product may speak.
+//! Protocols of other updaters that a product can enable.
 
 use crate::bundle::{Artifact, Digests};
 use crate::canonical::encode_variants;
 
-/// A protocol beside the product's own, which every device may speak.
+/// A third-party update protocol. The native one is always enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Protocol {
     /// Omaha 3, in XML and in JSON.
@@ -18,7 +18,7 @@ pub enum Protocol {
     Electron,
     /// Flags of OpenFeature, over OFREP.
     Openfeature,
-    /// Direct device integration of hawkBit, as SWUpdate, RAUC's updater and others speak it.
+    /// hawkBit's Direct Device Integration API, used by SWUpdate, RAUC and others.
     Ddi,
 }
 
@@ -27,7 +27,7 @@ impl Protocol {
     pub const ALL: [Self; 7] =
         [Self::Omaha, Self::Cincinnati, Self::Sparkle, Self::Tauri, Self::Electron, Self::Openfeature, Self::Ddi];
 
-    /// As manifests write it.
+    /// Its name in manifests.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -41,13 +41,13 @@ impl Protocol {
         }
     }
 
-    /// Reads it as manifests write it.
+    /// Parses its name in manifests.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|protocol| protocol.as_str() == text)
     }
 
-    /// What its clients ask for and this artifact does not have, by the names of its fields. They are offered nothing without it.
+    /// The fields that this protocol requires and the artifact lacks. Without them, its clients get no offer.
     #[must_use]
     pub fn missing(self, artifact: &Artifact) -> Vec<&'static str> {
         let Digests { md5, sha1, sha512 } = &artifact.digests;

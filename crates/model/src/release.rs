@@ -13,7 +13,7 @@ use crate::time::Timestamp;
 use crate::validate::Broken;
 use crate::version::{VersionScheme, VersionText};
 
-/// A release and its rollout; one compare-and-set number covers both.
+/// A release and its rollout, which share one revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Release {
     /// Unique in the cluster.
@@ -26,17 +26,17 @@ pub struct Release {
     pub bundle: BundleId,
     /// Software version; unversioned releases are legal.
     pub version: Option<VersionText>,
-    /// Versions that may come here, as text under the product's scheme.
+    /// Versions that may update to it, under the product's scheme.
     pub version_requirement: Option<String>,
-    /// Must be passed through: nobody skips it.
+    /// No device may skip it.
     pub required: bool,
-    /// Not a target for now; reversible.
+    /// Not offered until enabled again.
     pub disabled: bool,
-    /// Devices on it stay; never a target, never passes on.
+    /// It is never offered, and its devices get no further updates.
     pub dead_end: bool,
-    /// Asked of the device in addition to the bundle's requirement.
+    /// Device requirements in addition to the bundle's.
     pub requirement: Requirement,
-    /// How much of the rollout's caution is set aside.
+    /// Whether it bypasses stages and some holds.
     pub urgency: Urgency,
     /// Who decides on the device.
     pub install_mode: InstallMode,
@@ -52,11 +52,11 @@ pub struct Release {
     pub linked: bool,
     /// The next release, if linked and not the latest.
     pub next: Option<ReleaseId>,
-    /// Its exposure process.
+    /// Its rollout state.
     pub rollout: Rollout,
 }
 
-/// The place that a draft asks for.
+/// Where a draft is linked into the graph.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum GraphPlacement {
     /// After the latest of the moment of publication.
@@ -67,7 +67,7 @@ pub enum GraphPlacement {
     Before(ReleaseId),
 }
 
-/// Which part of the rollout's caution is set aside; see the bypass table.
+/// Whether a release bypasses stages and some holds; see the bypass table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Urgency {
     /// None.
@@ -97,7 +97,7 @@ pub enum InstallMode {
     },
 }
 
-/// A wanted release.
+/// The desired state of a release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReleaseSpec {
     /// See [`Release`]; likewise for the fields of the same name.
@@ -110,7 +110,7 @@ pub struct ReleaseSpec {
     pub bundle: BundleId,
     /// Software version.
     pub version: Option<VersionText>,
-    /// Versions that may come here.
+    /// Versions that may update to it.
     pub version_requirement: Option<String>,
     /// Must be passed through.
     pub required: bool,
@@ -128,13 +128,13 @@ pub struct ReleaseSpec {
     pub published_at: Option<Timestamp>,
     /// For humans.
     pub notes: String,
-    /// Releases that it comes after. Heard at creation and publication only.
+    /// Its predecessors. Only applies until publication.
     pub previous: BTreeSet<ReleaseId>,
-    /// The release that it comes before. Heard at creation and publication only.
+    /// Its successor. Only applies until publication.
     pub next: Option<ReleaseId>,
-    /// Brings an existing release in as COMPLETED, with exactly the edges written. Heard at creation only.
+    /// Imports an existing release as COMPLETED, with exactly the given edges. Only applies at creation.
     pub adopt: bool,
-    /// Discards the older draft with the same intended place. Heard at creation only.
+    /// Discards older drafts with the same placement. Only applies at creation.
     pub replace: bool,
 }
 
@@ -155,7 +155,7 @@ impl ObjectBody for Release {
             ObjectRef::Cohort(self.product.clone(), self.cohort.clone()),
             ObjectRef::Bundle(self.bundle.clone()),
         ];
-        // Edges between linked releases hold nothing back: those cannot be deleted at all.
+        // Linked releases cannot be deleted anyway.
         if !self.linked {
             match &self.place {
                 GraphPlacement::Latest => {}
@@ -172,8 +172,8 @@ impl ObjectBody for Release {
 }
 
 impl ReleaseSpec {
-    /// What an author would have to write to get this release. `disabled` is told only if it is set: applying it again must not
-    /// undo a stop that came in between. A draft tells its place; for a published release that was an instruction of the past.
+    /// The spec that would produce this release. It omits `disabled: false`, so that reapplying it cannot undo a later stop. Only
+    /// drafts include their placement.
     #[must_use]
     pub fn of(release: &Release) -> Self {
         let (previous, next) = match (&release.place, release.rollout.state) {

@@ -1,4 +1,4 @@
-//! What a bundle or release asks of the device it runs on. What a device does not tell is not met.
+//! Device requirements of a bundle or release. An unreported attribute fails its requirement.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,17 +21,17 @@ pub struct Requirement {
     pub frameworks: Vec<Framework>,
 }
 
-/// A framework, with the lowest version that will do.
+/// A required framework and its minimum version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Framework {
-    /// Name; the device tells its version in the attribute `framework.NAME`.
+    /// The device reports its version in the attribute `framework.NAME`.
     pub name: String,
     /// Lowest version, inclusive.
     pub min: DottedVersion,
 }
 
 impl Requirement {
-    /// All field rules that this requirement breaks.
+    /// Returns all field errors.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
         let mut broken = Broken::default();

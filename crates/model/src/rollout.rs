@@ -9,7 +9,7 @@ use crate::ids::{DeviceKey, Principal, ReleaseId};
 use crate::position::{Ppm, Salt};
 use crate::time::{Span, Timestamp};
 
-/// Where a release stands in its life.
+/// The progress of a release's rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rollout {
     /// Lifecycle state.
@@ -27,8 +27,7 @@ pub struct Rollout {
     /// When the current stage opened or will open: publish, trigger or advance, whichever is last. A first stage that
     /// opens in the future is waiting for its trigger.
     pub stage_opened_at: Option<Timestamp>,
-    /// When the current stage settled, if it has; moved on by all time paused or frozen since, so that a bake is over that
-    /// long after it: see [`Rollout::bake_ends_at`].
+    /// When the current stage settled, shifted by the time paused or frozen since. See [`Rollout::bake_ends_at`].
     pub stage_settled_at: Option<Timestamp>,
     /// Paused (or frozen) time that came after the current stage opened; shifts ramps and bakes.
     pub stage_paused: Span,
@@ -42,7 +41,7 @@ pub struct Rollout {
     pub cells: BTreeMap<String, Cell>,
     /// Devices on the roster (count and roster exposures).
     pub admitted: imbl::OrdSet<DeviceKey>,
-    /// Greatest roster size that was ever asked for.
+    /// The largest target size that the roster has had.
     pub admitted_max: u32,
     /// Approvals of the open stage.
     pub approvals: BTreeSet<Principal>,
@@ -63,12 +62,12 @@ pub struct Rollout {
     /// Since when an unlimited freeze holds its product or cohort, as far as it is not yet counted in `stage_paused`.
     /// Ramps stand still at that instant: see [`Rollout::ramp_now`].
     pub frozen_since: Option<Timestamp>,
-    /// When a failed gate was last acknowledged: failures taken in at or before it do not fail the gate again.
+    /// When a failed gate was last acknowledged. Failures ingested up to then do not fail it again.
     pub acknowledged_at: Option<Timestamp>,
     /// Devices that were on the roster until its count was lowered. Their slots stay taken: they come back first when it is
     /// raised.
     pub dismissed: imbl::OrdSet<DeviceKey>,
-    /// What its gate had counted when it failed, or when the last stage passed; empty while a stage is under way.
+    /// The gate's counts when it failed or the last stage passed; empty while a stage runs.
     pub evidence: Evidence,
 }
 
@@ -83,12 +82,12 @@ pub enum RolloutState {
     Paused,
     /// Withdrawn for ever.
     RolledBack,
-    /// Through.
+    /// Offered to all devices.
     Completed,
 }
 
 impl RolloutState {
-    /// The state as answers, manifests and messages write it.
+    /// Its name in responses, manifests and messages.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -106,7 +105,7 @@ impl RolloutState {
 pub enum SaltOrigin {
     /// Drawn for this rollout.
     Fresh,
-    /// Taken over from the rollout that it superseded.
+    /// Inherited from the rollout that it superseded.
     Inherited(ReleaseId),
     /// The cohort's fixed salt.
     CohortFixed,
@@ -234,14 +233,13 @@ impl Rollout {
         self.state == RolloutState::Active && self.stage_opened_at.is_none_or(|at| now < at)
     }
 
-    /// The instant at which ramps stand at `now`: they stand still while a freeze lasts.
+    /// The time at which to evaluate ramps. It stops during a freeze.
     #[must_use]
     pub fn ramp_now(&self, now: Timestamp) -> Timestamp {
         self.frozen_since.map_or(now, |since| now.min(since))
     }
 
-    /// When the bake of the current stage (`None`) or of one of its cells is over, if it has settled and no pause or freeze
-    /// comes between. While the rollout is paused or frozen no bake gets on.
+    /// When the bake of the settled stage (`None`) or cell ends, unless a pause or freeze delays it.
     #[must_use]
     pub fn bake_ends_at(&self, domain: Option<&str>, bake: Span) -> Option<Timestamp> {
         let settled_at = match domain {

@@ -1,4 +1,4 @@
-//! Selectors: who is meant, by attributes, tags and device keys. Everything that is named must hold.
+//! Selectors match devices by attributes, tags and keys. All conditions must hold.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,13 +8,13 @@ use crate::invalid::Invalid;
 use crate::limits;
 use crate::validate::Broken;
 
-/// What is known of a device at the moment of a check, whoever knows it. Implemented by requests and by device records.
+/// The facts that selectors match, from a request or a device record.
 pub trait DeviceFacts {
     /// The device key, if there is one.
     fn key(&self) -> Option<&str>;
     /// The value of an attribute.
     fn attribute(&self, name: &str) -> Option<&str>;
-    /// True if the device bears the tag.
+    /// True if the device has the tag.
     fn has_tag(&self, tag: &str) -> bool;
 }
 
@@ -34,13 +34,13 @@ pub struct Selector {
 }
 
 impl Selector {
-    /// True if nothing is asked for.
+    /// True if it has no conditions.
     #[must_use]
     pub fn is_everybody(&self) -> bool {
         *self == Self::default()
     }
 
-    /// True if everything that is named holds for the device. Allocates nothing.
+    /// True if the device meets all conditions. Allocates nothing.
     pub fn matches(&self, facts: &impl DeviceFacts) -> bool {
         self.attributes.iter().all(|(name, values)| facts.attribute(name).is_some_and(|value| values.contains(value)))
             && (self.tags_any_of.is_empty() || self.tags_any_of.iter().any(|tag| facts.has_tag(tag)))
@@ -51,7 +51,7 @@ impl Selector {
 }
 
 impl Selector {
-    /// All field rules that this selector breaks. One that can match nobody is a mistake, not a way to say "nobody".
+    /// Returns all field errors. One that can match nobody is a mistake, not a way to say "nobody".
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
         let mut broken = Broken::default();

@@ -1,4 +1,4 @@
-//! The share that a rollout admits at an instant, as pages and commands tell it, and when time alone widens it.
+//! A rollout's current share and next step, for status displays.
 
 use crate::exposure::{APPLE_PERCENT, Admission, Exposure, Ramp};
 use crate::position::Ppm;
@@ -7,8 +7,8 @@ use crate::rollout::RolloutState;
 use crate::time::{Span, Timestamp};
 
 impl Release {
-    /// Share of whom the current stage selects that `exposure`, that of the stage, admits at `now`; none where it is not a share.
-    /// While the rollout is paused or frozen it stands where it stood then.
+    /// The share of selected devices that the current stage's `exposure` admits at `now`; `None` if it is not a share. It does
+    /// not grow during a pause or freeze.
     #[must_use]
     pub fn share(&self, exposure: &Exposure, now: Timestamp) -> Option<Ppm> {
         let rollout = &self.rollout;
@@ -27,8 +27,7 @@ impl Release {
         }
     }
 
-    /// When the trigger fires or the ramp takes its next step by itself; none if it never does, or while nobody knows when because
-    /// the rollout is paused or frozen.
+    /// When the trigger fires or the ramp next grows. `None` if it never does, or during a pause or freeze.
     #[must_use]
     pub fn next_step_at(&self, exposure: &Exposure, now: Timestamp) -> Option<Timestamp> {
         let rollout = &self.rollout;
@@ -44,7 +43,7 @@ impl Release {
 }
 
 impl Admission {
-    /// The admitted share, to the nearest millionth: never everybody or nobody where it is only nearly so.
+    /// The admitted share, rounded to a millionth, but never to 0% or 100%.
     #[must_use]
     pub fn share(self) -> Ppm {
         let nearest = |threshold: u64| (u128::from(threshold) * 1_000_000 + (1 << 63)) >> 64;

@@ -1,11 +1,8 @@
-//! Field rules: what a wanted object must look like by itself, before it is compared with anything that is stored. Each kind
-//! states its own in the file of its name; here is what they are written with.
+//! Helpers for validating the fields of one spec. Each kind has its rules in its own file.
 //!
-//! [`Spec::validate`](crate::Spec::validate) returns **all** broken rules, each with the path of its field as manifests
-//! write it, so that an author sees every mistake at once. The state machine is the final judge and asks here again; the
-//! manifest reader asks here so that errors are found before a call leaves the caller. Rules that need other objects
-//! (references, the version scheme of the product) are judged elsewhere; versions by
-//! [`Spec::validate_versions`](crate::Spec::validate_versions), once the scheme is known.
+//! [`Spec::validate`](crate::Spec::validate) returns all errors, with manifest field paths. The manifest reader calls it to fail
+//! early; the state machine calls it again, and also checks references and versions. Rule texts become part of replicated
+//! rejections.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +11,7 @@ use crate::limits;
 use crate::time::{Span, Timestamp};
 use crate::version::{Version, VersionRequirement, VersionScheme, VersionText};
 
-/// Collects broken rules.
+/// Collects field errors.
 #[derive(Default)]
 pub(crate) struct Broken(Vec<Invalid>);
 
@@ -23,38 +20,35 @@ impl Broken {
         self.0
     }
 
-    /// The rule is broken unless `holds`.
+    /// Records an error unless `holds`.
     pub(crate) fn rule(&mut self, holds: bool, field: &str, value: impl AsRef<str>, rule: impl Into<String>) {
         if !holds {
             self.0.push(Invalid::new(field, value, rule));
         }
     }
 
-    /// All that a part of the object breaks, seen from the object.
+    /// Adds the errors of a nested field.
     pub(crate) fn part(&mut self, field: &str, broken: Vec<Invalid>) {
         self.0.extend(broken.into_iter().map(|invalid| invalid.within(field)));
     }
 
-    /// A short text that names something: an attribute key or value, a tag, a stage.
+    /// An attribute name or value, a tag or a stage name.
     pub(crate) fn name(&mut self, field: &str, text: &str) {
         let fits = (1..=limits::ATTRIBUTE_BYTES_MAX).contains(&text.len()) && !text.chars().any(char::is_control);
         self.rule(fits, field, text, format!("must be 1 to {} bytes without control characters", limits::ATTRIBUTE_BYTES_MAX));
     }
 
-    /// A free text for humans.
     pub(crate) fn text(&mut self, field: &str, text: &str) {
         let fits = text.len() <= limits::TEXT_BYTES_MAX;
         self.rule(fits, field, text, format!("must be at most {} bytes, has {}", limits::TEXT_BYTES_MAX, text.len()));
     }
 
-    /// A SHA-256 in hexadecimal digits, if one is given.
     pub(crate) fn sha256(&mut self, field: &str, digest: Option<&str>) {
         if let Some(digest) = digest {
             self.rule(is_hex(digest, 64), field, digest, "must be 64 lower-case hexadecimal digits");
         }
     }
 
-    /// The number of items of a list.
     pub(crate) fn count(&mut self, field: &str, count: usize, min: usize, max: usize) {
         let rule = || format!("must have {min} to {max} items");
         if !(min..=max).contains(&count) {
@@ -62,7 +56,6 @@ impl Broken {
         }
     }
 
-    /// Names of attributes, each with the values that a device may have.
     pub(crate) fn attribute_values(&mut self, attributes: &BTreeMap<String, BTreeSet<String>>) {
         self.count("attributes", attributes.len(), 0, limits::ATTRIBUTES_MAX);
         for (key, values) in attributes {
@@ -73,19 +66,16 @@ impl Broken {
         }
     }
 
-    /// A length of time that may be zero.
     pub(crate) fn span(&mut self, field: &str, span: Span) {
         let longest = Span::from_millis(limits::SPAN_MS_MAX);
         self.rule(span <= longest, field, span.to_string(), format!("must be at most {longest}"));
     }
 
-    /// A length of time that must not be zero.
     pub(crate) fn some_span(&mut self, field: &str, span: Span) {
         self.rule(span > Span::ZERO, field, span.to_string(), "must be more than 0s");
         self.span(field, span);
     }
 
-    /// A point in time, if one is given.
     pub(crate) fn instant(&mut self, field: &str, instant: Option<Timestamp>) {
         if let Some(instant) = instant {
             let fits = (limits::INSTANT_MS_MIN..=limits::INSTANT_MS_MAX).contains(&instant.as_millis());
@@ -93,7 +83,6 @@ impl Broken {
         }
     }
 
-    /// Items that must differ from each other.
     pub(crate) fn distinct<'a>(&mut self, field: &str, items: impl Iterator<Item = &'a str>) {
         let mut seen = std::collections::BTreeSet::new();
         for item in items {
@@ -102,14 +91,12 @@ impl Broken {
         }
     }
 
-    /// A version that must be readable.
     pub(crate) fn version(&mut self, scheme: VersionScheme, field: &str, version: Option<&VersionText>) {
         if let Some(Err(invalid)) = version.map(|text| Version::parse(scheme, text.as_str())) {
             self.0.push(invalid.at(field));
         }
     }
 
-    /// A version requirement that must be readable.
     pub(crate) fn version_requirement(&mut self, scheme: VersionScheme, field: &str, requirement: Option<&str>) {
         if let Some(Err(invalid)) = requirement.map(|text| VersionRequirement::parse(scheme, text)) {
             self.0.push(invalid.at(field));
@@ -117,7 +104,7 @@ impl Broken {
     }
 }
 
-/// Whether a text has so many lower-case hexadecimal digits, and nothing else.
+/// Whether `text` is exactly `length` lower-case hex digits.
 pub(crate) fn is_hex(text: &str, length: usize) -> bool {
     text.len() == length && text.bytes().all(|b| b.is_ascii_digit() || (b'a'..=b'f').contains(&b))
 }

@@ -32,7 +32,7 @@ pub enum VersionScheme {
 pub struct VersionText(Arc<str>);
 
 impl VersionText {
-    /// Checks length and characters; whether it fits a scheme is asked with [`Version::parse`].
+    /// Checks length and characters. [`Version::parse`] checks the scheme.
     ///
     /// # Errors
     /// [`Invalid`] naming the rule.
@@ -81,8 +81,7 @@ impl DottedVersion {
         Self::read(text).ok_or_else(|| Invalid::new("version", text, "must be 1 to 16 numbers joined by dots"))
     }
 
-    /// As [`DottedVersion::parse`], for those who only want to know whether it is one: one pass over the text, and nothing
-    /// is allocated, since no error quotes it.
+    /// As [`DottedVersion::parse`], but without allocating an error.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         let mut parts = [0_u64; limits::DOTTED_PARTS_MAX];

@@ -1,8 +1,7 @@
-//! Conversions between the model and `tidegate.types.v1`, one module per `.proto` file and, for objects, one per kind, and those of update checks.
+//! Conversions between the model and protobuf messages.
 //!
-//! To the wire is `From`, and writes every field. From the wire is `TryFrom`, and refuses what the model's types cannot
-//! hold, naming the part. Sets may come in any order and with repetitions. Defaults are those that the `.proto` files
-//! state, which are those of manifests.
+//! `From` encodes and writes every field. `TryFrom` decodes, and names the field that the model cannot represent. Sets may be
+//! unordered and contain duplicates. Defaults are those of manifests, as the `.proto` files state.
 
 mod check;
 mod command;

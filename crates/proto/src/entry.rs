@@ -26,13 +26,13 @@ pub enum LogEntry {
     Operation(Operation),
 }
 
-/// Bytes that are no entry which this build can apply.
+/// Why an entry cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum EntryError {
     /// More bytes than an entry may have.
     #[error("entry of {bytes} bytes must be <= {max} bytes")]
     TooLong {
-        /// Bytes that came.
+        /// Its length.
         bytes: usize,
         /// The bound.
         max: usize,
@@ -63,7 +63,7 @@ pub enum EntryError {
     Malformed(#[from] Malformed),
 }
 
-/// Writes an entry of consensus group `group`. Whether it is short enough to propose is for consensus to say.
+/// Encodes an entry of consensus group `group`. Consensus enforces the size limit.
 #[must_use]
 pub fn encode_entry(group: u32, entry: &Entry) -> Vec<u8> {
     let Entry { proposed_at, principal, auth_epoch, request_id, seed, command } = entry;

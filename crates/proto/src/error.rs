@@ -1,4 +1,4 @@
-//! The one shape of "this message cannot be a value of the model": which part of it, and what is wrong with it.
+//! The error of converting a message to the model.
 
 use thiserror::Error;
 use tidegate_model::Invalid;
@@ -28,7 +28,7 @@ pub enum Problem {
     /// A hash, salt or seed of the wrong length.
     #[error("has {actual} bytes, must have {expected}")]
     Length {
-        /// Bytes that came.
+        /// The received length.
         actual: usize,
         /// Bytes that it must have.
         expected: usize,
@@ -51,14 +51,14 @@ impl Malformed {
         Self { field: field.into(), problem }
     }
 
-    /// The same error seen from the message that contains the part.
+    /// Prefixes the field path with that of the enclosing message.
     #[must_use]
     pub(crate) fn within(mut self, outer: &str) -> Self {
         self.field = format!("{outer}.{}", self.field);
         self
     }
 
-    /// The same error in the model's words, so that a refusal can name field, value and rule.
+    /// Converts it to a field error of the model.
     #[must_use]
     pub fn into_invalid(self) -> Invalid {
         match self.problem {

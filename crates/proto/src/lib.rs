@@ -1,10 +1,9 @@
-//! Generated twins of the `.proto` files and the conversions between them and the model.
+//! Generated protobuf types, and their conversions to and from the model.
 //!
-//! The code under `gen/` is made by `cargo xtask codegen` and committed. This crate knows shapes, not rules: a
-//! conversion refuses what the model's types cannot hold (a malformed id, an unknown enum value, a missing part) and
-//! nothing else; whether a command is legal is for the state machine to say. No I/O, no clock, no panic on any bytes.
+//! `cargo xtask codegen` writes `gen/`, which is committed. Conversions only reject what the model cannot represent, such as a
+//! malformed id, an unknown enum value or a missing field. They do no I/O and never panic.
 //!
-//! Start with `convert` for objects and commands and with [`decode_entry`] for log entries. The wire forms are documented where they are defined, in `proto/`; each file begins with the promise it makes.
+//! Start with [`convert`] and [`decode_entry`]. The messages and their compatibility guarantees are documented in `proto/`.
 
 pub mod convert;
 mod entry;
@@ -30,23 +29,23 @@ macro_rules! generated {
 }
 
 generated!(
-    /// What operators and tools ask (`proto/tidegate/admin/v1`).
+    /// The admin API (`proto/tidegate/admin/v1`).
     admin, "tidegate.admin.v1.rs"
 );
 generated!(
-    /// What devices ask (`proto/tidegate/device/v1`).
+    /// The device API (`proto/tidegate/device/v1`).
     device, "tidegate.device.v1.rs"
 );
 generated!(
-    /// What leaves the cluster for those who decide by themselves (`proto/tidegate/edge/v1`).
+    /// Catalog distribution to edges and SDKs (`proto/tidegate/edge/v1`).
     edge, "tidegate.edge.v1.rs"
 );
 generated!(
-    /// What the nodes of one cluster say to one another (`proto/tidegate/peer/v1`).
+    /// The protocol between nodes (`proto/tidegate/peer/v1`).
     peer, "tidegate.peer.v1.rs"
 );
 generated!(
-    /// What is written to disk (`proto/tidegate/storage/v1`).
+    /// On-disk formats (`proto/tidegate/storage/v1`).
     storage, "tidegate.storage.v1.rs"
 );
 generated!(

@@ -1,6 +1,4 @@
-//! Records of a snapshot as bytes: `tidegate.storage.v1.StateRecord`, cut into parts where one is too long for the file.
-//!
-//! What the records mean, and in which order they make a state, is for the server to say.
+//! Encodes snapshot records (`tidegate.storage.v1.StateRecord`), splitting those that are too large for one frame of the file.
 
 use prost::Message as _;
 use prost::bytes::Bytes;
@@ -10,7 +8,7 @@ use crate::limits;
 use crate::storage::v1::state_record::Kind;
 use crate::storage::v1::{Part, StateRecord};
 
-/// Bytes that are no record, or records that do not follow one another.
+/// Why a record cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum RecordError {
     /// More bytes than a record may have.
@@ -25,13 +23,13 @@ pub enum RecordError {
     /// A kind of record that this build does not know: the writer may be newer.
     #[error("record of a kind that this build does not know")]
     UnknownKind,
-    /// Another record, or the end, while parts of one were still to come.
+    /// A multi-part record is truncated.
     #[error("a record in parts breaks off after {bytes} bytes")]
     BrokenOff {
-        /// Bytes that had come.
+        /// Bytes received so far.
         bytes: usize,
     },
-    /// A part within a record that came in parts.
+    /// A multi-part record contains another part.
     #[error("a record in parts holds a part")]
     NestedPart,
 }
@@ -70,10 +68,10 @@ impl RecordReader {
         Self::default()
     }
 
-    /// Takes the next piece; answers a record once it is complete. The record's kind is known and is never a part.
+    /// Consumes one frame, and returns the record once it is complete. It is never a `Part`.
     ///
     /// # Errors
-    /// [`RecordError`]; the reader is of no use afterwards.
+    /// [`RecordError`]; discard the reader afterwards.
     pub fn read(&mut self, bytes: &[u8]) -> Result<Option<Kind>, RecordError> {
         match decode(bytes)? {
             Kind::Part(part) => {
@@ -94,7 +92,7 @@ impl RecordReader {
         }
     }
 
-    /// Says that nothing follows.
+    /// Signals the end of the input.
     ///
     /// # Errors
     /// [`RecordError::BrokenOff`] in the middle of a record.

@@ -1,4 +1,4 @@
-//! Which copies a change touches, and whether a copy is stopped by what it is a copy of.
+//! Propagates a pause from a release to its copies.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,8 +8,8 @@ use tidegate_model::{BundleId, Catalog, CohortId, ProductId, Release, ReleaseId,
 use crate::compiled::ProductView;
 use crate::copies::{is_copy, is_paused};
 
-/// The releases that must be looked at because others changed, or the cohorts that they are in: those of a bundle of which one is or was
-/// PAUSED. A change of anything else costs a look at the releases of its bundle, which are few.
+/// The releases to recompile after these releases and cohorts changed: all that share a bundle with one that is or was PAUSED.
+/// Other changes only scan the few releases of their bundle.
 pub(super) fn touched(
     view: &ProductView,
     product: &ProductId,
@@ -44,7 +44,7 @@ fn of_bundle<'v>(view: &'v ProductView, bundle: &BundleId) -> impl Iterator<Item
     view.names.of_bundle.get(bundle).into_iter().flatten()
 }
 
-/// The PAUSED releases of each bundle, looked up once.
+/// A cache of each bundle's PAUSED releases.
 pub(super) struct Paused<'c> {
     catalog: &'c Catalog,
     of_bundle: BTreeMap<BundleId, Vec<Arc<Stored<Release>>>>,
@@ -55,7 +55,7 @@ impl<'c> Paused<'c> {
         Self { catalog, of_bundle: BTreeMap::new() }
     }
 
-    /// True if the release is a copy of a PAUSED one. `view` must know which releases use which bundle.
+    /// True if the release is a copy of a PAUSED one. The bundle index of `view` must be current.
     pub(super) fn stops(&mut self, view: &ProductView, release: &Release) -> bool {
         let catalog = self.catalog;
         let paused = self.of_bundle.entry(release.bundle.clone()).or_insert_with(|| {

@@ -6,7 +6,7 @@ use tidegate_model::{
     BundleId, Catalog, CatalogChange, CohortId, DeviceKey, HoldId, ObjectRef, OverrideId, ProductId, ReleaseId,
 };
 
-/// Objects of one product that must be looked at again.
+/// The objects of one product to recompile.
 #[derive(Debug, Default)]
 pub(super) struct Touched {
     pub(super) product: bool,
@@ -18,7 +18,7 @@ pub(super) struct Touched {
     pub(super) overrides: BTreeSet<OverrideId>,
 }
 
-/// Sorts changes by product: by that of the object before and after, since an id may change hands.
+/// Groups changes by both their old and new product, since an id can be reused in another one.
 pub(super) fn touched(before: &Catalog, after: &Catalog, changes: &[CatalogChange]) -> BTreeMap<ProductId, Touched> {
     let references: BTreeSet<_> = changes.iter().map(CatalogChange::reference).collect();
     let mut touched = BTreeMap::new();
@@ -41,7 +41,7 @@ fn note(touched: &mut Touched, reference: &ObjectRef) {
         ObjectRef::Device(_, key) => drop(touched.devices.insert(key.clone())),
         ObjectRef::Hold(id) => drop(touched.holds.insert(id.clone())),
         ObjectRef::Override(id) => drop(touched.overrides.insert(id.clone())),
-        // Exclusions steer the controller; decisions see the cells that it opened.
+        // Only the controller reads exclusions; decisions see the cells that it opened.
         _ => {}
     }
 }

@@ -1,4 +1,4 @@
-//! Brings one product's compiled form up to date: bundles first, then what uses them, then what is filed by them.
+//! Recompiles one product in dependency order: bundles, releases, graphs, then indexes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub(super) fn update(view: &mut ProductView, product: &ProductId, mut touched: T
     }
 }
 
-/// Only what bundles and releases are judged and read by makes a change of the product one of everything in it.
+/// Invalidates all bundles and releases only if a field that they depend on has changed.
 fn update_product(view: &mut ProductView, id: &ProductId, touched: &mut Touched, catalog: &Catalog) {
     let judged_by =
         |product: &Product| (product.version_scheme, product.trusted_keys.clone(), product.required_attestations.clone());
@@ -78,7 +78,7 @@ fn attested(catalog: &Catalog, bundle: &BundleId) -> BTreeSet<AttestationKind> {
     of_bundle.map(|((_, kind, _), _)| kind.clone()).collect()
 }
 
-/// Compiles the touched releases, and the copies that are stopped or let go with them. Returns what changed in which cohort.
+/// Compiles the touched releases and the copies that pause or resume with them. Returns them by cohort.
 fn update_releases(
     view: &mut ProductView,
     product: &ProductId,
@@ -90,7 +90,7 @@ fn update_releases(
     for release in &releases {
         refile_release(view, product, release, (before, catalog), &mut touched.holds);
     }
-    // Of a product that is new everything is touched.
+    // In a new product, every release is already touched.
     if !is_new {
         releases.extend(copies::touched(view, product, (&releases, &touched.cohorts), (before, catalog)));
     }
@@ -110,7 +110,7 @@ fn release_of<'c>(catalog: &'c Catalog, product: &ProductId, id: &ReleaseId) -> 
     catalog.releases().get(id).filter(|stored| stored.body.product == *product)
 }
 
-/// Files a release by its cohort and bundle; the holds on it are those of another bundle then.
+/// Indexes a release by cohort and bundle. If the bundle changed, its holds need recompiling.
 fn refile_release(
     view: &mut ProductView,
     product: &ProductId,
@@ -157,7 +157,7 @@ fn rules<'a>(cohorts: impl Iterator<Item = &'a Arc<Stored<Cohort>>>) -> Vec<Arc<
     cohorts.flat_map(|cohort| RuleView::of(cohort)).map(Arc::new).collect()
 }
 
-/// A cohort that came, went or changed: its graph is laid out if there was none, and kept if there was.
+/// Handles a created, deleted or changed cohort, reusing its graph if it has one.
 fn update_cohort(view: &mut ProductView, product: &ProductId, id: &CohortId, catalog: &Catalog) {
     let Some(stored) = catalog.cohorts().get(&(product.clone(), id.clone())) else {
         view.names.cohorts.remove(id);
@@ -170,10 +170,10 @@ fn update_cohort(view: &mut ProductView, product: &ProductId, id: &CohortId, cat
     put_cohort(view, stored, graph);
 }
 
-/// A cohort some of whose releases came, went or changed.
+/// Updates a cohort's graph after its releases changed.
 fn update_graph(view: &mut ProductView, product: &ProductId, id: &CohortId, releases: &BTreeSet<ReleaseId>, catalog: &Catalog) {
     let Some(stored) = catalog.cohorts().get(&(product.clone(), id.clone())) else { return };
-    // One that is new finds all its releases when it is looked at itself.
+    // `update_cohort` builds the graph of a new cohort.
     let Some(old) = view.cohorts.get(id.as_str()) else { return };
     let now = |id: &ReleaseId| view.releases.get(id.as_str()).filter(|now| now.release().cohort == stored.body.id).cloned();
     let changed: Vec<_> = releases.iter().map(|id| (id.clone(), now(id))).collect();
@@ -221,7 +221,7 @@ fn update_overrides(view: &mut ProductView, product: &ProductId, ids: &BTreeSet<
     view.overrides.change(&gone, &new);
 }
 
-/// Moves `item` from the set under `from` to that under `to`. Nothing is touched if it stays where it is, as nearly all do.
+/// Moves `item` between two sets, without copying if the key is unchanged.
 fn refile<K: Ord + Clone, V: Ord + Clone>(sets: &mut OrdMap<K, OrdSet<V>>, item: &V, from: Option<&K>, to: Option<&K>) {
     if from != to {
         from.into_iter().for_each(|key| edit_set(sets, key, item, false));
@@ -229,7 +229,7 @@ fn refile<K: Ord + Clone, V: Ord + Clone>(sets: &mut OrdMap<K, OrdSet<V>>, item:
     }
 }
 
-/// Adds `item` to the set under `key`, or takes it out; no set is left empty.
+/// Inserts or removes `item`, dropping the set if it becomes empty.
 fn edit_set<K: Ord + Clone, V: Ord + Clone>(sets: &mut OrdMap<K, OrdSet<V>>, key: &K, item: &V, is_member: bool) {
     let mut set = sets.get(key).cloned().unwrap_or_default();
     match is_member {

@@ -1,4 +1,4 @@
-//! A bundle with its version read and its trust judged.
+//! A bundle with its version parsed and its trust checked.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,13 +7,12 @@ use tidegate_model::{AttestationKind, Bundle, BundleState, Product, Stored, Vers
 
 use crate::reason::Reason;
 
-/// A bundle, ready to be a candidate's.
 #[derive(Debug, PartialEq)]
 pub(crate) struct BundleView {
     pub(crate) stored: Arc<Stored<Bundle>>,
-    /// Its own version, if it has one that its product can read.
+    /// Its version, if it has a valid one.
     pub(crate) version: Option<Version>,
-    /// The first failure of the checks 1 to 3, which no device changes.
+    /// The first failure of the device-independent checks 1 to 3.
     pub(crate) failure: Option<Reason>,
 }
 
@@ -32,7 +31,6 @@ impl BundleView {
         Self { stored: stored.clone(), version: bundle.version.as_ref().and_then(read), failure }
     }
 
-    /// The bundle itself.
     pub(crate) fn bundle(&self) -> &Bundle {
         &self.stored.body
     }

@@ -1,13 +1,10 @@
-//! The linked releases of one cohort as a graph, with shortcuts for positions, for the walk and for the search.
+//! The release graph of one cohort, indexed for locating devices and searching candidates.
 //!
-//! The graph is an in-tree (or some of them): any number of releases lead to one, and each leads to one. It is cut into
-//! chains: from each release, the chain goes back to the one of those before it that has the most releases behind it. So a
-//! path of any length runs through a few chains only (each change of chain at least doubles what lies behind), and within a
-//! chain the search goes from one release that somebody could be offered to the one before it, without touching those between.
+//! The graph is a forest of in-trees, split into chains by heavy-path decomposition, so any path crosses a logarithmic number of
+//! chains. Within a chain, skip links pass over releases that no device could be offered.
 //!
-//! Nothing that a release knows of itself depends on what comes after it, but for the last of its chain and of its tree,
-//! which it finds by number. So a release that changes its state, and one that is published after the latest, change
-//! the graph in a few places, however long it is ([`patch`]); everything else lays it out anew ([`layout`]).
+//! A node stores no data derived from its successors; it finds the ends of its chain and tree by index. A state change or an
+//! append is therefore a local update ([`patch`]). Other changes rebuild the graph ([`layout`]).
 
 mod layout;
 mod patch;
@@ -27,35 +24,33 @@ use crate::version::VersionRef;
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub(crate) view: Arc<ReleaseView>,
-    /// The next release.
     pub(crate) next: Option<usize>,
-    /// Where a walk that begins here stops: the first release that nobody may pass; absent: the last of the tree.
+    /// The first required release from here on; absent: the walk ends at the end of the tree.
     stop: Option<usize>,
-    /// Number of its tree; absent if the graph runs in a circle from here.
+    /// Index of its tree; absent if it leads into a cycle.
     tree: Option<usize>,
-    /// Number of its chain, and its place there from the beginning.
+    /// Index of its chain, and its offset there.
     chain: usize,
     place: usize,
     /// The nearest release before this one in its chain that passes the device-independent checks.
     candidate_before: Option<usize>,
-    /// As `candidate_before`, of those that get past soft holds where others do not.
+    /// As `candidate_before`, for releases that may bypass soft holds.
     bypassing_before: Option<usize>,
     /// How many releases of the chain pass the device-independent checks, from its beginning to this one.
     rank: usize,
 }
 
-/// How a search goes on.
+/// How a search continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Onward {
     /// To the next lower candidate.
     Next,
-    /// To the next lower candidate that may get past soft holds where others do not; those between are counted.
+    /// To the next lower candidate that may bypass soft holds. Skipped ones count towards the limit.
     NextBypassing,
-    /// No further.
     Done,
 }
 
-/// The linked releases of one cohort. Two are equal if they say the same of the same releases, however they number them.
+/// The linked releases of one cohort. Equality ignores node numbering.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Graph {
     nodes: Pages<Node>,
@@ -65,21 +60,19 @@ pub(crate) struct Graph {
     /// Some release names a next one that is not linked.
     has_loose_end: bool,
     by_release: Table<usize>,
-    /// The nodes of each bundle, the one where its devices are first.
+    /// The nodes of each bundle; the first one locates devices that report it.
     by_bundle: Table<Arc<[usize]>>,
     /// Nodes with version and requirement, by (version, creation).
     entries: Pages<usize>,
-    /// Nodes whose software has a version, by it.
+    /// Nodes with a software version, sorted by it.
     versioned: Pages<usize>,
 }
 
 impl Graph {
-    /// True if no release is linked.
     pub(crate) fn is_empty(&self) -> bool {
         self.nodes.is_empty()
     }
 
-    /// A release by its number here, which must be one that this graph gave.
     pub(crate) fn node(&self, node: usize) -> &Node {
         &self.nodes[node]
     }
@@ -95,16 +88,15 @@ impl Graph {
         starts.min_by_key(|(_, node)| creation(node)).map(|(index, _)| index)
     }
 
-    /// Where a walk from `node` stops: the first release that nobody may pass, else the last one; absent if the graph runs in
-    /// a circle from here.
+    /// Where a walk from `node` ends: at the first required release, or the latest. `None` if it leads into a cycle.
     pub(crate) fn stop(&self, node: usize) -> Option<usize> {
         let from = &self.nodes[node];
         from.tree.map(|tree| from.stop.unwrap_or_else(|| self.tree_ends[tree]))
     }
 
-    /// Calls `each` for the releases from `start` to before `end` that pass the device-independent checks, the highest
-    /// first, going on as it answers, from `onward` at the beginning. Ends after `limit` candidates, passed over or not. `end` must
-    /// lie on the way from `start`.
+    /// Calls `each`, newest first, for the releases in `start..end` that pass the device-independent checks. `onward`, and then
+    /// each result, selects the next one. Stops after `limit` candidates, including skipped ones. `end` must be reachable from
+    /// `start`.
     pub(crate) fn search_below(
         &self,
         (start, end): (usize, usize),
@@ -116,9 +108,9 @@ impl Graph {
             return;
         }
         let mut met = 0;
-        // One stretch; false if the search ends there.
+        // Searches one segment; false if the search ends.
         let mut along = |(enters, leaves): (usize, usize)| {
-            // The candidates of this stretch are those above the rank of what lies before it, up to the highest one.
+            // Its candidates have ranks in `below + 1..=highest`.
             let (first, mut node) = (&self.nodes[enters], &self.nodes[leaves]);
             let below = first.rank - usize::from(first.passes());
             let highest = node.rank - usize::from(leaves == end && node.passes());
@@ -154,8 +146,7 @@ impl Graph {
         }
     }
 
-    /// The stretches of the path from `start` to `end`, chain by chain: where it enters the chain, and where it leaves it.
-    /// Returns how many there are.
+    /// Splits the path into one (first, last) segment per chain. Returns their number.
     fn stretches(&self, start: usize, end: usize, stretches: &mut [(usize, usize); limits::CHAINS_MAX]) -> usize {
         let mut count = 0;
         let mut enters = start;
@@ -176,7 +167,7 @@ impl Graph {
         self.by_release.get_hashed(hash, id).copied()
     }
 
-    /// Where a device is that runs this bundle.
+    /// The position of a device that runs this bundle.
     pub(crate) fn by_bundle(&self, hash: KeyHash, id: &str) -> Option<usize> {
         self.by_bundle.get_hashed(hash, id).and_then(|nodes| nodes.first().copied())
     }
@@ -204,7 +195,7 @@ impl Graph {
     }
 }
 
-/// Place of the first node of a sorted list that is far enough; all after it are.
+/// Binary search for the first node that satisfies a monotonic predicate.
 fn first(sorted: &Pages<usize>, is_far_enough: impl Fn(usize) -> bool) -> usize {
     let (mut low, mut high) = (0, sorted.len());
     while low < high {
@@ -215,7 +206,7 @@ fn first(sorted: &Pages<usize>, is_far_enough: impl Fn(usize) -> bool) -> usize 
 }
 
 impl Node {
-    /// True if a walk from here comes to an end; false in a circle.
+    /// False if it leads into a cycle.
     pub(crate) fn leads_somewhere(&self) -> bool {
         self.tree.is_some()
     }
@@ -225,7 +216,7 @@ impl Node {
         self.view.failure.is_none()
     }
 
-    /// True if soft holds may let it through besides, where they hold others.
+    /// True if it passes, and may bypass soft holds.
     fn bypasses(&self) -> bool {
         self.passes() && self.view.may_pierce
     }
@@ -247,7 +238,7 @@ impl PartialEq for Graph {
             nodes.sort_by(|a, b| graph.nodes[*a].view.id().cmp(graph.nodes[*b].view.id()));
             nodes
         };
-        // All that a release is said to be, with names for numbers.
+        // A node's data, with release ids instead of indexes.
         let said = |graph: &Self, node: usize| {
             let Node { next, candidate_before, bypassing_before, place, rank, chain, .. } = graph.nodes[node];
             let others = [next, graph.stop(node), Some(graph.chain_ends[chain]), candidate_before, bypassing_before];
@@ -274,13 +265,13 @@ fn creation(node: &Node) -> (Created, &ReleaseId) {
     (node.view.stored.created, node.view.id())
 }
 
-/// By the version of the software, of equal ones the earliest created.
+/// Orders by software version, then creation.
 fn compare_software(a: &Node, b: &Node) -> Ordering {
     let by_version = a.view.version().zip(b.view.version()).and_then(|(a, b)| a.precedence(&b));
     by_version.unwrap_or(Ordering::Equal).then_with(|| creation(a).cmp(&creation(b)))
 }
 
-/// Of the releases that use a bundle the versioned ones come first, of these the lowest, of equal ones the earliest created.
+/// Orders by release version (unversioned last), then creation.
 fn compare_entries(a: &Node, b: &Node) -> Ordering {
     compare_versions(a, b).then_with(|| creation(a).cmp(&creation(b)))
 }

@@ -1,4 +1,4 @@
-//! Holds, filed by what they are limited to and whom they concern.
+//! Holds, indexed by bundle and scope.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,13 +9,13 @@ use crate::scope::{Scope, ScopeIndex, Scoped};
 use crate::table::Table;
 use crate::window::Openings;
 
-/// A hold with its limits resolved and its window read.
+/// A hold with its bundles resolved and its window parsed.
 #[derive(Debug, PartialEq)]
 pub(crate) struct HoldView {
     pub(crate) stored: Arc<Stored<Hold>>,
     /// The bundles that it is limited to; a release stands for its bundle. Ordered, without repetition.
     pub(crate) bundles: Vec<BundleId>,
-    /// Openings of a Window hold; absent if they cannot be read: then it never lets anything through.
+    /// The schedule of a window hold. Absent if it is invalid; the hold then always applies.
     pub(crate) openings: Option<Openings>,
 }
 
@@ -30,7 +30,6 @@ impl HoldView {
         Self { stored: stored.clone(), bundles, openings: window.and_then(Openings::compile) }
     }
 
-    /// The hold itself.
     pub(crate) fn hold(&self) -> &Hold {
         &self.stored.body
     }
@@ -68,8 +67,7 @@ pub(crate) struct HoldIndex {
 }
 
 impl HoldIndex {
-    /// Takes `gone` out and files `new`. No index is left empty: one that has lost all is the same as one that never was, also
-    /// if what was filed in it concerns nobody.
+    /// Removes `gone` and adds `new`. Empty indexes are dropped, so that equal content compares equal.
     pub(crate) fn change(&mut self, gone: &[Arc<HoldView>], new: &[Arc<HoldView>]) {
         let unlimited =
             |holds: &[Arc<HoldView>]| holds.iter().filter(|view| !view.hold().is_limited()).cloned().collect::<Vec<_>>();

@@ -1,4 +1,4 @@
-//! Overrides, filed by whom they concern.
+//! Overrides, indexed by scope.
 
 use std::sync::Arc;
 
@@ -6,7 +6,6 @@ use tidegate_model::{Override, OverrideTarget, Selector, Stored};
 
 use crate::scope::{Scope, Scoped};
 
-/// An override.
 #[derive(Debug, PartialEq)]
 pub(crate) struct OverrideView {
     pub(crate) stored: Arc<Stored<Override>>,

@@ -1,5 +1,4 @@
-//! A list that is shared page by page: reading takes three steps, changing one item copies its page and the chapter that the page is
-//! in, and a clone costs one reference for every chapter. What it holds only ever grows at its end.
+//! A copy-on-write vector with three levels. An edit copies one page and its chapter; a clone copies one pointer per chapter.
 
 use std::ops::Index;
 use std::sync::Arc;
@@ -10,7 +9,6 @@ const CHAPTER: usize = 32;
 
 type Page<T> = Arc<Vec<T>>;
 
-/// The list.
 #[derive(Clone, Debug)]
 pub(crate) struct Pages<T> {
     chapters: Vec<Arc<Vec<Page<T>>>>,
@@ -24,23 +22,20 @@ impl<T> Default for Pages<T> {
 }
 
 impl<T: Clone> Pages<T> {
-    /// Number of items.
     pub(crate) fn len(&self) -> usize {
         self.len
     }
 
-    /// True if there is none.
     pub(crate) fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// The item at `at`, to be changed here and in no clone.
+    /// Mutable access, copying shared pages first.
     pub(crate) fn edit(&mut self, at: usize) -> &mut T {
         let chapter = Arc::make_mut(&mut self.chapters[at / PAGE / CHAPTER]);
         &mut Arc::make_mut(&mut chapter[at / PAGE % CHAPTER])[at % PAGE]
     }
 
-    /// One more item.
     pub(crate) fn push(&mut self, item: T) {
         let at = self.len;
         self.len += 1;

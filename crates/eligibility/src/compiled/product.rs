@@ -1,4 +1,4 @@
-//! Everything of one product, as decisions want it.
+//! The compiled form of one product.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub(crate) struct CohortView {
 /// One product. Cloning shares everything.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct ProductView {
-    /// Absent while there are objects of a product that is not there; such a product is unknown to devices.
+    /// Absent if only other objects refer to the product; devices then get `UNKNOWN_PRODUCT`.
     pub(crate) stored: Option<Arc<Stored<Product>>>,
     pub(crate) cohorts: Table<Arc<CohortView>>,
     pub(crate) rules: ScopeIndex<RuleView>,
@@ -33,7 +33,7 @@ pub(crate) struct ProductView {
     pub(crate) names: Names,
 }
 
-/// What refers to what: read by the compiler alone, to find what a change touches.
+/// Reverse references, which only the compiler reads to find what a change affects.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Names {
     pub(crate) cohorts: OrdSet<CohortId>,
@@ -49,7 +49,6 @@ pub(crate) struct Names {
 }
 
 impl ProductView {
-    /// True if nothing is in it, so that it may as well not be there.
     pub(crate) fn is_vacant(&self) -> bool {
         *self == Self::default()
     }

@@ -1,4 +1,4 @@
-//! A release with its policy and bundle, its texts read and its device-independent checks done.
+//! A release with its policy and bundle resolved, its versions parsed and its device-independent checks done.
 
 use std::sync::Arc;
 
@@ -12,7 +12,6 @@ use crate::reason::Reason;
 use crate::table::KeyHash;
 use crate::version::VersionRef;
 
-/// A release, ready to be a candidate.
 #[derive(Debug, PartialEq)]
 pub(crate) struct ReleaseView {
     pub(crate) stored: Arc<Stored<Release>>,
@@ -27,27 +26,26 @@ pub(crate) struct ReleaseView {
     pub(crate) from_version: FromVersion,
     pub(crate) urgency: UrgencyView,
     pub(crate) install: Install,
-    /// The first failure of the checks 1 to 5, which no device changes.
+    /// The first failure of the device-independent checks 1 to 5.
     pub(crate) failure: Option<Reason>,
-    /// Whether it asks anything of the device beyond what its bundle asks for.
+    /// Whether it has requirements beyond its bundle's.
     pub(crate) has_requirement: bool,
-    /// Nobody may pass it.
+    /// No device may skip it.
     pub(crate) counts_as_required: bool,
     /// The reached stages, in order.
     pub(crate) reached: Vec<Reached>,
-    /// Whether soft holds may let some device through to it where they hold back from other releases: being critical for a
-    /// device and being agreed to by its owner are all that makes releases differ to them.
+    /// Whether it may bypass soft holds for some device, by urgency or consent.
     pub(crate) may_pierce: bool,
     /// Whether the trigger may still lie ahead: an embargo, and the first stage has not been left.
     pub(crate) has_embargo: bool,
 }
 
-/// What a release is a copy of, if it is one.
+/// Whether a release is stopped by the release that it copies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
-    /// Nothing that would stop it.
+    /// It is no copy, or its origin is not paused.
     Free,
-    /// A release whose rollout is PAUSED: until that goes on, the copies wait with it.
+    /// Its origin is PAUSED.
     Paused,
 }
 
@@ -55,24 +53,22 @@ pub(crate) enum Origin {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Reached {
     pub(crate) stage: usize,
-    /// Its selector asks for nothing.
+    /// Its selector is empty.
     pub(crate) is_for_everybody: bool,
     /// The stage that the rollout is in.
     pub(crate) is_current: bool,
-    /// Place in `Rollout.passed` of the exposure that it ended with.
+    /// Index of its final exposure in `Rollout.passed`.
     pub(crate) passed: Option<usize>,
-    /// Left behind, or passed as the last one: its domains are all open.
+    /// It has passed, so all its domains are open.
     pub(crate) is_passed: bool,
 }
 
 /// From which versions a release may be reached.
 #[derive(Debug, PartialEq)]
 pub(crate) enum FromVersion {
-    /// From any.
     Any,
-    /// From those that the requirement accepts.
     Only(VersionRequirement),
-    /// The requirement cannot be read: from none.
+    /// The requirement is invalid and matches nothing.
     Unreadable,
 }
 
@@ -149,12 +145,10 @@ impl ReleaseView {
         }
     }
 
-    /// The release itself.
     pub(crate) fn release(&self) -> &Release {
         &self.stored.body
     }
 
-    /// Its id.
     pub(crate) fn id(&self) -> &ReleaseId {
         &self.release().id
     }
@@ -171,7 +165,7 @@ impl ReleaseView {
     }
 }
 
-/// Checks 4 and 5. What a copy is by itself comes before what its origin makes of it.
+/// Checks 4 and 5. A copy's own state takes precedence over its origin's.
 fn state_failure(release: &Release, origin: Origin) -> Option<Reason> {
     if release.disabled {
         return Some(Reason::Disabled);
@@ -187,7 +181,7 @@ fn state_failure(release: &Release, origin: Origin) -> Option<Reason> {
     }
 }
 
-/// A withdrawn release stays a stop-over only if it had been completed, and nobody opened the barrier.
+/// A withdrawn release stays required only if it had completed and its barrier was not opened.
 fn counts_as_required(release: &Release) -> bool {
     let rollout = &release.rollout;
     let stands = rollout.state != RolloutState::RolledBack || (rollout.was_completed && !rollout.open_barrier);

@@ -1,4 +1,4 @@
-//! Rules that put devices into cohorts, filed by whom they concern.
+//! Cohort membership rules, indexed by scope.
 
 use tidegate_model::{Cohort, CohortId, Created, Selector, Stored};
 

@@ -1,8 +1,8 @@
-//! What may be set aside for one candidate: the conditions of the bypass table, looked up.
+//! Evaluates the bypass table for one candidate.
 
 use crate::bypass::{Bypass, BypassRule, Caution};
 
-/// What is set aside for one candidate and one request.
+/// The bypass conditions of one candidate and request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Bypasses {
     pub(super) is_critical: bool,
@@ -14,17 +14,16 @@ pub(super) struct Bypasses {
 }
 
 impl Bypasses {
-    /// The same, were the candidate not critical.
     pub(super) fn without_urgency(self) -> Self {
         Self { is_critical: false, ..self }
     }
 
-    /// True if a check of this row is set aside.
+    /// True if the check is bypassed.
     pub(super) fn allow(self, row: Caution) -> bool {
         self.allow_hold(row, false)
     }
 
-    /// True if a hold (or check) of this row is set aside; `is_mild`: the hold lets critical releases pass.
+    /// True if the hold is bypassed. `is_mild`: it has `critical_pierces`.
     pub(super) fn allow_hold(self, row: Caution, is_mild: bool) -> bool {
         let by = |is_at_work: bool, bypass: Bypass| {
             is_at_work

@@ -9,17 +9,17 @@ use crate::limits;
 use crate::reason::Reason;
 use crate::trace::{Entry, Trail};
 
-/// What a search came to.
+/// The result of a search.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Search {
     /// The target, and whether only being critical made it one.
     pub(super) target: Option<(usize, bool)>,
-    /// The highest candidate that the user, who is there, must still agree to: the target if no other one is. Only where
-    /// devices draw their own groups, as Sparkle's do: those take first what needs no question, whoever asks.
+    /// The highest candidate that needs a prompt in an interactive check, as a fallback target. Only for client-phased products:
+    /// Sparkle prefers an update that needs no prompt.
     asking: Option<(usize, bool)>,
     /// The soft hold on the highest candidate that passed all checks.
     pub(super) held: Option<Failure>,
-    /// The highest candidate that only lacks the user.
+    /// The highest candidate that only lacks the user's agreement.
     pub(super) needs_user: Option<usize>,
     /// The first failure of the highest candidate.
     pub(super) highest: Option<Failure>,
@@ -42,8 +42,8 @@ pub(super) fn search<'s>(context: &Context<'s, '_>, active: &Active, start: usiz
 }
 
 impl Search {
-    /// Takes the next lower candidate into account. Once a soft hold was met, it holds every lower candidate too that is
-    /// neither critical nor agreed to, and what else might be said of those counts for nothing beside it.
+    /// Tests the next lower candidate. A soft hold also blocks all lower candidates that lack urgency or consent, and outranks
+    /// their other failures, so these are skipped.
     fn test(&mut self, context: &Context<'_, '_>, active: &Active, node: usize) -> Onward {
         let is_highest = self.highest.is_none() && self.held.is_none();
         let candidate = context.node(node);
@@ -77,7 +77,7 @@ impl Search {
     }
 }
 
-/// Names every candidate, from the end of the path to its start, with the holds that are limited to its bundle.
+/// Traces every candidate, newest first, with the holds on its bundle.
 fn tell<'s>(context: &Context<'s, '_>, start: usize, trail: &mut Trail<'_, 's>) {
     let end = context.graph().stop(start).unwrap_or(start);
     let mut path = vec![start];

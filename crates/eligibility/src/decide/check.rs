@@ -24,7 +24,7 @@ pub(super) fn check(context: &Context<'_, '_>, node: &Node) -> Verdict {
     } else {
         false
     };
-    // Check 17: last of those that keep it away altogether, so that whatever else speaks against it is told.
+    // Check 17 runs late, so that a more specific failure is reported first.
     if context.may_be_ahead() {
         return Err(Reason::PositionUnknown.into());
     }
@@ -65,7 +65,7 @@ pub(super) fn epoch_is_kept(context: &Context<'_, '_>, view: &ReleaseView) -> bo
     view.bundle.as_ref().is_some_and(|bundle| bundle.bundle().security_epoch >= context.epoch)
 }
 
-/// Checks 8 to 10: what the bundle asks for, and what the release asks for on top.
+/// Checks 8 to 10: the requirements of the bundle and the release.
 pub(super) fn compatible(context: &Context<'_, '_>, view: &ReleaseView) -> Result<(), Failure> {
     let of_bundle = view.bundle.as_ref().map(|bundle| &bundle.bundle().requires);
     let requirements = [of_bundle, Some(&view.release().requirement).filter(|_| view.has_requirement)];
@@ -111,7 +111,7 @@ fn fits_frameworks(requirement: &Requirement, facts: &Facts<'_>) -> bool {
     requirement.frameworks.iter().all(|asked| facts.framework(&asked.name).is_some_and(|has| has >= asked.min))
 }
 
-/// Check 11: only if both are there.
+/// Check 11, if the device reports a version and the release restricts it.
 fn from_version(context: &Context<'_, '_>, view: &ReleaseView) -> Result<(), Failure> {
     let Some(version) = context.reported_version else { return Ok(()) };
     let is_accepted = match &view.from_version {
@@ -130,7 +130,7 @@ pub(super) fn not_held(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict
     passage(context, &active, view)
 }
 
-/// What `active` holds say of a release.
+/// Tests a release against the `active` holds.
 pub(super) fn passage(context: &Context<'_, '_>, active: &Active, view: &ReleaseView) -> Verdict {
     match active.passage(&context.bypasses(view), context.has_consent(view)) {
         Passage::Free => Ok(false),
@@ -139,7 +139,7 @@ pub(super) fn passage(context: &Context<'_, '_>, active: &Active, view: &Release
     }
 }
 
-/// The code of a hold that stands in the way of a bundle. For a window: when all that concern the bundle are open.
+/// The failure for a blocking hold. For a window, it ends when all windows on the bundle are open.
 pub(super) fn held(context: &Context<'_, '_>, blocked: Blocked, bundle: &tidegate_model::BundleId) -> Failure {
     let next_eligible_at = if blocked.reason() == Reason::HoldWindow {
         let holds = &context.view.holds;

@@ -13,7 +13,7 @@ use crate::request::{Mode, Request, present};
 use crate::table::KeyHash;
 use crate::version::{self, VersionRef, greater};
 
-/// Whether the device is answered at all.
+/// Whether the device is served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DeviceKind {
     Served,
@@ -34,13 +34,12 @@ pub(super) struct Context<'s, 'a> {
     pub(super) reported_version: Option<VersionRef<'a>>,
     /// The device version: reported, else known of what it reports, else that of its current release.
     pub(super) version: Option<VersionRef<'a>>,
-    /// The device told a version that cannot be read, and nothing else that tells it: whatever has a version may be older.
+    /// The reported version is invalid and nothing else implies one, so any version could be a downgrade.
     pub(super) has_unclear_version: bool,
     /// The device epoch.
     pub(super) epoch: u64,
     /// Where in its cohort's graph the device is.
     pub(super) place: GraphPosition,
-    /// Whether it is answered at all.
     pub(super) kind: DeviceKind,
 }
 
@@ -70,7 +69,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         let place = cohort
             .map_or(GraphPosition::default(), |cohort| position::locate(product, cohort, release, bundle, reported_version));
 
-        // Most devices are where their report says, so that what they report has been found already.
+        // The reported release is usually the located one, which saves a lookup.
         let here = place.current.and_then(|node| Some(&*cohort?.graph.node(node).view));
         let known_release =
             release.and_then(|(id, hash)| match here.filter(|here| here.hash == hash && here.id().as_str() == id) {
@@ -121,7 +120,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         }
     }
 
-    /// The cohort's graph; only asked for after a position in it was found.
+    /// The cohort's graph. Only called once the device is known to have a cohort.
     #[inline]
     pub(super) fn graph(&self) -> &'s Graph {
         &self.cohort.expect("positions are only found in the graph of a cohort").graph
@@ -133,7 +132,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         self.graph().node(node)
     }
 
-    /// True if a device that may be ahead of it enters the graph.
+    /// True if the device enters the graph with an invalid version, and so may run something newer.
     pub(super) fn may_be_ahead(&self) -> bool {
         self.has_unclear_version && self.place.current.is_none()
     }
@@ -179,7 +178,6 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         }
     }
 
-    /// Who pierces for this candidate.
     pub(super) fn bypasses(&self, view: &ReleaseView) -> Bypasses {
         Bypasses {
             is_critical: self.is_critical(view),

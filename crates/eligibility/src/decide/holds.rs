@@ -1,4 +1,4 @@
-//! Which holds concern the device now, and which of them a target pierces (steps 4 and 11, check 12).
+//! The device's active holds, and which of them a target bypasses (steps 4 and 11, check 12).
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::limits;
 use crate::reason::Reason;
 use crate::scope::ScopeIndex;
 
-/// What makes holds differ in a decision: their kind, and for some kinds what may bypass them.
+/// Hold kinds, subdivided by what can bypass them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Class {
     Quarantine,
@@ -88,7 +88,7 @@ pub(super) struct Active {
 /// The end of a hold that never ends by itself: later than any that can be written down.
 const NEVER: Timestamp = Timestamp::from_millis(i64::MAX);
 
-/// A hold that stands in the way.
+/// A blocking hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Blocked {
     pub(super) kind: HoldKind,
@@ -96,7 +96,7 @@ pub(super) struct Blocked {
     pub(super) until: Option<Timestamp>,
 }
 
-/// Whether something is in the way, and whether being critical was needed to get past.
+/// Whether holds block a release, and whether it needed urgency to pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Passage {
     Free,
@@ -105,14 +105,13 @@ pub(super) enum Passage {
 }
 
 impl Active {
-    /// Sums up.
     pub(super) fn of(index: &ScopeIndex<HoldView>, facts: &Facts<'_>, now: Timestamp) -> Self {
         let mut active = Self::default();
         visit_active(index, facts, now, |view| active.add(Class::of(view) as usize, view.hold().until.unwrap_or(NEVER)));
         active
     }
 
-    /// Both together.
+    /// The union of both sets.
     pub(super) fn with(mut self, other: &Self) -> Self {
         let mut left = other.classes;
         while left != 0 {
@@ -171,7 +170,7 @@ impl Active {
             let ((class, kind, row), ends) = (CLASSES[at], Some(self.until[at]).filter(|until| *until != NEVER));
             let is_of_kind = blocked.is_none_or(|blocked| blocked.kind == kind);
             if is_of_kind && is_asked_for(kind) && stands((class, row)) {
-                // Two classes of one kind stand side by side: the later end counts.
+                // For two classes of one kind, the later end applies.
                 let until = blocked.map_or(ends, |blocked| blocked.until.zip(ends).map(|(a, b)| a.max(b)));
                 blocked = Some(Blocked { kind, until });
             }
@@ -181,7 +180,6 @@ impl Active {
 }
 
 impl Blocked {
-    /// Its code.
     pub(super) fn reason(&self) -> Reason {
         Reason::of_hold(self.kind)
     }

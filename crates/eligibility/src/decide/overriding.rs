@@ -1,4 +1,4 @@
-//! Step 5: an active override is the only answer; releases do not count while there is one.
+//! Step 5: an active override takes precedence over all releases.
 
 use tidegate_model::Override;
 
@@ -14,8 +14,7 @@ use crate::reason::Reason;
 use crate::trace::{Entry, Trail};
 use crate::version::VersionRef;
 
-/// The answer of the override that counts, if one is active for the device. `unlimited`: the holds on the device that are limited
-/// to no bundle.
+/// Decides by the device's active override, if any. `unlimited`: its holds that apply to all bundles.
 pub(super) fn decide<'s>(context: &Context<'s, '_>, unlimited: &Active, trail: &mut Trail<'_, 's>) -> Option<Answer<'s>> {
     let chosen = choose(context)?;
     let id = &chosen.bundle;
@@ -32,10 +31,10 @@ pub(super) fn decide<'s>(context: &Context<'s, '_>, unlimited: &Active, trail: &
     })
 }
 
-/// Why the bundle is not given: what the device hears, and what the trace says.
+/// Why the override's bundle is not offered.
 struct OverrideUnavailable {
     failure: Failure,
-    /// The check that failed, where the answer only tells that one did.
+    /// The specific failure, for the trace.
     because: Reason,
 }
 
@@ -52,7 +51,7 @@ impl From<Failure> for OverrideUnavailable {
     }
 }
 
-/// The greatest by start, creation and id, whatever the order in which they were made.
+/// The active override with the greatest (start, creation, id).
 fn choose<'s>(context: &Context<'s, '_>) -> Option<&'s Override> {
     let mut chosen: Option<&'s OverrideView> = None;
     let rank = |view: &'s OverrideView| {
@@ -67,7 +66,7 @@ fn choose<'s>(context: &Context<'s, '_>) -> Option<&'s Override> {
     chosen.map(|view| &view.stored.body)
 }
 
-/// The bundle, or why it cannot be given.
+/// The bundle, or why it cannot be offered.
 fn verdict<'s>(context: &Context<'s, '_>, unlimited: &Active, chosen: &Override) -> Result<&'s BundleView, OverrideUnavailable> {
     let id = &chosen.bundle;
     if context.bundle.is_some_and(|(reported, _)| reported == id.as_str()) {
@@ -88,8 +87,8 @@ fn verdict<'s>(context: &Context<'s, '_>, unlimited: &Active, chosen: &Override)
     }
 }
 
-/// What no override sets aside, in the order of the checks: trust, the epoch, the version unless it may be lower, hardware
-/// and software. The first that fails. To a device whose version cannot be read every version may be lower.
+/// The first failed check that overrides cannot bypass: trust, epoch, downgrade (unless allowed), hardware, software. If the
+/// device's version is invalid, every version counts as a downgrade.
 fn unavailability(context: &Context<'_, '_>, chosen: &Override, view: &BundleView) -> Option<Reason> {
     let bundle = view.bundle();
     let version = view.version.as_ref().map(VersionRef::of);

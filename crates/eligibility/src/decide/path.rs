@@ -1,4 +1,4 @@
-//! Step 8: which way lies ahead of the device.
+//! Step 8: the device's update path.
 
 use crate::decide::context::Context;
 use crate::decide::position::By;
@@ -7,19 +7,15 @@ use crate::request::present;
 use crate::trace::{Entry, Field, Trail};
 use crate::version;
 
-/// What lies ahead of the device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Path {
-    /// The current release after moving on over releases of the same bundle.
+    /// The current release, after skipping successors with the same bundle.
     pub(super) current: Option<usize>,
     /// The first candidate; absent: there is none.
     pub(super) start: Option<usize>,
 }
 
-/// Step 8, from the place that was found.
-///
-/// # Errors
-/// `POSITION_UNKNOWN`, or `NOT_READY` if the graph runs in a circle, which its rules exclude.
+/// Fails with `POSITION_UNKNOWN`, or with `NOT_READY` if the graph has a cycle, which validation excludes.
 pub(super) fn find<'s>(context: &Context<'s, '_>, trail: &mut Trail<'_, 's>) -> Result<Path, Reason> {
     tell(context, trail);
     if let Some(entry) = context.place.entry {
@@ -33,7 +29,7 @@ pub(super) fn find<'s>(context: &Context<'s, '_>, trail: &mut Trail<'_, 's>) -> 
     if here.view.release().dead_end {
         return Ok(Path { current: Some(current), start: None });
     }
-    // Nothing stops in a circle; every other walk comes to an end.
+    // Without a cycle, the loop below terminates.
     if !here.leads_somewhere() {
         return Err(Reason::NotReady);
     }
@@ -49,7 +45,7 @@ pub(super) fn find<'s>(context: &Context<'s, '_>, trail: &mut Trail<'_, 's>) -> 
     Ok(Path { current: Some(current), start: None })
 }
 
-/// Names what told the position, and what was passed over before it.
+/// Traces which field located the device, and which earlier ones were ignored.
 fn tell<'s>(context: &Context<'s, '_>, trail: &mut Trail<'_, 's>) {
     if !trail.is_on() {
         return;

@@ -1,9 +1,8 @@
 //! Checks 14 to 16 of the latest release while it is rolling out: stage, domain, exposure.
 //!
-//! A device passes if any reached stage that it matches admits it. Otherwise being critical, or a user's own request
-//! where the policy allows it, sets stage and exposure aside, but not the domains of the current stage: those keep
-//! apart what must not move together. (Asking an earlier stage without domains instead would let every critical release
-//! slip past them.)
+//! A device passes if any reached stage selects and admits it. Urgency, or an interactive check if the policy allows, bypasses
+//! stage and exposure, but not the current stage's domains. (Using an earlier stage without domains would let every critical
+//! release bypass them.)
 
 use std::cell::OnceCell;
 
@@ -19,7 +18,7 @@ use crate::reason::Reason;
 /// True if only being critical gets the device past.
 pub(super) fn admitted(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict {
     let mut failure = Failure::from(Reason::NotInStage);
-    // Taken once, by the first stage that asks for it.
+    // Hashed at most once.
     let known = OnceCell::new();
     let salt = view.release().rollout.salt;
     let position = || *known.get_or_init(|| context.facts.key.zip(salt).map(|((key, _), salt)| salt.position(key)));
@@ -76,7 +75,7 @@ fn all_passed(domains: &Domains, state_of: impl Fn(&str) -> Option<CellState>) -
     domains.values.iter().all(|value| state_of(value) == Some(CellState::Passed))
 }
 
-/// Check 16. A stage that was left admits by what it ended with: it does not widen by being left.
+/// Check 16. A passed stage keeps its final exposure.
 fn exposed(
     context: &Context<'_, '_>,
     view: &ReleaseView,
@@ -89,7 +88,7 @@ fn exposed(
     let exposure = match final_exposure {
         Some(exposure) => exposure,
         None if reached.is_current => &stage.exposure,
-        // Left without a record of how: nobody can say who was admitted.
+        // The final exposure was not recorded, so admit no device.
         None => return Err(not_yet(facts, None)),
     };
     let on_roster = || facts.key.is_some_and(|(key, _)| rollout.admitted.contains(key));
@@ -100,7 +99,7 @@ fn exposed(
         Exposure::Percent { share, basis: Basis::Hash } => position().is_some_and(|position| share.admits(position)),
         Exposure::Percent { basis: Basis::Roster, .. } | Exposure::Count(_) | Exposure::Proven(_) => on_roster(),
         Exposure::Tags(any_of) => {
-            // A question of tags, not of a key: a device without one hears the same.
+            // Tags need no device key, so this is never `NO_DEVICE_KEY`.
             let bears_one = any_of.iter().any(|tag| facts.has_tag(tag));
             return if bears_one { Ok(()) } else { Err(Reason::NotInPhase.into()) };
         }
@@ -113,8 +112,7 @@ fn exposed(
     if is_admitted { Ok(()) } else { Err(not_yet(facts, None)) }
 }
 
-/// A running ramp. A product of the Sparkle kind hears the group that the device names. A ramp that a freeze holds still
-/// announces nothing: nobody knows when it goes on.
+/// Tests a running ramp. Client-phased products use the reported group. A frozen ramp has no known next step.
 fn on_ramp(
     context: &Context<'_, '_>,
     view: &ReleaseView,
@@ -139,7 +137,7 @@ fn on_ramp(
     Err(not_yet(facts, announced(ramp.admitted_from(origin, position))))
 }
 
-/// Not admitted: because there is no key to stand on, or because its turn has not come.
+/// The failure of a device that the exposure does not admit.
 fn not_yet(facts: &Facts<'_>, next_eligible_at: Option<Timestamp>) -> Failure {
     let reason = if facts.key.is_none() { Reason::NoDeviceKey } else { Reason::NotInPhase };
     Failure { reason, next_eligible_at }

@@ -1,4 +1,4 @@
-//! Step 7: where the device is.
+//! Step 7: locates the device in the graph.
 
 use tidegate_model::Product;
 
@@ -7,7 +7,7 @@ use crate::table::KeyHash;
 use crate::trace::PositionedBy;
 use crate::version::VersionRef;
 
-/// What tells a position, in the order in which it is asked.
+/// The sources of a position, in order of precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum By {
     Release,
@@ -30,18 +30,17 @@ impl From<By> for PositionedBy {
     }
 }
 
-/// Where the device is, by the first thing that tells.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct GraphPosition {
     /// The current release, if the device is at one.
     pub(super) current: Option<usize>,
     /// The first candidate of a device that enters the graph.
     pub(super) entry: Option<usize>,
-    /// What told; absent if nothing did.
+    /// The source; absent if the position is unknown.
     pub(super) by: Option<By>,
 }
 
-/// Step 7. What is malformed or unknown at one level is passed over.
+/// Malformed or unknown values fall through to the next source.
 pub(super) fn locate(
     product: &Product,
     cohort: &CohortView,

@@ -1,8 +1,7 @@
-//! Step 10a: the way back from a withdrawn release, when nothing that lies ahead is for the device.
+//! Step 10a: reverts from a withdrawn release when no newer one is available.
 //!
-//! It starts from where the device was placed, not from where it moved on to over releases of one bundle. Otherwise a
-//! release that was withdrawn could send a device back which came to the same bundle by an earlier release, and would
-//! come there again, for ever.
+//! It starts at the located release, before skipping successors with the same bundle. Otherwise a withdrawn successor could
+//! revert a device that got the bundle from an earlier release, in an endless loop.
 
 use tidegate_model::{Ppm, ReleaseId, RolloutState};
 
@@ -17,7 +16,7 @@ use crate::reason::Reason;
 use crate::table::KeyHash;
 use crate::trace::{Entry, Trail};
 
-/// The offer of the release to go back to, or the soft hold on it; absent if there is none to go back to.
+/// The revert offer, or the soft hold on it. `None` if there is no valid revert target.
 pub(super) fn decide<'s>(context: &Context<'s, '_>, active: &Active, trail: &mut Trail<'_, 's>) -> Option<Answer<'s>> {
     from(context, active, context.node(context.place.current?), trail)
 }
@@ -42,7 +41,7 @@ pub(super) fn from<'s>(
     })
 }
 
-/// Where the withdrawal sends this device, if it does.
+/// The revert target, if it applies to this device.
 fn way_back<'s>(context: &Context<'s, '_>, current: &'s Node) -> Option<&'s ReleaseId> {
     let rollout = &current.view.release().rollout;
     let is_meant = || match (rollout.revert_share, context.facts.key, rollout.salt) {
@@ -53,8 +52,7 @@ fn way_back<'s>(context: &Context<'s, '_>, current: &'s Node) -> Option<&'s Rele
     rollout.revert_to.as_ref().filter(|_| rollout.state == RolloutState::RolledBack && is_meant())
 }
 
-/// Going back keeps all checks but those of the version and of the rollout. Nobody goes back to the bundle it has:
-/// otherwise two releases of one bundle would send a device to and fro.
+/// A revert skips only the version and rollout checks. It never targets the installed bundle, which would loop.
 fn check(context: &Context<'_, '_>, current: &Node, node: &Node) -> Result<(), Failure> {
     let view = &node.view;
     check::before_compatibility(context, node)?;

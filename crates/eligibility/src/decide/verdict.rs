@@ -1,10 +1,10 @@
-//! What a check says of one candidate.
+//! The result of checking one candidate.
 
 use tidegate_model::Timestamp;
 
 use crate::reason::Reason;
 
-/// Why something is not for this device now.
+/// Why a candidate is not offered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Failure {
     pub(super) reason: Reason,
@@ -18,5 +18,5 @@ impl From<Reason> for Failure {
     }
 }
 
-/// What the checks say of one candidate: whether it passes only because it is critical, or why it does not pass.
+/// `Ok(true)` if the candidate passes only because it is critical.
 pub(super) type Verdict = Result<bool, Failure>;

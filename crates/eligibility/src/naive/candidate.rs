@@ -36,7 +36,7 @@ impl Device<'_> {
         if self.next(candidate).is_none() && release.rollout.state == RolloutState::Active {
             as_critical |= self.checks_14_to_16(release)?;
         }
-        // 17: whoever enters with a version that nobody can read may be ahead.
+        // 17: a device that enters with an invalid version may run something newer.
         let enters = self.position().is_some_and(|(current, _)| current.is_none());
         if enters && self.tells_a_version() && self.known_version().is_none() {
             return Err(Reason::PositionUnknown.into());
@@ -48,7 +48,7 @@ impl Device<'_> {
         Ok(as_critical)
     }
 
-    /// What a way back must pass: 1 to 6, the epoch, 8 to 10, 12.
+    /// The checks of a revert target: 1 to 6, the epoch, 8 to 10, 12.
     pub(crate) fn check_for_revert(&self, candidate: &Stored<Release>) -> Result<(), No> {
         let bundle = self.checks_1_to_6(candidate)?;
         if bundle.security_epoch < self.epoch() {

@@ -1,4 +1,4 @@
-//! What a PAUSED release has been handed on as, name by name.
+//! Finds the copies of PAUSED releases by name.
 
 use tidegate_model::{CohortId, Release, RolloutState};
 
@@ -15,7 +15,7 @@ impl Device<'_> {
         self.catalog.releases().values().map(|stored| &stored.body)
     }
 
-    /// All copies of a release: first those that bear its name, then those that bear theirs.
+    /// All copies of a release, transitively.
     fn copies(&self, origin: &Release) -> Vec<&Release> {
         let is_same = |other: &&Release| other.product == origin.product && other.bundle == origin.bundle;
         let same: Vec<&Release> = self.releases().filter(is_same).filter(|other| other.id != origin.id).collect();
@@ -33,7 +33,7 @@ impl Device<'_> {
         copies
     }
 
-    /// Both named after a version that somebody else has as the name of a release.
+    /// Whether both were imported with a suffix because the plain version was taken.
     fn came_together(&self, release: &Release, origin: &Release) -> bool {
         let ids = release.id.as_str().match_indices('@').map(|(at, _)| &release.id.as_str()[..at]);
         ids.into_iter().filter(|name| is_named_after(release, name) && is_named_after(origin, name)).any(|name| {

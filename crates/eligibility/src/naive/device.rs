@@ -98,7 +98,7 @@ impl<'c> Device<'c> {
         Version::read(self.product.version_scheme, self.request.version?)
     }
 
-    /// True if the device says something of its version, readable or not.
+    /// True if the device reports a version, valid or not.
     pub(crate) fn tells_a_version(&self) -> bool {
         self.request.version.is_some_and(|text| !tidegate_model::version::bare(text).is_empty())
     }

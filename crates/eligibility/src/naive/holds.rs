@@ -8,10 +8,10 @@ use crate::reason::Reason;
 use crate::request::Mode;
 use crate::window::Openings;
 
-/// How far ahead of the present, and of the end of each window hold, the naive twin looks for an opening, minute by minute.
+/// How far to search for an opening, from now and from the end of each window hold.
 const HORIZON_MINUTES: i64 = 3 * 24 * 60;
 
-/// Who is asking to get past a hold.
+/// The candidate's grounds for bypassing a hold.
 #[derive(Clone, Copy)]
 struct Asks {
     as_critical: bool,
@@ -45,7 +45,7 @@ impl Device<'_> {
         self.catalog.holds().values().map(|stored| &stored.body).filter(|hold| self.concerned(hold)).collect()
     }
 
-    /// The first kind, in order, of which a hold stands in the way; with the end of all that stand.
+    /// The first kind of hold that blocks, and when its last hold ends.
     fn standing(&self, is_asked_for: impl Fn(&Hold) -> bool) -> Option<(HoldKind, Option<Timestamp>)> {
         let active = self
             .holds()
@@ -104,7 +104,7 @@ impl Device<'_> {
         standing.map_or(Ok(()), |(kind, until)| Err(self.stands(kind, until, Some(bundle))))
     }
 
-    /// The table of what pierces what, for holds.
+    /// The bypass table for holds.
     fn bypasses(&self, hold: &Hold, asks: Asks) -> bool {
         let is_interactive = self.request.mode == Mode::Interactive;
         match hold.kind {

@@ -1,10 +1,10 @@
-//! Why a device gets nothing.
+//! A negative decision.
 
 use tidegate_model::Timestamp;
 
 use crate::reason::Reason;
 
-/// No, because of `reason`, until `next`.
+/// The reason, and when it may end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct No {
     pub(super) reason: Reason,

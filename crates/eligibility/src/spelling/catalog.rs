@@ -1,5 +1,4 @@
-//! The same for what stands in the catalog: objects from before manifests were read like this, and those that a program writes field
-//! by field. They are compiled as if they had been written cleanly; what is stored stays as it is.
+//! Normalizes catalog objects at compile time, since old manifests and API clients may not have. Stored objects are unchanged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,17 +10,17 @@ use tidegate_model::{
 
 use crate::spelling::{attribute_name, composed, is_known_name, is_one_tag, is_plain, plain, tags_in};
 
-/// What names attributes, their values or tags.
+/// A value that contains attribute names, attribute values or tags.
 pub trait Tidy: Clone {
-    /// True if all of them stand as they are compared.
+    /// True if all of them are normalized.
     fn is_tidy(&self) -> bool;
 
-    /// The same with all of them so.
+    /// A normalized copy.
     #[must_use]
     fn tidied(&self) -> Self;
 }
 
-/// The object with all texts as they are compared; the very same one if they are so already, as in nearly all.
+/// Normalizes an object, without copying if it already is.
 #[must_use]
 pub fn tidy<T: Tidy>(stored: &Arc<Stored<T>>) -> Arc<Stored<T>> {
     if stored.body.is_tidy() {
@@ -49,7 +48,7 @@ fn is_accepted_tidy(accepted: &Accepted) -> bool {
     accepted.iter().all(|(name, values)| is_known_name(name) && are_plain(values))
 }
 
-/// What is asked of one attribute under two names must hold under both.
+/// Conditions on two spellings of one attribute are intersected.
 fn accepted_tidied(accepted: &Accepted) -> Accepted {
     let mut tidied = Accepted::new();
     for (name, values) in accepted {

@@ -1,5 +1,4 @@
-//! Catalogs as a machine could have made them, of every kind of object in every state, from a seed; and requests in the
-//! same vocabulary. Small, so that things meet.
+//! Generates realistic catalogs and requests from a seed. The value sets are small, so that objects interact.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,7 +40,7 @@ pub(crate) fn plausible_world(seed: u64) -> World {
     for cohort in dice.some(75, &COHORTS) {
         let rules = (0..dice.below(2)).map(|_| selector(dice)).collect();
         let entry = dice.maybe(50, &["r0", "r1", "r10", "r20"]).map(release_id);
-        // Nobody follows in a ring.
+        // Avoid cycles of followers.
         let above = COHORTS.iter().position(|other| *other == cohort).map_or(&[][..], |at| &COHORTS[..at]);
         let follows = if above.is_empty() { None } else { dice.maybe(50, above) };
         world.cohort(cohort, |cohort| {

@@ -1,12 +1,11 @@
-//! Which part of a window keeps it from ever opening, for whoever wrote it.
+//! Error messages for invalid maintenance windows.
 
 use jiff::tz::TimeZoneDatabase;
 use tidegate_model::{Invalid, Span, Window};
 
 use crate::window::{Openings, read_cron};
 
-/// What is wrong with a window that nothing could ever pass: the field, its value and what it takes. `None` for one that
-/// [`crate::window_is_readable`].
+/// The invalid field of a window; `None` if [`crate::window_is_readable`].
 #[must_use]
 pub fn window_fault(window: &Window) -> Option<Invalid> {
     if Openings::compile(window).is_some() {
@@ -25,7 +24,7 @@ pub fn window_fault(window: &Window) -> Option<Invalid> {
     }
 }
 
-/// People write distances from UTC, which the database has under names with the sign turned round.
+/// Suggests the zone name for a UTC offset. `Etc/GMT` names have the opposite sign.
 fn timezone_rule(name: &str) -> String {
     const RULE: &str = "must be a name of the time zone database, such as Europe/Berlin or UTC";
     match hours_from_utc(name) {
@@ -35,7 +34,7 @@ fn timezone_rule(name: &str) -> String {
     }
 }
 
-/// The whole hours of `UTC+1`, `GMT-05:00`, `+02` and the like.
+/// Parses whole-hour offsets such as `UTC+1`, `GMT-05:00` or `+02`.
 fn hours_from_utc(name: &str) -> Option<i32> {
     let name = name.trim().to_ascii_uppercase();
     let distance = name.strip_prefix("UTC").or_else(|| name.strip_prefix("GMT")).unwrap_or(&name).trim();

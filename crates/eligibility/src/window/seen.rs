@@ -1,20 +1,18 @@
-//! What a window was found to be when it was last asked, and for how long that holds: it spares the next decisions the
-//! calendar.
+//! Caches a window's state and the interval in which it holds, to avoid calendar calculations.
 //!
-//! It is a memo and no state: whoever asks gets the answer that the calendar would give, in whatever order and from
-//! however many threads, and a clone or a comparison does not see it. One word holds all of it, so that it is never half
-//! written; readers share its cache line until the window opens or shuts.
+//! The cache never changes a result, and clones and comparisons ignore it. It is one atomic word, so it cannot tear, and it is
+//! only written when the window opens or closes.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 const MINUTE_MS: i64 = 60_000;
 
-/// First minute since 1970 (32 bits), number of minutes (31 bits), and whether it is open then. No minutes: nothing seen.
+/// First minute since 1970 (32 bits), length in minutes (31 bits; 0: empty), and whether the window is open.
 #[derive(Debug, Default)]
 pub(super) struct Seen(AtomicU64);
 
 impl Seen {
-    /// Whether the window is open at `now_ms`, if that was seen.
+    /// The cached state at `now_ms`.
     pub(super) fn at(&self, now_ms: i64) -> Option<bool> {
         let seen = self.0.load(Ordering::Relaxed);
         let (first, minutes) = (seen >> 32, seen >> 1 & 0x7fff_ffff);
@@ -22,7 +20,7 @@ impl Seen {
         (since.checked_sub(first)? < minutes).then_some(seen & 1 == 1)
     }
 
-    /// Remembers the whole minutes from `from_ms` to before `until_ms`.
+    /// Caches the whole minutes in `from_ms..until_ms`.
     pub(super) fn note(&self, from_ms: i64, until_ms: i64, is_open: bool) {
         let first = from_ms.max(0).saturating_add(MINUTE_MS - 1) / MINUTE_MS;
         let minutes = (until_ms / MINUTE_MS).saturating_sub(first).min(0x7fff_ffff);

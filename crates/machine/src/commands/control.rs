@@ -8,7 +8,7 @@ use crate::limits;
 use crate::rejection::Cause;
 use crate::settings::{self, Token};
 
-/// Changes what is given and leaves the rest.
+/// Updates the given settings.
 pub(super) fn change_settings(edit: &mut Edit, change: &SettingsChange) -> Result<(), Cause> {
     let before = edit.settings;
     if let Some(expected) = change.expected_version.filter(|expected| *expected != before.version) {
@@ -37,8 +37,7 @@ pub(super) fn change_settings(edit: &mut Edit, change: &SettingsChange) -> Resul
     Ok(())
 }
 
-/// Creates, replaces or revokes a token. Once a cluster has tokens it keeps an administrator: neither the last one nor
-/// the door is ever lost by accident.
+/// Creates, replaces or revokes a token. An admin token must remain, which prevents both lockout and reopening the cluster.
 pub(super) fn change_token(edit: &mut Edit, change: &TokenChange) -> Result<(), Cause> {
     let name = &change.name;
     rule(!settings::is_reserved(name), "name", name, || "must not be controller or anonymous: they bear no token".to_owned())?;

@@ -1,4 +1,4 @@
-//! Removing objects. What others refer to stays; what belongs to an object goes with it.
+//! Deletes objects. References block a deletion; owned objects are deleted too.
 
 use tidegate_model::{Delete, ObjectKind, ObjectRef, RolloutState};
 
@@ -6,7 +6,6 @@ use crate::edit::Edit;
 use crate::lifecycle::{Action, Step, step};
 use crate::rejection::{Cause, Code};
 
-/// Removes the object that is named.
 pub(super) fn carry_out(edit: &mut Edit, delete: &Delete) -> Result<(), Cause> {
     let name = &delete.object;
     edit.name(name.clone());

@@ -1,4 +1,4 @@
-//! Commands, one module each. They read and write through an [`Edit`] and either carry everything out or say why not.
+//! Commands, one module each. They read and write through an [`Edit`].
 
 mod apply;
 mod control;
@@ -13,7 +13,7 @@ use crate::edit::Edit;
 use crate::limits;
 use crate::rejection::Cause;
 
-/// Carries a command out on the edit; after an error the edit is worthless.
+/// Executes a command. After an error, the edit must be discarded.
 pub(crate) fn carry_out(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
     match command {
         Command::Batch(commands) => {
@@ -47,7 +47,7 @@ fn single(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
     }
 }
 
-/// A rule on a value that stands in no document.
+/// Validates a value that belongs to no document.
 fn rule(holds: bool, field: &str, value: impl ToString, rule: impl FnOnce() -> String) -> Result<(), Cause> {
     if holds { Ok(()) } else { Err(Cause::field(None, Invalid::new(field, value.to_string(), rule()))) }
 }

@@ -1,5 +1,4 @@
-//! The way from stage to stage: opening one, passing one, and what the passing of a cell brings about. By hand and by the
-//! gate it is the same; who may, and when, is judged by the callers.
+//! Opens and passes stages and cells, for both operators and gates. Callers check the preconditions.
 
 use tidegate_model::{
     Cell, CellState, Evidence, Exposure, Lack, PassedStage, Policy, Release, Rollout, Span, StageState, Timestamp,
@@ -41,7 +40,7 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
     if let Some(stage) = policy.stages.get(index).filter(|_| rollout.stage_state != StageState::Passed) {
         let origin = rollout.ramp_origin(release.published_at);
         let exposure = match &stage.exposure {
-            // What the gate has found to be proved is so for everybody.
+            // Once its gate passes, the stage admits all devices.
             Exposure::Proven(_) if by == PassedBy::Gate => Exposure::All,
             exposure => stages::ended_with(exposure, origin, rollout.ramp_now(edit.now)),
         };
@@ -56,8 +55,8 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
     }
 }
 
-/// Passes one cell. With the last one the stage passes, unless its gate judges it as a whole and has not been heard, or it
-/// is the last stage without a gate, which counts as passed without anything being written.
+/// Passes one cell. The last cell passes the stage too, unless a stage-wide gate is pending, or it is an ungated last stage,
+/// which passes implicitly.
 pub(crate) fn pass_cell(edit: &Edit, release: &mut Release, policy: &Policy, domain: &str, by: PassedBy) {
     if let Some(cell) = release.rollout.cells.get_mut(domain) {
         pass(cell);
@@ -84,7 +83,7 @@ pub(crate) fn open_cell(edit: &Edit, rollout: &mut Rollout, domain: &str) {
     rollout.cells.insert(domain.to_owned(), cell);
 }
 
-/// What was found wanting is judged anew; what has settled stays so.
+/// Clears an inconclusive verdict, keeping the settle time.
 pub(crate) fn judge_anew(rollout: &mut Rollout) {
     match rollout.stage_state {
         StageState::Inconclusive | StageState::AwaitingApproval => {
@@ -98,7 +97,7 @@ pub(crate) fn judge_anew(rollout: &mut Rollout) {
     clear_empty_stage(rollout);
 }
 
-/// What settled settles anew: the bake starts again once it has.
+/// Clears the settle time, so that the bake restarts.
 pub(crate) fn settle_anew(rollout: &mut Rollout) {
     match rollout.stage_state {
         StageState::Baking | StageState::Inconclusive | StageState::AwaitingApproval => rollout.stage_state = StageState::Open,
@@ -118,7 +117,7 @@ pub(crate) fn settle_anew(rollout: &mut Rollout) {
     clear_empty_stage(rollout);
 }
 
-/// Whatever was empty is so no more, or has been gone past.
+/// Clears the reason `EMPTY_STAGE` once no cell is empty.
 pub(crate) fn clear_empty_stage(rollout: &mut Rollout) {
     let is_empty = |cell: &Cell| cell.lack == Some(Lack::Devices);
     if rollout.reason == EMPTY_STAGE && !rollout.cells.values().any(is_empty) {
@@ -126,7 +125,7 @@ pub(crate) fn clear_empty_stage(rollout: &mut Rollout) {
     }
 }
 
-/// Takes the time between two instants out of ramps and bakes, as far as it came after their beginning.
+/// Excludes an interval from the ramps and bakes that had started by then.
 pub(crate) fn stand_still(rollout: &mut Rollout, from: Timestamp, until: Timestamp) {
     let lost_since = |begin: Timestamp| until.since(from.max(begin));
     if let Some(opened_at) = rollout.stage_opened_at {

@@ -6,7 +6,7 @@ use crate::controller_step::{ControllerStep, StepAction};
 use crate::digest::Digest;
 
 impl Command {
-    /// The digest of what is asked, without who asks, when, and the randomness that travels with it.
+    /// The digest of the command alone, without its entry's caller, time and seed.
     #[must_use]
     pub fn digest(&self) -> Digest {
         let mut out = Vec::new();

@@ -61,9 +61,8 @@ impl<T: Canonical> Canonical for std::sync::Arc<T> {
     }
 }
 
-// Fields that were added later are written only if they say something, each behind a tag of its own: what was stored
-// before they existed keeps its digest. A rollout is the last part of a release; a cell writes its lack into the byte of its state, a gate
-// and a product their later flag into that of an earlier one.
+// Fields added later are tagged and encoded only when set, so that older objects keep their digests. That is unambiguous because
+// a rollout is the last field of a release. Cells, gates and products use spare bits of an existing byte instead.
 impl Canonical for Rollout {
     fn encode(&self, out: &mut Vec<u8>) {
         macro_rules! write {
@@ -85,8 +84,8 @@ impl Canonical for Rollout {
     }
 }
 
-/// Nothing if it is empty, so that what was written before there was any keeps its digest. Its tag begins neither a command nor
-/// another later field of a rollout, which are what can follow where it stands.
+/// Empty evidence encodes as nothing, to preserve older digests. Tag 255 differs from all that can follow: a command, or another
+/// optional rollout field.
 impl Canonical for Evidence {
     fn encode(&self, out: &mut Vec<u8>) {
         let Self { stage, cells } = self;
@@ -97,7 +96,7 @@ impl Canonical for Evidence {
 impl Canonical for Cell {
     fn encode(&self, out: &mut Vec<u8>) {
         let Self { state, opened_at, settled_at, lack } = self;
-        // A state's tag is below 16; the lack stands in the upper half of the same byte.
+        // State tags are below 16, which leaves the upper nibble for `lack`.
         let start = out.len();
         state.encode(out);
         if let Some(lack) = lack {

@@ -8,11 +8,11 @@ use super::{DottedVersion, Version, VersionScheme, parse_number};
 use crate::invalid::Invalid;
 use crate::limits;
 
-/// A requirement on versions: comparators joined by commas, all of which must hold. For semantic versions they are written as
-/// in Cargo, a bare version meaning `^`, and compare by precedence alone: `<2.1.0` accepts 2.0.0-beta.1 and 2.1.0-beta.1,
-/// `>=2.0.0` accepts neither 2.0.0-beta.1 nor anything before it. Where the end of a line is meant and not named, its
-/// pre-releases lie beyond it: `^1.2`, `~1`, `=1` and `<=1` do not accept 2.0.0-beta.1. For dotted and whole numbers the
-/// comparators are `=`, `>`, `>=`, `<`, `<=`, and a bare number means `=`.
+/// Comma-separated comparators, all of which must hold.
+///
+/// Semantic versions use Cargo's syntax (a bare version means `^`) but compare by precedence alone: `<2.1.0` accepts
+/// 2.1.0-beta.1, and `>=2.0.0` rejects 2.0.0-beta.1. An implied upper bound excludes its own pre-releases: `^1.2`, `~1`, `=1` and
+/// `<=1` reject 2.0.0-beta.1. Dotted and integer versions support `=` (the default), `>`, `>=`, `<` and `<=`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum VersionRequirement {
     /// Comparators over semantic versions.
@@ -61,7 +61,7 @@ impl VersionRequirement {
     /// Reads a requirement for versions of `scheme`.
     ///
     /// # Errors
-    /// [`Invalid`] if the text is none.
+    /// [`Invalid`] if it is malformed.
     pub fn parse(scheme: VersionScheme, text: &str) -> Result<Self, Invalid> {
         let invalid = || Invalid::new("version_requirement", text, "must be comparators joined by commas, such as >=1.2, <3");
         if text.is_empty() || text.len() > limits::VERSION_REQUIREMENT_BYTES_MAX {
@@ -99,19 +99,18 @@ impl VersionRequirement {
     }
 }
 
-/// Whether a version lies between the ends that a comparator means. The lower one is a version; the upper one of a line is the
-/// first number after it, whose pre-releases are beyond it like itself.
+/// Whether a version is in the comparator's range. An implied upper bound excludes its own pre-releases.
 fn is_within(comparator: &semver::Comparator, version: &semver::Version) -> bool {
     let semver::Comparator { op, major, minor, patch, pre } = comparator;
     let start = (*major, minor.unwrap_or(0), patch.unwrap_or(0));
     let named = semver::Version { major: start.0, minor: start.1, patch: start.2, pre: pre.clone(), build: BuildMetadata::EMPTY };
     let order = version.cmp_precedence(&named);
-    // Absent where numbers end.
+    // `None` on overflow: unbounded.
     let after_major = major.checked_add(1).map(|major| (major, 0, 0));
     let after_minor = start.1.checked_add(1).map_or(after_major, |minor| Some((start.0, minor, 0)));
     let after_patch = start.2.checked_add(1).map_or(after_minor, |patch| Some((start.0, start.1, patch)));
     let is_before = |end: Option<(u64, u64, u64)>| end.is_none_or(|end| (version.major, version.minor, version.patch) < end);
-    // The line of all versions that begin with the numbers named.
+    // The upper bound of all versions with the given prefix.
     let after_line = if minor.is_none() { after_major } else { after_minor };
     let is_whole = patch.is_some();
     match op {
@@ -132,7 +131,7 @@ fn is_within(comparator: &semver::Comparator, version: &semver::Version) -> bool
             };
             order.is_ge() && is_before(end)
         }
-        // The type may grow; what is not known accepts nothing.
+        // `Op` is non-exhaustive; unknown operators match nothing.
         _ => false,
     }
 }

@@ -1,17 +1,13 @@
-//! Versions as devices and people write them, brought into the form that their scheme has for them.
-//!
-//! Only what can mean one version is read. Everything else is refused: whoever takes a wrong guess for the version of a
-//! device sends it back to an older release.
+//! Lenient version parsing. Only unambiguous forms are accepted, because a wrong guess could downgrade a device.
 
 use super::{Version, VersionScheme, VersionText};
 
-/// A text without what says nothing: white space, control characters and quotes around it, and the `v` of a tag before the
-/// first number. Empty if nothing else is there.
+/// Strips surrounding whitespace, control characters and quotes, and a `v` before the first digit.
 #[must_use]
 #[inline]
 pub fn bare(text: &str) -> &str {
     let bytes = text.as_bytes();
-    // Nearly all are bare, and decisions ask for each.
+    // Fast path: every decision calls this, and most versions need no stripping.
     let is_bare = bytes.first().is_some_and(u8::is_ascii_digit) && bytes.last().is_some_and(u8::is_ascii_alphanumeric);
     if is_bare { text } else { laid_bare(text) }
 }
@@ -25,10 +21,8 @@ fn laid_bare(text: &str) -> &str {
 }
 
 impl Version {
-    /// Reads a version as devices write it: beyond what [`Version::parse`] takes, in every form that has one meaning under
-    /// `scheme`. `v2.0.0`, ` 2.0 ` and `2` are 2.0.0; numbers that are not there are 0, and more numbers than the scheme has
-    /// are heard if they are 0, as in 2.0.0.0. A blank stands for the `+` before build metadata, which is what an address
-    /// makes of it. `None`: it can be no version, or several.
+    /// As [`Version::parse`], but accepts every unambiguous form: `v2.0.0`, ` 2.0 `, `2` and `2.0.0.0` are all 2.0.0. A space
+    /// before build metadata is a URL-decoded `+`. `None` if the text is invalid or ambiguous.
     #[must_use]
     pub fn read(scheme: VersionScheme, text: &str) -> Option<Self> {
         Self::parse(scheme, text).ok().or_else(|| Self::parse(scheme, &plain(scheme, text)?).ok())
@@ -36,7 +30,7 @@ impl Version {
 }
 
 impl VersionText {
-    /// The same version in the form of `scheme`: the text itself if it has it already. `None` if it cannot be read.
+    /// Normalizes the version for `scheme`, leaving valid text unchanged. `None` if it cannot be parsed.
     #[must_use]
     pub fn in_form_of(&self, scheme: VersionScheme) -> Option<Self> {
         if Version::parse(scheme, self.as_str()).is_ok() {
@@ -48,7 +42,7 @@ impl VersionText {
     }
 }
 
-/// What is written, in the form of the scheme; whether that is a version is for [`Version::parse`] to say.
+/// Rewrites the text in the scheme's form. [`Version::parse`] still has to validate it.
 fn plain(scheme: VersionScheme, text: &str) -> Option<String> {
     let text = bare(text);
     let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());

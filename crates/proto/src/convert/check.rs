@@ -1,4 +1,4 @@
-//! Update checks: `tidegate.device.v1` to requests within their bounds, and answers back.
+//! Update check requests and responses of `tidegate.device.v1`.
 
 use tidegate_check::{BadRequest, CheckAnswer, CheckRequest, Mode, TraceLine};
 use tidegate_model::{Artifact, Timestamp};
@@ -8,7 +8,7 @@ use crate::device::v1 as wire;
 impl TryFrom<wire::CheckRequest> for CheckRequest {
     type Error = BadRequest;
 
-    /// The request as JSON would have given it, within the same bounds.
+    /// Applies the same limits as to JSON requests.
     fn try_from(request: wire::CheckRequest) -> Result<Self, BadRequest> {
         let mode = match wire::Mode::try_from(request.mode) {
             Ok(wire::Mode::Unspecified | wire::Mode::Background) => Mode::Background,

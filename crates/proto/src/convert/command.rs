@@ -55,7 +55,7 @@ impl TryFrom<wire::Command> for Command {
     }
 }
 
-/// Looks before it reads, so that a hostile tower of batches is not climbed.
+/// Rejects nesting before converting, which bounds recursion on hostile input.
 fn batch_of(commands: Vec<wire::Command>) -> Result<Vec<Command>, Malformed> {
     if let Some(nested) = commands.iter().position(|command| matches!(command.op, Some(Op::Batch(_)))) {
         return Err(Malformed::new(format!("commands[{nested}]"), Problem::NestedBatch));

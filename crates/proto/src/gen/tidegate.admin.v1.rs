@@ -8,7 +8,7 @@ pub struct Refusal {
     /// The object that it is about.
     #[prost(message, optional, tag = "2")]
     pub object: ::core::option::Option<super::super::types::v1::ObjectRef>,
-    /// Its present compare-and-set number, where that matters.
+    /// Its current revision, where relevant.
     #[prost(uint64, optional, tag = "3")]
     pub current_version: ::core::option::Option<u64>,
     /// Every value that breaks a rule.
@@ -32,7 +32,7 @@ pub enum Consistency {
     Unspecified = 0,
     /// Everything acknowledged before the call is seen.
     Linearizable = 1,
-    /// What the asked node has, perhaps a little behind.
+    /// The node's local state, which may lag.
     Local = 2,
 }
 impl Consistency {
@@ -63,13 +63,13 @@ pub struct ApplyRequest {
     pub documents: ::prost::alloc::vec::Vec<super::super::types::v1::Document>,
     #[prost(string, tag = "2")]
     pub request_id: ::prost::alloc::string::String,
-    /// Judges and answers, on the leader's present state, and changes nothing.
+    /// Validates against the leader's state and changes nothing.
     #[prost(bool, tag = "3")]
     pub dry_run: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ApplyResponse {
-    /// Of a dry run: of the state that was judged.
+    /// For a dry run: the config version that it was validated against.
     #[prost(uint64, tag = "1")]
     pub config_version: u64,
     /// One per document, in that order, then whatever else changed.
@@ -292,7 +292,7 @@ pub mod apply_service_client {
                 .insert(GrpcMethod::new("tidegate.admin.v1.ApplyService", "Apply"));
             self.inner.unary(req, path, codec).await
         }
-        /// Several commands in one log entry, one after the other; the first refusal refuses all. For imports.
+        /// Applies several commands atomically, in order. For imports.
         pub async fn batch(
             &mut self,
             request: impl tonic::IntoRequest<super::BatchRequest>,
@@ -393,7 +393,7 @@ pub mod apply_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// The versions of one object, newest first.
+        /// The revisions of one object, newest first.
         pub async fn get_history(
             &mut self,
             request: impl tonic::IntoRequest<super::GetHistoryRequest>,
@@ -418,7 +418,7 @@ pub mod apply_service_client {
                 .insert(GrpcMethod::new("tidegate.admin.v1.ApplyService", "GetHistory"));
             self.inner.unary(req, path, codec).await
         }
-        /// All objects of one state, kind by kind.
+        /// All objects at one config version, ordered by kind.
         pub async fn export(
             &mut self,
             request: impl tonic::IntoRequest<super::ExportRequest>,
@@ -463,7 +463,7 @@ pub mod apply_service_server {
             &self,
             request: tonic::Request<super::ApplyRequest>,
         ) -> std::result::Result<tonic::Response<super::ApplyResponse>, tonic::Status>;
-        /// Several commands in one log entry, one after the other; the first refusal refuses all. For imports.
+        /// Applies several commands atomically, in order. For imports.
         async fn batch(
             &self,
             request: tonic::Request<super::BatchRequest>,
@@ -492,7 +492,7 @@ pub mod apply_service_server {
             tonic::Response<super::DeleteObjectResponse>,
             tonic::Status,
         >;
-        /// The versions of one object, newest first.
+        /// The revisions of one object, newest first.
         async fn get_history(
             &self,
             request: tonic::Request<super::GetHistoryRequest>,
@@ -506,7 +506,7 @@ pub mod apply_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// All objects of one state, kind by kind.
+        /// All objects at one config version, ordered by kind.
         async fn export(
             &self,
             request: tonic::Request<super::ExportRequest>,
@@ -988,7 +988,7 @@ pub mod audit_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Who asked for what, when, and what became of it.
+    /// The caller, time and result of every write.
     #[derive(Debug, Clone)]
     pub struct AuditServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -1083,7 +1083,7 @@ pub mod audit_service_client {
                 .insert(GrpcMethod::new("tidegate.admin.v1.AuditService", "ListAudit"));
             self.inner.unary(req, path, codec).await
         }
-        /// Records as they are written on the node asked, beginning with the last `backlog` ones.
+        /// Streams this node's records, starting with the last `backlog` ones.
         pub async fn tail_audit(
             &mut self,
             request: impl tonic::IntoRequest<super::TailAuditRequest>,
@@ -1137,13 +1137,13 @@ pub mod audit_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// Records as they are written on the node asked, beginning with the last `backlog` ones.
+        /// Streams this node's records, starting with the last `backlog` ones.
         async fn tail_audit(
             &self,
             request: tonic::Request<super::TailAuditRequest>,
         ) -> std::result::Result<tonic::Response<Self::TailAuditStream>, tonic::Status>;
     }
-    /// Who asked for what, when, and what became of it.
+    /// The caller, time and result of every write.
     #[derive(Debug)]
     pub struct AuditServiceServer<T> {
         inner: Arc<T>,
@@ -1353,19 +1353,19 @@ pub mod audit_service_server {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutBundleRequest {
-    /// The whole object as wanted.
+    /// The complete desired state.
     #[prost(message, optional, tag = "1")]
     pub bundle: ::core::option::Option<super::super::types::v1::Bundle>,
     /// Left out: unconditional; 0: must not exist.
     #[prost(uint64, optional, tag = "2")]
     pub expected_version: ::core::option::Option<u64>,
-    /// Repeating it repeats the answer. Left out: drawn by the server, and the call cannot be repeated safely.
+    /// Idempotency key. If empty, the server generates one, and a retry is not safe.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutBundleResponse {
-    /// Compare-and-set number afterwards.
+    /// The new revision.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     /// At which the write took effect.
@@ -1396,10 +1396,10 @@ pub struct ListBundlesRequest {
     /// Only of this product.
     #[prost(string, optional, tag = "1")]
     pub product: ::core::option::Option<::prost::alloc::string::String>,
-    /// Most objects in the answer; 0: as many as the server allows.
+    /// Maximum page size; 0: the server's limit.
     #[prost(uint32, tag = "2")]
     pub page_size: u32,
-    /// From the answer before.
+    /// From the previous response.
     #[prost(string, tag = "3")]
     pub page_token: ::prost::alloc::string::String,
     #[prost(enumeration = "Consistency", tag = "4")]
@@ -1409,10 +1409,10 @@ pub struct ListBundlesRequest {
 pub struct ListBundlesResponse {
     #[prost(message, repeated, tag = "1")]
     pub objects: ::prost::alloc::vec::Vec<super::super::types::v1::Object>,
-    /// Empty: nothing is left.
+    /// Empty on the last page.
     #[prost(string, tag = "2")]
     pub next_page_token: ::prost::alloc::string::String,
-    /// Of the state that was read; a list read in pages is that of one state only if this stays the same.
+    /// Of the state that was read. Pages are consistent only if it is the same in all.
     #[prost(uint64, tag = "3")]
     pub config_version: u64,
 }
@@ -1434,19 +1434,19 @@ pub struct DeleteBundleResponse {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PutAttestationRequest {
-    /// The whole object as wanted.
+    /// The complete desired state.
     #[prost(message, optional, tag = "1")]
     pub attestation: ::core::option::Option<super::super::types::v1::AttestationSpec>,
     /// Left out: unconditional; 0: must not exist.
     #[prost(uint64, optional, tag = "2")]
     pub expected_version: ::core::option::Option<u64>,
-    /// Repeating it repeats the answer. Left out: drawn by the server, and the call cannot be repeated safely.
+    /// Idempotency key. If empty, the server generates one, and a retry is not safe.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutAttestationResponse {
-    /// Compare-and-set number afterwards.
+    /// The new revision.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     /// At which the write took effect.
@@ -1462,10 +1462,10 @@ pub struct ListAttestationsRequest {
     /// Only of this bundle.
     #[prost(string, optional, tag = "1")]
     pub bundle: ::core::option::Option<::prost::alloc::string::String>,
-    /// Most objects in the answer; 0: as many as the server allows.
+    /// Maximum page size; 0: the server's limit.
     #[prost(uint32, tag = "2")]
     pub page_size: u32,
-    /// From the answer before.
+    /// From the previous response.
     #[prost(string, tag = "3")]
     pub page_token: ::prost::alloc::string::String,
     #[prost(enumeration = "Consistency", tag = "4")]
@@ -1475,10 +1475,10 @@ pub struct ListAttestationsRequest {
 pub struct ListAttestationsResponse {
     #[prost(message, repeated, tag = "1")]
     pub objects: ::prost::alloc::vec::Vec<super::super::types::v1::Object>,
-    /// Empty: nothing is left.
+    /// Empty on the last page.
     #[prost(string, tag = "2")]
     pub next_page_token: ::prost::alloc::string::String,
-    /// Of the state that was read; a list read in pages is that of one state only if this stays the same.
+    /// Of the state that was read. Pages are consistent only if it is the same in all.
     #[prost(uint64, tag = "3")]
     pub config_version: u64,
 }
@@ -2191,30 +2191,30 @@ pub struct Member {
     pub device_addr: ::prost::alloc::string::String,
     #[prost(enumeration = "MemberKind", tag = "6")]
     pub kind: i32,
-    /// What follows is the leader's record, whichever node is asked; without a leader, what the asked node knows by itself.
+    /// The following fields come from the leader, or from this node if there is none.
     #[prost(uint64, optional, tag = "7")]
     pub matched_index: ::core::option::Option<u64>,
     #[prost(uint64, optional, tag = "8")]
     pub lag: ::core::option::Option<u64>,
     #[prost(uint32, optional, tag = "9")]
     pub supported_version: ::core::option::Option<u32>,
-    /// How far its wall clock lies ahead of the asked node's.
+    /// Offset of its wall clock from this node's.
     #[prost(int64, optional, tag = "10")]
     pub wall_offset_ms: ::core::option::Option<i64>,
     #[prost(uint64, optional, tag = "11")]
     pub heard_ago_ms: ::core::option::Option<u64>,
     #[prost(enumeration = "MemberState", tag = "12")]
     pub state: i32,
-    /// Since when it has been away, in milliseconds since the Unix epoch.
+    /// Since when it has been unreachable, in milliseconds since the Unix epoch.
     #[prost(int64, optional, tag = "13")]
     pub away_since_ms: ::core::option::Option<i64>,
-    /// Why it is away, or why it answers no checks although it is up; else empty.
+    /// Why it is unreachable or not ready; else empty.
     #[prost(string, tag = "14")]
     pub why: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct InitRequest {
-    /// `host:port` of every first voter's peer listener, the asked node's too or not.
+    /// Peer address (`host:port`) of each initial voter. This node's own is optional.
     #[prost(string, repeated, tag = "1")]
     pub peer_addrs: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
@@ -2314,25 +2314,25 @@ pub struct GetStatusResponse {
     pub staleness_ms: ::core::option::Option<u64>,
     #[prost(bool, tag = "19")]
     pub ready: bool,
-    /// Version of the program.
+    /// Version of the binary.
     #[prost(string, tag = "20")]
     pub build: ::prost::alloc::string::String,
     /// The node's digest differs from the leader's at an equal config version: it serves nothing any more.
     #[prost(bool, tag = "21")]
     pub has_diverged: bool,
-    /// Why the node serves nothing, if it met something that it cannot carry out; else empty.
+    /// Set if the node has stopped serving because it cannot apply an entry.
     #[prost(string, tag = "22")]
     pub poison: ::prost::alloc::string::String,
-    /// Why the node answers no checks now; empty if it does.
+    /// Why the node is not ready for checks; empty if it is.
     #[prost(string, tag = "23")]
     pub unready: ::prost::alloc::string::String,
-    /// Until when the certificates of its listeners hold.
+    /// Expiry of its listeners' certificates.
     #[prost(message, repeated, tag = "24")]
     pub certificates: ::prost::alloc::vec::Vec<CertificateExpiry>,
-    /// When this node last sent a whole backup, in milliseconds since the Unix epoch; absent: not since it started.
+    /// When this node last sent a complete backup, in milliseconds since the Unix epoch; absent: not since it started.
     #[prost(int64, optional, tag = "25")]
     pub backup_sent_at_ms: ::core::option::Option<i64>,
-    /// Room on the disk of the data folder, in bytes; absent: not known.
+    /// Free disk space of the data directory; absent: unknown.
     #[prost(uint64, optional, tag = "26")]
     pub disk_free_bytes: ::core::option::Option<u64>,
     #[prost(uint64, optional, tag = "27")]
@@ -2388,7 +2388,7 @@ pub struct UpdateSettingsResponse {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PutTokenRequest {
-    /// Name of the token; the principal of whoever bears it.
+    /// Name of the token, and its bearer's principal.
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
     #[prost(enumeration = "super::super::types::v1::Role", tag = "2")]
@@ -2464,7 +2464,7 @@ pub struct NodeDigest {
     /// Of the catalog, 64 hexadecimal digits.
     #[prost(string, tag = "4")]
     pub digest: ::prost::alloc::string::String,
-    /// Why the node could not be asked; else empty.
+    /// Why the node was unreachable; else empty.
     #[prost(string, tag = "5")]
     pub error: ::prost::alloc::string::String,
 }
@@ -2472,7 +2472,7 @@ pub struct NodeDigest {
 pub struct BackupRequest {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct BackupResponse {
-    /// The next bytes of the file. The file names its own length and hash: it is whole only if it says so.
+    /// The next bytes of the file, which contains its own length and hash for verification.
     #[prost(bytes = "bytes", tag = "1")]
     pub chunk: ::prost::bytes::Bytes,
 }
@@ -2490,13 +2490,13 @@ pub struct WebhookStatus {
     /// Scheme and host of its address; the rest may be a secret.
     #[prost(string, tag = "2")]
     pub receiver: ::prost::alloc::string::String,
-    /// What it is told.
+    /// The subscribed event types.
     #[prost(string, repeated, tag = "3")]
     pub events: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Only of this product.
     #[prost(string, optional, tag = "4")]
     pub product: ::core::option::Option<::prost::alloc::string::String>,
-    /// Absent: it was not told anything yet.
+    /// Absent before the first delivery.
     #[prost(message, optional, tag = "5")]
     pub state: ::core::option::Option<super::super::storage::v1::WebhookState>,
 }
@@ -2572,9 +2572,9 @@ impl NodeRole {
 pub enum MemberState {
     /// Not known.
     Unspecified = 0,
-    /// Answers the leader.
+    /// Reachable from the leader.
     Up = 1,
-    /// Does not.
+    /// Unreachable from the leader.
     Away = 2,
 }
 impl MemberState {
@@ -2680,7 +2680,7 @@ pub mod cluster_service_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Makes a cluster of the nodes that listen at these peer addresses; once in its life.
+        /// Bootstraps a cluster from the nodes at these peer addresses.
         pub async fn init(
             &mut self,
             request: impl tonic::IntoRequest<super::InitRequest>,
@@ -2702,7 +2702,7 @@ pub mod cluster_service_client {
                 .insert(GrpcMethod::new("tidegate.admin.v1.ClusterService", "Init"));
             self.inner.unary(req, path, codec).await
         }
-        /// Takes a node in: as a learner first, as a voter once it has caught up.
+        /// Adds a node as a learner, and promotes it once it has caught up.
         pub async fn join(
             &mut self,
             request: impl tonic::IntoRequest<super::JoinRequest>,
@@ -2724,7 +2724,7 @@ pub mod cluster_service_client {
                 .insert(GrpcMethod::new("tidegate.admin.v1.ClusterService", "Join"));
             self.inner.unary(req, path, codec).await
         }
-        /// Takes a node in as a read replica.
+        /// Adds a node as a read replica.
         pub async fn add_learner(
             &mut self,
             request: impl tonic::IntoRequest<super::AddLearnerRequest>,
@@ -2776,7 +2776,7 @@ pub mod cluster_service_client {
                 .insert(GrpcMethod::new("tidegate.admin.v1.ClusterService", "Promote"));
             self.inner.unary(req, path, codec).await
         }
-        /// Takes a node out; refused if too few healthy voters would remain.
+        /// Removes a node. Refused if too few healthy voters would remain.
         pub async fn remove(
             &mut self,
             request: impl tonic::IntoRequest<super::RemoveRequest>,
@@ -2825,7 +2825,7 @@ pub mod cluster_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// The asked node's view of itself and of the cluster.
+        /// This node's view of itself and of the cluster.
         pub async fn get_status(
             &mut self,
             request: impl tonic::IntoRequest<super::GetStatusRequest>,
@@ -2985,7 +2985,7 @@ pub mod cluster_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Webhooks of the asked node's file, and how far they were told.
+        /// This node's webhook receivers and their delivery status.
         pub async fn list_webhooks(
             &mut self,
             request: impl tonic::IntoRequest<super::ListWebhooksRequest>,
@@ -3034,7 +3034,7 @@ pub mod cluster_service_client {
                 .insert(GrpcMethod::new("tidegate.admin.v1.ClusterService", "Verify"));
             self.inner.unary(req, path, codec).await
         }
-        /// The whole state as one backup file, while writes go on. Role backup will do. It holds everything acknowledged before the call.
+        /// Streams an online backup with every write acknowledged before the call. Role backup is sufficient.
         pub async fn backup(
             &mut self,
             request: impl tonic::IntoRequest<super::BackupRequest>,
@@ -3074,17 +3074,17 @@ pub mod cluster_service_server {
     /// Generated trait containing gRPC methods that should be implemented for use with ClusterServiceServer.
     #[async_trait]
     pub trait ClusterService: std::marker::Send + std::marker::Sync + 'static {
-        /// Makes a cluster of the nodes that listen at these peer addresses; once in its life.
+        /// Bootstraps a cluster from the nodes at these peer addresses.
         async fn init(
             &self,
             request: tonic::Request<super::InitRequest>,
         ) -> std::result::Result<tonic::Response<super::InitResponse>, tonic::Status>;
-        /// Takes a node in: as a learner first, as a voter once it has caught up.
+        /// Adds a node as a learner, and promotes it once it has caught up.
         async fn join(
             &self,
             request: tonic::Request<super::JoinRequest>,
         ) -> std::result::Result<tonic::Response<super::JoinResponse>, tonic::Status>;
-        /// Takes a node in as a read replica.
+        /// Adds a node as a read replica.
         async fn add_learner(
             &self,
             request: tonic::Request<super::AddLearnerRequest>,
@@ -3097,7 +3097,7 @@ pub mod cluster_service_server {
             &self,
             request: tonic::Request<super::PromoteRequest>,
         ) -> std::result::Result<tonic::Response<super::PromoteResponse>, tonic::Status>;
-        /// Takes a node out; refused if too few healthy voters would remain.
+        /// Removes a node. Refused if too few healthy voters would remain.
         async fn remove(
             &self,
             request: tonic::Request<super::RemoveRequest>,
@@ -3110,7 +3110,7 @@ pub mod cluster_service_server {
             tonic::Response<super::TransferLeaderResponse>,
             tonic::Status,
         >;
-        /// The asked node's view of itself and of the cluster.
+        /// This node's view of itself and of the cluster.
         async fn get_status(
             &self,
             request: tonic::Request<super::GetStatusRequest>,
@@ -3158,7 +3158,7 @@ pub mod cluster_service_server {
             tonic::Response<super::ListTokensResponse>,
             tonic::Status,
         >;
-        /// Webhooks of the asked node's file, and how far they were told.
+        /// This node's webhook receivers and their delivery status.
         async fn list_webhooks(
             &self,
             request: tonic::Request<super::ListWebhooksRequest>,
@@ -3177,7 +3177,7 @@ pub mod cluster_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// The whole state as one backup file, while writes go on. Role backup will do. It holds everything acknowledged before the call.
+        /// Streams an online backup with every write acknowledged before the call. Role backup is sufficient.
         async fn backup(
             &self,
             request: tonic::Request<super::BackupRequest>,
@@ -3978,19 +3978,19 @@ pub mod cluster_service_server {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutCohortRequest {
-    /// The whole object as wanted.
+    /// The complete desired state.
     #[prost(message, optional, tag = "1")]
     pub cohort: ::core::option::Option<super::super::types::v1::Cohort>,
     /// Left out: unconditional; 0: must not exist.
     #[prost(uint64, optional, tag = "2")]
     pub expected_version: ::core::option::Option<u64>,
-    /// Repeating it repeats the answer. Left out: drawn by the server, and the call cannot be repeated safely.
+    /// Idempotency key. If empty, the server generates one, and a retry is not safe.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutCohortResponse {
-    /// Compare-and-set number afterwards.
+    /// The new revision.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     /// At which the write took effect.
@@ -4023,10 +4023,10 @@ pub struct ListCohortsRequest {
     /// Only of this product.
     #[prost(string, optional, tag = "1")]
     pub product: ::core::option::Option<::prost::alloc::string::String>,
-    /// Most objects in the answer; 0: as many as the server allows.
+    /// Maximum page size; 0: the server's limit.
     #[prost(uint32, tag = "2")]
     pub page_size: u32,
-    /// From the answer before.
+    /// From the previous response.
     #[prost(string, tag = "3")]
     pub page_token: ::prost::alloc::string::String,
     #[prost(enumeration = "Consistency", tag = "4")]
@@ -4036,10 +4036,10 @@ pub struct ListCohortsRequest {
 pub struct ListCohortsResponse {
     #[prost(message, repeated, tag = "1")]
     pub objects: ::prost::alloc::vec::Vec<super::super::types::v1::Object>,
-    /// Empty: nothing is left.
+    /// Empty on the last page.
     #[prost(string, tag = "2")]
     pub next_page_token: ::prost::alloc::string::String,
-    /// Of the state that was read; a list read in pages is that of one state only if this stays the same.
+    /// Of the state that was read. Pages are consistent only if it is the same in all.
     #[prost(uint64, tag = "3")]
     pub config_version: u64,
 }
@@ -4593,13 +4593,13 @@ pub mod cohort_service_server {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct UploadNewPayloadsRequest {
-    /// Id of the product, which is made if it is not there. Heard in the first message.
+    /// Id of the product, which is created if needed. First message only.
     #[prost(string, tag = "1")]
     pub service: ::prost::alloc::string::String,
-    /// Such as 1.3.0. Heard in the first message.
+    /// Such as 1.3.0. First message only.
     #[prost(string, tag = "2")]
     pub version: ::prost::alloc::string::String,
-    /// Name of the file; left out: the service. Heard in the first message.
+    /// File name; defaults to the service. First message only.
     #[prost(string, tag = "3")]
     pub name: ::prost::alloc::string::String,
     /// The next bytes, at most 4 MiB.
@@ -4608,7 +4608,7 @@ pub struct UploadNewPayloadsRequest {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct UploadNewPayloadsResponse {
-    /// The bundle that was made, or was there with the same file.
+    /// The new bundle, or the existing one with the same file.
     #[prost(string, tag = "1")]
     pub bundle: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
@@ -4625,7 +4625,7 @@ pub struct RequestDeployPayloadToTargetsRequest {
     /// Keys of the machines.
     #[prost(string, repeated, tag = "3")]
     pub targets: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Repeating it repeats the answer.
+    /// Idempotency key.
     #[prost(string, tag = "4")]
     pub request_id: ::prost::alloc::string::String,
 }
@@ -4728,8 +4728,7 @@ pub mod deployment_service_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Takes in a version of a service. The first message names it; each may carry bytes of it. The answer says that a majority of the nodes
-        /// has the whole file.
+        /// Uploads a version of a service. The first message names it; each may carry data. Returns once a majority stores the file.
         pub async fn upload_new_payloads(
             &mut self,
             request: impl tonic::IntoStreamingRequest<
@@ -4761,7 +4760,7 @@ pub mod deployment_service_client {
                 );
             self.inner.client_streaming(req, path, codec).await
         }
-        /// Offers a version to these machines, all at once, in place of the one that was offered to some machines before.
+        /// Offers a version to all these machines at once, replacing the previous targeted deployment.
         pub async fn request_deploy_payload_to_targets(
             &mut self,
             request: impl tonic::IntoRequest<super::RequestDeployPayloadToTargetsRequest>,
@@ -4791,7 +4790,7 @@ pub mod deployment_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Notes what a machine runs.
+        /// Records the version that a machine runs.
         pub async fn report_running_version(
             &mut self,
             request: impl tonic::IntoRequest<super::ReportRunningVersionRequest>,
@@ -4836,8 +4835,7 @@ pub mod deployment_service_server {
     /// Generated trait containing gRPC methods that should be implemented for use with DeploymentServiceServer.
     #[async_trait]
     pub trait DeploymentService: std::marker::Send + std::marker::Sync + 'static {
-        /// Takes in a version of a service. The first message names it; each may carry bytes of it. The answer says that a majority of the nodes
-        /// has the whole file.
+        /// Uploads a version of a service. The first message names it; each may carry data. Returns once a majority stores the file.
         async fn upload_new_payloads(
             &self,
             request: tonic::Request<tonic::Streaming<super::UploadNewPayloadsRequest>>,
@@ -4845,7 +4843,7 @@ pub mod deployment_service_server {
             tonic::Response<super::UploadNewPayloadsResponse>,
             tonic::Status,
         >;
-        /// Offers a version to these machines, all at once, in place of the one that was offered to some machines before.
+        /// Offers a version to all these machines at once, replacing the previous targeted deployment.
         async fn request_deploy_payload_to_targets(
             &self,
             request: tonic::Request<super::RequestDeployPayloadToTargetsRequest>,
@@ -4853,7 +4851,7 @@ pub mod deployment_service_server {
             tonic::Response<super::RequestDeployPayloadToTargetsResponse>,
             tonic::Status,
         >;
-        /// Notes what a machine runs.
+        /// Records the version that a machine runs.
         async fn report_running_version(
             &self,
             request: tonic::Request<super::ReportRunningVersionRequest>,
@@ -5136,19 +5134,19 @@ pub mod deployment_service_server {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutDeviceRequest {
-    /// The whole object as wanted.
+    /// The complete desired state.
     #[prost(message, optional, tag = "1")]
     pub device: ::core::option::Option<super::super::types::v1::Device>,
     /// Left out: unconditional; 0: must not exist.
     #[prost(uint64, optional, tag = "2")]
     pub expected_version: ::core::option::Option<u64>,
-    /// Repeating it repeats the answer. Left out: drawn by the server, and the call cannot be repeated safely.
+    /// Idempotency key. If empty, the server generates one, and a retry is not safe.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutDeviceResponse {
-    /// Compare-and-set number afterwards.
+    /// The new revision.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     /// At which the write took effect.
@@ -5181,10 +5179,10 @@ pub struct ListDevicesRequest {
     /// Only of this product.
     #[prost(string, optional, tag = "1")]
     pub product: ::core::option::Option<::prost::alloc::string::String>,
-    /// Most objects in the answer; 0: as many as the server allows.
+    /// Maximum page size; 0: the server's limit.
     #[prost(uint32, tag = "2")]
     pub page_size: u32,
-    /// From the answer before.
+    /// From the previous response.
     #[prost(string, tag = "3")]
     pub page_token: ::prost::alloc::string::String,
     #[prost(enumeration = "Consistency", tag = "4")]
@@ -5194,10 +5192,10 @@ pub struct ListDevicesRequest {
 pub struct ListDevicesResponse {
     #[prost(message, repeated, tag = "1")]
     pub objects: ::prost::alloc::vec::Vec<super::super::types::v1::Object>,
-    /// Empty: nothing is left.
+    /// Empty on the last page.
     #[prost(string, tag = "2")]
     pub next_page_token: ::prost::alloc::string::String,
-    /// Of the state that was read; a list read in pages is that of one state only if this stays the same.
+    /// Of the state that was read. Pages are consistent only if it is the same in all.
     #[prost(uint64, tag = "3")]
     pub config_version: u64,
 }
@@ -5249,7 +5247,7 @@ pub struct RecordInstallEventResponse {
     /// Events that were new.
     #[prost(uint32, tag = "1")]
     pub accepted: u32,
-    /// Events that had been taken in before.
+    /// Events that were already ingested.
     #[prost(uint32, tag = "2")]
     pub duplicates: u32,
     /// Of the new ones, those that count for no stage that is open.
@@ -5444,7 +5442,7 @@ pub mod device_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// What a device would hear, from the node asked; at another instant too.
+        /// Simulates an update check on this node, optionally at another time.
         pub async fn check_for_update(
             &mut self,
             request: impl tonic::IntoRequest<super::CheckForUpdateRequest>,
@@ -5471,8 +5469,8 @@ pub mod device_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Takes in install events. From cluster version 3 on they are on the disks of a majority when this is answered, and each counts once;
-        /// before that they are kept in the memory of the nodes. If one of them breaks a rule, none is taken in.
+        /// Ingests install events; one invalid event rejects all. From cluster version 3, they are deduplicated and stored on a majority
+        /// before the response. Before that, nodes hold them in memory.
         pub async fn record_install_event(
             &mut self,
             request: impl tonic::IntoRequest<super::RecordInstallEventRequest>,
@@ -5549,7 +5547,7 @@ pub mod device_service_server {
             tonic::Response<super::DeleteDeviceResponse>,
             tonic::Status,
         >;
-        /// What a device would hear, from the node asked; at another instant too.
+        /// Simulates an update check on this node, optionally at another time.
         async fn check_for_update(
             &self,
             request: tonic::Request<super::CheckForUpdateRequest>,
@@ -5557,8 +5555,8 @@ pub mod device_service_server {
             tonic::Response<super::CheckForUpdateResponse>,
             tonic::Status,
         >;
-        /// Takes in install events. From cluster version 3 on they are on the disks of a majority when this is answered, and each counts once;
-        /// before that they are kept in the memory of the nodes. If one of them breaks a rule, none is taken in.
+        /// Ingests install events; one invalid event rejects all. From cluster version 3, they are deduplicated and stored on a majority
+        /// before the response. Before that, nodes hold them in memory.
         async fn record_install_event(
             &self,
             request: tonic::Request<super::RecordInstallEventRequest>,
@@ -5956,7 +5954,7 @@ pub mod device_service_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
-/// Which events. What is left out is not asked for; what is given has to be so all together.
+/// All given fields must match.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EventFilter {
     #[prost(string, optional, tag = "1")]
@@ -5972,7 +5970,7 @@ pub struct EventFilter {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListEventsRequest {
-    /// Only events after this position. Left out: from the oldest that is kept.
+    /// Only events after this position; absent: from the oldest retained one.
     #[prost(uint64, optional, tag = "1")]
     pub after: ::core::option::Option<u64>,
     /// At most so many events; 0 and more than 1,000 mean 1,000.
@@ -5989,16 +5987,16 @@ pub struct ListEventsResponse {
     /// In the order of their positions.
     #[prost(message, repeated, tag = "1")]
     pub events: ::prost::alloc::vec::Vec<RecordedEvent>,
-    /// Where to go on: everything up to here was looked at. The same as `after` if nothing came after it yet.
+    /// The cursor for the next page. Equal to `after` if there are no newer events.
     #[prost(uint64, tag = "2")]
     pub next: u64,
-    /// Position of the last event that the asked node has taken in.
+    /// Position of the newest event on this node.
     #[prost(uint64, tag = "3")]
     pub newest: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TailEventsRequest {
-    /// Only events after this position. Left out: events that are yet to come.
+    /// Only events after this position; absent: only future events.
     #[prost(uint64, optional, tag = "1")]
     pub after: ::core::option::Option<u64>,
     #[prost(message, optional, tag = "2")]
@@ -6006,19 +6004,19 @@ pub struct TailEventsRequest {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TailEventsResponse {
-    /// May be empty: then the filter has left none up to `next`.
+    /// Empty if no event up to `next` matched the filter.
     #[prost(message, repeated, tag = "1")]
     pub events: ::prost::alloc::vec::Vec<RecordedEvent>,
-    /// Where to go on after these.
+    /// The cursor to resume from.
     #[prost(uint64, tag = "2")]
     pub next: u64,
 }
-/// An install event that was taken in.
+/// An ingested install event.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RecordedEvent {
     #[prost(uint64, tag = "1")]
     pub position: u64,
-    /// By the clocks of the cluster; it never goes back from one event to the next.
+    /// Ingestion time, by the cluster's clocks. It never decreases.
     #[prost(int64, tag = "2")]
     pub taken_in_at_ms: i64,
     /// As it was sent.
@@ -6038,10 +6036,9 @@ pub mod event_service_client {
     use tonic::codegen::http::Uri;
     /// Install events, each once, in one order that is the same on every node.
     ///
-    /// The position of an event is its place in this order. Positions grow, also when a cluster goes on in a new epoch, and a caller may go
-    /// on from one at any node. Events are kept for as long, and up to as many bytes, as the nodes are configured for. Whoever asks for events
-    /// after a position that is followed by some that are gone hears OUT_OF_RANGE (COMPACTED), whose `floor` is the first position to go on
-    /// from.
+    /// An event's position is its index in that order. Positions increase, also across epochs, and are valid cursors on any node.
+    /// Retention by age and size is configured per node. Reading from before the retained range fails with OUT_OF_RANGE (COMPACTED),
+    /// whose `floor` is the position to resume from.
     #[derive(Debug, Clone)]
     pub struct EventServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -6136,7 +6133,7 @@ pub mod event_service_client {
                 .insert(GrpcMethod::new("tidegate.admin.v1.EventService", "ListEvents"));
             self.inner.unary(req, path, codec).await
         }
-        /// The same without an end: events follow as the node asked takes them in.
+        /// Streams events as this node ingests them.
         pub async fn tail_events(
             &mut self,
             request: impl tonic::IntoRequest<super::TailEventsRequest>,
@@ -6190,7 +6187,7 @@ pub mod event_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// The same without an end: events follow as the node asked takes them in.
+        /// Streams events as this node ingests them.
         async fn tail_events(
             &self,
             request: tonic::Request<super::TailEventsRequest>,
@@ -6198,10 +6195,9 @@ pub mod event_service_server {
     }
     /// Install events, each once, in one order that is the same on every node.
     ///
-    /// The position of an event is its place in this order. Positions grow, also when a cluster goes on in a new epoch, and a caller may go
-    /// on from one at any node. Events are kept for as long, and up to as many bytes, as the nodes are configured for. Whoever asks for events
-    /// after a position that is followed by some that are gone hears OUT_OF_RANGE (COMPACTED), whose `floor` is the first position to go on
-    /// from.
+    /// An event's position is its index in that order. Positions increase, also across epochs, and are valid cursors on any node.
+    /// Retention by age and size is configured per node. Reading from before the retained range fails with OUT_OF_RANGE (COMPACTED),
+    /// whose `floor` is the position to resume from.
     #[derive(Debug)]
     pub struct EventServiceServer<T> {
         inner: Arc<T>,
@@ -6411,19 +6407,19 @@ pub mod event_service_server {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutExclusionRequest {
-    /// The whole object as wanted.
+    /// The complete desired state.
     #[prost(message, optional, tag = "1")]
     pub exclusion: ::core::option::Option<super::super::types::v1::Exclusion>,
     /// Left out: unconditional; 0: must not exist.
     #[prost(uint64, optional, tag = "2")]
     pub expected_version: ::core::option::Option<u64>,
-    /// Repeating it repeats the answer. Left out: drawn by the server, and the call cannot be repeated safely.
+    /// Idempotency key. If empty, the server generates one, and a retry is not safe.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutExclusionResponse {
-    /// Compare-and-set number afterwards.
+    /// The new revision.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     /// At which the write took effect.
@@ -6451,10 +6447,10 @@ pub struct GetExclusionResponse {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListExclusionsRequest {
-    /// Most objects in the answer; 0: as many as the server allows.
+    /// Maximum page size; 0: the server's limit.
     #[prost(uint32, tag = "1")]
     pub page_size: u32,
-    /// From the answer before.
+    /// From the previous response.
     #[prost(string, tag = "2")]
     pub page_token: ::prost::alloc::string::String,
     #[prost(enumeration = "Consistency", tag = "3")]
@@ -6464,10 +6460,10 @@ pub struct ListExclusionsRequest {
 pub struct ListExclusionsResponse {
     #[prost(message, repeated, tag = "1")]
     pub objects: ::prost::alloc::vec::Vec<super::super::types::v1::Object>,
-    /// Empty: nothing is left.
+    /// Empty on the last page.
     #[prost(string, tag = "2")]
     pub next_page_token: ::prost::alloc::string::String,
-    /// Of the state that was read; a list read in pages is that of one state only if this stays the same.
+    /// Of the state that was read. Pages are consistent only if it is the same in all.
     #[prost(uint64, tag = "3")]
     pub config_version: u64,
 }
@@ -7052,7 +7048,7 @@ pub struct RebootGroup {
 /// A machine that may reboot.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Reboot {
-    /// As the machine calls itself.
+    /// The id that the machine reports.
     #[prost(string, tag = "1")]
     pub id: ::prost::alloc::string::String,
     #[prost(int64, tag = "2")]
@@ -7062,7 +7058,7 @@ pub struct Reboot {
 pub struct SetRebootSlotsRequest {
     #[prost(string, tag = "1")]
     pub group: ::prost::alloc::string::String,
-    /// 1 to 10,000. Who has a slot keeps it.
+    /// 1 to 10,000. Current holders keep their slots.
     #[prost(uint32, tag = "2")]
     pub slots: u32,
 }
@@ -7081,22 +7077,22 @@ pub struct ReleaseRebootResponse {}
 pub struct ListKnownDevicesRequest {
     #[prost(string, tag = "1")]
     pub product: ::prost::alloc::string::String,
-    /// Attributes that a device has to have, with their values. `cohort` is the cohort that it is in.
+    /// Required attribute values. `cohort` matches the device's cohort.
     #[prost(btree_map = "string, string", tag = "2")]
     pub attributes: ::prost::alloc::collections::BTreeMap<
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
-    /// Tags that it has to bear.
+    /// Required tags.
     #[prost(string, repeated, tag = "3")]
     pub tags: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The release that it has to run.
+    /// The installed release.
     #[prost(string, optional, tag = "4")]
     pub runs: ::core::option::Option<::prost::alloc::string::String>,
-    /// At most so many devices; 0 and more than 1,000 mean 1,000. A page may have fewer, also none, although more follow.
+    /// Page size; 0 and more than 1,000 mean 1,000. A page may be short or empty although more follow.
     #[prost(uint32, tag = "5")]
     pub page_size: u32,
-    /// From the answer before.
+    /// From the previous response.
     #[prost(string, tag = "6")]
     pub page_token: ::prost::alloc::string::String,
     #[prost(enumeration = "Consistency", tag = "7")]
@@ -7106,7 +7102,7 @@ pub struct ListKnownDevicesRequest {
 pub struct ListKnownDevicesResponse {
     #[prost(message, repeated, tag = "1")]
     pub devices: ::prost::alloc::vec::Vec<KnownDevice>,
-    /// Empty: nothing is left.
+    /// Empty on the last page.
     #[prost(string, tag = "2")]
     pub next_page_token: ::prost::alloc::string::String,
 }
@@ -7134,7 +7130,7 @@ pub struct KnownDevice {
     /// Empty: it is in none.
     #[prost(string, tag = "3")]
     pub cohort: ::prost::alloc::string::String,
-    /// Empty: it has not said.
+    /// The installed release; empty: not reported.
     #[prost(string, tag = "4")]
     pub runs: ::prost::alloc::string::String,
     /// When it was seen last; absent: never.
@@ -7153,10 +7149,10 @@ pub struct KnownDevice {
 pub struct CountVersionsRequest {
     #[prost(string, tag = "1")]
     pub product: ::prost::alloc::string::String,
-    /// Count the devices of each value of this attribute by themselves.
+    /// Group by this attribute.
     #[prost(string, optional, tag = "2")]
     pub attribute: ::core::option::Option<::prost::alloc::string::String>,
-    /// Also tell what ran from this instant on, as far as it is known; left out: only now.
+    /// Include the history from this time on.
     #[prost(int64, optional, tag = "3")]
     pub since_ms: ::core::option::Option<i64>,
     #[prost(enumeration = "Consistency", tag = "4")]
@@ -7167,7 +7163,7 @@ pub struct CountVersionsResponse {
     /// In the order of releases and values.
     #[prost(message, repeated, tag = "1")]
     pub now: ::prost::alloc::vec::Vec<VersionCount>,
-    /// In the order of releases, then of time: what held at the instant that was asked for, and each change.
+    /// Ordered by release, then time: the count at `since_ms`, and each later change.
     #[prost(message, repeated, tag = "2")]
     pub past: ::prost::alloc::vec::Vec<VersionChange>,
     /// The instant of `now`.
@@ -7176,7 +7172,7 @@ pub struct CountVersionsResponse {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct VersionCount {
-    /// Empty: devices that have not said what they run.
+    /// Empty: not reported.
     #[prost(string, tag = "1")]
     pub release: ::prost::alloc::string::String,
     /// Of the attribute; empty: they have none.
@@ -7185,7 +7181,7 @@ pub struct VersionCount {
     #[prost(uint64, tag = "3")]
     pub devices: u64,
 }
-/// From an instant on, so many devices ran a release.
+/// The number of devices on a release from a given time.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct VersionChange {
     #[prost(string, tag = "1")]
@@ -7199,7 +7195,7 @@ pub struct VersionChange {
 pub struct CountOutcomesRequest {
     #[prost(string, tag = "1")]
     pub release: ::prost::alloc::string::String,
-    /// Count the devices of each value of this attribute by themselves.
+    /// Group by this attribute.
     #[prost(string, optional, tag = "2")]
     pub attribute: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(enumeration = "Consistency", tag = "3")]
@@ -7214,16 +7210,16 @@ pub struct CountOutcomesResponse {
     #[prost(message, repeated, tag = "2")]
     pub codes: ::prost::alloc::vec::Vec<CodeCount>,
 }
-/// Devices that are alike, each counted once.
+/// A group of devices, each counted once.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct OutcomeCounts {
-    /// Name of the stage that was open when they told something first; empty: none was, or they have told nothing.
+    /// The stage that was open at their first report; empty: none, or no report.
     #[prost(string, tag = "1")]
     pub stage: ::prost::alloc::string::String,
     /// Of the attribute; empty: they have none.
     #[prost(string, tag = "2")]
     pub value: ::prost::alloc::string::String,
-    /// The release that they ran before; empty: they had not said.
+    /// Their previous release; empty: not reported.
     #[prost(string, tag = "3")]
     pub before: ::prost::alloc::string::String,
     /// Were offered the release, and have not begun.
@@ -7238,10 +7234,10 @@ pub struct OutcomeCounts {
     /// Could not install it.
     #[prost(uint64, tag = "8")]
     pub failed: u64,
-    /// Went back by themselves.
+    /// Rolled back locally.
     #[prost(uint64, tag = "9")]
     pub rolled_back: u64,
-    /// Have told no outcome, and are heard of no more.
+    /// Stopped reporting without an outcome.
     #[prost(uint64, tag = "10")]
     pub silent: u64,
 }
@@ -7249,7 +7245,7 @@ pub struct OutcomeCounts {
 pub struct CodeCount {
     #[prost(string, tag = "1")]
     pub code: ::prost::alloc::string::String,
-    /// How often it was told.
+    /// Number of reports.
     #[prost(uint64, tag = "2")]
     pub count: u64,
     /// No other release of the product had shown it before.
@@ -7267,7 +7263,7 @@ pub mod fleet_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// The known devices: registered ones, and those that were seen. What they run is what they said last, in a check or an event.
+    /// Known devices, registered or seen. Their installed release is the one last reported in a check or event.
     #[derive(Debug, Clone)]
     pub struct FleetServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -7418,7 +7414,7 @@ pub mod fleet_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// What became of the devices that were offered a release.
+        /// Counts the install outcomes of a release.
         pub async fn count_outcomes(
             &mut self,
             request: impl tonic::IntoRequest<super::CountOutcomesRequest>,
@@ -7445,7 +7441,7 @@ pub mod fleet_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Which machines may reboot now that ask before they do, by their groups.
+        /// Lists reboot groups and the machines that hold a slot.
         pub async fn list_reboots(
             &mut self,
             request: impl tonic::IntoRequest<super::ListRebootsRequest>,
@@ -7499,7 +7495,7 @@ pub mod fleet_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Takes a machine's slot back that does not give it back itself.
+        /// Releases the slot of a machine that has not released it.
         pub async fn release_reboot(
             &mut self,
             request: impl tonic::IntoRequest<super::ReleaseRebootRequest>,
@@ -7565,7 +7561,7 @@ pub mod fleet_service_server {
             tonic::Response<super::CountVersionsResponse>,
             tonic::Status,
         >;
-        /// What became of the devices that were offered a release.
+        /// Counts the install outcomes of a release.
         async fn count_outcomes(
             &self,
             request: tonic::Request<super::CountOutcomesRequest>,
@@ -7573,7 +7569,7 @@ pub mod fleet_service_server {
             tonic::Response<super::CountOutcomesResponse>,
             tonic::Status,
         >;
-        /// Which machines may reboot now that ask before they do, by their groups.
+        /// Lists reboot groups and the machines that hold a slot.
         async fn list_reboots(
             &self,
             request: tonic::Request<super::ListRebootsRequest>,
@@ -7589,7 +7585,7 @@ pub mod fleet_service_server {
             tonic::Response<super::SetRebootSlotsResponse>,
             tonic::Status,
         >;
-        /// Takes a machine's slot back that does not give it back itself.
+        /// Releases the slot of a machine that has not released it.
         async fn release_reboot(
             &self,
             request: tonic::Request<super::ReleaseRebootRequest>,
@@ -7598,7 +7594,7 @@ pub mod fleet_service_server {
             tonic::Status,
         >;
     }
-    /// The known devices: registered ones, and those that were seen. What they run is what they said last, in a check or an event.
+    /// Known devices, registered or seen. Their installed release is the one last reported in a check or event.
     #[derive(Debug)]
     pub struct FleetServiceServer<T> {
         inner: Arc<T>,
@@ -8033,19 +8029,19 @@ pub mod fleet_service_server {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutHoldRequest {
-    /// The whole object as wanted.
+    /// The complete desired state.
     #[prost(message, optional, tag = "1")]
     pub hold: ::core::option::Option<super::super::types::v1::HoldSpec>,
     /// Left out: unconditional; 0: must not exist.
     #[prost(uint64, optional, tag = "2")]
     pub expected_version: ::core::option::Option<u64>,
-    /// Repeating it repeats the answer. Left out: drawn by the server, and the call cannot be repeated safely.
+    /// Idempotency key. If empty, the server generates one, and a retry is not safe.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutHoldResponse {
-    /// Compare-and-set number afterwards.
+    /// The new revision.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     /// At which the write took effect.
@@ -8076,10 +8072,10 @@ pub struct ListHoldsRequest {
     /// Only of this product.
     #[prost(string, optional, tag = "1")]
     pub product: ::core::option::Option<::prost::alloc::string::String>,
-    /// Most objects in the answer; 0: as many as the server allows.
+    /// Maximum page size; 0: the server's limit.
     #[prost(uint32, tag = "2")]
     pub page_size: u32,
-    /// From the answer before.
+    /// From the previous response.
     #[prost(string, tag = "3")]
     pub page_token: ::prost::alloc::string::String,
     #[prost(enumeration = "Consistency", tag = "4")]
@@ -8089,10 +8085,10 @@ pub struct ListHoldsRequest {
 pub struct ListHoldsResponse {
     #[prost(message, repeated, tag = "1")]
     pub objects: ::prost::alloc::vec::Vec<super::super::types::v1::Object>,
-    /// Empty: nothing is left.
+    /// Empty on the last page.
     #[prost(string, tag = "2")]
     pub next_page_token: ::prost::alloc::string::String,
-    /// Of the state that was read; a list read in pages is that of one state only if this stays the same.
+    /// Of the state that was read. Pages are consistent only if it is the same in all.
     #[prost(uint64, tag = "3")]
     pub config_version: u64,
 }
@@ -8123,7 +8119,7 @@ pub mod hold_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Reasons to leave devices alone.
+    /// Rules that block updates.
     #[derive(Debug, Clone)]
     pub struct HoldServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -8335,7 +8331,7 @@ pub mod hold_service_server {
             tonic::Status,
         >;
     }
-    /// Reasons to leave devices alone.
+    /// Rules that block updates.
     #[derive(Debug)]
     pub struct HoldServiceServer<T> {
         inner: Arc<T>,
@@ -8634,19 +8630,19 @@ pub mod hold_service_server {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutOverrideRequest {
-    /// The whole object as wanted.
+    /// The complete desired state.
     #[prost(message, optional, tag = "1")]
     pub r#override: ::core::option::Option<super::super::types::v1::OverrideSpec>,
     /// Left out: unconditional; 0: must not exist.
     #[prost(uint64, optional, tag = "2")]
     pub expected_version: ::core::option::Option<u64>,
-    /// Repeating it repeats the answer. Left out: drawn by the server, and the call cannot be repeated safely.
+    /// Idempotency key. If empty, the server generates one, and a retry is not safe.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutOverrideResponse {
-    /// Compare-and-set number afterwards.
+    /// The new revision.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     /// At which the write took effect.
@@ -8677,10 +8673,10 @@ pub struct ListOverridesRequest {
     /// Only of this product.
     #[prost(string, optional, tag = "1")]
     pub product: ::core::option::Option<::prost::alloc::string::String>,
-    /// Most objects in the answer; 0: as many as the server allows.
+    /// Maximum page size; 0: the server's limit.
     #[prost(uint32, tag = "2")]
     pub page_size: u32,
-    /// From the answer before.
+    /// From the previous response.
     #[prost(string, tag = "3")]
     pub page_token: ::prost::alloc::string::String,
     #[prost(enumeration = "Consistency", tag = "4")]
@@ -8690,10 +8686,10 @@ pub struct ListOverridesRequest {
 pub struct ListOverridesResponse {
     #[prost(message, repeated, tag = "1")]
     pub objects: ::prost::alloc::vec::Vec<super::super::types::v1::Object>,
-    /// Empty: nothing is left.
+    /// Empty on the last page.
     #[prost(string, tag = "2")]
     pub next_page_token: ::prost::alloc::string::String,
-    /// Of the state that was read; a list read in pages is that of one state only if this stays the same.
+    /// Of the state that was read. Pages are consistent only if it is the same in all.
     #[prost(uint64, tag = "3")]
     pub config_version: u64,
 }
@@ -8724,7 +8720,7 @@ pub mod override_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// One bundle for named devices, past the release graph.
+    /// Pins devices to a bundle, bypassing the release graph.
     #[derive(Debug, Clone)]
     pub struct OverrideServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -8953,7 +8949,7 @@ pub mod override_service_server {
             tonic::Status,
         >;
     }
-    /// One bundle for named devices, past the release graph.
+    /// Pins devices to a bundle, bypassing the release graph.
     #[derive(Debug)]
     pub struct OverrideServiceServer<T> {
         inner: Arc<T>,
@@ -9261,7 +9257,7 @@ pub struct PieceList {
     /// In bytes, at least 1.
     #[prost(uint64, tag = "2")]
     pub size: u64,
-    /// SHA-256 of each piece, 32 bytes, one after the other. Each piece has 4 MiB, but for the last one.
+    /// The concatenated SHA-256 of the pieces. All but the last have 4 MiB.
     #[prost(bytes = "bytes", tag = "3")]
     pub pieces: ::prost::bytes::Bytes,
 }
@@ -9296,7 +9292,7 @@ pub struct FinishUploadResponse {
     /// A majority has the whole file on disk.
     #[prost(bool, tag = "1")]
     pub ready: bool,
-    /// Bytes of it that went into the SHA-256 so far.
+    /// Bytes hashed so far.
     #[prost(uint64, tag = "2")]
     pub verified_bytes: u64,
     /// Ids of the nodes that have all of it.
@@ -9319,7 +9315,7 @@ pub struct GetPayloadResponse {
     /// Ids of the nodes that have all of it on disk.
     #[prost(uint64, repeated, tag = "2")]
     pub nodes: ::prost::alloc::vec::Vec<u64>,
-    /// As many make a majority.
+    /// The size of a majority.
     #[prost(uint32, tag = "3")]
     pub needed: u32,
 }
@@ -9439,7 +9435,7 @@ pub mod payload_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Uploads files, and says where they are.
+    /// Uploads and locates files.
     #[derive(Debug, Clone)]
     pub struct PayloadServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -9509,7 +9505,7 @@ pub mod payload_service_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Says which pieces the asked node lacks.
+        /// Lists the pieces that this node lacks.
         pub async fn begin_upload(
             &mut self,
             request: impl tonic::IntoRequest<super::BeginUploadRequest>,
@@ -9536,7 +9532,7 @@ pub mod payload_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Takes in one piece, and passes it on to the other nodes.
+        /// Stores one piece and replicates it.
         pub async fn put_piece(
             &mut self,
             request: impl tonic::IntoRequest<super::PutPieceRequest>,
@@ -9561,8 +9557,8 @@ pub mod payload_service_client {
                 .insert(GrpcMethod::new("tidegate.admin.v1.PayloadService", "PutPiece"));
             self.inner.unary(req, path, codec).await
         }
-        /// Puts a file together: compares the whole with its SHA-256, and has the other nodes fetch what they lack. Ask again until a majority
-        /// has all of it on disk; only then can a bundle with the file be created or become ready.
+        /// Verifies the file's SHA-256 and has the other nodes fetch missing pieces. Poll until a majority stores it; only then can a
+        /// bundle with the file be created or become ready.
         pub async fn finish_upload(
             &mut self,
             request: impl tonic::IntoRequest<super::FinishUploadRequest>,
@@ -9589,7 +9585,7 @@ pub mod payload_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Says which nodes have a file.
+        /// Lists the nodes that store a file.
         pub async fn get_payload(
             &mut self,
             request: impl tonic::IntoRequest<super::GetPayloadRequest>,
@@ -9616,7 +9612,7 @@ pub mod payload_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Tests the asked node's access to the bucket, and lists missing files.
+        /// Tests this node's access to the bucket, and lists missing files.
         pub async fn get_storage_status(
             &mut self,
             request: impl tonic::IntoRequest<super::GetStorageStatusRequest>,
@@ -9688,7 +9684,7 @@ pub mod payload_service_server {
     /// Generated trait containing gRPC methods that should be implemented for use with PayloadServiceServer.
     #[async_trait]
     pub trait PayloadService: std::marker::Send + std::marker::Sync + 'static {
-        /// Says which pieces the asked node lacks.
+        /// Lists the pieces that this node lacks.
         async fn begin_upload(
             &self,
             request: tonic::Request<super::BeginUploadRequest>,
@@ -9696,7 +9692,7 @@ pub mod payload_service_server {
             tonic::Response<super::BeginUploadResponse>,
             tonic::Status,
         >;
-        /// Takes in one piece, and passes it on to the other nodes.
+        /// Stores one piece and replicates it.
         async fn put_piece(
             &self,
             request: tonic::Request<super::PutPieceRequest>,
@@ -9704,8 +9700,8 @@ pub mod payload_service_server {
             tonic::Response<super::PutPieceResponse>,
             tonic::Status,
         >;
-        /// Puts a file together: compares the whole with its SHA-256, and has the other nodes fetch what they lack. Ask again until a majority
-        /// has all of it on disk; only then can a bundle with the file be created or become ready.
+        /// Verifies the file's SHA-256 and has the other nodes fetch missing pieces. Poll until a majority stores it; only then can a
+        /// bundle with the file be created or become ready.
         async fn finish_upload(
             &self,
             request: tonic::Request<super::FinishUploadRequest>,
@@ -9713,7 +9709,7 @@ pub mod payload_service_server {
             tonic::Response<super::FinishUploadResponse>,
             tonic::Status,
         >;
-        /// Says which nodes have a file.
+        /// Lists the nodes that store a file.
         async fn get_payload(
             &self,
             request: tonic::Request<super::GetPayloadRequest>,
@@ -9721,7 +9717,7 @@ pub mod payload_service_server {
             tonic::Response<super::GetPayloadResponse>,
             tonic::Status,
         >;
-        /// Tests the asked node's access to the bucket, and lists missing files.
+        /// Tests this node's access to the bucket, and lists missing files.
         async fn get_storage_status(
             &self,
             request: tonic::Request<super::GetStorageStatusRequest>,
@@ -9738,7 +9734,7 @@ pub mod payload_service_server {
             tonic::Status,
         >;
     }
-    /// Uploads files, and says where they are.
+    /// Uploads and locates files.
     #[derive(Debug)]
     pub struct PayloadServiceServer<T> {
         inner: Arc<T>,
@@ -10128,19 +10124,19 @@ pub mod payload_service_server {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PutProductRequest {
-    /// The whole object as wanted.
+    /// The complete desired state.
     #[prost(message, optional, tag = "1")]
     pub product: ::core::option::Option<super::super::types::v1::Product>,
     /// Left out: unconditional; 0: must not exist.
     #[prost(uint64, optional, tag = "2")]
     pub expected_version: ::core::option::Option<u64>,
-    /// Repeating it repeats the answer. Left out: drawn by the server, and the call cannot be repeated safely.
+    /// Idempotency key. If empty, the server generates one, and a retry is not safe.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutProductResponse {
-    /// Compare-and-set number afterwards.
+    /// The new revision.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     /// At which the write took effect.
@@ -10168,10 +10164,10 @@ pub struct GetProductResponse {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListProductsRequest {
-    /// Most objects in the answer; 0: as many as the server allows.
+    /// Maximum page size; 0: the server's limit.
     #[prost(uint32, tag = "1")]
     pub page_size: u32,
-    /// From the answer before.
+    /// From the previous response.
     #[prost(string, tag = "2")]
     pub page_token: ::prost::alloc::string::String,
     #[prost(enumeration = "Consistency", tag = "3")]
@@ -10181,10 +10177,10 @@ pub struct ListProductsRequest {
 pub struct ListProductsResponse {
     #[prost(message, repeated, tag = "1")]
     pub objects: ::prost::alloc::vec::Vec<super::super::types::v1::Object>,
-    /// Empty: nothing is left.
+    /// Empty on the last page.
     #[prost(string, tag = "2")]
     pub next_page_token: ::prost::alloc::string::String,
-    /// Of the state that was read; a list read in pages is that of one state only if this stays the same.
+    /// Of the state that was read. Pages are consistent only if it is the same in all.
     #[prost(uint64, tag = "3")]
     pub config_version: u64,
 }
@@ -10740,19 +10736,19 @@ pub mod product_service_server {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutReleaseConfigRequest {
-    /// The whole object as wanted.
+    /// The complete desired state.
     #[prost(message, optional, tag = "1")]
     pub release: ::core::option::Option<super::super::types::v1::ReleaseSpec>,
     /// Left out: unconditional; 0: must not exist.
     #[prost(uint64, optional, tag = "2")]
     pub expected_version: ::core::option::Option<u64>,
-    /// Repeating it repeats the answer. Left out: drawn by the server, and the call cannot be repeated safely.
+    /// Idempotency key. If empty, the server generates one, and a retry is not safe.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutReleaseConfigResponse {
-    /// Compare-and-set number afterwards.
+    /// The new revision.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     /// At which the write took effect.
@@ -10786,10 +10782,10 @@ pub struct ListReleasesRequest {
     /// Only of this cohort (with product).
     #[prost(string, optional, tag = "2")]
     pub cohort: ::core::option::Option<::prost::alloc::string::String>,
-    /// Most objects in the answer; 0: as many as the server allows.
+    /// Maximum page size; 0: the server's limit.
     #[prost(uint32, tag = "3")]
     pub page_size: u32,
-    /// From the answer before.
+    /// From the previous response.
     #[prost(string, tag = "4")]
     pub page_token: ::prost::alloc::string::String,
     #[prost(enumeration = "Consistency", tag = "5")]
@@ -10799,10 +10795,10 @@ pub struct ListReleasesRequest {
 pub struct ListReleasesResponse {
     #[prost(message, repeated, tag = "1")]
     pub objects: ::prost::alloc::vec::Vec<super::super::types::v1::Object>,
-    /// Empty: nothing is left.
+    /// Empty on the last page.
     #[prost(string, tag = "2")]
     pub next_page_token: ::prost::alloc::string::String,
-    /// Of the state that was read; a list read in pages is that of one state only if this stays the same.
+    /// Of the state that was read. Pages are consistent only if it is the same in all.
     #[prost(uint64, tag = "3")]
     pub config_version: u64,
 }
@@ -11370,7 +11366,7 @@ pub struct TransitionRolloutStateRequest {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TransitionRolloutStateResponse {
-    /// Compare-and-set number of the release afterwards.
+    /// The release's new revision.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     #[prost(uint64, tag = "2")]
@@ -11386,19 +11382,19 @@ pub struct TransitionRolloutStateResponse {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutRolloutPolicyRequest {
-    /// The whole object as wanted.
+    /// The complete desired state.
     #[prost(message, optional, tag = "1")]
     pub policy: ::core::option::Option<super::super::types::v1::Policy>,
     /// Left out: unconditional; 0: must not exist.
     #[prost(uint64, optional, tag = "2")]
     pub expected_version: ::core::option::Option<u64>,
-    /// Repeating it repeats the answer. Left out: drawn by the server, and the call cannot be repeated safely.
+    /// Idempotency key. If empty, the server generates one, and a retry is not safe.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PutRolloutPolicyResponse {
-    /// Compare-and-set number afterwards.
+    /// The new revision.
     #[prost(uint64, tag = "1")]
     pub version: u64,
     /// At which the write took effect.
@@ -11426,10 +11422,10 @@ pub struct GetRolloutPolicyResponse {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListRolloutPoliciesRequest {
-    /// Most objects in the answer; 0: as many as the server allows.
+    /// Maximum page size; 0: the server's limit.
     #[prost(uint32, tag = "1")]
     pub page_size: u32,
-    /// From the answer before.
+    /// From the previous response.
     #[prost(string, tag = "2")]
     pub page_token: ::prost::alloc::string::String,
     #[prost(enumeration = "Consistency", tag = "3")]
@@ -11439,10 +11435,10 @@ pub struct ListRolloutPoliciesRequest {
 pub struct ListRolloutPoliciesResponse {
     #[prost(message, repeated, tag = "1")]
     pub objects: ::prost::alloc::vec::Vec<super::super::types::v1::Object>,
-    /// Empty: nothing is left.
+    /// Empty on the last page.
     #[prost(string, tag = "2")]
     pub next_page_token: ::prost::alloc::string::String,
-    /// Of the state that was read; a list read in pages is that of one state only if this stays the same.
+    /// Of the state that was read. Pages are consistent only if it is the same in all.
     #[prost(uint64, tag = "3")]
     pub config_version: u64,
 }
@@ -11488,7 +11484,7 @@ pub struct GetRolloutStatusResponse {
     /// Share admitted by the current stage now; absent where it is not a share.
     #[prost(uint32, optional, tag = "6")]
     pub share_ppm: ::core::option::Option<u32>,
-    /// When the next stretch of it begins by itself, where known.
+    /// When the trigger fires or the ramp next grows, if known.
     #[prost(int64, optional, tag = "7")]
     pub next_change_at_ms: ::core::option::Option<i64>,
     #[prost(bool, tag = "8")]
@@ -11498,17 +11494,17 @@ pub struct GetRolloutStatusResponse {
     /// The instant that share and sub-status are about.
     #[prost(int64, tag = "10")]
     pub as_of_ms: i64,
-    /// How it is getting on by the evidence of the leader; absent if none could be asked.
+    /// From the leader's evidence; absent if the leader was unreachable.
     #[prost(message, optional, tag = "11")]
     pub progress: ::core::option::Option<RolloutProgress>,
 }
-/// How a rollout is getting on: what was counted, what its gate says, who waits for what.
+/// Counts, gate verdicts and blockers of a rollout.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RolloutProgress {
     /// Of the current stage.
     #[prost(message, optional, tag = "1")]
     pub counts: ::core::option::Option<RolloutCounts>,
-    /// What its gate says; empty if it judges cells, or there is none.
+    /// The gate's verdict; empty without a gate, or if cells are gated individually.
     #[prost(string, tag = "2")]
     pub verdict: ::prost::alloc::string::String,
     /// The cells of the stage, as they are listed.
@@ -11520,16 +11516,16 @@ pub struct RolloutProgress {
     /// Size of the roster.
     #[prost(uint64, tag = "5")]
     pub admitted: u64,
-    /// Codes of failures that were told of this release before any other one of the product, with how often they came.
+    /// Counts of the failure codes that no earlier release of the product reported.
     #[prost(btree_map = "string, uint64", tag = "6")]
     pub new_codes: ::prost::alloc::collections::BTreeMap<
         ::prost::alloc::string::String,
         u64,
     >,
-    /// Who waits for what, one sentence each.
+    /// What the rollout is waiting for, one sentence each.
     #[prost(string, repeated, tag = "7")]
     pub waits: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// When something may happen by itself, where known.
+    /// The next scheduled change, if known.
     #[prost(int64, optional, tag = "8")]
     pub next_at_ms: ::core::option::Option<i64>,
     /// The node whose evidence this is.
@@ -11541,10 +11537,10 @@ pub struct RolloutProgress {
     /// Crashes of devices that run the release.
     #[prost(uint64, tag = "11")]
     pub crashes: u64,
-    /// Restarts of theirs that nobody had asked for.
+    /// Their unexpected restarts.
     #[prost(uint64, tag = "12")]
     pub restarts: u64,
-    /// How long they have run it, in minutes, as far as they say.
+    /// Their total reported run time.
     #[prost(uint64, tag = "13")]
     pub run_minutes: u64,
     /// Install events that were discarded for a missing or wrong device token.
@@ -11554,14 +11550,14 @@ pub struct RolloutProgress {
     #[prost(uint64, tag = "15")]
     pub discarded_decommissioned: u64,
 }
-/// What became of the devices that began in a stage, as they are now.
+/// Current outcomes of the devices that started in a stage.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StageProgress {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "2")]
     pub counts: ::core::option::Option<RolloutCounts>,
-    /// The lowest failure rate that they exclude at 95 %, in parts per million; absent if one failed, or none has told an outcome.
+    /// Upper bound of the failure rate at 95% confidence; absent after a failure or without outcomes.
     #[prost(uint32, optional, tag = "3")]
     pub excluded_ppm: ::core::option::Option<u32>,
 }
@@ -11577,17 +11573,17 @@ pub struct RolloutCounts {
     /// Of these, devices that failed, local roll-backs included.
     #[prost(uint64, tag = "3")]
     pub failed: u64,
-    /// Of the failed ones, devices that went back by themselves.
+    /// Failed devices that rolled back locally.
     #[prost(uint64, tag = "4")]
     pub rolled_back: u64,
-    /// Of those that tried, devices that have told no outcome yet.
+    /// Devices whose attempt has no outcome yet.
     #[prost(uint64, tag = "5")]
     pub running: u64,
     /// Known devices that are admitted and have not tried.
     #[prost(uint64, tag = "6")]
     pub silent: u64,
 }
-/// How a cell of a stage is getting on.
+/// The progress of one cell.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CellProgress {
     #[prost(string, tag = "1")]
@@ -11597,7 +11593,7 @@ pub struct CellProgress {
     pub state: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "3")]
     pub counts: ::core::option::Option<RolloutCounts>,
-    /// What its gate says, while it is open.
+    /// The gate's verdict, while the cell is open.
     #[prost(string, tag = "4")]
     pub verdict: ::prost::alloc::string::String,
 }
@@ -11606,7 +11602,7 @@ pub struct CheckFleetRequest {
     /// Used for every device that names none.
     #[prost(string, tag = "1")]
     pub product: ::prost::alloc::string::String,
-    /// What each device would send; `explain` is not heard.
+    /// The request of each device; `explain` is ignored.
     #[prost(message, repeated, tag = "2")]
     pub devices: ::prost::alloc::vec::Vec<super::super::device::v1::CheckRequest>,
     /// Instants; none: now.
@@ -11626,19 +11622,19 @@ pub struct CheckFleetResponse {
     /// The node that decided.
     #[prost(string, tag = "3")]
     pub node: ::prost::alloc::string::String,
-    /// One per instant asked, in that order.
+    /// One per requested instant, in order.
     #[prost(message, repeated, tag = "4")]
     pub instants: ::prost::alloc::vec::Vec<FleetInstant>,
 }
-/// The answers of all devices at one instant, in columns.
+/// The decisions for all devices at one instant, dictionary-encoded.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FleetInstant {
     #[prost(int64, tag = "1")]
     pub at_ms: i64,
-    /// The distinct answers, in the order of their first occurrence.
+    /// The distinct decisions, in order of first occurrence.
     #[prost(message, repeated, tag = "2")]
     pub answers: ::prost::alloc::vec::Vec<FleetAnswer>,
-    /// For each device asked, in that order, the index of its answer.
+    /// For each requested device, its index into `answers`.
     #[prost(uint32, repeated, tag = "3")]
     pub answer_of_device: ::prost::alloc::vec::Vec<u32>,
 }
@@ -11664,7 +11660,7 @@ pub mod rollout_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// How releases are let out: policies, the moves of a lifecycle, and what comes of them.
+    /// Rollout policies, transitions and status.
     #[derive(Debug, Clone)]
     pub struct RolloutServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -11734,7 +11730,7 @@ pub mod rollout_service_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Moves a rollout, or changes what goes with it.
+        /// Applies a transition, such as publish or pause.
         pub async fn transition_rollout_state(
             &mut self,
             request: impl tonic::IntoRequest<super::TransitionRolloutStateRequest>,
@@ -11884,7 +11880,7 @@ pub mod rollout_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Where a rollout stands.
+        /// The status of a rollout.
         pub async fn get_rollout_status(
             &mut self,
             request: impl tonic::IntoRequest<super::GetRolloutStatusRequest>,
@@ -11914,7 +11910,7 @@ pub mod rollout_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// What many devices would hear at many instants, on one snapshot of the node asked. Writes nothing.
+        /// Simulates checks of many devices at many instants, on one snapshot. Writes nothing.
         pub async fn check_fleet(
             &mut self,
             request: impl tonic::IntoRequest<super::CheckFleetRequest>,
@@ -11956,7 +11952,7 @@ pub mod rollout_service_server {
     /// Generated trait containing gRPC methods that should be implemented for use with RolloutServiceServer.
     #[async_trait]
     pub trait RolloutService: std::marker::Send + std::marker::Sync + 'static {
-        /// Moves a rollout, or changes what goes with it.
+        /// Applies a transition, such as publish or pause.
         async fn transition_rollout_state(
             &self,
             request: tonic::Request<super::TransitionRolloutStateRequest>,
@@ -11996,7 +11992,7 @@ pub mod rollout_service_server {
             tonic::Response<super::DeleteRolloutPolicyResponse>,
             tonic::Status,
         >;
-        /// Where a rollout stands.
+        /// The status of a rollout.
         async fn get_rollout_status(
             &self,
             request: tonic::Request<super::GetRolloutStatusRequest>,
@@ -12004,7 +12000,7 @@ pub mod rollout_service_server {
             tonic::Response<super::GetRolloutStatusResponse>,
             tonic::Status,
         >;
-        /// What many devices would hear at many instants, on one snapshot of the node asked. Writes nothing.
+        /// Simulates checks of many devices at many instants, on one snapshot. Writes nothing.
         async fn check_fleet(
             &self,
             request: tonic::Request<super::CheckFleetRequest>,
@@ -12013,7 +12009,7 @@ pub mod rollout_service_server {
             tonic::Status,
         >;
     }
-    /// How releases are let out: policies, the moves of a lifecycle, and what comes of them.
+    /// Rollout policies, transitions and status.
     #[derive(Debug)]
     pub struct RolloutServiceServer<T> {
         inner: Arc<T>,
@@ -12569,9 +12565,8 @@ pub mod watch_service_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Every change after `from_config_version`. If the changes from there on are no longer kept the stream ends with
-        /// OUT_OF_RANGE (COMPACTED), which names the floor; a watcher that is too slow for its buffer hears the same. Then read
-        /// the objects anew and watch from the config version of that read.
+        /// Streams every change after `from_config_version`. If they are no longer retained, or the watcher overflows its buffer, the
+        /// stream ends with OUT_OF_RANGE (COMPACTED) and the floor. List the objects again and watch from that config version.
         pub async fn watch(
             &mut self,
             request: impl tonic::IntoRequest<super::WatchRequest>,
@@ -12617,9 +12612,8 @@ pub mod watch_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// Every change after `from_config_version`. If the changes from there on are no longer kept the stream ends with
-        /// OUT_OF_RANGE (COMPACTED), which names the floor; a watcher that is too slow for its buffer hears the same. Then read
-        /// the objects anew and watch from the config version of that read.
+        /// Streams every change after `from_config_version`. If they are no longer retained, or the watcher overflows its buffer, the
+        /// stream ends with OUT_OF_RANGE (COMPACTED) and the floor. List the objects again and watch from that config version.
         async fn watch(
             &self,
             request: tonic::Request<super::WatchRequest>,

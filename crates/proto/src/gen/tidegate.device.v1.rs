@@ -2,7 +2,7 @@
 /// One install event.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct InstallEvent {
-    /// Chosen by the device; the same one of the same product is the same event, and counts once.
+    /// Chosen by the device. Events are deduplicated by product and id.
     #[prost(string, tag = "1")]
     pub event_id: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
@@ -19,7 +19,7 @@ pub struct InstallEvent {
     pub version: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(enumeration = "InstallEventKind", tag = "7")]
     pub kind: i32,
-    /// When it happened, by the device's clock. Left out: when it was taken in.
+    /// By the device's clock; defaults to the ingestion time.
     #[prost(int64, optional, tag = "8")]
     pub at_ms: ::core::option::Option<i64>,
     /// Code of a failure.
@@ -28,7 +28,7 @@ pub struct InstallEvent {
     /// For humans.
     #[prost(string, tag = "10")]
     pub message: ::prost::alloc::string::String,
-    /// For how long the device has run the release since it said so last, in minutes; with any kind.
+    /// Minutes on this release since the last such report. Valid with any kind.
     #[prost(uint32, tag = "11")]
     pub run_minutes: u32,
 }
@@ -44,10 +44,10 @@ pub struct RecordInstallEventResponse {
     /// Events that were new.
     #[prost(uint32, tag = "1")]
     pub accepted: u32,
-    /// Events that had been taken in before.
+    /// Events that were already ingested.
     #[prost(uint32, tag = "2")]
     pub duplicates: u32,
-    /// Events that an edge which is cut off has on its own disk, and passes on later.
+    /// Events that a disconnected edge has queued on disk, to forward later.
     #[prost(uint32, tag = "3")]
     pub queued: u32,
     /// Events that do not count: the device token is missing or wrong, or the device is decommissioned.
@@ -70,7 +70,7 @@ pub enum InstallEventKind {
     Running = 9,
     /// Software on the device has crashed.
     Crashed = 10,
-    /// The device has restarted though nobody had asked it to.
+    /// The device restarted unexpectedly.
     Restarted = 11,
 }
 impl InstallEventKind {
@@ -127,7 +127,7 @@ pub struct CheckRequest {
     pub bundle: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(string, optional, tag = "5")]
     pub version: ::core::option::Option<::prost::alloc::string::String>,
-    /// Such as os, arch, model, framework.NAME; cohort is heard from unregistered devices only.
+    /// Such as os, arch, model, framework.NAME. `cohort` is ignored for registered devices.
     #[prost(btree_map = "string, string", tag = "6")]
     pub attributes: ::prost::alloc::collections::BTreeMap<
         ::prost::alloc::string::String,
@@ -139,16 +139,16 @@ pub struct CheckRequest {
     pub mode: i32,
     #[prost(uint64, optional, tag = "9")]
     pub security_epoch: ::core::option::Option<u64>,
-    /// Answer REPLICA_BEHIND below this config version.
+    /// Return REPLICA_BEHIND below this config version.
     #[prost(uint64, optional, tag = "10")]
     pub min_config_version: ::core::option::Option<u64>,
     /// Release that the device has pulled and not installed yet.
     #[prost(string, optional, tag = "11")]
     pub pending: ::core::option::Option<::prost::alloc::string::String>,
-    /// 0 to 6; heard by client-phased products only.
+    /// 0 to 6; only used for client-phased products.
     #[prost(uint32, optional, tag = "12")]
     pub group: ::core::option::Option<u32>,
-    /// Repeated in the answer.
+    /// Echoed in the response.
     #[prost(string, optional, tag = "13")]
     pub nonce: ::core::option::Option<::prost::alloc::string::String>,
     /// Fill the trace.
@@ -190,13 +190,13 @@ pub struct CheckResponse {
     /// Id of the node that decided.
     #[prost(string, tag = "13")]
     pub node: ::prost::alloc::string::String,
-    /// When to ask again, with jitter; seconds.
+    /// Seconds until the next check, with jitter.
     #[prost(uint32, tag = "14")]
     pub retry_after_s: u32,
-    /// First instant at which the answer may become positive by itself, where known.
+    /// The earliest time at which the device may become eligible, if known.
     #[prost(int64, optional, tag = "15")]
     pub next_eligible_at_ms: ::core::option::Option<i64>,
-    /// Until when the answer may be acted on.
+    /// When the decision expires.
     #[prost(int64, optional, tag = "16")]
     pub expires_at_ms: ::core::option::Option<i64>,
     #[prost(string, optional, tag = "17")]
@@ -388,8 +388,8 @@ pub mod device_service_client {
                 .insert(GrpcMethod::new("tidegate.device.v1.DeviceService", "Check"));
             self.inner.unary(req, path, codec).await
         }
-        /// Takes in what became of updates. The answer says that the events are on the disks of a majority; a repeated one counts once. Errors:
-        /// INVALID_ARGUMENT (INVALID_REQUEST, nothing is kept), RESOURCE_EXHAUSTED (BUSY), UNAVAILABLE (NO_LEADER): send them again.
+        /// Ingests install events. Returns once a majority stores them; duplicates count once. Errors: INVALID_ARGUMENT
+        /// (INVALID_REQUEST, nothing is stored); RESOURCE_EXHAUSTED (BUSY) and UNAVAILABLE (NO_LEADER), which should be retried.
         pub async fn record_install_event(
             &mut self,
             request: impl tonic::IntoRequest<super::RecordInstallEventRequest>,
@@ -419,7 +419,7 @@ pub mod device_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Which snapshot this node answers from, and how old it may be.
+        /// This node's snapshot and its staleness.
         pub async fn get_snapshot_info(
             &mut self,
             request: impl tonic::IntoRequest<super::GetSnapshotInfoRequest>,
@@ -471,8 +471,8 @@ pub mod device_service_server {
             &self,
             request: tonic::Request<super::CheckRequest>,
         ) -> std::result::Result<tonic::Response<super::CheckResponse>, tonic::Status>;
-        /// Takes in what became of updates. The answer says that the events are on the disks of a majority; a repeated one counts once. Errors:
-        /// INVALID_ARGUMENT (INVALID_REQUEST, nothing is kept), RESOURCE_EXHAUSTED (BUSY), UNAVAILABLE (NO_LEADER): send them again.
+        /// Ingests install events. Returns once a majority stores them; duplicates count once. Errors: INVALID_ARGUMENT
+        /// (INVALID_REQUEST, nothing is stored); RESOURCE_EXHAUSTED (BUSY) and UNAVAILABLE (NO_LEADER), which should be retried.
         async fn record_install_event(
             &self,
             request: tonic::Request<super::RecordInstallEventRequest>,
@@ -480,7 +480,7 @@ pub mod device_service_server {
             tonic::Response<super::RecordInstallEventResponse>,
             tonic::Status,
         >;
-        /// Which snapshot this node answers from, and how old it may be.
+        /// This node's snapshot and its staleness.
         async fn get_snapshot_info(
             &self,
             request: tonic::Request<super::GetSnapshotInfoRequest>,

@@ -21,13 +21,13 @@ pub struct FetchPieceRequest {
     /// SHA-256 of the piece, 32 bytes.
     #[prost(bytes = "bytes", tag = "1")]
     pub piece: ::prost::bytes::Bytes,
-    /// From this position on.
+    /// Byte offset.
     #[prost(uint64, tag = "2")]
     pub from: u64,
     /// Its length.
     #[prost(uint32, tag = "3")]
     pub piece_bytes: u32,
-    /// Most bytes of the answer; 0: as many as the sender likes.
+    /// Maximum response size; 0: the sender's choice.
     #[prost(uint32, tag = "4")]
     pub bytes_max: u32,
 }
@@ -70,14 +70,14 @@ pub struct ReportRequest {
     /// At most 500; refused together if one of them breaks a rule.
     #[prost(message, repeated, tag = "1")]
     pub events: ::prost::alloc::vec::Vec<super::super::device::v1::InstallEvent>,
-    /// Devices that asked for updates. May be lost.
+    /// Devices seen by update checks. Best effort.
     #[prost(message, repeated, tag = "2")]
     pub sightings: ::prost::alloc::vec::Vec<Sighting>,
     /// The `Authorization` value that each event came with, in the order of the events. Empty or missing: it had none.
     #[prost(string, repeated, tag = "3")]
     pub authorizations: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-/// A device that asked for an update, and what it said of itself.
+/// A device seen by an update check, with its reported facts.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Sighting {
     #[prost(string, tag = "1")]
@@ -91,7 +91,7 @@ pub struct Sighting {
     >,
     #[prost(string, repeated, tag = "4")]
     pub tags: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// What it says that it runs, as it writes it; empty: nothing.
+    /// The installed software, as reported; empty if it was not.
     #[prost(string, tag = "5")]
     pub release: ::prost::alloc::string::String,
     #[prost(string, tag = "6")]
@@ -110,10 +110,10 @@ pub struct ReportResponse {
     /// Events that were new.
     #[prost(uint32, tag = "1")]
     pub accepted: u32,
-    /// Events that had been taken in before.
+    /// Events that were already ingested.
     #[prost(uint32, tag = "2")]
     pub duplicates: u32,
-    /// Events that an edge which is cut off has on its own disk, and passes on later.
+    /// Events that a disconnected edge has queued on disk, to forward later.
     #[prost(uint32, tag = "3")]
     pub queued: u32,
     /// Events that do not count: the device token is missing or wrong, or the device is decommissioned.
@@ -252,14 +252,14 @@ pub struct FollowResponse {
 pub mod follow_response {
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Message {
-        /// A whole snapshot begins; what the caller has is to be replaced once the trailer has come.
+        /// Starts a full snapshot, which replaces the caller's state at the trailer.
         #[prost(message, tag = "1")]
         Header(super::SnapshotHeader),
         #[prost(message, tag = "2")]
         Records(super::SnapshotRecords),
         #[prost(message, tag = "3")]
         Trailer(super::SnapshotTrailer),
-        /// One config version, whole.
+        /// All changes of one config version.
         #[prost(message, tag = "4")]
         Delta(super::Delta),
         #[prost(message, tag = "5")]
@@ -272,15 +272,14 @@ pub mod follow_response {
 /// From one stamp to the next.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Delta {
-    /// What the caller must have; otherwise it asks again from nothing.
+    /// The caller's required state; otherwise it must resynchronize.
     #[prost(message, optional, tag = "1")]
     pub base: ::core::option::Option<Stamp>,
     #[prost(message, optional, tag = "2")]
     pub stamp: ::core::option::Option<Stamp>,
     #[prost(message, repeated, tag = "3")]
     pub changes: ::prost::alloc::vec::Vec<super::super::types::v1::Change>,
-    /// What the content at the new stamp must hash to, as in a probe answer. Absent in what the sender reads from its
-    /// history: then the next message that has roots vouches for this one as well.
+    /// The expected hashes at the new stamp. Absent in deltas from the sender's history; the next roots then cover them.
     #[prost(message, optional, tag = "4")]
     pub roots: ::core::option::Option<Roots>,
 }
@@ -296,8 +295,7 @@ pub struct ProbeAnswer {
     pub staleness_ms: ::core::option::Option<u64>,
     #[prost(int64, tag = "4")]
     pub decision_time_ms: i64,
-    /// What the content at the stamp must hash to: the digest alone if everything is followed, else the roots of the
-    /// products followed. Absent: not told.
+    /// The expected hashes at the stamp, if sent: the digest, or the roots of the followed products.
     #[prost(message, optional, tag = "5")]
     pub roots: ::core::option::Option<Roots>,
 }
@@ -463,7 +461,7 @@ pub mod snapshot_service_client {
                 .insert(GrpcMethod::new("tidegate.edge.v1.SnapshotService", "Follow"));
             self.inner.streaming(req, path, codec).await
         }
-        /// Takes in what devices told the caller. The answer to events says that they are safe, as it does to devices. Needs role read.
+        /// Ingests events and sightings that an edge received, with the same durability as for devices. Needs role read.
         pub async fn report(
             &mut self,
             request: impl tonic::IntoRequest<super::ReportRequest>,
@@ -485,8 +483,7 @@ pub mod snapshot_service_client {
                 .insert(GrpcMethod::new("tidegate.edge.v1.SnapshotService", "Report"));
             self.inner.unary(req, path, codec).await
         }
-        /// Answers a request of a device in a protocol that takes more than the catalog: what a device did before, or who may reboot. Needs
-        /// role read.
+        /// Proxies a device request that needs state beyond the catalog, such as DDI actions or reboot slots. Needs role read.
         pub async fn relay(
             &mut self,
             request: impl tonic::IntoRequest<super::RelayRequest>,
@@ -508,7 +505,7 @@ pub mod snapshot_service_client {
                 .insert(GrpcMethod::new("tidegate.edge.v1.SnapshotService", "Relay"));
             self.inner.unary(req, path, codec).await
         }
-        /// Which pieces make up a file that the cluster keeps. NOT_FOUND: nobody here has it. Needs role read.
+        /// The piece list of a hosted file, or NOT_FOUND. Needs role read.
         pub async fn fetch_piece_list(
             &mut self,
             request: impl tonic::IntoRequest<super::FetchPieceListRequest>,
@@ -535,7 +532,7 @@ pub mod snapshot_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Some bytes of a piece, from a position on. NOT_FOUND: nobody here has it. Needs role read.
+        /// Part of a piece from an offset, or NOT_FOUND. Needs role read.
         pub async fn fetch_piece(
             &mut self,
             request: impl tonic::IntoRequest<super::FetchPieceRequest>,
@@ -603,18 +600,17 @@ pub mod snapshot_service_server {
             &self,
             request: tonic::Request<tonic::Streaming<super::FollowRequest>>,
         ) -> std::result::Result<tonic::Response<Self::FollowStream>, tonic::Status>;
-        /// Takes in what devices told the caller. The answer to events says that they are safe, as it does to devices. Needs role read.
+        /// Ingests events and sightings that an edge received, with the same durability as for devices. Needs role read.
         async fn report(
             &self,
             request: tonic::Request<super::ReportRequest>,
         ) -> std::result::Result<tonic::Response<super::ReportResponse>, tonic::Status>;
-        /// Answers a request of a device in a protocol that takes more than the catalog: what a device did before, or who may reboot. Needs
-        /// role read.
+        /// Proxies a device request that needs state beyond the catalog, such as DDI actions or reboot slots. Needs role read.
         async fn relay(
             &self,
             request: tonic::Request<super::RelayRequest>,
         ) -> std::result::Result<tonic::Response<super::RelayResponse>, tonic::Status>;
-        /// Which pieces make up a file that the cluster keeps. NOT_FOUND: nobody here has it. Needs role read.
+        /// The piece list of a hosted file, or NOT_FOUND. Needs role read.
         async fn fetch_piece_list(
             &self,
             request: tonic::Request<super::FetchPieceListRequest>,
@@ -622,7 +618,7 @@ pub mod snapshot_service_server {
             tonic::Response<super::FetchPieceListResponse>,
             tonic::Status,
         >;
-        /// Some bytes of a piece, from a position on. NOT_FOUND: nobody here has it. Needs role read.
+        /// Part of a piece from an offset, or NOT_FOUND. Needs role read.
         async fn fetch_piece(
             &self,
             request: tonic::Request<super::FetchPieceRequest>,

@@ -24,7 +24,7 @@ pub struct Selector {
     #[prost(string, repeated, tag = "5")]
     pub devices: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-/// What a device must be; what it does not tell is not met.
+/// Device requirements. An unreported attribute fails its requirement.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Requirement {
     /// For each hardware attribute (model, arch, ...), the accepted values.
@@ -93,7 +93,7 @@ pub mod trigger {
         After(::prost::alloc::string::String),
     }
 }
-/// One widening of the circle.
+/// One step of a rollout.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Stage {
     #[prost(string, tag = "1")]
@@ -106,11 +106,11 @@ pub struct Stage {
     pub exposure: ::core::option::Option<Exposure>,
     #[prost(message, optional, tag = "4")]
     pub domains: ::core::option::Option<Domains>,
-    /// Left out: left only by hand.
+    /// Absent: only an operator advances.
     #[prost(message, optional, tag = "5")]
     pub gate: ::core::option::Option<Gate>,
 }
-/// How much of those whom a stage selects is admitted.
+/// Which of a stage's selected devices are admitted.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Exposure {
     #[prost(oneof = "exposure::Kind", tags = "1, 2, 3, 4, 5, 6")]
@@ -127,7 +127,7 @@ pub mod exposure {
         /// This many devices, by roster.
         #[prost(uint32, tag = "3")]
         Count(u32),
-        /// Devices that bear one of these tags.
+        /// Devices with one of these tags.
         #[prost(message, tag = "4")]
         Tags(super::StringSet),
         #[prost(message, tag = "5")]
@@ -136,7 +136,7 @@ pub mod exposure {
         Proven(super::Proven),
     }
 }
-/// As many devices as those before them have proved, by roster: first + factor * healthy.
+/// Slow start: a roster of first + factor * healthy devices.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Proven {
     #[prost(uint32, tag = "1")]
@@ -202,7 +202,7 @@ pub struct RampLinear {
     #[prost(uint64, tag = "2")]
     pub duration_ms: u64,
 }
-/// One domain value after the other.
+/// Fault domains that are updated in turn.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Domains {
     #[prost(string, tag = "1")]
@@ -218,7 +218,7 @@ pub struct Domains {
     #[prost(bool, optional, tag = "5")]
     pub gate_each: ::core::option::Option<bool>,
 }
-/// What must be seen before a stage passes.
+/// The conditions for passing a stage.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Gate {
     #[prost(uint64, tag = "1")]
@@ -235,21 +235,21 @@ pub struct Gate {
     pub approvals: u32,
     #[prost(bool, tag = "7")]
     pub allow_empty: bool,
-    /// A failure with a code that was told of no other release of the product fails it at once.
+    /// Fail immediately on a failure code that no other release of the product has reported.
     #[prost(bool, tag = "8")]
     pub fail_on_new_problem: bool,
-    /// The failure rate that is borne, and the one that is not: a sequential test. Both or neither.
+    /// The tolerated and the unacceptable failure rate of a sequential test. Set both or neither.
     #[prost(uint32, optional, tag = "9")]
     pub tolerate_ppm: ::core::option::Option<u32>,
     #[prost(uint32, optional, tag = "10")]
     pub stop_ppm: ::core::option::Option<u32>,
-    /// A device that has begun and tells nothing more for this long counts as failed.
+    /// A device that starts the update and is then silent for this long counts as failed.
     #[prost(uint64, optional, tag = "11")]
     pub deadline_ms: ::core::option::Option<u64>,
-    /// Attributes: if the devices with one value fail, and few have it, these are held and the others go on.
+    /// Attributes for isolating failures: if a small group with one value fails, it is held and the rollout continues.
     #[prost(string, repeated, tag = "12")]
     pub isolate: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Attribute that says where a device is: of the failures of one site within an hour only some count.
+    /// The attribute that identifies a device's site. Counted failures are capped per site and hour.
     #[prost(string, optional, tag = "13")]
     pub site: ::core::option::Option<::prost::alloc::string::String>,
 }
@@ -366,11 +366,11 @@ pub struct Device {
     pub state: i32,
     #[prost(uint64, tag = "7")]
     pub security_epoch: u64,
-    /// SHA-256 of the token that it shows if it speaks DDI, in lower-case hexadecimal digits.
+    /// SHA-256 of its device token, in lower-case hex.
     #[prost(string, optional, tag = "8")]
     pub token_sha256: ::core::option::Option<::prost::alloc::string::String>,
 }
-/// Whom a hold holds, within its product.
+/// The devices of the product that a hold affects.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HoldScope {
     #[prost(oneof = "hold_scope::Kind", tags = "1, 2, 3, 4")]
@@ -391,7 +391,7 @@ pub mod hold_scope {
         Product(super::Unit),
     }
 }
-/// A reason to leave devices alone, as it is stored.
+/// A stored hold: a rule that blocks updates.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Hold {
     #[prost(string, tag = "1")]
@@ -420,7 +420,7 @@ pub struct Hold {
     #[prost(string, tag = "12")]
     pub author: ::prost::alloc::string::String,
 }
-/// A hold as its author wants it.
+/// The desired state of a hold.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HoldSpec {
     #[prost(string, tag = "1")]
@@ -458,7 +458,7 @@ pub struct Window {
     #[prost(string, optional, tag = "3")]
     pub timezone: ::core::option::Option<::prost::alloc::string::String>,
 }
-/// Whom an override is for.
+/// The devices that an override affects.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct OverrideTarget {
     #[prost(oneof = "override_target::Kind", tags = "1, 2")]
@@ -475,7 +475,7 @@ pub mod override_target {
         Selector(super::Selector),
     }
 }
-/// One bundle for named devices, past the release graph, as it is stored.
+/// A stored override: pins devices to a bundle, bypassing the release graph.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Override {
     #[prost(string, tag = "1")]
@@ -496,7 +496,7 @@ pub struct Override {
     #[prost(bool, tag = "8")]
     pub allow_downgrade: bool,
 }
-/// An override as its author wants it.
+/// The desired state of an override.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct OverrideSpec {
     #[prost(string, tag = "1")]
@@ -693,18 +693,18 @@ pub struct Product {
     pub retry: ::core::option::Option<Retry>,
     #[prost(bool, tag = "12")]
     pub flatten_reasons: bool,
-    /// A device that tells only its version stands at the one release of its cohort that has exactly this version. Wanted and
-    /// left out: the stored value stays, and a new product says yes. Stored and left out: no.
+    /// Whether a reported version places a device at the only release of its cohort with that version. Absent in a write: unchanged,
+    /// or true for a new product. Absent in a stored product: false.
     #[prost(bool, optional, tag = "13")]
     pub version_identifies_release: ::core::option::Option<bool>,
-    /// Protocols of other updaters that its devices may speak: omaha, cincinnati, sparkle, tauri, electron, openfeature, ddi.
+    /// Enabled protocols of other updaters: omaha, cincinnati, sparkle, tauri, electron, openfeature, ddi.
     #[prost(string, repeated, tag = "14")]
     pub protocols: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// SHA-256 of a token that every device may show which speaks DDI, in lower-case hexadecimal digits.
+    /// SHA-256 of a token shared by all its devices, in lower-case hex.
     #[prost(string, optional, tag = "15")]
     pub gateway_token_sha256: ::core::option::Option<::prost::alloc::string::String>,
 }
-/// After how many failed attempts of one release a device is left alone, and for how long.
+/// Backoff after repeated failures of one release on a device.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Retry {
     #[prost(uint32, tag = "1")]
@@ -728,7 +728,7 @@ pub struct Cohort {
     /// 16 bytes.
     #[prost(bytes = "bytes", optional, tag = "6")]
     pub fixed_salt: ::core::option::Option<::prost::bytes::Bytes>,
-    /// How its new releases are let out that have no policy of their own.
+    /// The policy for new releases that have none.
     #[prost(message, optional, tag = "7")]
     pub default_policy: ::core::option::Option<DefaultPolicy>,
 }
@@ -784,17 +784,17 @@ pub struct Artifact {
     pub base_sha256: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(string, optional, tag = "5")]
     pub url: ::core::option::Option<::prost::alloc::string::String>,
-    /// Further digests, in lower-case hexadecimal digits, for clients that ask for them.
+    /// Additional digests that other updaters require, in lower-case hex.
     #[prost(string, optional, tag = "6")]
     pub md5: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(string, optional, tag = "7")]
     pub sha1: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(string, optional, tag = "8")]
     pub sha512: ::core::option::Option<::prost::alloc::string::String>,
-    /// In whatever form the clients of the product read.
+    /// In the updater's own format.
     #[prost(string, optional, tag = "9")]
     pub signature: ::core::option::Option<::prost::alloc::string::String>,
-    /// What it is for, such as linux-x86_64; left out: for every device of the bundle.
+    /// Target platform, such as linux-x86_64; absent: all.
     #[prost(string, optional, tag = "10")]
     pub platform: ::core::option::Option<::prost::alloc::string::String>,
 }
@@ -880,7 +880,7 @@ impl BundleState {
         }
     }
 }
-/// A release as it is stored, with its rollout; one compare-and-set number covers both.
+/// A stored release and its rollout, which share one revision.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Release {
     #[prost(string, tag = "1")]
@@ -927,7 +927,7 @@ pub struct Release {
     #[prost(message, optional, tag = "19")]
     pub rollout: ::core::option::Option<Rollout>,
 }
-/// A release as its author wants it.
+/// The desired state of a release.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReleaseSpec {
     #[prost(string, tag = "1")]
@@ -961,20 +961,20 @@ pub struct ReleaseSpec {
     pub published_at_ms: ::core::option::Option<i64>,
     #[prost(string, tag = "14")]
     pub notes: ::prost::alloc::string::String,
-    /// Releases that it comes after. Heard at creation and publication only.
+    /// Its predecessors. Only applies until publication.
     #[prost(string, repeated, tag = "15")]
     pub previous: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The release that it comes before. Heard at creation and publication only.
+    /// Its successor. Only applies until publication.
     #[prost(string, optional, tag = "16")]
     pub next: ::core::option::Option<::prost::alloc::string::String>,
-    /// Brings an existing release in as completed, with exactly the edges written. Heard at creation only.
+    /// Imports an existing release as completed, with exactly the given edges. Only applies at creation.
     #[prost(bool, tag = "17")]
     pub adopt: bool,
-    /// Discards the older draft with the same intended place. Heard at creation only.
+    /// Discards older drafts with the same placement. Only applies at creation.
     #[prost(bool, tag = "18")]
     pub replace: bool,
 }
-/// The place that a draft asks for.
+/// Where a draft is linked into the graph.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Place {
     #[prost(oneof = "place::Kind", tags = "1, 2, 3")]
@@ -992,7 +992,7 @@ pub mod place {
         Before(::prost::alloc::string::String),
     }
 }
-/// Which part of the rollout's caution is set aside.
+/// Whether a release bypasses stages and some holds.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Urgency {
     #[prost(oneof = "urgency::Kind", tags = "1, 2, 3")]
@@ -1137,10 +1137,10 @@ pub struct Outcomes {
     /// Of these, devices that failed, local roll-backs included.
     #[prost(uint64, tag = "3")]
     pub failed: u64,
-    /// Of the failed ones, devices that went back by themselves.
+    /// Failed devices that rolled back locally.
     #[prost(uint64, tag = "4")]
     pub rolled_back: u64,
-    /// Of those that tried, devices that have told no outcome yet.
+    /// Devices whose attempt has no outcome yet.
     #[prost(uint64, tag = "5")]
     pub running: u64,
     /// Known devices that are admitted and have not tried.
@@ -1158,7 +1158,7 @@ pub mod salt_origin {
     pub enum Kind {
         #[prost(message, tag = "1")]
         Fresh(super::Unit),
-        /// The rollout that it was taken over from.
+        /// The superseded rollout.
         #[prost(string, tag = "2")]
         Inherited(::prost::alloc::string::String),
         #[prost(message, tag = "3")]
@@ -1341,7 +1341,7 @@ impl Lack {
         }
     }
 }
-/// When an object came into being: the order of "created earlier".
+/// An object's position in creation order.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Created {
     #[prost(uint64, tag = "1")]
@@ -1350,7 +1350,7 @@ pub struct Created {
     #[prost(uint32, tag = "2")]
     pub seq: u32,
 }
-/// An object with its compare-and-set number.
+/// An object with its revision.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Object {
     /// Starts at 1, +1 per change.
@@ -1507,7 +1507,7 @@ impl ObjectKind {
         }
     }
 }
-/// What became of an entry: the answer of the state machine, kept for its request id.
+/// The state machine's response to an entry, stored under its request id.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Result {
     #[prost(oneof = "result::Kind", tags = "1, 2")]
@@ -1539,11 +1539,11 @@ pub struct ObjectOutcome {
     pub object: ::core::option::Option<ObjectRef>,
     #[prost(enumeration = "Effect", tag = "2")]
     pub effect: i32,
-    /// Compare-and-set number afterwards; of a deleted object the last one.
+    /// Its new revision, or its last one if it was deleted.
     #[prost(uint64, tag = "3")]
     pub version: u64,
 }
-/// Something that the author should know and that is no reason to refuse.
+/// A likely mistake that does not prevent the write.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Warning {
     /// A stable code.
@@ -1564,7 +1564,7 @@ pub struct Rejection {
     /// The object that it is about.
     #[prost(message, optional, tag = "2")]
     pub object: ::core::option::Option<ObjectRef>,
-    /// Its compare-and-set number, where that matters.
+    /// Its revision, where relevant.
     #[prost(uint64, optional, tag = "3")]
     pub current_version: ::core::option::Option<u64>,
     /// Every value that breaks a rule.
@@ -1626,7 +1626,7 @@ impl Effect {
         }
     }
 }
-/// Takes effect as a whole or not at all.
+/// A command is applied atomically.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Command {
     #[prost(oneof = "command::Op", tags = "1, 2, 3, 4, 5, 6, 7")]
@@ -1652,19 +1652,19 @@ pub mod command {
         Steer(super::Steer),
     }
 }
-/// Creates and changes objects. The rules are judged on the result, so names may refer forward.
+/// Creates and updates objects. The result is validated, so forward references are allowed.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Apply {
     #[prost(message, repeated, tag = "1")]
     pub documents: ::prost::alloc::vec::Vec<Document>,
 }
-/// Several commands, one after the other; the first refusal refuses all. Batches do not nest.
+/// Several commands, applied atomically in order. Batches do not nest.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Batch {
     #[prost(message, repeated, tag = "1")]
     pub commands: ::prost::alloc::vec::Vec<Command>,
 }
-/// One object as its author wants it: the whole object, what is left out has its default.
+/// The complete desired state of one object. Omitted fields take their defaults.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Document {
     /// Compare-and-set: left out is unconditional, 0 is "must not exist".
@@ -1699,7 +1699,7 @@ pub mod document {
         Attestation(super::AttestationSpec),
     }
 }
-/// Moves a rollout, or changes what goes with it.
+/// An operator action on a rollout.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Transition {
     #[prost(string, tag = "1")]
@@ -1801,7 +1801,7 @@ pub struct Promote {
     #[prost(bool, tag = "3")]
     pub keep_version: bool,
 }
-/// A step of a rollout that has fallen due. Only the controller, on the leader, proposes it.
+/// A controller step: an automatic action on a rollout. Only the leader's controller proposes it.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Steer {
     #[prost(string, tag = "1")]
@@ -1851,7 +1851,7 @@ pub struct Settle {
     #[prost(string, optional, tag = "1")]
     pub domain: ::core::option::Option<::prost::alloc::string::String>,
 }
-/// The bake is over, and something lacks.
+/// The bake has ended, but the gate is inconclusive.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Doubt {
     /// Only the cell of this domain value.
@@ -1866,7 +1866,7 @@ pub struct Pass {
     /// Only the cell of this domain value.
     #[prost(string, optional, tag = "1")]
     pub domain: ::core::option::Option<::prost::alloc::string::String>,
-    /// Left out: nothing was counted, or a member could not keep it.
+    /// Absent if nothing was counted, or below cluster version 2.
     #[prost(message, optional, tag = "2")]
     pub evidence: ::core::option::Option<Evidence>,
 }
@@ -1879,7 +1879,7 @@ pub struct Fail {
     /// The rollout's reason from then on.
     #[prost(string, tag = "2")]
     pub reason: ::prost::alloc::string::String,
-    /// Left out: nothing was counted, or a member could not keep it.
+    /// Absent if nothing was counted, or below cluster version 2.
     #[prost(message, optional, tag = "3")]
     pub evidence: ::core::option::Option<Evidence>,
 }
@@ -1889,7 +1889,7 @@ pub struct Admit {
     /// Device keys.
     #[prost(string, repeated, tag = "1")]
     pub devices: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The size that the exposure asks for.
+    /// The target size of the roster.
     #[prost(uint32, tag = "2")]
     pub size: u32,
 }

@@ -1,4 +1,4 @@
-//! Lays a graph out from nothing.
+//! Builds a graph from scratch.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use crate::compiled::release::ReleaseView;
 use crate::table::{KeyHash, Table};
 
 impl Graph {
-    /// Builds the graph of the linked among `releases`, which come in order. Costs time in proportion to their number.
+    /// Builds the graph of the linked `releases`, which must be sorted by id.
     pub(crate) fn compile(releases: impl Iterator<Item = Arc<ReleaseView>>) -> Self {
         let views: Vec<_> = releases.filter(|view| view.release().linked).collect();
         let mut by_release = Table::default();
@@ -49,7 +49,7 @@ impl Graph {
     }
 }
 
-/// Fills in trees, stops and chains: from the last releases backwards, and back again. Returns the last ones of trees and chains.
+/// Assigns trees, stops and chains. Returns the last nodes of the trees and of the chains.
 fn link(nodes: &mut [Node]) -> (Vec<usize>, Vec<usize>) {
     let mut previous = vec![Vec::new(); nodes.len()];
     for (i, node) in nodes.iter().enumerate() {
@@ -57,13 +57,13 @@ fn link(nodes: &mut [Node]) -> (Vec<usize>, Vec<usize>) {
             previous[next].push(i);
         }
     }
-    // Last ones first; what runs in a circle is not in it.
+    // Breadth-first from the latest releases, which never reaches a cycle.
     let tree_ends: Vec<_> = (0..nodes.len()).filter(|i| nodes[*i].next.is_none()).collect();
     let mut order = tree_ends.clone();
     let mut done = 0;
     while let Some(i) = order.get(done).copied() {
         let ahead = nodes[i].next.map(|next| (nodes[next].stop, nodes[next].tree));
-        // The ends of trees come first in the order, each at its own number.
+        // Tree ends come first in `order`, so `done` is their tree's index.
         let (stop, tree) = ahead.unwrap_or((None, Some(done)));
         nodes[i].stop = if nodes[i].view.counts_as_required { Some(i) } else { stop };
         nodes[i].tree = tree;
@@ -71,7 +71,7 @@ fn link(nodes: &mut [Node]) -> (Vec<usize>, Vec<usize>) {
         done += 1;
     }
     let before = chains_backwards(nodes, &order, &previous);
-    // Chains get their numbers from their ends; what runs in a circle is a chain each, which no search enters.
+    // Chains are numbered from their ends. Each node that leads into a cycle gets its own, which no search enters.
     let mut chain_ends = Vec::new();
     for i in order.iter().copied() {
         let goes_on = nodes[i].next.filter(|next| before[*next] == Some(i));
@@ -87,8 +87,7 @@ fn link(nodes: &mut [Node]) -> (Vec<usize>, Vec<usize>) {
     (tree_ends, chain_ends)
 }
 
-/// Which of those before a release goes on in its chain: the one with the most releases behind it, itself included. Fills in what a
-/// release knows of its chain up to itself.
+/// Returns each node's heavy predecessor, the one with the largest subtree, and fills in the chain fields.
 fn chains_backwards(nodes: &mut [Node], order: &[usize], previous: &[Vec<usize>]) -> Vec<Option<usize>> {
     let mut weights = vec![1_usize; nodes.len()];
     let mut before = vec![None; nodes.len()];
@@ -117,7 +116,7 @@ fn by_bundle(nodes: &[Node]) -> Table<Arc<[usize]>> {
 }
 
 impl Node {
-    /// This release with what it knows of its chain, given the one before it there.
+    /// Derives the chain fields from the node's predecessor in its chain.
     pub(super) fn along(self, earlier: Option<(usize, &Self)>) -> Self {
         let candidate = earlier.and_then(|(at, node)| if node.passes() { Some(at) } else { node.candidate_before });
         let bypassing = earlier.and_then(|(at, node)| if node.bypasses() { Some(at) } else { node.bypassing_before });

@@ -1,5 +1,4 @@
-//! Brings a graph up to date without laying it out anew, where that is possible: the changes that are made all day long, and that must
-//! reach devices soonest, cost the same in a graph of any length.
+//! Incremental graph updates, so that frequent and urgent changes cost the same in a graph of any size.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -11,25 +10,23 @@ use crate::compiled::pages::Pages;
 use crate::compiled::release::ReleaseView;
 use crate::table::KeyHash;
 
-/// Most changed releases that are patched one by one, and most releases after one of them in its chain that are told; of more, laying
-/// out anew is as quick.
+/// Limit on changed releases, and on the successors to update for each. Beyond it, a rebuild is as fast.
 const PATCHED_MAX: usize = 64;
 
-/// What a batch of changes comes to.
+/// The updates for a batch of changes.
 #[derive(Default)]
 struct Plan<'p> {
-    /// Releases that stay where they are.
+    /// Changed releases that keep their position.
     kept: Vec<(usize, &'p Arc<ReleaseView>)>,
-    /// The one release that is new, and comes after the last of its tree or begins one.
+    /// The single new release, which extends a tree or starts one.
     added: Option<&'p Arc<ReleaseView>>,
-    /// That last one.
+    /// The tree end that it follows.
     predecessor: Option<usize>,
 }
 
 impl Graph {
-    /// The graph after these releases of its cohort have changed (absent: are gone). `None` if it has to be laid out anew: if
-    /// releases go, come in the middle or in numbers, change what places them, or change far from the end of a chain whether they can
-    /// be offered.
+    /// Applies changed releases (`None`: deleted). Returns `None` if the graph needs a rebuild: after a removal, an insertion,
+    /// several additions, a change of an index key, or a change of availability far from a chain's end.
     pub(crate) fn patched(&self, changed: &[(ReleaseId, Option<Arc<ReleaseView>>)]) -> Option<Self> {
         let plan = self.plan(changed)?;
         let mut graph = self.clone();
@@ -58,7 +55,7 @@ impl Graph {
             match (self.by_release(KeyHash::of(id.as_str()), id.as_str()), linked) {
                 (None, None) => {}
                 (Some(at), Some(view)) => plan.kept.push((at, view)),
-                // A release that others were waiting for changes where those lead.
+                // With a dangling edge, the new release might be its target.
                 (None, Some(view)) if plan.added.is_none() && !self.has_loose_end && view.release().next.is_none() => {
                     plan.added = Some(view);
                 }
@@ -74,7 +71,7 @@ impl Graph {
             }
             if view.release().next != node.view.release().next {
                 let leads_to_added = plan.added.is_some_and(|added| view.release().next.as_ref() == Some(added.id()));
-                // What nobody may pass ends the walk of those before it, which do not know yet that more comes after it.
+                // Walks from earlier releases stop at a required one, and are not updated here.
                 if !leads_to_added || plan.predecessor.is_some() || node.next.is_some() || view.counts_as_required {
                     return None;
                 }
@@ -84,7 +81,7 @@ impl Graph {
         Some(plan)
     }
 
-    /// Has those after a release in its chain know whether it can be offered.
+    /// Recomputes the chain fields of a changed node's successors.
     fn tell_lane(&mut self, changed: usize) {
         let mut before = changed;
         while before != self.chain_ends[self.nodes[changed].chain] {
@@ -138,7 +135,7 @@ impl Graph {
     }
 }
 
-/// Puts a node into a sorted list. It is nearly always of the highest version so far, and so the last.
+/// Inserts into a sorted list, usually at its end.
 fn insert(sorted: &mut Pages<usize>, place: usize, node: usize) {
     let moved: Vec<_> = (place..sorted.len()).map(|other| sorted[other]).collect();
     sorted.push(node);
@@ -146,7 +143,7 @@ fn insert(sorted: &mut Pages<usize>, place: usize, node: usize) {
     *sorted.edit(place) = node;
 }
 
-/// True if the software has the same version, the bundle's if the release has none.
+/// Compares software versions: the release's, or else the bundle's.
 fn has_version_of(old: &ReleaseView, new: &ReleaseView) -> bool {
     match (old.version(), new.version()) {
         (Some(old), Some(new)) => old.precedence(&new).is_some_and(Ordering::is_eq),
@@ -155,7 +152,7 @@ fn has_version_of(old: &ReleaseView, new: &ReleaseView) -> bool {
 }
 
 impl Node {
-    /// True if `view` is filed like this release and has the same say in where walks stop.
+    /// True if `view` has the same index keys and required flag.
     fn stands_with(&self, view: &ReleaseView) -> bool {
         let old = &self.view;
         old.stored.created == view.stored.created
@@ -167,7 +164,7 @@ impl Node {
             && old.counts_as_required == view.counts_as_required
     }
 
-    /// True if a search meets `view` where it does not meet this release, or the other way round.
+    /// True if replacing the node's release with `view` changes skip links.
     fn differs_to_search(&self, view: &ReleaseView) -> bool {
         let pierces = view.failure.is_none() && view.may_pierce;
         self.passes() != view.failure.is_none() || self.bypasses() != pierces

@@ -1,4 +1,4 @@
-//! Adoption: releases that come in as they are, with exactly the edges written, judged on the result.
+//! Adoption: imports existing releases with exactly the given edges, then validates the graph.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ pub(super) fn adopt(edit: &mut Edit, items: &[Item<'_>]) -> Result<(), Cause> {
             cohorts.entry(cohort).or_insert(latest);
         }
     }
-    // Former latest releases are noted above, before any edge is written.
+    // Recorded before any edge is written.
     let former: BTreeMap<CohortKey, Option<ReleaseId>> = cohorts;
     adopted.iter().for_each(|spec| complete(edit, spec));
     let edges = edges(edit, &adopted)?;
@@ -65,7 +65,7 @@ fn edges(edit: &Edit, adopted: &[&ReleaseSpec]) -> Result<BTreeMap<ReleaseId, Re
     Ok(edges)
 }
 
-/// Judges the graph around the releases whose edges were written: no cycle, one latest per cohort.
+/// Checks the graph around the touched releases: no cycle, and one latest release per cohort.
 fn judge(edit: &Edit, touched: &BTreeSet<&ReleaseId>) -> Result<(), Cause> {
     let mut reaches_an_end: BTreeSet<ReleaseId> = BTreeSet::new();
     for start in touched {
@@ -78,7 +78,7 @@ fn judge(edit: &Edit, touched: &BTreeSet<&ReleaseId>) -> Result<(), Cause> {
             }
             current = edit.release(&id).and_then(|release| release.body.next.clone());
         }
-        // Not `append`, which builds the whole set anew for each way.
+        // Not `append`, which rebuilds the whole set each time.
         reaches_an_end.extend(way);
         let cohort = cohort_of(&first.body);
         if edit.index().sinks(&cohort) > 1 {
@@ -89,7 +89,7 @@ fn judge(edit: &Edit, touched: &BTreeSet<&ReleaseId>) -> Result<(), Cause> {
     Ok(())
 }
 
-/// An adopted release may only become the latest if the former one limits nobody.
+/// An adopted release may only become the latest if the former one is unconstrained.
 fn judge_latest(edit: &Edit, cohort: &CohortKey, former: Option<&ReleaseId>) -> Result<(), Cause> {
     let (Some(former), Some(latest)) = (former, edit.index().latest(cohort)) else { return Ok(()) };
     let Some(release) = edit.release(former).filter(|_| former != latest) else { return Ok(()) };

@@ -1,8 +1,7 @@
-//! Declarative apply: several wanted objects in one entry, all or none.
+//! Declarative, atomic apply of several documents.
 //!
-//! Names may refer forward, so everything is put first and judged on the result. The passes follow the order of the codes:
-//! versions of all documents, then values and references of all (every broken rule is named), then what may not change,
-//! then lifecycle, then the graph. The first pass that refuses gives the answer.
+//! Forward references are allowed, so all objects are stored first and validated afterwards. The passes follow the precedence of
+//! error codes: expected revisions, fields and references, immutability, lifecycle, graph. The first failing pass rejects.
 
 mod kinds;
 mod links;
@@ -21,7 +20,7 @@ use crate::index::cohort_of;
 use crate::limits;
 use crate::rejection::{Cause, Code, FieldError};
 
-/// One document on its way.
+/// A document being applied.
 struct Item<'a> {
     spec: &'a Spec,
     name: ObjectRef,
@@ -44,7 +43,6 @@ impl Item<'_> {
     }
 }
 
-/// Applies all documents.
 pub(super) fn carry_out(edit: &mut Edit, documents: &[Document]) -> Result<(), Cause> {
     let (count, max) = (documents.len(), limits::DOCUMENTS_MAX);
     super::rule(count <= max, "documents", count, || format!("must be at most {max}"))?;
@@ -84,8 +82,7 @@ fn says_whether_disabled<'a>(item: &Item<'a>) -> Option<&'a ReleaseId> {
     }
 }
 
-/// A release that is disabled or enabled by its document takes its copies in following cohorts along, as by the verbs; not
-/// those of which a document of the same apply says it themselves.
+/// Propagates a change of `disabled` to the release's copies, except those that set it explicitly in the same apply.
 fn disable_copies(edit: &mut Edit, item: &Item<'_>, explicit: &BTreeSet<&ReleaseId>) {
     let (Some(Object::Release(before)), Spec::Release(spec)) = (&item.before, item.spec) else { return };
     let Some(after) = edit.release(&spec.id) else { return };
@@ -94,7 +91,7 @@ fn disable_copies(edit: &mut Edit, item: &Item<'_>, explicit: &BTreeSet<&Release
     }
 }
 
-/// Compare-and-set of all documents, code by code.
+/// Checks all expected revisions, and reports the error whose code has precedence.
 fn check_versions(documents: &[Document], items: &[Item<'_>]) -> Result<(), Cause> {
     let mut first: Option<(Code, Cause)> = None;
     for (document, item) in documents.iter().zip(items) {
@@ -109,7 +106,7 @@ fn check_versions(documents: &[Document], items: &[Item<'_>]) -> Result<(), Caus
     first.map_or(Ok(()), |(_, cause)| Err(cause))
 }
 
-/// Puts every wanted object, kind by kind, created in the order of the documents.
+/// Stores all objects by kind. Their creation order is that of the documents.
 fn put_all(edit: &mut Edit, items: &[Item<'_>]) {
     let first_seq = edit.reserve_order(items.len());
     let mut order: Vec<usize> = (0..items.len()).collect();
@@ -121,7 +118,7 @@ fn put_all(edit: &mut Edit, items: &[Item<'_>]) {
     items.iter().for_each(|item| edit.name(item.name.clone()));
 }
 
-/// Every broken rule of every document, judged on the result.
+/// Collects the field and reference errors of all documents.
 fn check_values(edit: &Edit, items: &[Item<'_>]) -> Result<(), Cause> {
     let mut errors = Vec::new();
     let mut seen = BTreeSet::new();
@@ -137,7 +134,7 @@ fn check_values(edit: &Edit, items: &[Item<'_>]) -> Result<(), Cause> {
     if errors.is_empty() { Ok(()) } else { Err(Cause::Invalid(errors)) }
 }
 
-/// Intended places of new drafts: within the cohort, and without a trigger if they are insertions.
+/// A draft's predecessors and successor must be in its cohort.
 fn check_places(edit: &Edit, items: &[Item<'_>]) -> Result<(), Cause> {
     for item in items {
         let Spec::Release(spec) = item.spec else { continue };
@@ -152,7 +149,7 @@ fn check_places(edit: &Edit, items: &[Item<'_>]) -> Result<(), Cause> {
     Ok(())
 }
 
-/// A new draft with `replace` discards the older ones that want the same place.
+/// A new draft with `replace` discards older drafts with the same placement.
 fn replace_drafts(edit: &mut Edit, items: &[Item<'_>]) -> Result<(), Cause> {
     for spec in items.iter().filter_map(Item::new_release).filter(|spec| spec.replace) {
         let Some(release) = edit.release(&spec.id) else { continue };

@@ -1,4 +1,4 @@
-//! Editing the policy of a release that is on its way: what has been reached stays as it was.
+//! Policy edits during a rollout. Reached stages are immutable, except for the current one's exposure and gate.
 
 use tidegate_model::{ObjectRef, Policy, Release, Rollout, RolloutState, Stage, StageState, Trigger};
 
@@ -9,7 +9,7 @@ use crate::lifecycle::{Action, Step, step};
 use crate::rejection::Cause;
 use crate::{roster, stages};
 
-/// Judges the edit, and moves the opening of a stage whose trigger has not fired. Salt, stage and ramp origin stay.
+/// Validates the edit and adjusts the rollout. Salt, stage and ramp origin are preserved.
 pub(super) fn take_effect(edit: &mut Edit, wanted: &Policy, item: &Item<'_>) -> Result<(), Cause> {
     let Some(release) = edit.release(&wanted.release) else { return Ok(()) };
     let release = &release.body;
@@ -17,7 +17,7 @@ pub(super) fn take_effect(edit: &mut Edit, wanted: &Policy, item: &Item<'_>) -> 
         return Ok(());
     }
     if release.rollout.state == RolloutState::Draft {
-        // Whatever kept it from being published is to be tried anew.
+        // Clear the flag, so that the controller retries publication.
         if release.rollout.flag.is_some() {
             let rollout = Rollout { flag: None, ..release.rollout.clone() };
             edit.put(Release { rollout, ..release.clone() }, Counts::No);
@@ -26,7 +26,7 @@ pub(super) fn take_effect(edit: &mut Edit, wanted: &Policy, item: &Item<'_>) -> 
     }
     let before = match &item.before {
         Some(tidegate_model::Object::Policy(policy)) => policy.body.clone(),
-        // A policy's name names nothing else; without one the implicit one applied.
+        // The release had the implicit policy.
         _ => Policy::implicit(release.id.clone()),
     };
     let state = release.rollout.state;
@@ -53,7 +53,7 @@ pub(super) fn take_effect(edit: &mut Edit, wanted: &Policy, item: &Item<'_>) -> 
     Ok(())
 }
 
-/// A rollout that still waits for its trigger waits for the new one, in front of the new first stage.
+/// Reschedules a rollout whose trigger has not fired.
 fn begin_anew(edit: &mut Edit, release: &Release, before: &Policy, wanted: &Policy) {
     let mut moved = release.clone();
     let opens_at = match wanted.trigger {
@@ -67,9 +67,8 @@ fn begin_anew(edit: &mut Edit, release: &Release, before: &Policy, wanted: &Poli
     }
 }
 
-/// Brings the rollout in line with its new policy. What settled under another exposure or for fewer devices settles anew, so
-/// that no device is let past a bake by widening the stage during it. Under another gate that asks for no more devices it has
-/// settled when it did: a bake that is made shorter ends earlier, and may be over.
+/// Adjusts a running rollout. A new exposure or a larger sample restarts the bake, so that widening a stage cannot skip it. Other
+/// gate changes keep the settle time, so a shorter bake ends earlier.
 fn carry_over(edit: &mut Edit, release: &Release, before: &Policy, wanted: &Policy) {
     let mut moved = release.clone();
     let mut counts = Counts::No;

@@ -1,5 +1,4 @@
-//! Versions of a manifest in the form of their product's scheme, however their author wrote them: `v1.2` is stored as 1.2.0.
-//! What can mean nothing, or several things, stays as it is and is refused with everything else that breaks a rule.
+//! Normalizes the versions in documents: `v1.2` is stored as 1.2.0. Invalid or ambiguous ones are left for validation to reject.
 
 use std::borrow::Cow;
 
@@ -8,7 +7,7 @@ use tidegate_model::{Document, InstallMode, ProductId, Spec, Urgency, VersionSch
 use crate::edit::Edit;
 use crate::settings::FORMS_OF_VERSIONS;
 
-/// The documents as they are meant. While a member may be of a build that would refuse them, they are as they were written.
+/// Does nothing at cluster versions whose members may reject such versions.
 pub(super) fn in_form<'d>(edit: &Edit, documents: &'d [Document]) -> Cow<'d, [Document]> {
     let mut meant = Cow::Borrowed(documents);
     if edit.settings.cluster_version < FORMS_OF_VERSIONS {
@@ -28,7 +27,7 @@ pub(super) fn in_form<'d>(edit: &Edit, documents: &'d [Document]) -> Cow<'d, [Do
     meant
 }
 
-/// By the result of the apply.
+/// The product's scheme after the apply.
 fn scheme_of(edit: &Edit, documents: &[Document], product: &ProductId) -> Option<VersionScheme> {
     let wanted = documents.iter().find_map(|document| match &document.spec {
         Spec::Product(spec) if spec.id == *product => Some(spec.version_scheme),

@@ -10,8 +10,8 @@ use crate::rejection::Cause;
 /// The flag of a draft whose trigger can never fire.
 const AFTER_WITHDRAWN: &str = "AFTER_WITHDRAWN";
 
-/// Publishes the drafts that wait for a COMPLETED release, oldest first; a refusal leaves a draft and is its flag. Flags
-/// those that wait for a ROLLED_BACK one. Flagged drafts are left alone until their policy is written again.
+/// Publishes the drafts that wait for a COMPLETED release, oldest first, or flags them if it is ROLLED_BACK. Flagged drafts are
+/// skipped until their policy changes.
 pub(super) fn fire(edit: &mut Edit, due: &Due) -> Result<(), Cause> {
     let has_completed = match due.rollout().state {
         RolloutState::Completed => true,
@@ -30,7 +30,7 @@ pub(super) fn fire(edit: &mut Edit, due: &Due) -> Result<(), Cause> {
     Ok(())
 }
 
-/// Publishes a draft; a refusal leaves it as it is, and is its flag.
+/// Publishes a draft, or flags it with the rejection code.
 pub(super) fn publish_or_flag(edit: &mut Edit, id: &ReleaseId) {
     if let Err(cause) = transition::publish_by_itself(edit, id) {
         flag(edit, id, cause.code().as_str());

@@ -1,5 +1,5 @@
-//! A COMPLETED release comes into a cohort that follows its cohort, with the default policy of that cohort; without one
-//! for everybody and completing by itself, so that chains of followers work.
+//! Copies a COMPLETED release into a following cohort, with that cohort's default policy. Without one, the copy goes to all
+//! devices and auto-completes, so that chains of followers work.
 
 use tidegate_model::{CohortId, ObjectRef, Policy, Release, ReleaseId, RolloutState, Version};
 

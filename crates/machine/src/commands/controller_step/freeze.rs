@@ -7,7 +7,7 @@ use crate::commands::passage;
 use crate::edit::{Counts, Edit};
 use crate::rejection::Cause;
 
-/// Ramps stand still from `since` on. It does not count for the compare-and-set number.
+/// Stops ramps at `since`. Does not change the revision.
 pub(super) fn freeze(edit: &mut Edit, due: &Due, since: Timestamp) -> Result<(), Cause> {
     ask_for_a_rollout_on_its_way(due)?;
     if due.rollout().frozen_since.is_none() {
@@ -18,7 +18,7 @@ pub(super) fn freeze(edit: &mut Edit, due: &Due, since: Timestamp) -> Result<(),
     Ok(())
 }
 
-/// They go on. What a pause covers is counted when that ends.
+/// Resumes ramps. Time that overlaps a pause is accounted when the pause ends.
 pub(super) fn thaw(edit: &mut Edit, due: &Due, until: Timestamp) -> Result<(), Cause> {
     ask_for_a_rollout_on_its_way(due)?;
     let mut release = due.body().clone();

@@ -1,5 +1,4 @@
-//! What a gate brings about: settling, doubt, passing, failing. Evidence is the controller's; bakes and approvals stand in
-//! the replicated state and are judged here too.
+//! Gate steps: settle, inconclusive, pass, fail. The controller evaluates evidence; bakes and approvals are rechecked here.
 
 use tidegate_model::{
     CellState, Evidence, Gate, LATE_TROUBLE, Lack, OnGateFail, Release, Rollout, RolloutState, Span, Stage, StageState,
@@ -12,7 +11,7 @@ use crate::edit::{Counts, Edit};
 use crate::rejection::Cause;
 use crate::stages::{self, EMPTY_STAGE};
 
-/// The bake begins. It does not count for the compare-and-set number.
+/// Starts the bake. Does not change the revision.
 pub(super) fn settle(edit: &mut Edit, due: &Due, domain: Option<&str>) -> Result<(), Cause> {
     due.ask_for_an_open_stage(edit)?;
     due.ask_for_no_freeze()?;
@@ -42,7 +41,7 @@ pub(super) fn settle(edit: &mut Edit, due: &Due, domain: Option<&str>) -> Result
     Ok(())
 }
 
-/// The bake is over and something lacks. It does not count for the compare-and-set number.
+/// Marks the gate as inconclusive. Does not change the revision.
 pub(super) fn doubt(edit: &mut Edit, due: &Due, domain: Option<&str>, lack: Lack) -> Result<(), Cause> {
     due.ask_for_an_open_stage(edit)?;
     judged(due, domain)?;
@@ -72,13 +71,13 @@ fn state_of_doubt(lack: Lack) -> StageState {
     }
 }
 
-/// The stage or cell has passed by its gate. What was counted is kept where nothing follows that would be counted.
+/// Passes the stage or cell. Evidence is stored only for the last stage.
 pub(super) fn pass(edit: &mut Edit, due: &Due, domain: Option<&str>, evidence: &Evidence) -> Result<(), Cause> {
     due.ask_for_an_open_stage(edit)?;
     due.ask_for_no_freeze()?;
     let gate = judged(due, domain)?;
     let rollout = due.rollout();
-    // Without a bake nothing is lost if the settling was not written first.
+    // A gate without a bake may pass without settling first.
     let bake_ends_at = rollout.bake_ends_at(domain, gate.bake);
     let is_baked = bake_ends_at.map_or(gate.bake == Span::ZERO, |at| at <= edit.now);
     if !is_baked {
@@ -115,7 +114,7 @@ pub(super) fn pass(edit: &mut Edit, due: &Due, domain: Option<&str>, evidence: &
 pub(super) fn fail(edit: &mut Edit, due: &Due, domain: Option<&str>, reason: &str, evidence: &Evidence) -> Result<(), Cause> {
     let mut release: Release = due.body().clone();
     if reason == LATE_TROUBLE {
-        // The stage that is under way has not failed: it goes on where it was.
+        // An earlier stage failed, so the current one keeps its state.
         due.ask_for_a_running_rollout(edit)?;
         ask_for_a_tested_stage(due)?;
     } else {
@@ -157,8 +156,7 @@ fn mark_failed(rollout: &mut Rollout, due: &Due, domain: Option<&str>) -> Result
     Ok(())
 }
 
-/// The gate that judges the stage or the cell; an error if there is none. If the stage is judged as a whole its cells are
-/// only waited for, by a gate that asks for nothing.
+/// The gate of the stage or cell. If the stage is gated as a whole, its cells have an empty gate.
 fn judged(due: &Due, domain: Option<&str>) -> Result<Gate, Cause> {
     let stage = stages::current_stage(due.body(), due.policy());
     let Some(gate) = stage.and_then(|stage| stage.gate.clone()) else {

@@ -1,5 +1,4 @@
-//! Steps that the controller found due. Each is judged again on the state of the log: the controller may have looked at an
-//! older one, and evidence that is not replicated never goes past a rule that can be judged here.
+//! Controller steps. Each is revalidated here, because the controller may have seen an older state.
 
 mod fire;
 mod follow;
@@ -21,7 +20,6 @@ use crate::exclusions;
 use crate::rejection::Cause;
 use crate::stages;
 
-/// Carries out one step.
 pub(super) fn carry_out(edit: &mut Edit, steer: &ControllerStep) -> Result<(), Cause> {
     let name = ObjectRef::Release(steer.release.clone());
     edit.name(name.clone());
@@ -44,7 +42,7 @@ pub(super) fn carry_out(edit: &mut Edit, steer: &ControllerStep) -> Result<(), C
     }
 }
 
-/// A step at work: the release as it stands, its policy, and what the step is called.
+/// The context of a step: the release, its policy and the step's name.
 struct Due {
     release: Arc<Stored<Release>>,
     policy: Arc<Stored<Policy>>,
@@ -103,7 +101,7 @@ impl Due {
     }
 }
 
-/// Opens cells whose turn has come; one after the other, so that each sees the tokens of those before it.
+/// Opens cells one by one, so that each sees the exclusion tokens of the previous ones.
 fn open_cells(edit: &mut Edit, due: &Due, wanted: &BTreeSet<String>) -> Result<(), Cause> {
     let domains = stages::current_stage(due.body(), due.policy()).and_then(|stage| stage.domains.as_ref());
     let Some(domains) = domains else { return Err(due.not_now("its current stage has no domains")) };
@@ -132,7 +130,7 @@ fn open_cells(edit: &mut Edit, due: &Due, wanted: &BTreeSet<String>) -> Result<(
     Ok(())
 }
 
-/// What `complete` does without a reason, for a policy that asks for it.
+/// Completes a rollout whose policy has `auto_complete`.
 fn complete(edit: &mut Edit, due: &Due) -> Result<(), Cause> {
     if !due.policy().auto_complete {
         return Err(due.not_now("its policy does not complete by itself"));

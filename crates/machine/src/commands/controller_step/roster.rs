@@ -1,4 +1,4 @@
-//! Rosters grow by deltas. A slot is never used again, whatever becomes of its device.
+//! Adds devices to rosters. Slots are never reused.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::edit::{Counts, Edit};
 use crate::rejection::Cause;
 use crate::{roster, stages};
 
-/// Takes devices onto the roster, up to `size`. It does not count for the compare-and-set number.
+/// Admits devices, up to `size`. Does not change the revision.
 pub(super) fn admit(edit: &mut Edit, due: &Due, devices: &BTreeSet<DeviceKey>, size: u32) -> Result<(), Cause> {
     let max = limits::DEVICE_KEYS_MAX;
     if usize::try_from(size).unwrap_or(usize::MAX) > max {
@@ -30,7 +30,7 @@ pub(super) fn admit(edit: &mut Edit, due: &Due, devices: &BTreeSet<DeviceKey>, s
     rollout.admitted_max = rollout.admitted_max.max(size);
     let most = match exposure {
         Exposure::Count(count) => size.min(*count).max(u32::try_from(due.rollout().admitted.len()).unwrap_or(u32::MAX)),
-        // A share of a cohort that grows smaller, or places whose proof was withdrawn, are still the slots that there were.
+        // A roster keeps its slots when the cohort shrinks or healthy devices fail later.
         Exposure::All | Exposure::Percent { .. } | Exposure::Tags(_) | Exposure::Ramp(_) | Exposure::Proven(_) => {
             rollout.admitted_max
         }
@@ -44,7 +44,7 @@ pub(super) fn admit(edit: &mut Edit, due: &Due, devices: &BTreeSet<DeviceKey>, s
     Ok(())
 }
 
-/// If the cohort has registered devices only registered ones enter, and none that its record puts elsewhere.
+/// If the cohort has registered devices, only registered ones are admitted, and none assigned to another cohort.
 fn refuse_unregistered(edit: &Edit, due: &Due, devices: &BTreeSet<DeviceKey>) -> Result<(), Cause> {
     let (product, cohort) = (&due.body().product, &due.body().cohort);
     let has_registered = edit.index().devices(&ObjectRef::Cohort(product.clone(), cohort.clone())) > 0;

@@ -1,4 +1,4 @@
-//! Approvals of the open stage, and consents of device owners. Neither counts for the compare-and-set number.
+//! Stage approvals and device consents. Neither changes the revision.
 
 use tidegate_model::{DeviceKey, Principal, Release};
 

@@ -1,7 +1,6 @@
-//! Moving a rollout, and what goes with it.
+//! Rollout transitions.
 //!
-//! Each verb asks in the order of the codes: does the release exist, is it the expected version, are the options values
-//! that can mean something, does the lifecycle allow it, do the guards hold. Only then is anything written.
+//! Before writing, each verb checks, in the precedence of error codes: existence, expected revision, options, lifecycle, guards.
 
 mod advance;
 mod consent;
@@ -28,7 +27,6 @@ use crate::lifecycle::{Action, Step, step};
 use crate::outcome::WarningCode;
 use crate::rejection::Cause;
 
-/// Carries out one verb.
 pub(super) fn carry_out(edit: &mut Edit, transition: &Transition) -> Result<(), Cause> {
     let name = ObjectRef::Release(transition.release.clone());
     edit.name(name.clone());
@@ -73,7 +71,7 @@ pub(super) fn complete_by_itself(edit: &mut Edit, release: &ReleaseId) -> Result
     progress::complete(edit, &request)
 }
 
-/// What is asked for: the release as it stands, and why.
+/// The current release and the caller's reason.
 struct TransitionRequest {
     release: Arc<Stored<Release>>,
     reason: String,
@@ -98,7 +96,7 @@ impl TransitionRequest {
         !self.reason.trim().is_empty()
     }
 
-    /// What the lifecycle says.
+    /// Checks the lifecycle table.
     fn allow(&self, action: Action) -> Result<Step, Cause> {
         let state = self.body().rollout.state;
         match step(state, action) {
@@ -107,7 +105,7 @@ impl TransitionRequest {
         }
     }
 
-    /// A copy to change, in the state to which the lifecycle leads and with the reason given.
+    /// A copy of the release with the step's state and the caller's reason.
     fn moved(&self, step: Step) -> Release {
         let mut release = self.body().clone();
         if let Step::To(state) = step {
@@ -117,12 +115,12 @@ impl TransitionRequest {
         release
     }
 
-    /// A copy to change, in the same state and with the reason given.
+    /// A copy of the release with the caller's reason.
     fn moved_on(&self) -> Release {
         self.moved(Step::Stays)
     }
 
-    /// The lifecycle allows it, but not as things stand.
+    /// The lifecycle allows the action, but a precondition fails.
     fn not_now(&self, action: Action, why: impl Into<Cow<'static, str>>) -> Cause {
         Cause::IllegalNow { release: self.body().id.clone(), action, why: why.into() }
     }
@@ -149,8 +147,8 @@ fn set_disabled(edit: &mut Edit, request: &TransitionRequest, action: Action, di
     Ok(())
 }
 
-/// Forgets what a device went through with the bundle. What was counted of its failures is no replicated state: whoever
-/// counts forgets it when it sees this entry.
+/// Deletes the device's back-off hold for the bundle. Failure counts are outside this state; their owner resets them when it sees
+/// the entry.
 fn clear(edit: &mut Edit, request: &TransitionRequest, device: &DeviceKey) -> Result<(), Cause> {
     request.allow(Action::Clear)?;
     let release = request.body();

@@ -32,7 +32,7 @@ pub(super) fn resume(edit: &mut Edit, request: &TransitionRequest, acknowledge: 
     Ok(())
 }
 
-/// What failed is open again: its settling and bake start again, and failures so far are the baseline.
+/// Reopens the failed stage or cells and restarts their bake. Earlier failures become the baseline.
 fn acknowledge_failure(edit: &Edit, rollout: &mut Rollout) {
     rollout.gate_failed = false;
     rollout.acknowledged_at = Some(edit.now);
@@ -46,8 +46,8 @@ fn acknowledge_failure(edit: &Edit, rollout: &mut Rollout) {
     }
 }
 
-/// Accounts for the time paused. What came after the stage opened is taken out of its ramp and bake; a trigger that fell
-/// into the pause opens now. A freeze that overlaps is counted up to now as well, so that no time counts twice.
+/// Excludes the paused time from ramps and bakes, and fires a trigger that fell into it. An overlapping freeze is accounted up to
+/// now, so that no time counts twice.
 pub(super) fn end_pause(edit: &Edit, release: &mut Release) {
     let now = edit.now;
     let rollout = &mut release.rollout;
@@ -62,7 +62,7 @@ pub(super) fn end_pause(edit: &Edit, release: &mut Release) {
     }
 }
 
-/// ACTIVE -> COMPLETED: everybody gets it, for good.
+/// ACTIVE -> COMPLETED: offered to all devices.
 pub(super) fn complete(edit: &mut Edit, request: &TransitionRequest) -> Result<(), Cause> {
     let step = request.allow(Action::Complete)?;
     if request.is_waiting_for_trigger(edit) {

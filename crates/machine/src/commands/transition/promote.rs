@@ -1,4 +1,4 @@
-//! A release of the same bundle in another cohort, as a draft: what was tested is what goes out, digest for digest.
+//! Promotion: drafts a release of the same bundle in another cohort, so that exactly what was tested is shipped.
 
 use tidegate_model::{
     CohortId, GraphPlacement, ObjectRef, Release, ReleaseId, RolloutState, Version, VersionScheme, VersionText,
@@ -43,7 +43,7 @@ pub(super) fn promote(
     refuse_identical(edit, request, &target)?;
     refuse_used_version(edit, request, &target, version.as_ref())?;
     edit.name(name);
-    // Numbers of one cohort say nothing in another.
+    // Build numbers are per cohort.
     let version_requirement = source.version_requirement.clone().filter(|_| keep_version);
     let copy = Release { version, version_requirement, ..follows::draft_of(source, id, to.clone()) };
     let id = copy.id.clone();

@@ -49,7 +49,7 @@ pub(super) fn publish(edit: &mut Edit, request: &TransitionRequest, supersede: b
         Some(inherited) => {
             release.rollout.salt = inherited.rollout.salt;
             release.rollout.salt_origin = SaltOrigin::Inherited(inherited.id.clone());
-            // What was proved of the former release says nothing of this one.
+            // Devices that were healthy on the former release prove nothing about this one.
             if !matches!(policy.body.stages.first().map(|stage| &stage.exposure), Some(Exposure::Proven(_))) {
                 release.rollout.admitted = inherited.rollout.admitted.clone();
                 release.rollout.admitted_max = inherited.rollout.admitted_max;
@@ -63,7 +63,7 @@ pub(super) fn publish(edit: &mut Edit, request: &TransitionRequest, supersede: b
     Ok(())
 }
 
-/// The salt of a rollout that takes over from nobody: the cohort's fixed one, or one of the proposer's randomness.
+/// Assigns the cohort's fixed salt, or derives one from the entry's seed.
 pub(crate) fn draw_salt(edit: &Edit, release: &mut Release) {
     let fixed = edit.cohort(&release.product, &release.cohort).and_then(|cohort| cohort.body.fixed_salt);
     (release.rollout.salt, release.rollout.salt_origin) = match fixed {
@@ -72,8 +72,8 @@ pub(crate) fn draw_salt(edit: &Edit, release: &mut Release) {
     };
 }
 
-/// Makes way for a new latest: the former one must be unconstrained, or is withdrawn if that was asked for. Returns the
-/// release whose salt and roster are inherited.
+/// The former latest release must be unconstrained, or is withdrawn by `supersede`. Returns it in that case, to inherit its salt
+/// and roster.
 fn take_over(
     edit: &mut Edit,
     request: &TransitionRequest,
@@ -115,7 +115,7 @@ fn open_first_stage(edit: &Edit, release: &mut Release, policy: &Policy) {
     passage::open_stage(release, policy, 0, opens_at);
 }
 
-/// An exclusion binds only stages with domains on its key: a policy without one goes past it.
+/// An exclusion only constrains stages with domains on its key.
 fn warn_of_exclusions(edit: &mut Edit, draft: &Release, policy: &Policy) {
     let keys: BTreeSet<&str> =
         policy.stages.iter().filter_map(|stage| stage.domains.as_ref()).map(|domains| domains.key.as_str()).collect();
@@ -128,7 +128,7 @@ fn warn_of_exclusions(edit: &mut Edit, draft: &Release, policy: &Policy) {
     }
 }
 
-/// What the clients of a protocol will miss is said now, and not when a device asks.
+/// Warns if the artifacts lack a field that an enabled protocol requires.
 fn warn_of_protocols(edit: &mut Edit, draft: &Release) {
     let (Some(product), Some(bundle)) = (edit.product(&draft.product), edit.bundle(&draft.bundle)) else { return };
     for protocol in &product.body.protocols {
@@ -146,7 +146,7 @@ fn is_for_everybody_at_once(policy: &Policy) -> bool {
     policy.stages.first().is_some_and(|stage| stage.selector.is_everybody() && stages::admits_everybody_at_once(&stage.exposure))
 }
 
-/// An insertion is available at once: a trigger on it could not be kept.
+/// An insertion is available immediately, so it cannot honor a trigger.
 fn refuse_trigger_on_insertion(policy: &Policy) -> Result<(), Cause> {
     let (field, value) = match &policy.trigger {
         Trigger::Now => return Ok(()),

@@ -1,4 +1,4 @@
-//! To ROLLED_BACK, for ever.
+//! Withdrawal: the permanent transition to ROLLED_BACK.
 
 use tidegate_model::{ObjectRef, Ppm, Release, ReleaseId, RolloutState};
 
@@ -9,7 +9,7 @@ use crate::lifecycle::{Action, Step};
 use crate::outcome::WarningCode;
 use crate::rejection::Cause;
 
-/// Withdraws a release; again on a withdrawn one sets the three options as given and does nothing else.
+/// Withdraws a release. Repeating it only updates the options.
 pub(super) fn withdraw(
     edit: &mut Edit,
     request: &TransitionRequest,
@@ -42,7 +42,6 @@ pub(super) fn withdraw(
     Ok(())
 }
 
-/// What a withdrawal says beside itself.
 struct Options {
     revert_to: Option<ReleaseId>,
     revert_share: Ppm,
@@ -57,8 +56,8 @@ impl Options {
     }
 }
 
-/// A copy in a cohort that follows goes with it, back to the copy of where devices go back to, if that stands. A copy that
-/// was withdrawn by itself keeps what was said of it then.
+/// Withdraws a copy, reverting to the copy of the revert target if that is live. The first withdrawal leaves an already withdrawn
+/// copy unchanged.
 fn withdraw_copy(edit: &mut Edit, mut copy: Release, options: &Options, is_first: bool, reason: &str) {
     match copy.rollout.state {
         RolloutState::Draft => return,
@@ -87,7 +86,7 @@ pub(crate) fn roll_back(edit: &Edit, release: &mut Release, reason: String) {
     release.rollout.reason = reason;
 }
 
-/// Devices can only go back to a release that stands: linked in the same cohort, COMPLETED or ACTIVE.
+/// A revert target must be linked in the same cohort, and COMPLETED or ACTIVE.
 fn check_target(edit: &mut Edit, request: &TransitionRequest, target: &ReleaseId) -> Result<(), Cause> {
     let refuse = |rule| Err(request.invalid("revert_to", target.as_str(), rule));
     let release = request.body();

@@ -21,7 +21,7 @@ impl Rules for Bundle {
         }
     }
 
-    /// Content is immutable; signatures are gathered, and the state only moves on.
+    /// Content is immutable. Signatures may change, and the state only advances.
     fn check_change(&self, _edit: &Edit, before: &Self, after: &Self) -> Result<(), Fixed> {
         for (field, is_same) in [
             ("product", before.product == after.product),

@@ -27,7 +27,7 @@ impl Rules for Cohort {
     }
 }
 
-/// True if cohorts follow each other in a ring that this one is part of.
+/// True if this cohort is part of a cycle of followers.
 fn leads_back(edit: &Edit, cohort: &Cohort, followed: &CohortId) -> bool {
     let mut seen = BTreeSet::from([cohort.id.clone()]);
     let mut current = Some(followed.clone()).filter(|followed| *followed != cohort.id);

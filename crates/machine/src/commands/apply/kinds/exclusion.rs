@@ -11,7 +11,7 @@ impl Rules for Exclusion {
         self.clone()
     }
 
-    /// It must not find open what it is to keep apart.
+    /// Running rollouts must not already violate it.
     fn check(&self, found: &mut Findings<'_>) {
         if let Some((one, other)) = exclusions::violated(found.edit, self) {
             let rule = format!(

@@ -1,10 +1,10 @@
-//! Collects the rules that a wanted object breaks by what it refers to.
+//! Collects the reference errors of a spec.
 
 use tidegate_model::{BundleId, CohortId, Invalid, ObjectSpec, ProductId};
 
 use crate::edit::Edit;
 
-/// What was found, and the result of the apply to look things up in.
+/// The errors so far, and the state after the apply.
 pub(super) struct Findings<'a> {
     pub(super) edit: &'a Edit,
     broken: Vec<Invalid>,
@@ -19,7 +19,7 @@ impl<'a> Findings<'a> {
         self.broken
     }
 
-    /// The rule is broken unless it `holds`.
+    /// Records an error unless `holds`.
     pub(super) fn rule(&mut self, holds: bool, field: &str, value: &str, rule: &str) {
         if !holds {
             self.broken.push(Invalid::new(field, value, rule));

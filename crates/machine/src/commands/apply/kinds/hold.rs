@@ -21,7 +21,7 @@ impl Rules for HoldSpec {
             reason: self.reason.clone(),
             author: stored.map_or(&edit.principal, |hold| &hold.author).clone(),
         };
-        // Whoever changes a hold is its author from then on; whoever repeats it is not.
+        // Only an actual change replaces the author.
         match stored {
             Some(stored) if *stored != wanted => Hold { author: edit.principal.clone(), ..wanted },
             Some(_) | None => wanted,

@@ -1,4 +1,4 @@
-//! What one kind of object asks for when it is applied, beyond its field rules. Each kind has a file here.
+//! The apply rules of each object kind, beyond field validation.
 
 mod attestation;
 mod bundle;
@@ -19,27 +19,26 @@ use super::Item;
 use crate::edit::{Counts, Edit};
 use crate::rejection::Cause;
 
-/// A field that may not change, and why.
+/// An immutable field and its rule.
 type Fixed = (&'static str, &'static str);
 
 /// The rules of one kind.
 trait Rules: ObjectSpec<Body: StoredBody> {
-    /// The object to store. What its author left out is taken from the stored one or from the entry.
+    /// The object to store. Omitted fields come from the stored object or the entry.
     fn complete(&self, edit: &Edit, stored: Option<&Self::Body>) -> Self::Body;
 
-    /// Finds references that lead nowhere or to the wrong product, versions that cannot be read, and what this release of
-    /// Tidegate cannot do. Judged on the result of the apply.
+    /// Checks references, versions and unsupported features against the state after the apply.
     fn check(&self, _found: &mut Findings<'_>) {}
 
-    /// Refuses a change of what is fixed. What is part of the name needs no rule: it names another object.
+    /// Rejects changes of immutable fields. Key fields need no rule: they identify another object.
     fn check_change(&self, _edit: &Edit, _before: &Self::Body, _after: &Self::Body) -> Result<(), Fixed> {
         Ok(())
     }
 
-    /// Says what is accepted and may not be what its author meant.
+    /// Warns of likely mistakes.
     fn warn(&self, _edit: &mut Edit, _name: &ObjectRef) {}
 
-    /// Puts the wanted object; one that is as it was keeps its version.
+    /// Stores the object. An unchanged one keeps its revision.
     fn put(&self, edit: &mut Edit, seq: u32) {
         let stored = edit.stored::<Self::Body>(&self.target(&edit.principal));
         let body = self.complete(edit, stored.as_ref().map(|stored| &stored.body));
@@ -56,25 +55,22 @@ trait Rules: ObjectSpec<Body: StoredBody> {
     }
 }
 
-/// Puts a wanted object.
 pub(super) fn put(edit: &mut Edit, spec: &Spec, seq: u32) {
     each_kind!(Spec, spec, spec => spec.put(edit, seq));
 }
 
-/// Every rule that the object breaks by what it refers to.
+/// The reference errors of a spec.
 pub(super) fn check(edit: &Edit, spec: &Spec) -> Vec<Invalid> {
     let mut found = Findings::new(edit);
     each_kind!(Spec, spec, spec => spec.check(&mut found));
     found.into_vec()
 }
 
-/// Refuses a change of a field that is fixed.
 pub(super) fn check_change(edit: &Edit, item: &Item<'_>) -> Result<(), Cause> {
     let checked = each_kind!(Spec, item.spec, spec => spec.check_item(edit, item));
     checked.map_err(|(field, rule)| Cause::Immutable { object: item.name.clone(), field: field.to_owned(), rule })
 }
 
-/// Says what is accepted and may not be what its author meant.
 pub(super) fn warn(edit: &mut Edit, spec: &Spec, name: &ObjectRef) {
     each_kind!(Spec, spec, spec => spec.warn(edit, name));
 }

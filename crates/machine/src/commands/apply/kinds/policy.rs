@@ -1,4 +1,4 @@
-//! Policies. What of a policy may change while its rollout is on its way is judged by `apply::policy`.
+//! Policies. `apply::policy` checks edits of a running rollout's policy.
 
 use std::collections::BTreeSet;
 
@@ -34,7 +34,7 @@ impl Rules for Policy {
     }
 }
 
-/// What a rollout waits for must come, and an insertion waits for nothing.
+/// A trigger must be able to fire, and an insertion must have none.
 fn check_trigger(found: &mut Findings<'_>, policy: &Policy, release: &Release) {
     let (field, value) = match &policy.trigger {
         Trigger::Now => return,
@@ -54,7 +54,7 @@ fn check_trigger(found: &mut Findings<'_>, policy: &Policy, release: &Release) {
     found.rule(!is_insertion, field, &value, rule);
 }
 
-/// True if a draft comes out only after `awaited` has, by the triggers of drafts.
+/// True if `draft` transitively waits for `awaited`.
 fn waits_for(edit: &Edit, draft: &ReleaseId, awaited: &ReleaseId) -> bool {
     let mut seen = BTreeSet::new();
     let mut current = draft.clone();
@@ -71,7 +71,7 @@ fn waits_for(edit: &Edit, draft: &ReleaseId, awaited: &ReleaseId) -> bool {
     true
 }
 
-/// A share by roster of a cohort whose registered devices alone make it too long.
+/// Rejects a roster share that the cohort's registered devices already push over the limit.
 fn check_roster(found: &mut Findings<'_>, policy: &Policy, release: &Release) {
     let cohort = ObjectRef::Cohort(release.product.clone(), release.cohort.clone());
     let registered = u128::from(found.edit.index().devices(&cohort));

@@ -10,7 +10,7 @@ use crate::settings::IDENTIFYING_VERSIONS;
 impl Rules for Product {
     fn complete(&self, edit: &Edit, stored: Option<&Self>) -> Self {
         let stored = stored.map(|stored| stored.version_identifies_release);
-        // A new product says yes once all members know what that means.
+        // New products default to true once the cluster version supports the field.
         let left_out = || stored.unwrap_or_else(|| (edit.settings.cluster_version >= IDENTIFYING_VERSIONS).then_some(true));
         Self { version_identifies_release: self.version_identifies_release.or_else(left_out), ..self.clone() }
     }

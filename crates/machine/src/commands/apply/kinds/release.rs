@@ -1,4 +1,4 @@
-//! Releases. Their place in the graph is judged by `links` and at publication.
+//! Releases. `links` and `publish` check their placement in the graph.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::edit::Edit;
 impl Rules for ReleaseSpec {
     fn complete(&self, _edit: &Edit, stored: Option<&Release>) -> Release {
         let place = match stored {
-            // Once it is linked, its place is history.
+            // The placement is fixed once it is linked.
             Some(release) if release.linked => release.place.clone(),
             Some(_) | None => place(self),
         };
@@ -41,7 +41,7 @@ impl Rules for ReleaseSpec {
         found.product(&self.product);
         found.cohort("cohort", &self.product, &self.cohort);
         found.bundle(&self.product, &self.bundle);
-        // Places are heard until the release is linked.
+        // The placement only applies until the release is linked.
         if found.edit.release(&self.id).is_none_or(|release| !release.body.linked) {
             let previous = self.previous.iter().map(|id| ("previous", id));
             for (field, id) in previous.chain(self.next.iter().map(|id| ("next", id))) {
@@ -65,7 +65,6 @@ impl Rules for ReleaseSpec {
     }
 }
 
-/// The place that a document asks for.
 fn place(spec: &ReleaseSpec) -> GraphPlacement {
     match &spec.next {
         Some(next) => GraphPlacement::Before(next.clone()),

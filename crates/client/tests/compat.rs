@@ -11,11 +11,17 @@ use sha2::{Digest as _, Sha256};
 mod frozen {
     mod names_411c108;
     pub mod sdk_411c108;
+    pub mod sdk_b9395c0;
 }
 
 #[test]
 fn a_program_written_against_411c108_runs() {
     frozen::sdk_411c108::main().unwrap();
+}
+
+#[test]
+fn a_program_written_against_b9395c0_runs() {
+    frozen::sdk_b9395c0::main().unwrap();
 }
 
 #[test]

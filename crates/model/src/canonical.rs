@@ -9,6 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::attributes::Attributes;
 use crate::digest::Digest;
 
+// The path in the first release.
+#[doc(hidden)]
+pub use crate::catalog::roots_hash;
+
 /// Encodes struct fields in the given order. Omitting one is a compile error.
 macro_rules! encode_fields {
     ($($name:ident { $($field:ident),* $(,)? })*) => {$(

@@ -6,9 +6,12 @@
 use crate::controller_step::{ControllerStep, StepAction};
 use crate::digest::Digest;
 use crate::ids::{CohortId, DeviceKey, ObjectRef, Principal, ReleaseId, RequestId};
-use crate::object::Spec;
 use crate::position::{Ppm, Salt};
 use crate::time::Timestamp;
+
+// The path in the first release.
+#[doc(hidden)]
+pub use crate::{AttestationSpec, HoldSpec, OverrideSpec, ReleaseSpec, Spec};
 
 /// One entry of the replicated log.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,6 +10,7 @@ pub mod canonical;
 pub mod catalog;
 pub mod cohort;
 pub mod command;
+mod compat;
 pub mod controller_step;
 pub mod default_policy;
 pub mod device;
@@ -76,4 +77,8 @@ pub use time::{Span, Timestamp};
 pub use version::{DottedVersion, Version, VersionRequirement, VersionScheme, VersionText};
 // Names in the first release.
 #[doc(hidden)]
-pub use {controller_step::ControllerStep as Steer, controller_step::StepAction as SteerStep, release::GraphPlacement as Place};
+pub use {release::Place, steer::Steer, steer::SteerStep};
+#[doc(hidden)]
+pub mod steer {
+    pub use crate::controller_step::{ControllerStep as Steer, Lack, StepAction as SteerStep, memory_id};
+}

@@ -2,7 +2,6 @@
 
 use crate::canonical::{encode_fields, encode_variants};
 use crate::exposure::{Exposure, Ramp};
-use crate::gate::Gate;
 use crate::ids::{ObjectRef, Principal, ReleaseId};
 use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
@@ -10,6 +9,10 @@ use crate::limits;
 use crate::selector::Selector;
 use crate::time::Timestamp;
 use crate::validate::Broken;
+
+// The path in the first release.
+#[doc(hidden)]
+pub use crate::gate::Gate;
 
 /// How a release is rolled out.
 #[derive(Clone, Debug, PartialEq, Eq)]

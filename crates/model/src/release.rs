@@ -13,6 +13,10 @@ use crate::time::Timestamp;
 use crate::validate::Broken;
 use crate::version::{VersionScheme, VersionText};
 
+// The path in the first release.
+#[doc(hidden)]
+pub use GraphPlacement as Place;
+
 /// A release and its rollout, which share one revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Release {

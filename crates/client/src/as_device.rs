@@ -3,7 +3,7 @@
 use tidegate_proto::device::v1 as device;
 use tidegate_proto::device::v1::device_service_client::DeviceServiceClient;
 
-use crate::client::{Client, Kind};
+use crate::client::{Client, Kind, rpc};
 use crate::error::Error;
 
 impl Client {
@@ -11,9 +11,14 @@ impl Client {
     ///
     /// # Errors
     /// [`Error::Refused`] `INVALID_REQUEST` or `UNKNOWN_PRODUCT`; a negative decision is no error.
+    pub async fn check_as_device(&self, check: &device::CheckRequest) -> Result<device::CheckResponse, Error> {
+        self.call(Kind::Read, check, rpc!(DeviceServiceClient::check)).await
+    }
+
+    /// The former name of [`check_as_device`](Self::check_as_device).
+    #[doc(hidden)]
     pub async fn ask_as_device(&self, check: &device::CheckRequest) -> Result<device::CheckResponse, Error> {
-        self.call(Kind::Read, check, |channel, request| async move { DeviceServiceClient::new(channel).check(request).await })
-            .await
+        self.check_as_device(check).await
     }
 
     /// Reports install events, as a device does. Events are deduplicated by id, so retries are safe.
@@ -22,9 +27,6 @@ impl Client {
     /// [`Error::Refused`] `INVALID_REQUEST` names the first malformed event; none is ingested then.
     pub async fn report_as_device(&self, events: Vec<device::InstallEvent>) -> Result<device::RecordInstallEventResponse, Error> {
         let message = device::RecordInstallEventRequest { events };
-        self.call(Kind::Read, &message, |channel, request| async move {
-            DeviceServiceClient::new(channel).record_install_event(request).await
-        })
-        .await
+        self.call(Kind::Read, &message, rpc!(DeviceServiceClient::record_install_event)).await
     }
 }

@@ -6,9 +6,8 @@ use tidegate_proto::admin::v1::device_service_client::DeviceServiceClient;
 use tidegate_proto::admin::v1::rollout_service_client::RolloutServiceClient;
 use tidegate_proto::device::v1 as device;
 
-use crate::client::{Client, Kind};
+use crate::client::{Client, Kind, rpc};
 use crate::error::Error;
-use crate::limits;
 use crate::read::{Consistency, wire};
 
 /// The result of a simulated update check.
@@ -29,18 +28,11 @@ impl Client {
     /// [`Error::Refused`] `INVALID_REQUEST` or `UNKNOWN_PRODUCT`; a negative decision is no error.
     pub async fn check(&self, check: &device::CheckRequest, at: Option<Timestamp>) -> Result<Checked, Error> {
         let message = admin::CheckForUpdateRequest { check: Some(check.clone()), at_ms: at.map(Timestamp::as_millis) };
-        let answer = self
-            .call(Kind::Read, &message, |channel, request| async move {
-                DeviceServiceClient::new(channel)
-                    .max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
-                    .check_for_update(request)
-                    .await
-            })
-            .await?;
+        let response = self.call(Kind::Read, &message, rpc!(DeviceServiceClient::check_for_update)).await?;
         Ok(Checked {
-            decision: answer.decision.ok_or_else(|| Error::answer("an answer without decision"))?,
-            is_hypothetical: answer.hypothetical,
-            decided_at: Timestamp::from_millis(answer.decided_at_ms),
+            decision: response.decision.ok_or_else(|| Error::bad_response("missing field `decision`"))?,
+            is_hypothetical: response.hypothetical,
+            decided_at: Timestamp::from_millis(response.decided_at_ms),
         })
     }
 
@@ -54,10 +46,7 @@ impl Client {
         events: Vec<device::InstallEvent>,
     ) -> Result<admin::RecordInstallEventResponse, Error> {
         let message = admin::RecordInstallEventRequest { events };
-        self.call(Kind::Read, &message, |channel, request| async move {
-            DeviceServiceClient::new(channel).record_install_event(request).await
-        })
-        .await
+        self.call(Kind::Read, &message, rpc!(DeviceServiceClient::record_install_event)).await
     }
 
     /// Simulates checks of many devices at many instants (empty: now) on one snapshot. For each instant, the response lists the
@@ -78,18 +67,14 @@ impl Client {
             at_ms: at.iter().map(|at| at.as_millis()).collect(),
             consistency: wire(consistency),
         };
-        let answer = self
-            .call(Kind::Read, &message, |channel, request| async move {
-                RolloutServiceClient::new(channel).max_decoding_message_size(limits::MESSAGE_BYTES_MAX).check_fleet(request).await
-            })
-            .await?;
-        let is_whole = |instant: &admin::FleetInstant| {
+        let response = self.call(Kind::Read, &message, rpc!(RolloutServiceClient::check_fleet)).await?;
+        let is_complete = |instant: &admin::FleetInstant| {
             instant.answer_of_device.len() == devices.len()
                 && instant.answer_of_device.iter().all(|index| (*index as usize) < instant.answers.len())
         };
-        if answer.instants.len() != at.len().max(1) || !answer.instants.iter().all(is_whole) {
-            return Err(Error::answer("fleet columns do not fit the question"));
+        if response.instants.len() != at.len().max(1) || !response.instants.iter().all(is_complete) {
+            return Err(Error::bad_response("the fleet results do not match the request"));
         }
-        Ok(answer)
+        Ok(response)
     }
 }

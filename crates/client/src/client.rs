@@ -8,15 +8,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidegate_model::RequestId;
-use tidegate_platform::{Clock, Network, Platform, Random};
+use tidegate_platform::{Backoff, Clock, Network, Platform, Random};
 use tokio::time::Instant;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
-use crate::error::{Attempt, Error, Verdict, is_settling, judge};
+use crate::error::{Attempt, Error, FailureKind, classify, is_from_state_machine};
 use crate::limits;
 use crate::options::Options;
 use crate::pool::Pool;
+
+/// The `send` argument of [`Client::call`] and [`Client::open`] for one gRPC method.
+macro_rules! rpc {
+    ($service:ident::$method:ident) => {
+        |channel, request| async move {
+            $service::new(channel).max_decoding_message_size($crate::limits::MESSAGE_BYTES_MAX).$method(request).await
+        }
+    };
+}
+pub(crate) use rpc;
 
 /// A client of one cluster. Any node accepts any call. Clones are cheap and share connections.
 ///
@@ -49,7 +59,7 @@ struct Progress<'a> {
     kind: Kind<'a>,
     failures: Vec<Attempt>,
     /// Set once a write may have taken effect without a response.
-    doubt: Option<String>,
+    unknown_outcome: Option<String>,
 }
 
 impl Client {
@@ -96,8 +106,9 @@ impl Client {
         &self.inner.clock
     }
 
-    pub(crate) fn random(&self) -> &dyn Random {
-        self.inner.random.as_ref()
+    /// Exponential backoff with full jitter.
+    fn retry_delay(&self, retries: u32) -> Duration {
+        jittered(Backoff::new(limits::PAUSE_FIRST, limits::PAUSE_MAX).delay(retries), self.inner.random.u64())
     }
 
     /// Retries `send` until it succeeds, is definitely refused, or the deadline passes.
@@ -108,9 +119,8 @@ impl Client {
         W: Future<Output = Result<Response<A>, Status>>,
     {
         let deadline = Instant::now() + self.inner.options.deadline;
-        let mut progress = Progress { kind, failures: Vec::new(), doubt: None };
-        let mut pause = limits::PAUSE_FIRST;
-        for _ in 0..limits::ROUNDS_MAX {
+        let mut progress = Progress { kind, failures: Vec::new(), unknown_outcome: None };
+        for round in 0..limits::ROUNDS_MAX {
             let first = self.inner.pool.preferred();
             for step in 0..self.inner.pool.len() {
                 let pooled = (first + step) % self.inner.pool.len();
@@ -121,12 +131,11 @@ impl Client {
                     return done;
                 }
             }
-            let wait = jittered(pause, self.random().u64());
+            let wait = self.retry_delay(round);
             if Instant::now() + wait >= deadline {
                 break;
             }
             tokio::time::sleep(wait).await;
-            pause = (pause * 2).min(limits::PAUSE_MAX);
         }
         Err(progress.give_up())
     }
@@ -154,7 +163,7 @@ impl Client {
                 return None;
             }
             Err(_) => {
-                progress.failures.push(failed("no connection in time".to_owned()));
+                progress.failures.push(failed("connection timed out".to_owned()));
                 return None;
             }
         };
@@ -163,32 +172,34 @@ impl Client {
             Kind::Read | Kind::Write(_) => left.min(limits::ATTEMPT_WAIT_MAX),
             Kind::Once => left,
         };
-        let sent = send(channel, self.dressed(message.clone(), wait));
+        let sent = send(channel, self.request(message.clone(), wait));
         let outcome = tokio::time::timeout(wait, sent).await;
         if matches!(&outcome, Ok(Err(status)) if may_be_misdirected(status)) {
-            pool.forget(pooled);
+            pool.disconnect(pooled);
         }
         match outcome {
             Ok(Ok(response)) => {
                 pool.prefer(pooled);
                 Some(Ok(response.into_inner()))
             }
-            Ok(Err(status)) => match judge(&status) {
-                Verdict::Refused(refusal) if progress.doubt.is_some() && !is_settling(&refusal) => Some(Err(progress.give_up())),
-                Verdict::Refused(mut refusal) => {
+            Ok(Err(status)) => match classify(&status) {
+                FailureKind::Refused(refusal) if progress.unknown_outcome.is_some() && !is_from_state_machine(&refusal) => {
+                    Some(Err(progress.give_up()))
+                }
+                FailureKind::Refused(mut refusal) => {
                     pool.prefer(pooled);
                     if refusal.code == "UNIMPLEMENTED" {
-                        refusal.message = pool.endpoint(pooled).without_call();
+                        refusal.message = pool.endpoint(pooled).explain_unimplemented();
                     }
                     Some(Err(Error::Refused(refusal)))
                 }
-                Verdict::Later(reason) => {
+                FailureKind::Retryable(reason) => {
                     progress.failures.push(failed(reason));
                     None
                 }
-                Verdict::Unknown(reason) => {
-                    pool.forget(pooled);
-                    match pool.misheard(pooled) {
+                FailureKind::Unknown(reason) => {
+                    pool.disconnect(pooled);
+                    match pool.protocol_mismatch(pooled) {
                         // A server of another protocol cannot have executed the call.
                         Some(reason) => {
                             progress.failures.push(failed(reason));
@@ -199,8 +210,8 @@ impl Client {
                 }
             },
             Err(_) => {
-                pool.forget(pooled);
-                progress.lost(failed(format!("no answer within {wait:?}")))
+                pool.disconnect(pooled);
+                progress.lost(failed(format!("no response within {wait:?}")))
             }
         }
     }
@@ -213,7 +224,7 @@ impl Client {
         W: Future<Output = Result<Response<A>, Status>>,
     {
         let deadline = Instant::now() + self.inner.options.deadline;
-        let mut progress = Progress { kind: Kind::Read, failures: Vec::new(), doubt: None };
+        let mut progress = Progress { kind: Kind::Read, failures: Vec::new(), unknown_outcome: None };
         // The server must not end the stream at the deadline of the call that opened it.
         let send = |channel, mut request: Request<Q>| {
             request.metadata_mut().remove("grpc-timeout");
@@ -229,26 +240,33 @@ impl Client {
         Err(progress.give_up())
     }
 
-    /// Fails over to the next endpoint after a stream broke.
-    pub(crate) fn avoid_preferred(&self) {
+    /// Records a broken stream, fails over to the next endpoint and backs off. Fails after too many consecutive `failures`.
+    pub(crate) async fn fail_over(&self, failures: &mut Vec<Attempt>, stream: &str, reason: String) -> Result<(), Error> {
         let pool = &self.inner.pool;
         let pooled = pool.preferred();
-        pool.forget(pooled);
+        failures.push(Attempt { endpoint: stream.to_owned(), reason });
+        pool.disconnect(pooled);
         pool.prefer((pooled + 1) % pool.len());
+        let retries = u32::try_from(failures.len()).unwrap_or(u32::MAX);
+        if retries > limits::WATCH_RECONNECTS_MAX {
+            return Err(Error::Unreachable(std::mem::take(failures)));
+        }
+        tokio::time::sleep(self.retry_delay(retries)).await;
+        Ok(())
     }
 
     /// The error for a broken read stream.
     pub(crate) fn broken(&self, status: &Status) -> Error {
-        match judge(status) {
-            Verdict::Refused(refusal) => Error::Refused(refusal),
-            Verdict::Later(reason) | Verdict::Unknown(reason) => {
+        match classify(status) {
+            FailureKind::Refused(refusal) => Error::Refused(refusal),
+            FailureKind::Retryable(reason) | FailureKind::Unknown(reason) => {
                 let endpoint = self.inner.pool.endpoint(self.inner.pool.preferred()).to_string();
                 Error::Unreachable(vec![Attempt { endpoint, reason }])
             }
         }
     }
 
-    fn dressed<Q>(&self, message: Q, wait: Duration) -> Request<Q> {
+    fn request<Q>(&self, message: Q, wait: Duration) -> Request<Q> {
         let mut request = Request::new(message);
         request.set_timeout(wait);
         if let Some(token) = &self.inner.options.token {
@@ -262,14 +280,14 @@ impl Progress<'_> {
     /// Records an attempt with an unknown outcome. `None`: it may be retried.
     fn lost<A>(&mut self, attempt: Attempt) -> Option<Result<A, Error>> {
         if !matches!(self.kind, Kind::Read) {
-            self.doubt = Some(format!("{}: {}", attempt.endpoint, attempt.reason));
+            self.unknown_outcome = Some(format!("{}: {}", attempt.endpoint, attempt.reason));
         }
         self.failures.push(attempt);
         matches!(self.kind, Kind::Once).then(|| Err(self.give_up()))
     }
 
     fn give_up(&mut self) -> Error {
-        match (self.kind, self.doubt.take()) {
+        match (self.kind, self.unknown_outcome.take()) {
             (Kind::Write(request_id), Some(detail)) => Error::UnknownOutcome { request_id: Some(request_id.clone()), detail },
             (Kind::Once, Some(detail)) => Error::UnknownOutcome { request_id: None, detail },
             _ => Error::Unreachable(std::mem::take(&mut self.failures)), // A read, or nothing was ever sent.
@@ -284,7 +302,7 @@ fn may_be_misdirected(status: &Status) -> bool {
 }
 
 /// Full jitter: uniform between zero and `delay`.
-pub(crate) fn jittered(pause: Duration, random: u64) -> Duration {
-    let nanos = u64::try_from(pause.as_nanos()).unwrap_or(u64::MAX);
+fn jittered(delay: Duration, random: u64) -> Duration {
+    let nanos = u64::try_from(delay.as_nanos()).unwrap_or(u64::MAX);
     Duration::from_nanos(u64::try_from((u128::from(nanos) * u128::from(random)) >> 64).unwrap_or(0))
 }

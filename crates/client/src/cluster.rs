@@ -11,9 +11,8 @@ use tidegate_proto::admin::v1::cluster_service_client::ClusterServiceClient;
 use tidegate_proto::types::v1 as types;
 use tokio::time::Instant;
 use tonic::Streaming;
-use tonic::transport::Channel;
 
-use crate::client::{Client, Kind};
+use crate::client::{Client, Kind, rpc};
 use crate::error::{Attempt, Error};
 use crate::limits;
 use crate::options::Options;
@@ -21,23 +20,16 @@ use crate::read::{Consistency, wire};
 
 impl Client {
     /// The cluster status as one node sees it.
-    ///
-    /// # Errors
-    /// As for every call.
     pub async fn cluster_status(&self) -> Result<admin::GetStatusResponse, Error> {
         let message = admin::GetStatusRequest {};
-        self.call(Kind::Read, &message, |channel, request| async move { cluster(channel).get_status(request).await }).await
+        self.call(Kind::Read, &message, rpc!(ClusterServiceClient::get_status)).await
     }
 
     /// One node's webhook receivers and their delivery status.
-    ///
-    /// # Errors
-    /// As for every call.
     pub async fn webhooks(&self) -> Result<Vec<admin::WebhookStatus>, Error> {
         let message = admin::ListWebhooksRequest {};
-        let answer =
-            self.call(Kind::Read, &message, |channel, request| async move { cluster(channel).list_webhooks(request).await });
-        Ok(answer.await?.webhooks)
+        let response = self.call(Kind::Read, &message, rpc!(ClusterServiceClient::list_webhooks));
+        Ok(response.await?.webhooks)
     }
 
     /// Bootstraps a cluster from the nodes at these peer addresses.
@@ -46,7 +38,7 @@ impl Client {
     /// [`Error::Refused`] if it already exists; [`Error::UnknownOutcome`] if the response was lost.
     pub async fn cluster_init(&self, peer_addrs: &[String]) -> Result<admin::InitResponse, Error> {
         let message = admin::InitRequest { peer_addrs: peer_addrs.to_vec() };
-        self.call(Kind::Once, &message, |channel, request| async move { cluster(channel).init(request).await }).await
+        self.call(Kind::Once, &message, rpc!(ClusterServiceClient::init)).await
     }
 
     /// Adds a node as a learner, and promotes it once it has caught up.
@@ -55,7 +47,7 @@ impl Client {
     /// As for [`cluster_init`](Self::cluster_init).
     pub async fn cluster_join(&self, peer_addr: &str) -> Result<admin::JoinResponse, Error> {
         let message = admin::JoinRequest { peer_addr: peer_addr.to_owned() };
-        self.call(Kind::Once, &message, |channel, request| async move { cluster(channel).join(request).await }).await
+        self.call(Kind::Once, &message, rpc!(ClusterServiceClient::join)).await
     }
 
     /// Adds a node as a read replica.
@@ -64,7 +56,7 @@ impl Client {
     /// As for [`cluster_init`](Self::cluster_init).
     pub async fn cluster_add_learner(&self, peer_addr: &str) -> Result<admin::AddLearnerResponse, Error> {
         let message = admin::AddLearnerRequest { peer_addr: peer_addr.to_owned() };
-        self.call(Kind::Once, &message, |channel, request| async move { cluster(channel).add_learner(request).await }).await
+        self.call(Kind::Once, &message, rpc!(ClusterServiceClient::add_learner)).await
     }
 
     /// Promotes a learner that has caught up to voter.
@@ -73,9 +65,7 @@ impl Client {
     /// As for [`cluster_init`](Self::cluster_init).
     pub async fn cluster_promote(&self, node: u64) -> Result<(), Error> {
         let message = admin::PromoteRequest { node };
-        self.call(Kind::Once, &message, |channel, request| async move { cluster(channel).promote(request).await })
-            .await
-            .map(|admin::PromoteResponse {}| ())
+        self.call(Kind::Once, &message, rpc!(ClusterServiceClient::promote)).await.map(|admin::PromoteResponse {}| ())
     }
 
     /// Removes a node. Refused if too few healthy voters would remain.
@@ -84,9 +74,7 @@ impl Client {
     /// As for [`cluster_init`](Self::cluster_init).
     pub async fn cluster_remove(&self, node: u64) -> Result<(), Error> {
         let message = admin::RemoveRequest { node };
-        self.call(Kind::Once, &message, |channel, request| async move { cluster(channel).remove(request).await })
-            .await
-            .map(|admin::RemoveResponse {}| ())
+        self.call(Kind::Once, &message, rpc!(ClusterServiceClient::remove)).await.map(|admin::RemoveResponse {}| ())
     }
 
     /// Transfers leadership to a node, by default the most up-to-date voter. Returns the new leader's id.
@@ -95,34 +83,26 @@ impl Client {
     /// As for [`cluster_init`](Self::cluster_init).
     pub async fn cluster_transfer_leader(&self, to: Option<u64>) -> Result<u64, Error> {
         let message = admin::TransferLeaderRequest { to };
-        self.call(Kind::Once, &message, |channel, request| async move { cluster(channel).transfer_leader(request).await })
-            .await
-            .map(|answer| answer.leader)
+        self.call(Kind::Once, &message, rpc!(ClusterServiceClient::transfer_leader)).await.map(|response| response.leader)
     }
 
     /// Compares the digests of all nodes. A mismatch is reported in the response, not as an error.
     pub async fn cluster_verify(&self) -> Result<admin::VerifyResponse, Error> {
         let message = admin::VerifyRequest {};
-        self.call(Kind::Read, &message, |channel, request| async move { cluster(channel).verify(request).await }).await
+        self.call(Kind::Read, &message, rpc!(ClusterServiceClient::verify)).await
     }
 
     /// Streams a backup that contains every write acknowledged before this call.
-    ///
-    /// # Errors
-    /// As for every call.
     pub async fn cluster_backup(&self) -> Result<Backup, Error> {
         let message = admin::BackupRequest {};
-        let stream = self.open(&message, |channel, request| async move { cluster(channel).backup(request).await }).await?;
+        let stream = self.open(&message, rpc!(ClusterServiceClient::backup)).await?;
         Ok(Backup { client: self.clone(), stream })
     }
 
     /// Cluster-wide settings.
-    ///
-    /// # Errors
-    /// As for every call.
     pub async fn cluster_settings(&self, consistency: Consistency) -> Result<admin::GetSettingsResponse, Error> {
         let message = admin::GetSettingsRequest { consistency: wire(consistency) };
-        self.call(Kind::Read, &message, |channel, request| async move { cluster(channel).get_settings(request).await }).await
+        self.call(Kind::Read, &message, rpc!(ClusterServiceClient::get_settings)).await
     }
 
     /// Changes cluster-wide settings.
@@ -138,18 +118,10 @@ impl Client {
             change: Some(types::SettingsChange::from(change)),
             request_id: request_id.to_string(),
         };
-        self.call(
-            Kind::Write(request_id),
-            &message,
-            |channel, request| async move { cluster(channel).update_settings(request).await },
-        )
-        .await
+        self.call(Kind::Write(request_id), &message, rpc!(ClusterServiceClient::update_settings)).await
     }
 
     /// Creates or replaces an API token. Only the hash of its secret leaves this process.
-    ///
-    /// # Errors
-    /// As for every write.
     pub async fn put_token(
         &self,
         name: &Principal,
@@ -157,43 +129,25 @@ impl Client {
         secret_sha256: &Digest,
         request_id: &RequestId,
     ) -> Result<admin::PutTokenResponse, Error> {
-        let role = match role {
-            Role::Backup => types::Role::Backup,
-            Role::Read => types::Role::Read,
-            Role::Operate => types::Role::Operate,
-            Role::Admin => types::Role::Admin,
-        };
         let message = admin::PutTokenRequest {
             name: name.to_string(),
-            role: role as i32,
+            role: types::Role::from(role) as i32,
             sha256: secret_sha256.0.to_vec().into(),
             request_id: request_id.to_string(),
         };
-        self.call(Kind::Write(request_id), &message, |channel, request| async move { cluster(channel).put_token(request).await })
-            .await
+        self.call(Kind::Write(request_id), &message, rpc!(ClusterServiceClient::put_token)).await
     }
 
     /// Revokes an API token.
-    ///
-    /// # Errors
-    /// As for every write.
     pub async fn revoke_token(&self, name: &Principal, request_id: &RequestId) -> Result<admin::RevokeTokenResponse, Error> {
         let message = admin::RevokeTokenRequest { name: name.to_string(), request_id: request_id.to_string() };
-        self.call(
-            Kind::Write(request_id),
-            &message,
-            |channel, request| async move { cluster(channel).revoke_token(request).await },
-        )
-        .await
+        self.call(Kind::Write(request_id), &message, rpc!(ClusterServiceClient::revoke_token)).await
     }
 
     /// API tokens, without secrets.
-    ///
-    /// # Errors
-    /// As for every call.
     pub async fn tokens(&self) -> Result<admin::ListTokensResponse, Error> {
         let message = admin::ListTokensRequest { consistency: wire(Consistency::Linearizable) };
-        self.call(Kind::Read, &message, |channel, request| async move { cluster(channel).list_tokens(request).await }).await
+        self.call(Kind::Read, &message, rpc!(ClusterServiceClient::list_tokens)).await
     }
 
     /// Waits up to `wait` until every endpoint is ready.
@@ -203,7 +157,7 @@ impl Client {
     pub async fn wait_ready(&self, wait: Duration) -> Result<(), Error> {
         let deadline = Instant::now() + wait;
         loop {
-            let mut lacking = Vec::new();
+            let mut unready = Vec::new();
             for endpoint in &self.options().endpoints {
                 let options = Options {
                     endpoints: vec![endpoint.clone()],
@@ -212,16 +166,16 @@ impl Client {
                 };
                 let reason = match self.with_options(options).cluster_status().await {
                     Ok(status) if status.ready => continue,
-                    Ok(_) => "answers, but is not ready".to_owned(),
+                    Ok(_) => "reachable, but not ready".to_owned(),
                     Err(error) => error.to_string(),
                 };
-                lacking.push(Attempt { endpoint: endpoint.to_string(), reason });
+                unready.push(Attempt { endpoint: endpoint.to_string(), reason });
             }
-            if lacking.is_empty() {
+            if unready.is_empty() {
                 return Ok(());
             }
             if Instant::now() + limits::READY_PAUSE >= deadline {
-                return Err(Error::Unreachable(lacking));
+                return Err(Error::Unreachable(unready));
             }
             tokio::time::sleep(limits::READY_PAUSE).await;
         }
@@ -241,11 +195,7 @@ impl Backup {
     /// The stream broke, or stalled beyond the call deadline. Discard the partial file.
     pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         let next = tokio::time::timeout(self.client.options().deadline, self.stream.message()).await;
-        let message = next.map_err(|_| Error::answer("the backup stalled"))?;
+        let message = next.map_err(|_| Error::bad_response("the backup stalled"))?;
         Ok(message.map_err(|status| self.client.broken(&status))?.map(|message| message.chunk.to_vec()))
     }
-}
-
-fn cluster(channel: Channel) -> ClusterServiceClient<Channel> {
-    ClusterServiceClient::new(channel).max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
 }

@@ -1,5 +1,6 @@
 //! Typed errors of a call, so that callers never parse messages.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use prost::Message;
@@ -23,10 +24,10 @@ pub enum Error {
         detail: String,
     },
     /// No endpoint served the call before the deadline; nothing changed.
-    #[error("no endpoint could do it in time: {}", Attempts(.0))]
+    #[error("{}", summary(.0))]
     Unreachable(Vec<Attempt>),
     /// The response is corrupt, or from a newer server.
-    #[error("answer of the server cannot be understood: {0}")]
+    #[error("invalid response from the server: {0}")]
     Answer(String),
 }
 
@@ -51,7 +52,7 @@ impl Error {
         }
     }
 
-    pub(crate) fn answer(what: impl fmt::Display) -> Self {
+    pub(crate) fn bad_response(what: impl fmt::Display) -> Self {
         Self::Answer(what.to_string())
     }
 }
@@ -69,21 +70,21 @@ pub struct Attempt {
     pub reason: String,
 }
 
-struct Attempts<'a>(&'a [Attempt]);
+/// The [`Attempt::reason`] of an endpoint at which nothing listens.
+pub(crate) const CONNECTION_REFUSED: &str = "connection refused";
 
-impl fmt::Display for Attempts<'_> {
-    /// The last word of each endpoint; how often it was asked does not help anybody.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut shown: Vec<&str> = Vec::new();
-        for attempt in self.0.iter().rev() {
-            if !shown.contains(&attempt.endpoint.as_str()) {
-                let comma = if shown.is_empty() { "" } else { "; " };
-                write!(f, "{comma}{}: {}", attempt.endpoint, attempt.reason)?;
-                shown.push(&attempt.endpoint);
-            }
-        }
-        Ok(())
+/// Summarizes the last attempt at each endpoint.
+fn summary(attempts: &[Attempt]) -> String {
+    let last: BTreeMap<&str, &str> = attempts.iter().map(|attempt| (&*attempt.endpoint, &*attempt.reason)).collect();
+    if last.is_empty() {
+        return "the deadline passed before the first attempt".to_owned();
     }
+    if last.values().all(|reason| *reason == CONNECTION_REFUSED) {
+        let addresses: Vec<_> = last.keys().filter_map(|url| url.rsplit("://").next()).collect();
+        return format!("cannot reach the cluster: {CONNECTION_REFUSED} by {}", addresses.join(", "));
+    }
+    let reasons: Vec<_> = last.iter().map(|(endpoint, reason)| format!("{endpoint}: {reason}")).collect();
+    format!("the cluster is unavailable: {}", reasons.join("; "))
 }
 
 /// The details of a refused call.
@@ -110,7 +111,7 @@ pub struct Refusal {
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.code, self.message)?;
-        if let Some(version) = self.current_version {
+        if let Some(version) = self.current_version.filter(|_| self.code != "ALREADY_EXISTS") {
             write!(f, " (current version {version})")?;
         }
         for field in &self.fields {
@@ -141,43 +142,43 @@ pub struct FieldViolation {
 
 /// The classification of a failed attempt.
 #[derive(Debug)]
-pub(crate) enum Verdict {
+pub(crate) enum FailureKind {
     /// Permanent: a retry would fail too.
     Refused(Box<Refusal>),
     /// The server did nothing; a retry or another node may succeed.
-    Later(String),
+    Retryable(String),
     /// The call may have been executed.
     Unknown(String),
 }
 
-pub(crate) fn judge(status: &Status) -> Verdict {
+pub(crate) fn classify(status: &Status) -> FailureKind {
     let details = details(status);
     let text = || format!("{:?}: {}", status.code(), status.message());
     if details.is_none() {
         // Without details it may come from the transport or a proxy, after the request had left.
         return match status.code() {
             Code::Unavailable | Code::Unknown | Code::Cancelled | Code::Internal | Code::DeadlineExceeded => {
-                Verdict::Unknown(text())
+                FailureKind::Unknown(text())
             }
-            _ => Verdict::Refused(Box::new(refusal(status, None))), // The server's framework said no before the call.
+            _ => FailureKind::Refused(Box::new(refusal(status, None))), // Rejected by the gRPC layer.
         };
     }
     let refusal = refusal(status, details);
     if refusal.code == "UNKNOWN_OUTCOME" {
-        return Verdict::Unknown(text());
+        return FailureKind::Unknown(text());
     }
     match status.code() {
-        Code::Unavailable | Code::Cancelled => Verdict::Later(refusal.to_string()),
+        Code::Unavailable | Code::Cancelled => FailureKind::Retryable(refusal.to_string()),
         // No other exhausted resource recovers within a call's deadline.
-        Code::ResourceExhausted if refusal.code == "BUSY" => Verdict::Later(refusal.to_string()),
-        Code::DeadlineExceeded | Code::Unknown | Code::Internal => Verdict::Unknown(text()),
-        _ => Verdict::Refused(Box::new(refusal)), // Every other code says that it was judged.
+        Code::ResourceExhausted if refusal.code == "BUSY" => FailureKind::Retryable(refusal.to_string()),
+        Code::DeadlineExceeded | Code::Unknown | Code::Internal => FailureKind::Unknown(text()),
+        _ => FailureKind::Refused(Box::new(refusal)), // All other codes are definite.
     }
 }
 
 /// Whether the refusal comes from the state machine, and so also covers earlier attempts with the same request id. The leader
 /// checks cluster versions before it appends to the log.
-pub(crate) fn is_settling(refusal: &Refusal) -> bool {
+pub(crate) fn is_from_state_machine(refusal: &Refusal) -> bool {
     !matches!(refusal.code.as_str(), "CLUSTER_TOO_OLD" | "MEMBER_TOO_OLD")
         && matches!(
             refusal.status,
@@ -192,18 +193,7 @@ fn details(status: &Status) -> Option<admin::Refusal> {
 }
 
 fn refusal(status: &Status, details: Option<admin::Refusal>) -> Refusal {
-    let Some(details) = details else {
-        return Refusal {
-            code: code_name(status.code()).to_owned(),
-            status: status.code(),
-            message: status.message().to_owned(),
-            object: None,
-            current_version: None,
-            fields: Vec::new(),
-            floor: None,
-            leader: None,
-        };
-    };
+    let details = details.unwrap_or_else(|| admin::Refusal { code: code_name(status.code()).to_owned(), ..Default::default() });
     let field = |field: tidegate_proto::types::v1::FieldViolation| FieldViolation {
         document: field.document,
         field: field.field,
@@ -211,9 +201,9 @@ fn refusal(status: &Status, details: Option<admin::Refusal>) -> Refusal {
         rule: field.rule,
     };
     Refusal {
+        message: reworded(&details.code, status.message()),
         code: details.code,
         status: status.code(),
-        message: status.message().to_owned(),
         // Code and message are still useful if this build cannot decode the reference.
         object: details.object.and_then(|object| ObjectRef::try_from(object).ok()),
         current_version: details.current_version,
@@ -221,6 +211,18 @@ fn refusal(status: &Status, details: Option<admin::Refusal>) -> Refusal {
         floor: details.floor,
         leader: details.leader,
     }
+}
+
+/// Rejection texts are replicated and must be equal in all builds, so unclear ones are reworded here.
+fn reworded(code: &str, message: &str) -> String {
+    match code {
+        "ALREADY_EXISTS" => message.rsplit_once(" exists with version ").map(|(object, _)| format!("{object} already exists")),
+        "REQUEST_TABLE_FULL" => message
+            .split_once(" answers are remembered")
+            .map(|(count, _)| format!("the request table is full: {count} writes in the last 24 hours")),
+        _ => None,
+    }
+    .unwrap_or_else(|| message.to_owned())
 }
 
 const fn code_name(code: Code) -> &'static str {

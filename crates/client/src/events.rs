@@ -5,10 +5,9 @@ use std::collections::VecDeque;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::admin::v1::event_service_client::EventServiceClient;
 use tonic::Streaming;
-use tonic::transport::Channel;
 
-use crate::client::{Client, Kind, jittered};
-use crate::error::{Attempt, Error, Verdict, judge};
+use crate::client::{Client, Kind, rpc};
+use crate::error::{Attempt, Error, FailureKind, classify};
 use crate::limits;
 use crate::read::{Consistency, wire};
 
@@ -38,15 +37,11 @@ impl Client {
     ) -> Result<Events, Error> {
         let filter = Some(filter.clone());
         let message = admin::ListEventsRequest { after, page_size: events_max, filter, consistency: wire(consistency) };
-        let answer =
-            self.call(Kind::Read, &message, |channel, request| async move { calls(channel).list_events(request).await }).await?;
-        Ok(Events { events: answer.events, next: answer.next, newest: answer.newest })
+        let response = self.call(Kind::Read, &message, rpc!(EventServiceClient::list_events)).await?;
+        Ok(Events { events: response.events, next: response.next, newest: response.newest })
     }
 
     /// The newest `count` events that match the filter, oldest first.
-    ///
-    /// # Errors
-    /// As for every call.
     pub async fn newest_events(&self, filter: &admin::EventFilter, count: usize) -> Result<Events, Error> {
         let end = self.events(Some(u64::MAX), filter, 1, Consistency::Linearizable).await?.newest;
         let (mut found, mut before) = (VecDeque::new(), end);
@@ -133,9 +128,9 @@ impl EventTail {
                     return Ok(message.events);
                 }
                 Ok(None) => self.broken("the stream ended".to_owned()).await?,
-                Err(status) => match judge(&status) {
-                    Verdict::Refused(refusal) => return Err(Error::Refused(refusal)),
-                    Verdict::Later(reason) | Verdict::Unknown(reason) => self.broken(reason).await?,
+                Err(status) => match classify(&status) {
+                    FailureKind::Refused(refusal) => return Err(Error::Refused(refusal)),
+                    FailureKind::Retryable(reason) | FailureKind::Unknown(reason) => self.broken(reason).await?,
                 },
             }
         }
@@ -143,7 +138,7 @@ impl EventTail {
 
     async fn open(&mut self) -> Result<(), Error> {
         let message = admin::TailEventsRequest { after: Some(self.at), filter: Some(self.filter.clone()) };
-        let opened = self.client.open(&message, |channel, request| async move { calls(channel).tail_events(request).await });
+        let opened = self.client.open(&message, rpc!(EventServiceClient::tail_events));
         match opened.await {
             Ok(stream) => self.stream = Some(stream),
             Err(refused @ Error::Refused(_)) => return Err(refused),
@@ -152,21 +147,8 @@ impl EventTail {
         Ok(())
     }
 
-    /// Notes a broken stream and pauses before the next one.
     async fn broken(&mut self, reason: String) -> Result<(), Error> {
         self.stream = None;
-        self.failures.push(Attempt { endpoint: "events".to_owned(), reason });
-        self.client.avoid_preferred();
-        let failed = u32::try_from(self.failures.len()).unwrap_or(u32::MAX);
-        if failed > limits::WATCH_RECONNECTS_MAX {
-            return Err(Error::Unreachable(std::mem::take(&mut self.failures)));
-        }
-        let pause = (limits::PAUSE_FIRST * 2_u32.saturating_pow(failed.min(10))).min(limits::PAUSE_MAX);
-        tokio::time::sleep(jittered(pause, self.client.random().u64())).await;
-        Ok(())
+        self.client.fail_over(&mut self.failures, "events", reason).await
     }
-}
-
-fn calls(channel: Channel) -> EventServiceClient<Channel> {
-    EventServiceClient::new(channel).max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
 }

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use tidegate_model::{DeviceKey, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::admin::v1::fleet_service_client::FleetServiceClient;
-use tonic::transport::Channel;
 
-use crate::client::{Client, Kind};
+use crate::client::{Client, Kind, rpc};
 use crate::error::Error;
 use crate::limits;
 use crate::read::{Consistency, wire};
@@ -46,9 +45,7 @@ impl Client {
         };
         let mut devices = Vec::new();
         while devices.len() < devices_max {
-            let page = self
-                .call(Kind::Read, &message, |channel, request| async move { calls(channel).list_known_devices(request).await })
-                .await?;
+            let page = self.call(Kind::Read, &message, rpc!(FleetServiceClient::list_known_devices)).await?;
             devices.extend(page.devices);
             if page.next_page_token.is_empty() {
                 break;
@@ -71,10 +68,8 @@ impl Client {
     ) -> Result<admin::KnownDevice, Error> {
         let message =
             admin::GetKnownDeviceRequest { product: product.to_string(), key: key.to_string(), consistency: wire(consistency) };
-        let answer = self
-            .call(Kind::Read, &message, |channel, request| async move { calls(channel).get_known_device(request).await })
-            .await?;
-        answer.device.ok_or_else(|| Error::answer("an answer without device"))
+        let response = self.call(Kind::Read, &message, rpc!(FleetServiceClient::get_known_device)).await?;
+        response.device.ok_or_else(|| Error::bad_response("missing field `device`"))
     }
 
     /// Counts devices by installed release, optionally grouped by `attribute`, with the history from `since`.
@@ -94,7 +89,7 @@ impl Client {
             since_ms: since.map(Timestamp::as_millis),
             consistency: wire(consistency),
         };
-        self.call(Kind::Read, &message, |channel, request| async move { calls(channel).count_versions(request).await }).await
+        self.call(Kind::Read, &message, rpc!(FleetServiceClient::count_versions)).await
     }
 
     /// Counts the install outcomes of a release, optionally grouped by `attribute`.
@@ -112,18 +107,16 @@ impl Client {
             attribute: attribute.map(str::to_owned),
             consistency: wire(consistency),
         };
-        self.call(Kind::Read, &message, |channel, request| async move { calls(channel).count_outcomes(request).await }).await
+        self.call(Kind::Read, &message, rpc!(FleetServiceClient::count_outcomes)).await
     }
-}
 
-impl Client {
     /// Lists reboot groups and the machines that hold a slot.
     ///
     /// # Errors
     /// [`Error::Refused`] `CLUSTER_TOO_OLD` if the cluster version does not support them.
     pub async fn reboots(&self) -> Result<Vec<admin::RebootGroup>, Error> {
         let message = admin::ListRebootsRequest {};
-        let call = self.call(Kind::Read, &message, |channel, request| async move { calls(channel).list_reboots(request).await });
+        let call = self.call(Kind::Read, &message, rpc!(FleetServiceClient::list_reboots));
         Ok(call.await?.groups)
     }
 
@@ -133,7 +126,7 @@ impl Client {
     /// [`Error::Refused`] with the invalid field.
     pub async fn set_reboot_slots(&self, group: &str, slots: u32) -> Result<(), Error> {
         let message = admin::SetRebootSlotsRequest { group: group.to_owned(), slots };
-        self.call(Kind::Read, &message, |channel, request| async move { calls(channel).set_reboot_slots(request).await }).await?;
+        self.call(Kind::Read, &message, rpc!(FleetServiceClient::set_reboot_slots)).await?;
         Ok(())
     }
 
@@ -143,11 +136,7 @@ impl Client {
     /// [`Error::Refused`] if it has none.
     pub async fn release_reboot(&self, group: &str, id: &str) -> Result<(), Error> {
         let message = admin::ReleaseRebootRequest { group: group.to_owned(), id: id.to_owned() };
-        self.call(Kind::Once, &message, |channel, request| async move { calls(channel).release_reboot(request).await }).await?;
+        self.call(Kind::Once, &message, rpc!(FleetServiceClient::release_reboot)).await?;
         Ok(())
     }
-}
-
-fn calls(channel: Channel) -> FleetServiceClient<Channel> {
-    FleetServiceClient::new(channel).max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
 }

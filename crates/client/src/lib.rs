@@ -28,13 +28,13 @@ mod cluster;
 mod error;
 mod events;
 mod fleet;
-mod heard;
 pub mod limits;
 mod options;
 mod payload;
 mod pool;
 mod read;
 mod snapshot;
+mod sniff;
 mod watch;
 mod write;
 

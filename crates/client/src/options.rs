@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tonic::metadata::{Ascii, MetadataValue};
 
+use crate::error::CONNECTION_REFUSED;
 use crate::limits;
 
 /// How to reach a cluster.
@@ -85,25 +86,28 @@ impl Endpoint {
     }
 
     /// Explains a connect error, naming the likely mistake.
-    pub(crate) fn not_connected(&self, causes: &str) -> String {
+    pub(crate) fn explain_connect_error(&self, causes: &str) -> String {
         // rustls reports a plaintext response this way.
         if self.is_tls && causes.contains("InvalidContentType") {
-            return format!("it does not speak TLS: write http://{}", self.authority);
+            return format!("the server does not use TLS: use http://{}", self.authority);
         }
-        causes.to_owned()
+        if causes.to_ascii_lowercase().contains(CONNECTION_REFUSED) {
+            return CONNECTION_REFUSED.to_owned();
+        }
+        causes.trim_start_matches("transport error: ").to_owned()
     }
 
     /// Explains an `UNIMPLEMENTED` status.
-    pub(crate) fn without_call(&self) -> String {
-        let admin = self.admin_beside().map_or(String::new(), |admin| format!(", here probably {admin}"));
+    pub(crate) fn explain_unimplemented(&self) -> String {
+        let admin = self.guess_admin().map_or(String::new(), |admin| format!(", probably {admin}"));
         format!(
-            "{self} does not know this call: it is the port for devices or for other nodes, or of an older build; operators are \
-             served at the admin port (`listen.admin`{admin})"
+            "{self} does not implement this call: it is a device or peer port, or an older build; use the admin port \
+             (`listen.admin`{admin})"
         )
     }
 
     /// Guesses the admin endpoint from a device or peer port, assuming the default layout: 7400, 7500 and 7600 plus the node id.
-    fn admin_beside(&self) -> Option<Self> {
+    fn guess_admin(&self) -> Option<Self> {
         let (host, port) = self.authority.rsplit_once(':')?;
         let port = port.parse::<u16>().ok()?;
         let port = match port % 1_000 {
@@ -214,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn what_an_endpoint_lacks_is_said_with_an_example() {
+    fn endpoint_errors_include_an_example() {
         for (text, expected) in [
             ("node-1", "endpoint `node-1` must name a port, such as http://node-1:7501"),
             ("https://node-1/", "endpoint `https://node-1/` must name a port, such as https://node-1:7501"),
@@ -229,14 +233,14 @@ mod tests {
     }
 
     #[test]
-    fn a_port_for_others_leads_to_the_one_for_operators() {
+    fn the_admin_port_is_guessed_from_other_ports() {
         for (text, admin) in [
             ("http://a:7401", Some("http://a:7501")),
             ("https://[::1]:10603", Some("https://[::1]:10503")),
             ("http://a:7501", None),
             ("http://a:80", None),
         ] {
-            let beside = Endpoint::parse(text).unwrap().admin_beside().map(|endpoint| endpoint.to_string());
+            let beside = Endpoint::parse(text).unwrap().guess_admin().map(|endpoint| endpoint.to_string());
             assert_eq!(beside.as_deref(), admin, "{text}");
         }
     }

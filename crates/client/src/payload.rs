@@ -7,7 +7,7 @@ use tidegate_proto::admin::v1::payload_service_client::PayloadServiceClient;
 use tidegate_proto::edge::v1 as edge;
 use tidegate_proto::edge::v1::snapshot_service_client::SnapshotServiceClient;
 
-use crate::client::{Client, Kind};
+use crate::client::{Client, Kind, rpc};
 use crate::error::Error;
 use crate::limits;
 
@@ -29,10 +29,8 @@ impl Client {
     /// [`Error::Refused`] if the list is invalid or disk space is low.
     pub async fn begin_upload(&self, list: &admin::PieceList) -> Result<Vec<u32>, Error> {
         let message = admin::BeginUploadRequest { list: Some(list.clone()) };
-        let answer = self.call(Kind::Read, &message, |channel, request| async move {
-            PayloadServiceClient::new(channel).begin_upload(request).await
-        });
-        Ok(answer.await?.missing)
+        let response = self.call(Kind::Read, &message, rpc!(PayloadServiceClient::begin_upload));
+        Ok(response.await?.missing)
     }
 
     /// Uploads one piece. Safe to retry.
@@ -41,9 +39,7 @@ impl Client {
     /// [`Error::Refused`] if the data does not match its hash or disk space is low.
     pub async fn put_piece(&self, piece: &admin::PutPieceRequest) -> Result<(), Error> {
         // An attempt may take long, so retries are left to the caller.
-        let sent = self.call(Kind::Once, piece, |channel, request| async move {
-            PayloadServiceClient::new(channel).put_piece(request).await
-        });
+        let sent = self.call(Kind::Once, piece, rpc!(PayloadServiceClient::put_piece));
         sent.await.map(drop)
     }
 
@@ -53,10 +49,7 @@ impl Client {
     /// [`Error::Refused`] if a piece is missing or the file does not match its hash.
     pub async fn finish_upload(&self, list: &admin::PieceList) -> Result<admin::FinishUploadResponse, Error> {
         let message = admin::FinishUploadRequest { list: Some(list.clone()) };
-        self.call(Kind::Once, &message, |channel, request| async move {
-            PayloadServiceClient::new(channel).finish_upload(request).await
-        })
-        .await
+        self.call(Kind::Once, &message, rpc!(PayloadServiceClient::finish_upload)).await
     }
 
     /// Lists the nodes that store a file.
@@ -72,23 +65,12 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] `NOT_FOUND`.
     pub async fn get_payload(&self, request: &admin::GetPayloadRequest) -> Result<admin::GetPayloadResponse, Error> {
-        self.call(
-            Kind::Read,
-            request,
-            |channel, request| async move { PayloadServiceClient::new(channel).get_payload(request).await },
-        )
-        .await
+        self.call(Kind::Read, request, rpc!(PayloadServiceClient::get_payload)).await
     }
 
     /// Tests one node's access to the bucket, and lists missing files.
-    ///
-    /// # Errors
-    /// As for every read.
     pub async fn storage_status(&self) -> Result<admin::GetStorageStatusResponse, Error> {
-        self.call(Kind::Once, &admin::GetStorageStatusRequest {}, |channel, request| async move {
-            PayloadServiceClient::new(channel).get_storage_status(request).await
-        })
-        .await
+        self.call(Kind::Once, &admin::GetStorageStatusRequest {}, rpc!(PayloadServiceClient::get_storage_status)).await
     }
 
     /// Makes the cluster the only owner of its bucket prefix. Can be repeated.
@@ -96,10 +78,7 @@ impl Client {
     /// # Errors
     /// [`Error::Refused`] if the nodes have no bucket, or the caller is no admin.
     pub async fn adopt_bucket(&self, request: &admin::AdoptBucketRequest) -> Result<admin::AdoptBucketResponse, Error> {
-        self.call(Kind::Once, request, |channel, request| async move {
-            PayloadServiceClient::new(channel).adopt_bucket(request).await
-        })
-        .await
+        self.call(Kind::Once, request, rpc!(PayloadServiceClient::adopt_bucket)).await
     }
 
     /// The pieces of a file that a bundle names.
@@ -108,20 +87,11 @@ impl Client {
     /// [`Error::Refused`] `NOT_FOUND`.
     pub async fn piece_list(&self, sha256: [u8; 32]) -> Result<edge::FetchPieceListResponse, Error> {
         let message = edge::FetchPieceListRequest { sha256: sha256.to_vec().into() };
-        self.call(Kind::Read, &message, |channel, request| async move {
-            SnapshotServiceClient::new(channel).fetch_piece_list(request).await
-        })
-        .await
+        self.call(Kind::Read, &message, rpc!(SnapshotServiceClient::fetch_piece_list)).await
     }
 
     /// Downloads part of a piece from an offset: at least one byte.
-    ///
-    /// # Errors
-    /// As for every read.
     pub async fn piece(&self, request: &edge::FetchPieceRequest) -> Result<edge::FetchPieceResponse, Error> {
-        self.call(Kind::Read, request, |channel, request| async move {
-            SnapshotServiceClient::new(channel).fetch_piece(request).await
-        })
-        .await
+        self.call(Kind::Read, request, rpc!(SnapshotServiceClient::fetch_piece)).await
     }
 }

@@ -7,9 +7,9 @@ use hyper_util::rt::TokioIo;
 use tidegate_platform::{Network, causes};
 use tonic::transport::Channel;
 
-use crate::heard::{Heard, HeardProtocol};
 use crate::limits;
 use crate::options::Endpoint;
+use crate::sniff::{Protocol, Sniffer};
 
 /// The connections, and the endpoint that last responded.
 pub(crate) struct Pool {
@@ -21,7 +21,7 @@ pub(crate) struct Pool {
 struct PooledEndpoint {
     endpoint: Endpoint,
     channel: Mutex<Option<Channel>>,
-    heard: Heard,
+    sniffer: Sniffer,
 }
 
 impl Pool {
@@ -29,7 +29,7 @@ impl Pool {
         let pooled = |endpoint: &Endpoint| PooledEndpoint {
             endpoint: endpoint.clone(),
             channel: Mutex::new(None),
-            heard: Heard::default(),
+            sniffer: Sniffer::default(),
         };
         Self { network, endpoints: endpoints.iter().map(pooled).collect(), preferred: AtomicUsize::new(0) }
     }
@@ -59,37 +59,35 @@ impl Pool {
         }
         let connected = tokio::time::timeout(limits::CONNECT_WAIT_MAX, self.connect(pooled)).await;
         let channel = connected
-            .map_err(|_| format!("no connection within {:?}", limits::CONNECT_WAIT_MAX))?
-            .map_err(|error| pooled.endpoint.not_connected(&causes(&error)))?;
+            .map_err(|_| format!("connection timed out after {:?}", limits::CONNECT_WAIT_MAX))?
+            .map_err(|error| pooled.endpoint.explain_connect_error(&causes(&error)))?;
         *pooled.channel.lock().expect("no panic happens under this lock") = Some(channel.clone());
         Ok(channel)
     }
 
     /// An explanation if the server uses another protocol, and so cannot have executed a call.
-    pub(crate) fn misheard(&self, pooled: usize) -> Option<String> {
-        let PooledEndpoint { endpoint, heard, .. } = &self.endpoints[pooled];
-        match heard.speech() {
-            HeardProtocol::Nothing | HeardProtocol::Http2 => None,
-            HeardProtocol::Tls => Some(format!("it speaks TLS: write https://{}", endpoint.authority())),
-            HeardProtocol::Http1 => {
-                Some("it speaks HTTP/1, which no node does to operators: is another program there?".to_owned())
-            }
-            HeardProtocol::Other => Some("it does not speak HTTP/2: is another program there?".to_owned()),
+    pub(crate) fn protocol_mismatch(&self, pooled: usize) -> Option<String> {
+        let PooledEndpoint { endpoint, sniffer, .. } = &self.endpoints[pooled];
+        match sniffer.protocol() {
+            Protocol::Nothing | Protocol::Http2 => None,
+            Protocol::Tls => Some(format!("the server requires TLS: use https://{}", endpoint.authority())),
+            Protocol::Http1 => Some("the server responded with HTTP/1, not gRPC: check the port".to_owned()),
+            Protocol::Other => Some("the server did not respond with HTTP/2: check the port".to_owned()),
         }
     }
 
     /// Drops the connection, so that the next call reconnects.
-    pub(crate) fn forget(&self, pooled: usize) {
+    pub(crate) fn disconnect(&self, pooled: usize) {
         *self.endpoints[pooled].channel.lock().expect("no panic happens under this lock") = None;
     }
 
     async fn connect(&self, pooled: &PooledEndpoint) -> Result<Channel, tonic::transport::Error> {
-        let (network, endpoint, heard) = (Arc::clone(&self.network), &pooled.endpoint, pooled.heard.clone());
+        let (network, endpoint, sniffer) = (Arc::clone(&self.network), &pooled.endpoint, pooled.sniffer.clone());
         let authority = endpoint.authority().to_owned();
         // `network` handles TLS, so gRPC always sees a plain stream.
         let connector = tower::service_fn(move |_uri: http::Uri| {
-            let (network, authority, heard) = (Arc::clone(&network), authority.clone(), heard.clone());
-            async move { network.connect(&authority).await.map(|io| TokioIo::new(heard.listen(io))) }
+            let (network, authority, sniffer) = (Arc::clone(&network), authority.clone(), sniffer.clone());
+            async move { network.connect(&authority).await.map(|io| TokioIo::new(sniffer.wrap(io))) }
         });
         tonic::transport::Endpoint::from_shared(format!("http://{}", endpoint.authority()))?
             .connect_timeout(limits::CONNECT_WAIT_MAX)

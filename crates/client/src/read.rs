@@ -7,9 +7,8 @@ use tidegate_proto::admin::v1::audit_service_client::AuditServiceClient;
 use tidegate_proto::admin::v1::rollout_service_client::RolloutServiceClient;
 use tidegate_proto::storage::v1 as storage;
 use tidegate_proto::types::v1 as types;
-use tonic::transport::Channel;
 
-use crate::client::{Client, Kind};
+use crate::client::{Client, Kind, rpc};
 use crate::error::Error;
 use crate::limits;
 
@@ -64,18 +63,14 @@ impl Client {
     /// [`Error::Refused`] `NOT_FOUND` if there is none.
     pub async fn get(&self, object: &ObjectRef, consistency: Consistency) -> Result<Read<Object>, Error> {
         let message = admin::GetObjectRequest { object: Some(types::ObjectRef::from(object)), consistency: wire(consistency) };
-        let answer =
-            self.call(Kind::Read, &message, |channel, request| async move { objects(channel).get_object(request).await }).await?;
-        let object = answer.object.ok_or_else(|| Error::answer("an answer without object"))?;
-        let value = Object::try_from(object).map_err(Error::answer)?;
-        Ok(Read { value, config_version: answer.config_version })
+        let response = self.call(Kind::Read, &message, rpc!(ApplyServiceClient::get_object)).await?;
+        let object = response.object.ok_or_else(|| Error::bad_response("missing field `object`"))?;
+        let value = Object::try_from(object).map_err(Error::bad_response)?;
+        Ok(Read { value, config_version: response.config_version })
     }
 
     /// Lists all objects of a kind, ordered by id. A write between pages restarts the list; the third attempt is returned even if
     /// its pages span config versions. [`export`](Self::export) is always consistent.
-    ///
-    /// # Errors
-    /// As for every call.
     pub async fn list(
         &self,
         kind: ObjectKind,
@@ -109,21 +104,19 @@ impl Client {
         };
         let mut value = Vec::new();
         let mut first_version = None;
-        let mut is_one_state = true;
+        let mut is_consistent = true;
         for _ in 0..limits::PAGES_MAX {
-            let page = self
-                .call(Kind::Read, &message, |channel, request| async move { objects(channel).list_objects(request).await })
-                .await?;
-            is_one_state &= *first_version.get_or_insert(page.config_version) == page.config_version;
+            let page = self.call(Kind::Read, &message, rpc!(ApplyServiceClient::list_objects)).await?;
+            is_consistent &= *first_version.get_or_insert(page.config_version) == page.config_version;
             for object in page.objects {
-                value.push(Object::try_from(object).map_err(Error::answer)?);
+                value.push(Object::try_from(object).map_err(Error::bad_response)?);
             }
             if page.next_page_token.is_empty() {
-                return Ok((Read { value, config_version: page.config_version }, is_one_state));
+                return Ok((Read { value, config_version: page.config_version }, is_consistent));
             }
             message.page_token = page.next_page_token;
         }
-        Err(Error::answer(format!("a list of more than {} pages", limits::PAGES_MAX)))
+        Err(Error::bad_response(format!("a list of more than {} pages", limits::PAGES_MAX)))
     }
 
     /// All objects at one config version, ordered by kind.
@@ -132,22 +125,19 @@ impl Client {
     /// As for every call; also if the stream breaks off.
     pub async fn export(&self, product: Option<&ProductId>, consistency: Consistency) -> Result<Read<Vec<Object>>, Error> {
         let message = admin::ExportRequest { product: product.map(ToString::to_string), consistency: wire(consistency) };
-        let mut stream = self.open(&message, |channel, request| async move { objects(channel).export(request).await }).await?;
+        let mut stream = self.open(&message, rpc!(ApplyServiceClient::export)).await?;
         let mut value = Vec::new();
         let mut config_version = 0;
         while let Some(part) = stream.message().await.map_err(|status| self.broken(&status))? {
             config_version = part.config_version;
             for object in part.objects {
-                value.push(Object::try_from(object).map_err(Error::answer)?);
+                value.push(Object::try_from(object).map_err(Error::bad_response)?);
             }
         }
         Ok(Read { value, config_version })
     }
 
     /// Up to `rows_max` revisions of an object, newest first.
-    ///
-    /// # Errors
-    /// As for every call.
     pub async fn history(&self, object: &ObjectRef, rows_max: usize) -> Result<Vec<storage::HistoryRow>, Error> {
         let mut message = admin::GetHistoryRequest {
             object: Some(types::ObjectRef::from(object)),
@@ -157,9 +147,7 @@ impl Client {
         };
         let mut rows = Vec::new();
         for _ in 0..limits::PAGES_MAX {
-            let page = self
-                .call(Kind::Read, &message, |channel, request| async move { objects(channel).get_history(request).await })
-                .await?;
+            let page = self.call(Kind::Read, &message, rpc!(ApplyServiceClient::get_history)).await?;
             rows.extend(page.rows);
             if page.next_page_token.is_empty() || rows.len() >= rows_max {
                 break;
@@ -171,9 +159,6 @@ impl Client {
     }
 
     /// The newest audit records, newest first, at most `rows_max`.
-    ///
-    /// # Errors
-    /// As for every call.
     pub async fn audit(&self, principal: Option<&str>, rows_max: usize) -> Result<Vec<storage::AuditRow>, Error> {
         let mut message = admin::ListAuditRequest {
             principal: principal.map(str::to_owned),
@@ -184,9 +169,7 @@ impl Client {
         };
         let mut rows = Vec::new();
         for _ in 0..limits::PAGES_MAX {
-            let page = self
-                .call(Kind::Read, &message, |channel, request| async move { audits(channel).list_audit(request).await })
-                .await?;
+            let page = self.call(Kind::Read, &message, rpc!(AuditServiceClient::list_audit)).await?;
             rows.extend(page.rows);
             if page.next_page_token.is_empty() || rows.len() >= rows_max {
                 break;
@@ -203,37 +186,22 @@ impl Client {
     /// [`Error::Refused`] `NOT_FOUND` if there is no such release.
     pub async fn rollout_status(&self, release: &ReleaseId, consistency: Consistency) -> Result<Read<RolloutStatus>, Error> {
         let message = admin::GetRolloutStatusRequest { release: release.to_string(), consistency: wire(consistency) };
-        let answer = self
-            .call(Kind::Read, &message, |channel, request| async move {
-                RolloutServiceClient::new(channel)
-                    .max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
-                    .get_rollout_status(request)
-                    .await
-            })
-            .await?;
-        let release = answer.release.ok_or_else(|| Error::answer("an answer without release"))?;
+        let response = self.call(Kind::Read, &message, rpc!(RolloutServiceClient::get_rollout_status)).await?;
+        let release = response.release.ok_or_else(|| Error::bad_response("missing field `release`"))?;
         let value = RolloutStatus {
-            release: Object::try_from(release).map_err(Error::answer)?,
-            policy: answer.policy.map(Object::try_from).transpose().map_err(Error::answer)?,
-            sub_status: Some(answer.sub_status).filter(|text| !text.is_empty()),
-            stage: answer.stage,
-            stage_count: answer.stage_count,
-            share_ppm: answer.share_ppm,
-            next_change_at: answer.next_change_at_ms.map(Timestamp::from_millis),
-            is_latest: answer.is_latest,
-            as_of: Timestamp::from_millis(answer.as_of_ms),
-            progress: answer.progress,
+            release: Object::try_from(release).map_err(Error::bad_response)?,
+            policy: response.policy.map(Object::try_from).transpose().map_err(Error::bad_response)?,
+            sub_status: Some(response.sub_status).filter(|text| !text.is_empty()),
+            stage: response.stage,
+            stage_count: response.stage_count,
+            share_ppm: response.share_ppm,
+            next_change_at: response.next_change_at_ms.map(Timestamp::from_millis),
+            is_latest: response.is_latest,
+            as_of: Timestamp::from_millis(response.as_of_ms),
+            progress: response.progress,
         };
-        Ok(Read { value, config_version: answer.config_version })
+        Ok(Read { value, config_version: response.config_version })
     }
-}
-
-fn objects(channel: Channel) -> ApplyServiceClient<Channel> {
-    ApplyServiceClient::new(channel).max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
-}
-
-fn audits(channel: Channel) -> AuditServiceClient<Channel> {
-    AuditServiceClient::new(channel).max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
 }
 
 pub(crate) fn wire(consistency: Consistency) -> i32 {

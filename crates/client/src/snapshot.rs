@@ -14,7 +14,7 @@ use tidegate_proto::edge::v1::fetch_snapshot_response::Message;
 use tidegate_proto::edge::v1::snapshot_service_client::SnapshotServiceClient;
 use tonic::Streaming;
 
-use crate::client::Client;
+use crate::client::{Client, rpc};
 use crate::error::Error;
 use crate::limits;
 
@@ -23,7 +23,7 @@ use crate::limits;
 pub struct LocalSnapshot {
     snapshot: Snapshot,
     /// Boot time just before the request was sent.
-    asked_at: BootTime,
+    requested_at: BootTime,
     /// The sender's own staleness when it took the snapshot.
     sender_staleness: Option<Duration>,
     /// The sender's decision time then.
@@ -47,7 +47,7 @@ impl LocalSnapshot {
     /// unknown; treat it as stale.
     #[must_use]
     pub fn staleness(&self, now: BootTime) -> Option<Duration> {
-        let since = now.since(self.asked_at);
+        let since = now.since(self.requested_at);
         Some(self.sender_staleness? + padded(since))
     }
 
@@ -55,7 +55,7 @@ impl LocalSnapshot {
     /// a fast local clock cannot open a stage early.
     #[must_use]
     pub fn decision_time(&self, wall_ms: i64, now: BootTime) -> Timestamp {
-        let since = i64::try_from(now.since(self.asked_at).as_millis()).unwrap_or(i64::MAX);
+        let since = i64::try_from(now.since(self.requested_at).as_millis()).unwrap_or(i64::MAX);
         Timestamp::from_millis(wall_ms.min(self.sender_time.as_millis().saturating_add(since)))
     }
 }
@@ -66,23 +66,16 @@ impl Client {
     /// # Errors
     /// [`Error::Answer`] if the stream is incomplete or does not match its digest.
     pub async fn snapshot(&self, products: &[ProductId]) -> Result<LocalSnapshot, Error> {
-        let asked_at = self.clock().boot();
+        let requested_at = self.clock().boot();
         let message = edge::FetchSnapshotRequest { products: products.iter().map(ToString::to_string).collect() };
-        let mut stream = self
-            .open(&message, |channel, request| async move {
-                SnapshotServiceClient::new(channel)
-                    .max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
-                    .fetch_snapshot(request)
-                    .await
-            })
-            .await?;
+        let mut stream = self.open(&message, rpc!(SnapshotServiceClient::fetch_snapshot)).await?;
         let header = self.header(&mut stream).await?;
         let (catalog, changes) = self.records(&mut stream, header.objects).await?;
-        let stamp = header.stamp.ok_or_else(|| Error::answer("a snapshot without stamp"))?;
+        let stamp = header.stamp.ok_or_else(|| Error::bad_response("a snapshot without stamp"))?;
         let stamp = Stamp { config_version: stamp.config_version, epoch: stamp.epoch, applied_index: stamp.applied_index };
         Ok(LocalSnapshot {
             snapshot: compile(&Snapshot::empty(), &catalog, &changes, stamp),
-            asked_at,
+            requested_at,
             sender_staleness: header.staleness_ms.map(Duration::from_millis),
             sender_time: Timestamp::from_millis(header.decision_time_ms),
         })
@@ -91,8 +84,10 @@ impl Client {
     async fn header(&self, stream: &mut Streaming<edge::FetchSnapshotResponse>) -> Result<edge::SnapshotHeader, Error> {
         match self.part(stream).await? {
             Message::Header(header) if header.objects <= limits::SNAPSHOT_OBJECTS_MAX => Ok(header),
-            Message::Header(header) => Err(Error::answer(format!("a snapshot of {} objects", header.objects))),
-            Message::Records(_) | Message::Trailer(_) => Err(Error::answer("a snapshot that does not begin with its header")),
+            Message::Header(header) => Err(Error::bad_response(format!("a snapshot of {} objects", header.objects))),
+            Message::Records(_) | Message::Trailer(_) => {
+                Err(Error::bad_response("a snapshot that does not begin with its header"))
+            }
         }
     }
 
@@ -106,20 +101,22 @@ impl Client {
         let mut changes: Vec<CatalogChange> = Vec::new();
         loop {
             match self.part(stream).await? {
-                Message::Header(_) => return Err(Error::answer("a snapshot with two headers")),
+                Message::Header(_) => return Err(Error::bad_response("a snapshot with two headers")),
                 Message::Records(records) => {
                     for object in records.objects {
                         if changes.len() as u64 == announced {
-                            return Err(Error::answer(format!("a snapshot of more than the announced {announced} objects")));
+                            return Err(Error::bad_response(format!(
+                                "a snapshot of more than the announced {announced} objects"
+                            )));
                         }
-                        let change = CatalogChange::Put(Object::try_from(object).map_err(Error::answer)?);
+                        let change = CatalogChange::Put(Object::try_from(object).map_err(Error::bad_response)?);
                         catalog.apply(&change);
                         changes.push(change);
                     }
                 }
                 Message::Trailer(trailer) => {
                     if changes.len() as u64 != announced {
-                        return Err(Error::answer(format!("{} objects of {announced} announced", changes.len())));
+                        return Err(Error::bad_response(format!("{} objects of {announced} announced", changes.len())));
                     }
                     verify(&catalog, trailer.roots.as_ref())?;
                     return Ok((catalog, changes));
@@ -130,25 +127,25 @@ impl Client {
 
     async fn part(&self, stream: &mut Streaming<edge::FetchSnapshotResponse>) -> Result<Message, Error> {
         let next = tokio::time::timeout(self.options().deadline, stream.message()).await;
-        let part = next.map_err(|_| Error::answer("the stream stalled"))?.map_err(|status| self.broken(&status))?;
-        part.and_then(|part| part.message).ok_or_else(|| Error::answer("the stream ended before the trailer"))
+        let part = next.map_err(|_| Error::bad_response("the stream stalled"))?.map_err(|status| self.broken(&status))?;
+        part.and_then(|part| part.message).ok_or_else(|| Error::bad_response("the stream ended before the trailer"))
     }
 }
 
 /// Verifies the catalog digest or, for a partial catalog, each product's root.
 fn verify(catalog: &Catalog, roots: Option<&edge::Roots>) -> Result<(), Error> {
-    let roots = roots.ok_or_else(|| Error::answer("a trailer without roots"))?;
+    let roots = roots.ok_or_else(|| Error::bad_response("a trailer without roots"))?;
     if !roots.digest.is_empty() && roots.digest[..] != catalog.digest().0 {
-        return Err(Error::answer("the content does not hash to the digest named"));
+        return Err(Error::bad_response("the content does not match its digest"));
     }
     if roots.digest.is_empty() && roots.products.is_empty() {
-        return Err(Error::answer("a trailer that names no hash"));
+        return Err(Error::bad_response("a trailer without hashes"));
     }
     for root in &roots.products {
-        let product = root.product.as_deref().map(ProductId::new).transpose().map_err(Error::answer)?;
+        let product = root.product.as_deref().map(ProductId::new).transpose().map_err(Error::bad_response)?;
         if root.root[..] != catalog.product_root(product.as_ref()).0 {
             let name = root.product.as_deref().unwrap_or("the cluster-wide objects");
-            return Err(Error::answer(format!("the content of {name} does not hash to the root named")));
+            return Err(Error::bad_response(format!("the content of {name} does not match its root")));
         }
     }
     Ok(())

@@ -6,8 +6,8 @@ use tidegate_proto::admin::v1::watch_service_client::WatchServiceClient;
 use tidegate_proto::types::v1 as types;
 use tonic::{Code, Streaming};
 
-use crate::client::{Client, jittered};
-use crate::error::{Attempt, Error, Refusal, Verdict, judge};
+use crate::client::{Client, rpc};
+use crate::error::{Attempt, Error, FailureKind, Refusal, classify};
 use crate::limits;
 
 /// A cursor in the change stream. Persist it to resume after a restart.
@@ -99,9 +99,9 @@ impl Watch {
                     }
                 }
                 Ok(None) => self.broken("the stream ended".to_owned()).await?,
-                Err(status) => match judge(&status) {
-                    Verdict::Refused(refusal) => return Err(self.refused(refusal)),
-                    Verdict::Later(reason) | Verdict::Unknown(reason) => self.broken(reason).await?,
+                Err(status) => match classify(&status) {
+                    FailureKind::Refused(refusal) => return Err(self.refused(refusal)),
+                    FailureKind::Retryable(reason) | FailureKind::Unknown(reason) => self.broken(reason).await?,
                 },
             }
         }
@@ -114,12 +114,7 @@ impl Watch {
             kinds: self.filter.kinds.iter().map(|kind| types::ObjectKind::from(*kind) as i32).collect(),
             product: self.filter.product.as_ref().map(ToString::to_string),
         };
-        let opened = self
-            .client
-            .open(&message, |channel, request| async move {
-                WatchServiceClient::new(channel).max_decoding_message_size(limits::MESSAGE_BYTES_MAX).watch(request).await
-            })
-            .await;
+        let opened = self.client.open(&message, rpc!(WatchServiceClient::watch)).await;
         self.partial.clear();
         match opened {
             Ok(stream) => self.stream = Some(stream),
@@ -129,18 +124,9 @@ impl Watch {
         Ok(())
     }
 
-    /// Notes a broken stream and pauses before the next one.
-    async fn broken(&mut self, reason: String) -> Result<(), WatchError> {
+    async fn broken(&mut self, reason: String) -> Result<(), Error> {
         self.stream = None;
-        self.failures.push(Attempt { endpoint: "watch".to_owned(), reason });
-        self.client.avoid_preferred();
-        let failed = u32::try_from(self.failures.len()).unwrap_or(u32::MAX);
-        if failed > limits::WATCH_RECONNECTS_MAX {
-            return Err(WatchError::Call(Error::Unreachable(std::mem::take(&mut self.failures))));
-        }
-        let pause = (limits::PAUSE_FIRST * 2_u32.saturating_pow(failed.min(10))).min(limits::PAUSE_MAX);
-        tokio::time::sleep(jittered(pause, self.client.random().u64())).await;
-        Ok(())
+        self.client.fail_over(&mut self.failures, "watch", reason).await
     }
 
     fn refused(&mut self, refusal: Box<Refusal>) -> WatchError {
@@ -155,21 +141,21 @@ impl Watch {
     fn take(&mut self, message: admin::WatchResponse) -> Result<Option<Changes>, WatchError> {
         let place = WatchPosition { epoch: message.epoch, config_version: message.config_version };
         if place < self.place {
-            return Err(WatchError::Call(Error::answer("a watch must not go back")));
+            return Err(WatchError::Call(Error::bad_response("the watch position went backwards")));
         }
         for change in message.changes {
             if self.partial.len() == limits::WATCH_CHANGES_MAX {
-                return Err(WatchError::Call(Error::answer("too many changes in one config version")));
+                return Err(WatchError::Call(Error::bad_response("too many changes in one config version")));
             }
-            self.partial.push(CatalogChange::try_from(change).map_err(Error::answer)?);
+            self.partial.push(CatalogChange::try_from(change).map_err(Error::bad_response)?);
         }
         if message.is_partial {
             return Ok(None);
         }
         // A stream's first message only carries its start, which a resumed watch has already delivered.
-        let is_news = place != self.place || !self.partial.is_empty();
+        let has_advanced = place != self.place || !self.partial.is_empty();
         self.place = place;
         let changes = std::mem::take(&mut self.partial);
-        Ok(is_news.then_some(Changes { place, changes }))
+        Ok(has_advanced.then_some(Changes { place, changes }))
     }
 }

@@ -6,9 +6,8 @@ use tidegate_proto::admin::v1::apply_service_client::ApplyServiceClient;
 use tidegate_proto::admin::v1::rollout_service_client::RolloutServiceClient;
 use tidegate_proto::types::v1 as types;
 
-use crate::client::{Client, Kind};
+use crate::client::{Client, Kind, rpc};
 use crate::error::Error;
-use crate::limits;
 
 /// Whether a write is a dry run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,10 +83,8 @@ impl Client {
             request_id: request_id.to_string(),
             dry_run: run == Run::Dry,
         };
-        let answer = self
-            .call(Kind::Write(request_id), &message, |channel, request| async move { applying(channel).apply(request).await })
-            .await?;
-        written(answer.config_version, answer.objects, answer.warnings)
+        let response = self.call(Kind::Write(request_id), &message, rpc!(ApplyServiceClient::apply)).await?;
+        written(response.config_version, response.objects, response.warnings)
     }
 
     /// Applies several commands atomically, in order.
@@ -100,10 +97,8 @@ impl Client {
             request_id: request_id.to_string(),
             dry_run: run == Run::Dry,
         };
-        let answer = self
-            .call(Kind::Write(request_id), &message, |channel, request| async move { applying(channel).batch(request).await })
-            .await?;
-        written(answer.config_version, answer.objects, answer.warnings)
+        let response = self.call(Kind::Write(request_id), &message, rpc!(ApplyServiceClient::batch)).await?;
+        written(response.config_version, response.objects, response.warnings)
     }
 
     /// Removes one object.
@@ -121,12 +116,8 @@ impl Client {
             expected_version,
             request_id: request_id.to_string(),
         };
-        let answer =
-            self.call(Kind::Write(request_id), &message, |channel, request| async move {
-                applying(channel).delete_object(request).await
-            })
-            .await?;
-        written(answer.config_version, Vec::new(), answer.warnings)
+        let response = self.call(Kind::Write(request_id), &message, rpc!(ApplyServiceClient::delete_object)).await?;
+        written(response.config_version, Vec::new(), response.warnings)
     }
 
     /// Applies a transition, such as publish or pause, to a rollout.
@@ -138,15 +129,8 @@ impl Client {
             transition: Some(types::Transition::from(transition)),
             request_id: request_id.to_string(),
         };
-        let answer = self
-            .call(Kind::Write(request_id), &message, |channel, request| async move {
-                RolloutServiceClient::new(channel)
-                    .max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
-                    .transition_rollout_state(request)
-                    .await
-            })
-            .await?;
-        let state = match answer.state() {
+        let response = self.call(Kind::Write(request_id), &message, rpc!(RolloutServiceClient::transition_rollout_state)).await?;
+        let state = match response.state() {
             types::RolloutState::Unspecified => None,
             types::RolloutState::Draft => Some(RolloutState::Draft),
             types::RolloutState::Active => Some(RolloutState::Active),
@@ -154,12 +138,12 @@ impl Client {
             types::RolloutState::RolledBack => Some(RolloutState::RolledBack),
             types::RolloutState::Completed => Some(RolloutState::Completed),
         };
-        Ok(Moved { version: answer.version, state, written: written(answer.config_version, answer.objects, answer.warnings)? })
+        Ok(Moved {
+            version: response.version,
+            state,
+            written: written(response.config_version, response.objects, response.warnings)?,
+        })
     }
-}
-
-fn applying(channel: tonic::transport::Channel) -> ApplyServiceClient<tonic::transport::Channel> {
-    ApplyServiceClient::new(channel).max_decoding_message_size(limits::MESSAGE_BYTES_MAX)
 }
 
 fn written(config_version: u64, objects: Vec<types::ObjectOutcome>, warnings: Vec<types::Warning>) -> Result<Written, Error> {
@@ -176,14 +160,14 @@ fn outcome(outcome: types::ObjectOutcome) -> Result<ObjectOutcome, Error> {
         types::Effect::Changed => Effect::Changed,
         types::Effect::Unchanged => Effect::Unchanged,
         types::Effect::Deleted => Effect::Deleted,
-        types::Effect::Unspecified => return Err(Error::answer("an object outcome without effect")),
+        types::Effect::Unspecified => return Err(Error::bad_response("an object outcome without effect")),
     };
-    let object = outcome.object.ok_or_else(|| Error::answer("an object outcome without object"))?;
-    let object = ObjectRef::try_from(object).map_err(Error::answer)?;
+    let object = outcome.object.ok_or_else(|| Error::bad_response("an object outcome without object"))?;
+    let object = ObjectRef::try_from(object).map_err(Error::bad_response)?;
     Ok(ObjectOutcome { object, effect, version: outcome.version })
 }
 
 pub(crate) fn warning(warning: types::Warning) -> Result<Warning, Error> {
-    let object = warning.object.map(ObjectRef::try_from).transpose().map_err(Error::answer)?;
+    let object = warning.object.map(ObjectRef::try_from).transpose().map_err(Error::bad_response)?;
     Ok(Warning { code: warning.code, object, message: warning.message })
 }

@@ -80,7 +80,7 @@ async fn a_port_without_the_admin_api_is_named() {
     net.up("a");
     let error = client(&net, &["a"]).cluster_status().await.unwrap_err();
     assert_eq!(error.code(), "UNIMPLEMENTED");
-    assert!(error.to_string().contains("http://a:1 does not know this call: it is the port for devices"), "{error}");
+    assert!(error.to_string().contains("http://a:1 does not implement this call: it is a device or peer port"), "{error}");
 }
 
 /// P-07: the repetition carries the same request id, under which the cluster knows the write.
@@ -308,7 +308,7 @@ async fn ready_means_every_node() {
     let client = client(&net, &["a", "b"]);
     client.wait_ready(Duration::from_secs(5)).await.unwrap();
     let error = client.wait_ready(Duration::from_millis(50)).await.unwrap_err();
-    assert!(error.to_string().contains("http://b:1: answers, but is not ready"), "{error}");
+    assert!(error.to_string().contains("http://b:1: reachable, but not ready"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -98,7 +98,7 @@ async fn what_is_not_whole_or_not_what_it_says_is_refused() {
         (short, "1 objects of 2 announced"),
         (cut, "before the trailer"),
         (long, "more than the announced 2"),
-        (tampered, "does not hash"),
+        (tampered, "does not match"),
         (headless, "does not begin with its header"),
         (twice, "two headers"),
         (hashless, "names no hash"),

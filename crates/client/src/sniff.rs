@@ -10,7 +10,7 @@ use tidegate_platform::Io;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum HeardProtocol {
+pub(crate) enum Protocol {
     /// No byte received yet.
     Nothing,
     /// An HTTP/2 frame. The first one is short, so its length starts with 0.
@@ -21,7 +21,7 @@ pub(crate) enum HeardProtocol {
     Other,
 }
 
-impl HeardProtocol {
+impl Protocol {
     const ALL: [Self; 5] = [Self::Nothing, Self::Http2, Self::Tls, Self::Http1, Self::Other];
 
     fn of(first_byte: u8) -> Self {
@@ -36,21 +36,21 @@ impl HeardProtocol {
 
 /// The protocol detected on the newest connection to an endpoint.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Heard(Arc<AtomicU8>);
+pub(crate) struct Sniffer(Arc<AtomicU8>);
 
-impl Heard {
-    pub(crate) fn speech(&self) -> HeardProtocol {
-        HeardProtocol::ALL[usize::from(self.0.load(Ordering::Relaxed)) % HeardProtocol::ALL.len()]
+impl Sniffer {
+    pub(crate) fn protocol(&self) -> Protocol {
+        Protocol::ALL[usize::from(self.0.load(Ordering::Relaxed)) % Protocol::ALL.len()]
     }
 
-    fn note(&self, speech: HeardProtocol) {
-        self.0.store(speech as u8, Ordering::Relaxed);
+    fn set(&self, protocol: Protocol) {
+        self.0.store(protocol as u8, Ordering::Relaxed);
     }
 
     /// Starts detection on a new connection.
-    pub(crate) fn listen(&self, io: Box<dyn Io>) -> SniffedStream {
-        self.note(HeardProtocol::Nothing);
-        SniffedStream { io, heard: Some(self.clone()) }
+    pub(crate) fn wrap(&self, io: Box<dyn Io>) -> SniffedStream {
+        self.set(Protocol::Nothing);
+        SniffedStream { io, sniffer: Some(self.clone()) }
     }
 }
 
@@ -58,13 +58,13 @@ impl Heard {
 pub(crate) struct SniffedStream {
     io: Box<dyn Io>,
     /// `None` after the first byte.
-    heard: Option<Heard>,
+    sniffer: Option<Sniffer>,
 }
 
 impl SniffedStream {
     /// A server often sends an error before it closes, but HTTP/2 stops reading after a failed write. Read that byte now.
-    fn last_word<T>(&mut self, cx: &mut Context<'_>, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
-        if matches!(polled, Poll::Ready(Err(_))) && self.heard.is_some() {
+    fn read_after_error<T>(&mut self, cx: &mut Context<'_>, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+        if matches!(polled, Poll::Ready(Err(_))) && self.sniffer.is_some() {
             let mut byte = [0];
             let _is_read = Pin::new(self).poll_read(cx, &mut ReadBuf::new(&mut byte)).is_ready();
         }
@@ -77,9 +77,9 @@ impl AsyncRead for SniffedStream {
         let before = buffer.filled().len();
         let polled = Pin::new(&mut self.io).poll_read(cx, buffer);
         if let Some(first) = buffer.filled().get(before)
-            && let Some(heard) = self.heard.take()
+            && let Some(sniffer) = self.sniffer.take()
         {
-            heard.note(HeardProtocol::of(*first));
+            sniffer.set(Protocol::of(*first));
         }
         polled
     }
@@ -88,12 +88,12 @@ impl AsyncRead for SniffedStream {
 impl AsyncWrite for SniffedStream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let polled = Pin::new(&mut self.io).poll_write(cx, bytes);
-        self.last_word(cx, polled)
+        self.read_after_error(cx, polled)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let polled = Pin::new(&mut self.io).poll_flush(cx);
-        self.last_word(cx, polled)
+        self.read_after_error(cx, polled)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -106,7 +106,7 @@ impl AsyncWrite for SniffedStream {
         buffers: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let polled = Pin::new(&mut self.io).poll_write_vectored(cx, buffers);
-        self.last_word(cx, polled)
+        self.read_after_error(cx, polled)
     }
 
     fn is_write_vectored(&self) -> bool {

@@ -7,6 +7,7 @@ mod check;
 mod command;
 mod controller_step;
 mod fields;
+mod message;
 mod object;
 mod rollout;
 mod selector;

@@ -25,7 +25,7 @@ pub enum RecordError {
     UnknownKind,
     /// A multi-part record is truncated.
     #[error("a record in parts breaks off after {bytes} bytes")]
-    BrokenOff {
+    Truncated {
         /// Bytes received so far.
         bytes: usize,
     },
@@ -87,7 +87,7 @@ impl RecordReader {
                     kind => Ok(Some(kind)),
                 }
             }
-            _ if !self.parts.is_empty() => Err(RecordError::BrokenOff { bytes: self.parts.len() }),
+            _ if !self.parts.is_empty() => Err(RecordError::Truncated { bytes: self.parts.len() }),
             kind => Ok(Some(kind)),
         }
     }
@@ -95,9 +95,9 @@ impl RecordReader {
     /// Signals the end of the input.
     ///
     /// # Errors
-    /// [`RecordError::BrokenOff`] in the middle of a record.
+    /// [`RecordError::Truncated`] in the middle of a record.
     pub fn finish(self) -> Result<(), RecordError> {
-        if self.parts.is_empty() { Ok(()) } else { Err(RecordError::BrokenOff { bytes: self.parts.len() }) }
+        if self.parts.is_empty() { Ok(()) } else { Err(RecordError::Truncated { bytes: self.parts.len() }) }
     }
 }
 
@@ -145,12 +145,12 @@ mod tests {
     }
 
     #[test]
-    fn a_record_that_breaks_off_is_noticed() {
+    fn a_truncated_record_is_detected() {
         let pieces = written(&token(2 * limits::PART_BYTES_MAX));
         let mut reader = RecordReader::new();
         reader.read(&pieces[0]).unwrap();
-        assert_eq!(reader.read(&written(&token(1))[0]), Err(RecordError::BrokenOff { bytes: limits::PART_BYTES_MAX }));
-        assert_eq!(reader.finish(), Err(RecordError::BrokenOff { bytes: limits::PART_BYTES_MAX }));
+        assert_eq!(reader.read(&written(&token(1))[0]), Err(RecordError::Truncated { bytes: limits::PART_BYTES_MAX }));
+        assert_eq!(reader.finish(), Err(RecordError::Truncated { bytes: limits::PART_BYTES_MAX }));
     }
 
     #[test]

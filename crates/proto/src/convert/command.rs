@@ -2,13 +2,14 @@
 
 use prost::bytes::Bytes;
 use tidegate_model::{
-    CohortId, Command, Delete, DeviceKey, Digest, Document, Ppm, Principal, ReleaseId, Role, SettingsChange, TokenChange,
-    Transition, Verb,
+    CohortId, Command, DeviceKey, Digest, Document, Ppm, Principal, ReleaseId, Role, SettingsChange, TokenChange, Transition,
+    Verb,
 };
 use wire::command::Op;
 use wire::transition::Verb as WireVerb;
 
-use super::fields::{Enumeration as _, array, enumeration, inner, inners, must, share, string, text, text_if};
+use super::fields::{Field as _, array, enumeration, inner, inners, share, string, text, text_if};
+use super::message::{message, required};
 use crate::error::{Malformed, Problem};
 use crate::types::v1 as wire;
 
@@ -24,6 +25,10 @@ pub fn role(role: i32) -> Result<Role, Malformed> {
     Role::read("role", role)
 }
 
+message! {
+    Delete { object = required(), expected_version }
+}
+
 impl From<&Command> for wire::Command {
     fn from(value: &Command) -> Self {
         let op = match value {
@@ -33,7 +38,7 @@ impl From<&Command> for wire::Command {
             Command::Batch(commands) => Op::Batch(wire::Batch { commands: commands.iter().map(Into::into).collect() }),
             Command::Settings(change) => Op::Settings(change.into()),
             Command::Token(change) => Op::Token(change.into()),
-            Command::ControllerStep(steer) => Op::Steer(steer.into()),
+            Command::ControllerStep(step) => Op::Steer(step.into()),
         };
         Self { op: Some(op) }
     }
@@ -50,7 +55,7 @@ impl TryFrom<wire::Command> for Command {
             Op::Batch(batch) => Self::Batch(batch_of(batch.commands)?),
             Op::Settings(change) => Self::Settings(change.into()),
             Op::Token(change) => Self::Token(inner("token", change)?),
-            Op::Steer(steer) => Self::ControllerStep(inner("steer", steer)?),
+            Op::Steer(step) => Self::ControllerStep(inner("steer", step)?),
         })
     }
 }
@@ -148,21 +153,6 @@ impl TryFrom<wire::Transition> for Transition {
             reason: value.reason,
             verb,
         })
-    }
-}
-
-impl From<&Delete> for wire::Delete {
-    fn from(value: &Delete) -> Self {
-        let Delete { object, expected_version } = value;
-        Self { object: Some(object.into()), expected_version: *expected_version }
-    }
-}
-
-impl TryFrom<wire::Delete> for Delete {
-    type Error = Malformed;
-
-    fn try_from(value: wire::Delete) -> Result<Self, Malformed> {
-        Ok(Self { object: inner("object", must("object", value.object)?)?, expected_version: value.expected_version })
     }
 }
 

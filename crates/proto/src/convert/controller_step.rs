@@ -3,8 +3,7 @@
 use tidegate_model::{CohortId, ControllerStep, DeviceKey, Lack, ReleaseId, StepAction, Timestamp};
 use wire::steer::Step;
 
-use super::fields::{Enumeration as _, set, strings, text, texts};
-use super::rollout::{evidence_in, evidence_out};
+use super::fields::{Field, set, strings, text, texts};
 use crate::error::{Malformed, Problem};
 use crate::types::v1 as wire;
 
@@ -19,10 +18,10 @@ impl From<&ControllerStep> for wire::Steer {
                 Step::Doubt(wire::Doubt { domain: domain.clone(), lack: wire::Lack::from(*lack).into() })
             }
             StepAction::Pass { domain, evidence } => {
-                Step::Pass(wire::Pass { domain: domain.clone(), evidence: evidence_out(evidence) })
+                Step::Pass(wire::Pass { domain: domain.clone(), evidence: evidence.write() })
             }
             StepAction::Fail { domain, reason, evidence } => {
-                let evidence = evidence_out(evidence);
+                let evidence = evidence.write();
                 Step::Fail(wire::Fail { domain: domain.clone(), reason: reason.clone(), evidence })
             }
             StepAction::Admit { devices, size } => Step::Admit(wire::Admit { devices: strings(devices), size: *size }),
@@ -44,9 +43,11 @@ impl TryFrom<wire::Steer> for ControllerStep {
             Step::OpenCells(domains) => StepAction::OpenCells(set(domains.values)),
             Step::Settle(wire::Settle { domain }) => StepAction::Settle { domain },
             Step::Doubt(wire::Doubt { domain, lack }) => StepAction::Doubt { domain, lack: Lack::read("doubt.lack", lack)? },
-            Step::Pass(wire::Pass { domain, evidence }) => StepAction::Pass { domain, evidence: evidence_in(evidence) },
+            Step::Pass(wire::Pass { domain, evidence }) => {
+                StepAction::Pass { domain, evidence: Field::read("evidence", evidence)? }
+            }
             Step::Fail(wire::Fail { domain, reason, evidence }) => {
-                StepAction::Fail { domain, reason, evidence: evidence_in(evidence) }
+                StepAction::Fail { domain, reason, evidence: Field::read("evidence", evidence)? }
             }
             Step::Admit(wire::Admit { devices, size }) => {
                 StepAction::Admit { devices: texts("admit.devices", &devices, DeviceKey::new)?, size }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use prost::bytes::Bytes;
-use tidegate_model::{Invalid, Ppm, Span, Timestamp};
+use tidegate_model::{Invalid, Ppm};
 
 use crate::error::{Malformed, Problem};
 
@@ -43,14 +43,6 @@ pub(crate) fn inner<W, M: TryFrom<W, Error = Malformed>>(field: &str, value: W) 
     M::try_from(value).map_err(|error| error.within(field))
 }
 
-pub(super) fn inner_if<W, M: TryFrom<W, Error = Malformed>>(field: &str, value: Option<W>) -> Result<Option<M>, Malformed> {
-    value.map(|value| inner(field, value)).transpose()
-}
-
-pub(super) fn inner_or<W, M: TryFrom<W, Error = Malformed>>(field: &str, value: Option<W>, default: M) -> Result<M, Malformed> {
-    Ok(inner_if(field, value)?.unwrap_or(default))
-}
-
 pub(super) fn inners<W, M: TryFrom<W, Error = Malformed>>(field: &str, values: Vec<W>) -> Result<Vec<M>, Malformed> {
     values.into_iter().enumerate().map(|(i, value)| inner(&format!("{field}[{i}]"), value)).collect()
 }
@@ -66,18 +58,6 @@ pub(super) fn share_if(field: &str, ppm: Option<u32>) -> Result<Option<Ppm>, Mal
 /// A hash, salt or seed.
 pub(crate) fn array<const N: usize>(field: &str, bytes: &Bytes) -> Result<[u8; N], Malformed> {
     bytes.as_ref().try_into().map_err(|_| Malformed::new(field, Problem::Length { actual: bytes.len(), expected: N }))
-}
-
-pub(super) fn instant(ms: Option<i64>) -> Option<Timestamp> {
-    ms.map(Timestamp::from_millis)
-}
-
-pub(super) fn ms(at: Option<Timestamp>) -> Option<i64> {
-    at.map(Timestamp::as_millis)
-}
-
-pub(super) fn span(ms: Option<u64>) -> Option<Span> {
-    ms.map(Span::from_millis)
 }
 
 pub(super) fn strings<'a, T: ToString + 'a>(values: impl IntoIterator<Item = &'a T>) -> Vec<String> {
@@ -96,9 +76,10 @@ fn broken(field: &str, invalid: Invalid) -> Malformed {
     Malformed::new(field, Problem::Invalid { value: invalid.value, rule: invalid.rule })
 }
 
-/// Reads a number as an enum of the model.
-pub(super) trait Enumeration: Sized {
-    fn read(field: &str, value: i32) -> Result<Self, Malformed>;
+/// A model type that is stored in a protobuf field of type `W`.
+pub(super) trait Field<W>: Sized {
+    fn write(&self) -> W;
+    fn read(field: &str, value: W) -> Result<Self, Malformed>;
 }
 
 /// Maps a model enum to the wire enum of the same name. `unspecified` gives the default, or the error if there is none.
@@ -112,7 +93,11 @@ macro_rules! enumeration {
             }
         }
 
-        impl crate::convert::fields::Enumeration for tidegate_model::$name {
+        impl crate::convert::fields::Field<i32> for tidegate_model::$name {
+            fn write(&self) -> i32 {
+                crate::types::v1::$name::from(*self).into()
+            }
+
             fn read(field: &str, value: i32) -> Result<Self, crate::error::Malformed> {
                 use tidegate_model::$name as Model;
                 let read: Result<Model, crate::error::Problem> = match crate::types::v1::$name::try_from(value) {

@@ -23,7 +23,7 @@ use wire::document::Spec as WireSpec;
 use wire::object::Body;
 use wire::object_ref::Kind as RefKind;
 
-use super::fields::{Enumeration as _, alternative, enumeration, inner, must, text};
+use super::fields::{Field as _, alternative, enumeration, inner, must, text};
 use crate::error::{Malformed, Problem};
 use crate::types::v1 as wire;
 

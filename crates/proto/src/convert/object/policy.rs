@@ -1,15 +1,12 @@
 //! Policies, stages, exposures, gates.
 
-use tidegate_model::{
-    Domains, Exposure, Gate, Policy, Proven, Ramp, RampStep, ReleaseId, Selector, SequentialTest, Span, Stage, Timestamp, Trigger,
-};
+use tidegate_model::{Exposure, Gate, Proven, Ramp, ReleaseId, SequentialTest, Span, Timestamp, Trigger};
 use wire::exposure::Kind as ExposureKind;
 use wire::ramp::Kind as RampKind;
 use wire::trigger::Kind as TriggerKind;
 
-use crate::convert::fields::{
-    Enumeration as _, alternative, enumeration, inner, inner_if, inner_or, inners, set, share, share_if, text,
-};
+use crate::convert::fields::{Field as _, alternative, enumeration, inner, inners, set, share, share_if, text};
+use crate::convert::message::message;
 use crate::error::Malformed;
 use crate::types::v1 as wire;
 
@@ -19,43 +16,14 @@ enumeration! {
     DomainOrder { Listed = Listed, SmallestFirst = SmallestFirst, ByPosition = ByPosition } unspecified Ok(Model::Listed);
 }
 
-impl From<&Policy> for wire::Policy {
-    fn from(value: &Policy) -> Self {
-        let Policy {
-            release,
-            trigger,
-            stages,
-            on_gate_fail,
-            auto_complete,
-            interactive_bypasses_phase,
-            critical_ignores_domains,
-        } = value;
-        Self {
-            release: release.to_string(),
-            trigger: Some(trigger.into()),
-            stages: stages.iter().map(Into::into).collect(),
-            on_gate_fail: wire::OnGateFail::from(*on_gate_fail).into(),
-            auto_complete: *auto_complete,
-            interactive_bypasses_phase: *interactive_bypasses_phase,
-            critical_ignores_domains: *critical_ignores_domains,
-        }
+message! {
+    Policy {
+        release, trigger = Ok(Trigger::Now), stages, on_gate_fail, auto_complete, interactive_bypasses_phase,
+        critical_ignores_domains,
     }
-}
-
-impl TryFrom<wire::Policy> for Policy {
-    type Error = Malformed;
-
-    fn try_from(value: wire::Policy) -> Result<Self, Malformed> {
-        Ok(Self {
-            release: text("release", &value.release, ReleaseId::new)?,
-            trigger: inner_or("trigger", value.trigger, Trigger::Now)?,
-            stages: inners("stages", value.stages)?,
-            on_gate_fail: tidegate_model::OnGateFail::read("on_gate_fail", value.on_gate_fail)?,
-            auto_complete: value.auto_complete,
-            interactive_bypasses_phase: value.interactive_bypasses_phase,
-            critical_ignores_domains: value.critical_ignores_domains,
-        })
-    }
+    Stage { name, selector = Ok(Default::default()), exposure = Ok(Exposure::All), domains, gate }
+    RampStep { offset as offset_ms, share as share_ppm }
+    Domains { key, values, order, parallel = Ok(1), gate_each = Ok(true) }
 }
 
 impl From<&Trigger> for wire::Trigger {
@@ -77,33 +45,6 @@ impl TryFrom<wire::Trigger> for Trigger {
             TriggerKind::Now(wire::Unit {}) => Self::Now,
             TriggerKind::AtMs(at) => Self::At(Timestamp::from_millis(at)),
             TriggerKind::After(release) => Self::After(text("after", &release, ReleaseId::new)?),
-        })
-    }
-}
-
-impl From<&Stage> for wire::Stage {
-    fn from(value: &Stage) -> Self {
-        let Stage { name, selector, exposure, domains, gate } = value;
-        Self {
-            name: name.clone(),
-            selector: Some(selector.into()),
-            exposure: Some(exposure.into()),
-            domains: domains.as_ref().map(Into::into),
-            gate: gate.as_ref().map(Into::into),
-        }
-    }
-}
-
-impl TryFrom<wire::Stage> for Stage {
-    type Error = Malformed;
-
-    fn try_from(value: wire::Stage) -> Result<Self, Malformed> {
-        Ok(Self {
-            name: value.name,
-            selector: inner_or("selector", value.selector, Selector::default())?,
-            exposure: inner_or("exposure", value.exposure, Exposure::All)?,
-            domains: inner_if("domains", value.domains)?,
-            gate: inner_if("gate", value.gate)?,
         })
     }
 }
@@ -149,10 +90,7 @@ impl TryFrom<wire::Exposure> for Exposure {
 impl From<&Ramp> for wire::Ramp {
     fn from(value: &Ramp) -> Self {
         let kind = match value {
-            Ramp::Steps(steps) => {
-                let step = |step: &RampStep| wire::RampStep { offset_ms: step.offset.as_millis(), share_ppm: step.share.get() };
-                RampKind::Steps(wire::RampSteps { steps: steps.iter().map(step).collect() })
-            }
+            Ramp::Steps(steps) => RampKind::Steps(wire::RampSteps { steps: steps.write() }),
             Ramp::Groups { groups, interval } => {
                 RampKind::Groups(wire::RampGroups { groups: *groups, interval_ms: interval.as_millis() })
             }
@@ -178,41 +116,6 @@ impl TryFrom<wire::Ramp> for Ramp {
             RampKind::Linear(wire::RampLinear { from_ppm, duration_ms }) => {
                 Self::Linear { from: share("linear.from_ppm", from_ppm)?, duration: Span::from_millis(duration_ms) }
             }
-        })
-    }
-}
-
-impl TryFrom<wire::RampStep> for RampStep {
-    type Error = Malformed;
-
-    fn try_from(value: wire::RampStep) -> Result<Self, Malformed> {
-        Ok(Self { offset: Span::from_millis(value.offset_ms), share: share("share_ppm", value.share_ppm)? })
-    }
-}
-
-impl From<&Domains> for wire::Domains {
-    fn from(value: &Domains) -> Self {
-        let Domains { key, values, order, parallel, gate_each } = value;
-        Self {
-            key: key.clone(),
-            values: values.clone(),
-            order: wire::DomainOrder::from(*order).into(),
-            parallel: Some(*parallel),
-            gate_each: Some(*gate_each),
-        }
-    }
-}
-
-impl TryFrom<wire::Domains> for Domains {
-    type Error = Malformed;
-
-    fn try_from(value: wire::Domains) -> Result<Self, Malformed> {
-        Ok(Self {
-            order: tidegate_model::DomainOrder::read("order", value.order)?,
-            key: value.key,
-            values: value.values,
-            parallel: value.parallel.unwrap_or(1),
-            gate_each: value.gate_each.unwrap_or(true),
         })
     }
 }

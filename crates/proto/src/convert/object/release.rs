@@ -1,161 +1,25 @@
 //! Releases as stored and as wanted.
 
-use tidegate_model::{
-    BundleId, CohortId, DeviceKey, GraphPlacement, InstallMode, ProductId, Release, ReleaseId, ReleaseSpec, Requirement, Urgency,
-    VersionText,
-};
+use tidegate_model::{GraphPlacement, InstallMode, ReleaseId, Urgency, VersionText};
 use wire::install_mode::Kind as InstallModeKind;
 use wire::place::Kind as PlaceKind;
 use wire::urgency::Kind as UrgencyKind;
 
-use crate::convert::fields::{alternative, inner, inner_or, instant, ms, must, string, strings, text, text_if, texts};
+use crate::convert::fields::{alternative, string, strings, text, text_if, texts};
+use crate::convert::message::{message, required};
 use crate::error::Malformed;
 use crate::types::v1 as wire;
 
-impl From<&Release> for wire::Release {
-    fn from(value: &Release) -> Self {
-        let Release {
-            id,
-            product,
-            cohort,
-            bundle,
-            version,
-            version_requirement,
-            required,
-            disabled,
-            dead_end,
-            requirement,
-            urgency,
-            install_mode,
-            published_at,
-            notes,
-            consents,
-            place,
-            linked,
-            next,
-            rollout,
-        } = value;
-        Self {
-            id: id.to_string(),
-            product: product.to_string(),
-            cohort: cohort.to_string(),
-            bundle: bundle.to_string(),
-            version: string(version.as_ref()),
-            version_requirement: version_requirement.clone(),
-            required: *required,
-            disabled: *disabled,
-            dead_end: *dead_end,
-            requirement: Some(requirement.into()),
-            urgency: Some(urgency.into()),
-            install_mode: Some(install_mode.into()),
-            published_at_ms: ms(*published_at),
-            notes: notes.clone(),
-            consents: strings(consents),
-            place: Some(place.into()),
-            linked: *linked,
-            next: string(next.as_ref()),
-            rollout: Some(rollout.into()),
-        }
+message! {
+    Release {
+        id, product, cohort, bundle, version, version_requirement, required, disabled, dead_end,
+        requirement = Ok(Default::default()), urgency = Ok(Urgency::Normal), install_mode = Ok(InstallMode::Auto),
+        published_at as published_at_ms, notes, consents, place = Ok(GraphPlacement::Latest), linked, next, rollout = required(),
     }
-}
-
-impl TryFrom<wire::Release> for Release {
-    type Error = Malformed;
-
-    fn try_from(value: wire::Release) -> Result<Self, Malformed> {
-        Ok(Self {
-            id: text("id", &value.id, ReleaseId::new)?,
-            product: text("product", &value.product, ProductId::new)?,
-            cohort: text("cohort", &value.cohort, CohortId::new)?,
-            bundle: text("bundle", &value.bundle, BundleId::new)?,
-            version: text_if("version", value.version.as_ref(), VersionText::new)?,
-            version_requirement: value.version_requirement,
-            required: value.required,
-            disabled: value.disabled,
-            dead_end: value.dead_end,
-            requirement: inner_or("requirement", value.requirement, Requirement::default())?,
-            urgency: inner_or("urgency", value.urgency, Urgency::Normal)?,
-            install_mode: inner_or("install_mode", value.install_mode, InstallMode::Auto)?,
-            published_at: instant(value.published_at_ms),
-            notes: value.notes,
-            consents: texts("consents", &value.consents, DeviceKey::new)?,
-            place: inner_or("place", value.place, GraphPlacement::Latest)?,
-            linked: value.linked,
-            next: text_if("next", value.next.as_ref(), ReleaseId::new)?,
-            rollout: inner("rollout", must("rollout", value.rollout)?)?,
-        })
-    }
-}
-
-impl From<&ReleaseSpec> for wire::ReleaseSpec {
-    fn from(value: &ReleaseSpec) -> Self {
-        let ReleaseSpec {
-            id,
-            product,
-            cohort,
-            bundle,
-            version,
-            version_requirement,
-            required,
-            disabled,
-            dead_end,
-            requirement,
-            urgency,
-            install_mode,
-            published_at,
-            notes,
-            previous,
-            next,
-            adopt,
-            replace,
-        } = value;
-        Self {
-            id: id.to_string(),
-            product: product.to_string(),
-            cohort: cohort.to_string(),
-            bundle: bundle.to_string(),
-            version: string(version.as_ref()),
-            version_requirement: version_requirement.clone(),
-            required: *required,
-            disabled: *disabled,
-            dead_end: *dead_end,
-            requirement: Some(requirement.into()),
-            urgency: Some(urgency.into()),
-            install_mode: Some(install_mode.into()),
-            published_at_ms: ms(*published_at),
-            notes: notes.clone(),
-            previous: strings(previous),
-            next: string(next.as_ref()),
-            adopt: *adopt,
-            replace: *replace,
-        }
-    }
-}
-
-impl TryFrom<wire::ReleaseSpec> for ReleaseSpec {
-    type Error = Malformed;
-
-    fn try_from(value: wire::ReleaseSpec) -> Result<Self, Malformed> {
-        Ok(Self {
-            id: text("id", &value.id, ReleaseId::new)?,
-            product: text("product", &value.product, ProductId::new)?,
-            cohort: text("cohort", &value.cohort, CohortId::new)?,
-            bundle: text("bundle", &value.bundle, BundleId::new)?,
-            version: text_if("version", value.version.as_ref(), VersionText::new)?,
-            version_requirement: value.version_requirement,
-            required: value.required,
-            disabled: value.disabled,
-            dead_end: value.dead_end,
-            requirement: inner_or("requirement", value.requirement, Requirement::default())?,
-            urgency: inner_or("urgency", value.urgency, Urgency::Normal)?,
-            install_mode: inner_or("install_mode", value.install_mode, InstallMode::Auto)?,
-            published_at: instant(value.published_at_ms),
-            notes: value.notes,
-            previous: texts("previous", &value.previous, ReleaseId::new)?,
-            next: text_if("next", value.next.as_ref(), ReleaseId::new)?,
-            adopt: value.adopt,
-            replace: value.replace,
-        })
+    ReleaseSpec {
+        id, product, cohort, bundle, version, version_requirement, required, disabled, dead_end,
+        requirement = Ok(Default::default()), urgency = Ok(Urgency::Normal), install_mode = Ok(InstallMode::Auto),
+        published_at as published_at_ms, notes, previous, next, adopt, replace,
     }
 }
 

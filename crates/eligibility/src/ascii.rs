@@ -3,26 +3,26 @@
 const ONES: u64 = u64::MAX / 255;
 const HIGH: u64 = ONES * 0x80;
 
-/// True if `wrong` sets the high bit of no byte. Words may overlap, and short input is padded with its own bytes.
+/// True if `invalid` sets the high bit of no byte. Words may overlap, and short input is padded with its own bytes.
 #[inline(always)]
-fn look(bytes: &[u8], wrong: impl Fn(u64) -> u64) -> bool {
+fn all_valid(bytes: &[u8], invalid: impl Fn(u64) -> u64) -> bool {
     let half = |bytes: &[u8; 4]| u64::from(u32::from_le_bytes(*bytes));
     let found = if let Some(last) = bytes.last_chunk::<8>() {
-        let mut found = wrong(u64::from_le_bytes(*last));
+        let mut found = invalid(u64::from_le_bytes(*last));
         let mut rest = bytes;
         while rest.len() > 8
             && let Some((chunk, more)) = rest.split_first_chunk::<8>()
         {
-            found |= wrong(u64::from_le_bytes(*chunk));
+            found |= invalid(u64::from_le_bytes(*chunk));
             rest = more;
         }
         found
     } else if let (Some(first), Some(last)) = (bytes.first_chunk::<4>(), bytes.last_chunk::<4>()) {
-        wrong((half(first) << 32) | half(last))
+        invalid((half(first) << 32) | half(last))
     } else if let [first, .., last] = bytes {
-        wrong(((ONES << 16) * u64::from(*first)) | (u64::from(bytes[1]) << 8) | u64::from(*last))
+        invalid(((ONES << 16) * u64::from(*first)) | (u64::from(bytes[1]) << 8) | u64::from(*last))
     } else {
-        bytes.first().map_or(0, |byte| wrong(ONES * u64::from(*byte)))
+        bytes.first().map_or(0, |byte| invalid(ONES * u64::from(*byte)))
     };
     found & HIGH == 0
 }
@@ -36,13 +36,13 @@ fn outside<const LOWEST: u64>(word: u64) -> u64 {
 /// True if all bytes are from the space to the tilde.
 #[inline]
 pub(crate) fn is_printable(bytes: &[u8]) -> bool {
-    look(bytes, outside::<0x20>)
+    all_valid(bytes, outside::<0x20>)
 }
 
 /// True if all bytes are printable and not a space.
 #[inline]
 pub(crate) fn is_graphic(bytes: &[u8]) -> bool {
-    look(bytes, outside::<0x21>)
+    all_valid(bytes, outside::<0x21>)
 }
 
 /// True if all bytes are graphic, and none is a capital.
@@ -50,7 +50,7 @@ pub(crate) fn is_graphic(bytes: &[u8]) -> bool {
 pub(crate) fn is_graphic_without_capitals(bytes: &[u8]) -> bool {
     // For a graphic byte, the first sum sets the high bit from `A` up, the second above `Z`.
     let capitals = |word: u64| word.wrapping_add(ONES * 0x3f) & !word.wrapping_add(ONES * 0x25);
-    look(bytes, |word| outside::<0x21>(word) | capitals(word))
+    all_valid(bytes, |word| outside::<0x21>(word) | capitals(word))
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 /// A row of the table: a check or a kind of hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Caution {
+pub(crate) enum Check {
     /// Recalled, unsigned, not attested (and not complete).
     Trust,
     /// Disabled, dead end, paused, withdrawn, not published.
@@ -70,27 +70,27 @@ pub(crate) enum BypassRule {
 use BypassRule::{IfCriticalIgnoresDomains, IfDowngradeAllowed, IfHoldAllows, IfInteractiveBypasses, No, NotConcerned, Yes};
 
 /// The table: row, and the effect of a critical release, an interactive request, an override with force.
-pub(crate) const TABLE: [(Caution, [BypassRule; 3]); 17] = [
-    (Caution::Trust, [No, No, No]),
-    (Caution::State, [No, No, NotConcerned]),
-    (Caution::Trigger, [No, No, Yes]),
-    (Caution::Hardware, [No, No, No]),
-    (Caution::Software, [No, No, No]),
-    (Caution::FromVersion, [No, No, NotConcerned]),
-    (Caution::Downgrade, [No, No, IfDowngradeAllowed]),
-    (Caution::Epoch, [No, No, No]),
-    (Caution::NeedsUser, [No, Yes, Yes]),
-    (Caution::Phase, [Yes, IfInteractiveBypasses, Yes]),
-    (Caution::Domain, [IfCriticalIgnoresDomains, No, Yes]),
-    (Caution::Window, [Yes, Yes, Yes]),
-    (Caution::OptOut, [IfHoldAllows, Yes, Yes]),
-    (Caution::Consent, [No, Yes, Yes]),
-    (Caution::Backoff, [No, Yes, Yes]),
-    (Caution::Memory, [No, No, Yes]),
-    (Caution::Hard, [No, No, No]),
+pub(crate) const TABLE: [(Check, [BypassRule; 3]); 17] = [
+    (Check::Trust, [No, No, No]),
+    (Check::State, [No, No, NotConcerned]),
+    (Check::Trigger, [No, No, Yes]),
+    (Check::Hardware, [No, No, No]),
+    (Check::Software, [No, No, No]),
+    (Check::FromVersion, [No, No, NotConcerned]),
+    (Check::Downgrade, [No, No, IfDowngradeAllowed]),
+    (Check::Epoch, [No, No, No]),
+    (Check::NeedsUser, [No, Yes, Yes]),
+    (Check::Phase, [Yes, IfInteractiveBypasses, Yes]),
+    (Check::Domain, [IfCriticalIgnoresDomains, No, Yes]),
+    (Check::Window, [Yes, Yes, Yes]),
+    (Check::OptOut, [IfHoldAllows, Yes, Yes]),
+    (Check::Consent, [No, Yes, Yes]),
+    (Check::Backoff, [No, Yes, Yes]),
+    (Check::Memory, [No, No, Yes]),
+    (Check::Hard, [No, No, No]),
 ];
 
-impl Caution {
+impl Check {
     /// What `bypass` does to this row.
     pub(crate) const fn bypassed_by(self, bypass: Bypass) -> BypassRule {
         // The rows stand in the order of the enum, which a test checks.

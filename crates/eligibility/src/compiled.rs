@@ -13,7 +13,7 @@ mod release;
 mod rule;
 
 pub(crate) use bundle::BundleView;
-pub(crate) use graph::{Graph, Node, Onward};
+pub(crate) use graph::{Graph, Node, SearchNext};
 pub(crate) use hold::{HoldIndex, HoldView};
 pub(crate) use overrides::OverrideView;
 pub(crate) use product::{CohortView, ProductView};

@@ -41,7 +41,7 @@ pub(crate) fn is_paused(release: &Release) -> bool {
 /// True if `release` is a copy of `origin`, or of one of its copies.
 pub(crate) fn is_copy(catalog: &Catalog, release: &Release, origin: &Release) -> bool {
     let is_same = |other: &Release| other.product == release.product && other.bundle == release.bundle;
-    let Some(name) = handed_on(release).filter(|_| release.id != origin.id && is_same(origin)) else { return false };
+    let Some(name) = origin_name(release).filter(|_| release.id != origin.id && is_same(origin)) else { return false };
     let above = followed(catalog, &release.product, &release.cohort);
     let follows = above.contains(&origin.cohort);
     // A copy remains one after its cohort stops following. A release upstream of the origin is never its copy.
@@ -49,16 +49,16 @@ pub(crate) fn is_copy(catalog: &Catalog, release: &Release, origin: &Release) ->
         return false;
     }
     let between = catalog.releases().get(name).map(|stored| &stored.body).filter(|between| is_same(between));
-    let came_together = handed_on(origin) == Some(name) && (follows || between.is_none());
+    let imported_together = origin_name(origin) == Some(name) && (follows || between.is_none());
     // The recursion terminates because names get shorter.
     name == origin.id.as_str()
         || name == first_attempt(&origin.id)
-        || came_together
+        || imported_together
         || between.is_some_and(|between| is_copy(catalog, between, origin))
 }
 
 /// The origin's name, if the release is named like a copy.
-fn handed_on(release: &Release) -> Option<&str> {
+fn origin_name(release: &Release) -> Option<&str> {
     let length_of_name = |id: &str| {
         let rest = id.strip_suffix(release.cohort.as_str())?;
         let rest = rest.strip_suffix('.').and_then(|rest| rest.strip_suffix(release.product.as_str())).unwrap_or(rest);

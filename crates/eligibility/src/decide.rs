@@ -36,26 +36,26 @@ use crate::reason::Reason;
 use crate::request::Request;
 use crate::snapshot::Snapshot;
 use crate::table::KeyHash;
-use crate::trace::{Entry, TraceSink, Trail};
+use crate::trace::{Entry, TraceSink, Tracer};
 
 /// Decides an update check at `now`. Pure and total; allocates nothing.
 #[must_use]
 pub fn decide<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp) -> Decision<'s> {
-    answer(snapshot, request, &Query::Update, now, &mut Trail(None))
+    answer(snapshot, request, &Query::Update, now, &mut Tracer(None))
 }
 
 /// As [`decide`], for any [`Query`]. For a device without a position, time and memory grow with the releases of its cohort.
 #[must_use]
 pub fn decide_query<'s>(snapshot: &'s Snapshot, request: &Request<'_>, query: Query<'_>, now: Timestamp) -> Decision<'s> {
-    answer(snapshot, request, &query, now, &mut Trail(None))
+    answer(snapshot, request, &query, now, &mut Tracer(None))
 }
 
 /// As [`decide`], but skips normalization. All strings must already be normalized ([`crate::spelling::plain`]) and tag lists
 /// expanded; otherwise selectors fail to match, including those of holds.
 #[must_use]
 pub fn decide_plain<'s>(snapshot: &'s Snapshot, request: &Request<'_>, now: Timestamp) -> Decision<'s> {
-    debug_assert!(!request.is_well_formed() || request.is_finished(), "{request:?}");
-    answer_tidy(snapshot, request, &Query::Update, request.is_well_formed(), now, &mut Trail(None))
+    debug_assert!(!request.is_well_formed() || request.is_expanded(), "{request:?}");
+    decide_normalized(snapshot, request, &Query::Update, request.is_well_formed(), now, &mut Tracer(None))
 }
 
 /// As [`decide`], and records every step and candidate in `trace`. Time and memory are linear in the path length.
@@ -65,7 +65,7 @@ pub fn decide_traced<'s>(
     now: Timestamp,
     trace: &mut dyn TraceSink<'s>,
 ) -> Decision<'s> {
-    answer(snapshot, request, &Query::Update, now, &mut Trail(Some(trace)))
+    answer(snapshot, request, &Query::Update, now, &mut Tracer(Some(trace)))
 }
 
 /// The result of the steps, without the fields that all decisions share.
@@ -100,7 +100,7 @@ impl From<Failure> for Answer<'_> {
 
 impl<'s> Answer<'s> {
     /// Sets the target release.
-    fn naming(self, context: &Context<'s, '_>, view: &'s ReleaseView, source: Source) -> Self {
+    fn with_target(self, context: &Context<'s, '_>, view: &'s ReleaseView, source: Source) -> Self {
         let Some(bundle) = &view.bundle else { return self };
         let urgency = if context.is_critical(view) { Urgency::Critical } else { Urgency::Normal };
         Self {
@@ -119,26 +119,26 @@ fn answer<'s>(
     request: &Request<'_>,
     query: &Query<'_>,
     now: Timestamp,
-    trail: &mut Trail<'_, 's>,
+    tracer: &mut Tracer<'_, 's>,
 ) -> Decision<'s> {
     if !request.is_well_formed() {
-        return answer_tidy(snapshot, request, query, false, now, trail);
+        return decide_normalized(snapshot, request, query, false, now, tracer);
     }
     if request.is_tidy() {
-        return answer_tidy(snapshot, request, query, true, now, trail);
+        return decide_normalized(snapshot, request, query, true, now, tracer);
     }
     let tidied = request.tidied();
-    tidied.with(request, |request| answer_tidy(snapshot, request, query, tidied.is_sound(), now, trail))
+    tidied.with(request, |request| decide_normalized(snapshot, request, query, tidied.is_valid(), now, tracer))
 }
 
 /// Steps 1 and 2, and the common fields. `REPLICA_BEHIND` precedes `UNKNOWN_PRODUCT`, so that reads stay monotonic.
-fn answer_tidy<'s>(
+fn decide_normalized<'s>(
     snapshot: &'s Snapshot,
     request: &Request<'_>,
     query: &Query<'_>,
     is_valid: bool,
     now: Timestamp,
-    trail: &mut Trail<'_, 's>,
+    tracer: &mut Tracer<'_, 's>,
 ) -> Decision<'s> {
     let config_version = snapshot.stamp().config_version;
     let found = snapshot.view(request.product);
@@ -147,9 +147,9 @@ fn answer_tidy<'s>(
     } else if request.min_config_version.is_some_and(|min| min > config_version) {
         Reason::ReplicaBehind.into()
     } else {
-        found.map_or(Reason::UnknownProduct.into(), |(view, product)| in_product(view, product, request, query, now, trail))
+        found.map_or(Reason::UnknownProduct.into(), |(view, product)| in_product(view, product, request, query, now, tracer))
     };
-    trail.record(Entry::Decided { reason: answer.reason });
+    tracer.record(Entry::Decided { reason: answer.reason });
     let product = found.map(|(_, product)| product);
     Decision {
         reason: answer.reason,
@@ -171,7 +171,7 @@ fn in_product<'s>(
     request: &Request<'_>,
     query: &Query<'_>,
     now: Timestamp,
-    trail: &mut Trail<'_, 's>,
+    tracer: &mut Tracer<'_, 's>,
 ) -> Answer<'s> {
     let dotted = OnceCell::new();
     let context = Context::new(view, product, request, now, &dotted);
@@ -181,18 +181,18 @@ fn in_product<'s>(
         DeviceKind::Served => {}
     }
     if let Some(cohort) = context.cohort {
-        trail.record(Entry::Cohort { cohort: &cohort.stored.body.id });
+        tracer.record(Entry::Cohort { cohort: &cohort.stored.body.id });
     }
-    if trail.is_on() {
+    if tracer.is_on() {
         holds::visit_active(&view.holds.unlimited, &context.facts, now, |hold| {
-            trail.record(Entry::Hold { hold: &hold.hold().id, reason: Reason::of_hold(hold.hold().kind) });
+            tracer.record(Entry::Hold { hold: &hold.hold().id, reason: Reason::of_hold(hold.hold().kind) });
         });
     }
     let active = Active::of(&view.holds.unlimited, &context.facts, now);
     if let Some(blocked) = active.hard() {
         return Failure { reason: blocked.reason(), next_eligible_at: blocked.until }.into();
     }
-    if let Some(answer) = overriding::decide(&context, &active, trail) {
+    if let Some(answer) = overriding::decide(&context, &active, tracer) {
         return answer;
     }
     match context.cohort {
@@ -202,7 +202,7 @@ fn in_product<'s>(
             Query::UpdateFromAnyVersion { required, can_install } if any_version::applies(&context) => {
                 any_version::decide(&context, &active, required, can_install)
             }
-            Query::Update | Query::UpdateFromAnyVersion { .. } => in_graph(&context, &active, trail),
+            Query::Update | Query::UpdateFromAnyVersion { .. } => in_graph(&context, &active, tracer),
             Query::Release(id) => one_release(&context, &active, id),
         },
     }
@@ -217,13 +217,13 @@ fn one_release<'s>(context: &Context<'s, '_>, active: &Active, id: &str) -> Answ
 }
 
 /// Steps 7 to 12.
-fn in_graph<'s>(context: &Context<'s, '_>, active: &Active, trail: &mut Trail<'_, 's>) -> Answer<'s> {
-    let path = match path::find(context, trail) {
+fn in_graph<'s>(context: &Context<'s, '_>, active: &Active, tracer: &mut Tracer<'_, 's>) -> Answer<'s> {
+    let path = match path::find(context, tracer) {
         Ok(path) => path,
         Err(reason) => return reason.into(),
     };
     let search = match path.start {
-        Some(start) => candidate_search::search(context, active, start, trail),
+        Some(start) => candidate_search::search(context, active, start, tracer),
         None => Search::default(),
     };
     if let Some((node, as_critical)) = search.target {
@@ -232,7 +232,7 @@ fn in_graph<'s>(context: &Context<'s, '_>, active: &Active, trail: &mut Trail<'_
     if let Some(blocked) = search.held {
         return blocked.into();
     }
-    if let Some(answer) = revert::decide(context, active, trail) {
+    if let Some(answer) = revert::decide(context, active, tracer) {
         return answer;
     }
     nothing_found(context, &path, &search)
@@ -241,7 +241,7 @@ fn in_graph<'s>(context: &Context<'s, '_>, active: &Active, trail: &mut Trail<'_
 /// Steps 10b and 10c.
 fn nothing_found<'s>(context: &Context<'s, '_>, path: &Path, search: &Search) -> Answer<'s> {
     if let Some(node) = search.needs_user {
-        return Answer::from(Reason::NeedsUser).naming(context, &context.node(node).view, Source::Release);
+        return Answer::from(Reason::NeedsUser).with_target(context, &context.node(node).view, Source::Release);
     }
     if let Some(failure) = search.highest {
         return failure.into();
@@ -268,5 +268,5 @@ fn offer<'s>(context: &Context<'s, '_>, node: usize, as_critical: bool) -> Answe
     } else {
         Reason::OfferCandidate
     };
-    Answer::from(reason).naming(context, &node.view, Source::Release)
+    Answer::from(reason).with_target(context, &node.view, Source::Release)
 }

@@ -30,7 +30,7 @@ fn when(decision: &Decision<'_>) -> Option<String> {
     if let Some(at) = decision.next_eligible_at {
         return Some(format!("asking again helps from {at} on"));
     }
-    decision.reason.way_out().map(|way_out| format!("this changes when {way_out}"))
+    decision.reason.remedy().map(|remedy| format!("this changes when {remedy}"))
 }
 
 /// A step with the meaning of its code.
@@ -47,64 +47,15 @@ impl fmt::Display for Sentence<'_, '_> {
 }
 
 impl Reason {
-    /// A short description of the code.
-    #[must_use]
-    pub const fn meaning(self) -> &'static str {
-        match self {
-            Self::OfferLatest => "the latest release",
-            Self::OfferCandidate => "an earlier release, because later ones are not for this device now",
-            Self::OfferRequired => "a release that nobody may skip",
-            Self::OfferCritical => "a critical release that would not be offered yet if it were not critical",
-            Self::OfferInfo => "information about a release, nothing to install",
-            Self::OfferOverride => "the bundle of an override",
-            Self::OfferRevert => "back to an earlier release, because this one was withdrawn",
-            Self::InvalidRequest => "the request is out of shape or over a limit",
-            Self::UnknownProduct => "there is no such product",
-            Self::NotReady => "the node has no snapshot that it can decide on",
-            Self::ReplicaBehind => "the node has not seen yet what the device has seen elsewhere",
-            Self::SnapshotStale => "what the node knows is too old to decide on",
-            Self::DeviceDecommissioned => "the device is out of service",
-            Self::UnknownDevice => "the product serves registered devices only, and this is none",
-            Self::HoldQuarantine => "held: suspected of being broken or hostile",
-            Self::HoldRepair => "held: in maintenance",
-            Self::HoldFreeze => "held: nothing moves during a freeze",
-            Self::HoldSafeguard => "held: known to harm this kind of device",
-            Self::HoldOptedOut => "held: the owner does not want updates",
-            Self::HoldConsent => "held: the owner has not agreed yet",
-            Self::HoldBackoff => "held: it failed too often, or went back by itself",
-            Self::HoldWindow => "held: outside the hours for updates",
-            Self::UpToDateOverride => "the device runs the bundle of its override",
-            Self::OverrideUnavailable => "the bundle of its override cannot be given to this device",
-            Self::NoCohort => "the device is in no cohort",
-            Self::NoReleases => "the cohort has no published releases",
-            Self::PositionUnknown => "nothing tells where in the release graph the device is",
-            Self::UpToDate => "there is nothing newer",
-            Self::DeadEnd => "the release is a dead end: devices on it stay",
-            Self::Withdrawn => "the release was withdrawn",
-            Self::NotAvailable => "the bundle is not complete",
-            Self::Recalled => "the bundle was recalled",
-            Self::Unsigned => "the bundle is not signed by an accepted key",
-            Self::NotAttested => "the bundle lacks a required attestation",
-            Self::Disabled => "the release is disabled",
-            Self::NotPublished => "the release is a draft",
-            Self::Paused => "the rollout is paused, or that of the release it is a copy of",
-            Self::Scheduled => "the release is published for a later time",
-            Self::DowngradeBlocked => "it would lower the device's version or security epoch",
-            Self::IncompatibleHardware => "it is not for this hardware",
-            Self::IncompatibleOs => "it is not for this version of the operating system",
-            Self::IncompatibleFramework => "the device lacks a framework that it needs",
-            Self::IncompatibleFromVersion => "it cannot be reached from the version that the device has",
-            Self::NotInStage => "the device is in no stage that the rollout has reached",
-            Self::DomainClosed => "it is not the turn of the device's domain",
-            Self::NotInPhase => "the share, count or list of the stage does not admit the device now",
-            Self::NoDeviceKey => "not everybody is admitted, and the device tells no key",
-            Self::NeedsUser => "a user must agree",
-        }
+    /// The former name of [`remedy`](Self::remedy).
+    #[doc(hidden)]
+    pub const fn way_out(self) -> Option<&'static str> {
+        self.remedy()
     }
 
     /// What would unblock the device; `None` if it is not blocked.
     #[must_use]
-    pub const fn way_out(self) -> Option<&'static str> {
+    pub const fn remedy(self) -> Option<&'static str> {
         Some(match self {
             Self::OfferLatest
             | Self::OfferCandidate

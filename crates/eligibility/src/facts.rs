@@ -24,10 +24,10 @@ impl<'a> Facts<'a> {
     /// The version of a framework that the device has.
     pub(crate) fn framework(&self, name: &str) -> Option<DottedVersion> {
         let names_it = |attribute: &str| attribute.strip_prefix(FRAMEWORK_PREFIX) == Some(name);
-        let told = self.request.attributes.iter().find(|(attribute, _)| names_it(attribute)).map(|(_, version)| *version);
+        let reported = self.request.attributes.iter().find(|(attribute, _)| names_it(attribute)).map(|(_, version)| *version);
         // Scan the few attributes, because building the name would allocate.
         let recorded = || self.device?.attributes.iter().find(|(attribute, _)| names_it(attribute)).map(|(_, version)| version);
-        DottedVersion::read(told.or_else(recorded)?)
+        DottedVersion::read(reported.or_else(recorded)?)
     }
 
     /// The operating system's version.

@@ -50,4 +50,7 @@ pub use request::{Mode, Request};
 pub use snapshot::{Snapshot, Stamp};
 pub use trace::{Entry, Field, PositionedBy, TraceSink};
 pub use version::is_newer;
-pub use window::{window_fault, window_is_readable};
+pub use window::{window_error, window_is_readable};
+// Its former name.
+#[doc(hidden)]
+pub use window::window_error as window_fault;

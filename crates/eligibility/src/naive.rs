@@ -4,9 +4,9 @@
 
 mod candidate;
 mod copies;
+mod denial;
 mod device;
 mod holds;
-mod no;
 
 use tidegate_model::{
     Bundle, BundleId, Catalog, CatalogChange, Object, Override, OverrideTarget, Release, ReleaseId, RolloutState, Stored,
@@ -14,8 +14,8 @@ use tidegate_model::{
 };
 
 use crate::decision::{Decision, InstallMode, Source, Urgency};
+use crate::naive::denial::Denial;
 use crate::naive::device::Device;
-use crate::naive::no::No;
 use crate::reason::Reason;
 use crate::request::Request;
 use crate::snapshot::Stamp;
@@ -54,15 +54,15 @@ impl From<Decision<'_>> for Outcome {
     }
 }
 
-impl From<No> for Outcome {
-    fn from(no: No) -> Self {
+impl From<Denial> for Outcome {
+    fn from(denial: Denial) -> Self {
         Self {
-            reason: no.reason,
+            reason: denial.reason,
             target: None,
             source: None,
             urgency: Urgency::Normal,
             install_mode: InstallMode::Auto,
-            next_eligible_at: no.next,
+            next_eligible_at: denial.next,
         }
     }
 }
@@ -71,17 +71,17 @@ impl From<No> for Outcome {
 #[must_use]
 pub fn decide(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp) -> Outcome {
     let tidied = request.tidied();
-    if !request.is_well_formed() || !tidied.is_sound() {
-        return No::from(Reason::InvalidRequest).into();
+    if !request.is_well_formed() || !tidied.is_valid() {
+        return Denial::from(Reason::InvalidRequest).into();
     }
-    match tidied.with(request, |request| steps(&spelled_alike(catalog), stamp, request, now)) {
+    match tidied.with(request, |request| steps(&normalized(catalog), stamp, request, now)) {
         Ok(outcome) => outcome,
-        Err(no) => no.into(),
+        Err(denial) => denial.into(),
     }
 }
 
 /// The catalog with all strings normalized.
-fn spelled_alike(catalog: &Catalog) -> Catalog {
+fn normalized(catalog: &Catalog) -> Catalog {
     let mut alike = catalog.clone();
     for object in catalog.objects() {
         let object = match &object {
@@ -99,7 +99,7 @@ fn spelled_alike(catalog: &Catalog) -> Catalog {
     alike
 }
 
-fn steps(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp) -> Result<Outcome, No> {
+fn steps(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp) -> Result<Outcome, Denial> {
     // 2
     if request.min_config_version.is_some_and(|min| min > stamp.config_version) {
         return Err(Reason::ReplicaBehind.into());
@@ -111,7 +111,7 @@ fn steps(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp)
     device.no_hard_hold()?;
     // 5
     if let Some(chosen) = device.active_override() {
-        return device.give(chosen);
+        return device.decide_override(chosen);
     }
     // 6
     device.cohort.ok_or(Reason::NoCohort)?;
@@ -131,14 +131,14 @@ fn steps(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp)
                 asking = asking.or(Some((*release, *as_critical || also_as_critical)));
             }
             Ok(also_as_critical) => return Ok(device.offer(release, *as_critical || also_as_critical)),
-            Err(no) => held = held.or(Some(no)),
+            Err(denial) => held = held.or(Some(denial)),
         }
     }
     if let Some((release, as_critical)) = asking {
         return Ok(device.offer(release, as_critical));
     }
-    if let Some(no) = held {
-        return Err(no);
+    if let Some(denial) = held {
+        return Err(denial);
     }
     // 10
     if let Some(outcome) = device.position().and_then(|(placed, _)| device.revert(placed?)) {
@@ -149,7 +149,7 @@ fn steps(catalog: &Catalog, stamp: Stamp, request: &Request<'_>, now: Timestamp)
         return Ok(device.name(release, Reason::NeedsUser, Source::Release));
     }
     match (verdicts.first(), current) {
-        (Some((_, Err(no))), _) => Err(*no),
+        (Some((_, Err(denial))), _) => Err(*denial),
         (_, Some(current)) if current.body.dead_end => Err(Reason::DeadEnd.into()),
         (_, Some(current)) if current.body.rollout.state == RolloutState::RolledBack => Err(Reason::Withdrawn.into()),
         _ => Err(Reason::UpToDate.into()),
@@ -172,17 +172,17 @@ impl<'c> Device<'c> {
             .max_by_key(|stored| (stored.body.starts_at, stored.created.config_version, stored.body.id.clone()))
     }
 
-    fn give(&self, chosen: &Stored<Override>) -> Result<Outcome, No> {
+    fn decide_override(&self, chosen: &Stored<Override>) -> Result<Outcome, Denial> {
         let chosen = &chosen.body;
         if self.bundle.as_deref() == Some(chosen.bundle.as_str()) {
             return Err(Reason::UpToDateOverride.into());
         }
         self.no_hard_hold_on(&chosen.bundle)?;
-        let unavailable = No::from(Reason::OverrideUnavailable);
+        let unavailable = Denial::from(Reason::OverrideUnavailable);
         let bundle = self.known_bundle(&chosen.bundle).ok_or(unavailable)?;
         let is_lower = match (self.version_of_bundle(bundle), self.version()) {
             (Some(to), Some(from)) => to.is_below(&from),
-            (Some(_), None) => self.tells_a_version(),
+            (Some(_), None) => self.reports_version(),
             (None, _) => false,
         };
         let is_kept = bundle.security_epoch >= self.epoch() && (!is_lower || chosen.allow_downgrade);
@@ -195,12 +195,12 @@ impl<'c> Device<'c> {
         Ok(Outcome {
             target: Some((None, bundle.id.clone(), bundle.version.as_ref().map(ToString::to_string))),
             source: Some(Source::Override),
-            ..No::from(Reason::OfferOverride).into()
+            ..Denial::from(Reason::OfferOverride).into()
         })
     }
 
     /// Steps 7 and 8.
-    fn walk(&self) -> Result<Walk<'c>, No> {
+    fn walk(&self) -> Result<Walk<'c>, Denial> {
         let (mut current, first) = self.position().ok_or(Reason::PositionUnknown)?;
         let bound = self.linked().len();
         let mut steps = 0;
@@ -280,7 +280,7 @@ impl<'c> Device<'c> {
     }
 
     /// Step 10a.
-    fn revert(&self, current: Linked<'c>) -> Option<Result<Outcome, No>> {
+    fn revert(&self, current: Linked<'c>) -> Option<Result<Outcome, Denial>> {
         let rollout = &current.body.rollout;
         if rollout.state != RolloutState::RolledBack {
             return None;
@@ -334,7 +334,7 @@ impl<'c> Device<'c> {
             source: Some(source),
             urgency: if self.is_critical(release) { Urgency::Critical } else { Urgency::Normal },
             install_mode,
-            ..No::from(reason).into()
+            ..Denial::from(reason).into()
         }
     }
 }

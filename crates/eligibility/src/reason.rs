@@ -5,16 +5,24 @@ use std::fmt;
 use tidegate_model::HoldKind;
 
 macro_rules! reasons {
-    ($($(#[$doc:meta])* $name:ident $text:literal,)*) => {
+    ($($name:ident $text:literal $meaning:literal,)*) => {
         /// The reason for a decision. The codes are public API and never change.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Reason {
-            $($(#[$doc])* $name,)*
+            $(#[doc = $meaning] $name,)*
         }
 
         impl Reason {
             /// All codes, offers first.
             pub const ALL: &'static [Self] = &[$(Self::$name,)*];
+
+            /// A short description of the code.
+            #[must_use]
+            pub const fn meaning(self) -> &'static str {
+                match self {
+                    $(Self::$name => $meaning,)*
+                }
+            }
 
             /// The code as devices and scripts see it.
             #[must_use]
@@ -28,102 +36,55 @@ macro_rules! reasons {
 }
 
 reasons! {
-    /// The latest release.
-    OfferLatest "OFFER_LATEST",
-    /// An earlier release, because later ones are not for this device now.
-    OfferCandidate "OFFER_CANDIDATE",
-    /// A release that nobody may skip.
-    OfferRequired "OFFER_REQUIRED",
-    /// A critical release that would not have been offered without being critical.
-    OfferCritical "OFFER_CRITICAL",
-    /// Information only.
-    OfferInfo "OFFER_INFO",
-    /// The bundle of an override.
-    OfferOverride "OFFER_OVERRIDE",
-    /// Back to an earlier release, after a withdrawal.
-    OfferRevert "OFFER_REVERT",
-    /// The request is malformed or exceeds a limit.
-    InvalidRequest "INVALID_REQUEST",
-    /// No such product.
-    UnknownProduct "UNKNOWN_PRODUCT",
-    /// The node has no snapshot yet, or the graph is damaged.
-    NotReady "NOT_READY",
-    /// The node's snapshot is older than the client has seen elsewhere.
-    ReplicaBehind "REPLICA_BEHIND",
-    /// The node's snapshot is too old to decide on. Given by the gateway, never by `decide`.
-    SnapshotStale "SNAPSHOT_STALE",
-    /// The device is out of service.
-    DeviceDecommissioned "DEVICE_DECOMMISSIONED",
-    /// The product only serves registered devices, and this is none.
-    UnknownDevice "UNKNOWN_DEVICE",
-    /// Held: suspected of being broken or hostile.
-    HoldQuarantine "HOLD_QUARANTINE",
-    /// Held: in maintenance.
-    HoldRepair "HOLD_REPAIR",
-    /// Held: a freeze is active.
-    HoldFreeze "HOLD_FREEZE",
-    /// Held: known to harm this kind of device.
-    HoldSafeguard "HOLD_SAFEGUARD",
-    /// Held: the owner does not want updates.
-    HoldOptedOut "HOLD_OPTED_OUT",
-    /// Held: the owner must agree first.
-    HoldConsent "HOLD_CONSENT",
-    /// Held: failed too often, or rolled back locally.
-    HoldBackoff "HOLD_BACKOFF",
-    /// Held: outside the maintenance window.
-    HoldWindow "HOLD_WINDOW",
-    /// The device runs the bundle of its override.
-    UpToDateOverride "UP_TO_DATE_OVERRIDE",
-    /// The bundle of the override cannot be given to this device.
-    OverrideUnavailable "OVERRIDE_UNAVAILABLE",
-    /// The device is in no cohort.
-    NoCohort "NO_COHORT",
-    /// The cohort has no releases.
-    NoReleases "NO_RELEASES",
-    /// The device's position in the graph is unknown.
-    PositionUnknown "POSITION_UNKNOWN",
-    /// Nothing newer.
-    UpToDate "UP_TO_DATE",
-    /// The release is a dead end.
-    DeadEnd "DEAD_END",
-    /// The release was withdrawn.
-    Withdrawn "WITHDRAWN",
-    /// The bundle is not complete yet.
-    NotAvailable "NOT_AVAILABLE",
-    /// The bundle was recalled.
-    Recalled "RECALLED",
-    /// The bundle is not signed by an accepted key.
-    Unsigned "UNSIGNED",
-    /// The bundle lacks an attestation.
-    NotAttested "NOT_ATTESTED",
-    /// The release is disabled.
-    Disabled "DISABLED",
-    /// The release is a draft.
-    NotPublished "NOT_PUBLISHED",
-    /// The rollout is paused, or that of the release it is a copy of.
-    Paused "PAUSED",
-    /// The rollout's trigger has not fired.
-    Scheduled "SCHEDULED",
-    /// It would lower the device's version or security epoch.
-    DowngradeBlocked "DOWNGRADE_BLOCKED",
-    /// Not for this hardware.
-    IncompatibleHardware "INCOMPATIBLE_HARDWARE",
-    /// Not for this operating system version.
-    IncompatibleOs "INCOMPATIBLE_OS",
-    /// The device lacks a framework.
-    IncompatibleFramework "INCOMPATIBLE_FRAMEWORK",
-    /// Not from this version.
-    IncompatibleFromVersion "INCOMPATIBLE_FROM_VERSION",
-    /// The device is in no stage that has been reached.
-    NotInStage "NOT_IN_STAGE",
-    /// It is not the turn of the device's domain.
-    DomainClosed "DOMAIN_CLOSED",
-    /// The exposure does not admit the device now.
-    NotInPhase "NOT_IN_PHASE",
-    /// The exposure is limited, and the device has no key.
-    NoDeviceKey "NO_DEVICE_KEY",
-    /// Only with the user's consent; names the release.
-    NeedsUser "NEEDS_USER",
+    OfferLatest "OFFER_LATEST" "the latest release",
+    OfferCandidate "OFFER_CANDIDATE" "an earlier release, because later ones are not for this device now",
+    OfferRequired "OFFER_REQUIRED" "a release that nobody may skip",
+    OfferCritical "OFFER_CRITICAL" "a critical release that would not be offered yet if it were not critical",
+    OfferInfo "OFFER_INFO" "information about a release, nothing to install",
+    OfferOverride "OFFER_OVERRIDE" "the bundle of an override",
+    OfferRevert "OFFER_REVERT" "back to an earlier release, because this one was withdrawn",
+    InvalidRequest "INVALID_REQUEST" "the request is out of shape or over a limit",
+    UnknownProduct "UNKNOWN_PRODUCT" "there is no such product",
+    NotReady "NOT_READY" "the node has no snapshot that it can decide on",
+    ReplicaBehind "REPLICA_BEHIND" "the node has not seen yet what the device has seen elsewhere",
+    // Only the gateway returns this, never `decide`.
+    SnapshotStale "SNAPSHOT_STALE" "what the node knows is too old to decide on",
+    DeviceDecommissioned "DEVICE_DECOMMISSIONED" "the device is out of service",
+    UnknownDevice "UNKNOWN_DEVICE" "the product serves registered devices only, and this is none",
+    HoldQuarantine "HOLD_QUARANTINE" "held: suspected of being broken or hostile",
+    HoldRepair "HOLD_REPAIR" "held: in maintenance",
+    HoldFreeze "HOLD_FREEZE" "held: nothing moves during a freeze",
+    HoldSafeguard "HOLD_SAFEGUARD" "held: known to harm this kind of device",
+    HoldOptedOut "HOLD_OPTED_OUT" "held: the owner does not want updates",
+    HoldConsent "HOLD_CONSENT" "held: the owner has not agreed yet",
+    HoldBackoff "HOLD_BACKOFF" "held: it failed too often, or went back by itself",
+    HoldWindow "HOLD_WINDOW" "held: outside the hours for updates",
+    UpToDateOverride "UP_TO_DATE_OVERRIDE" "the device runs the bundle of its override",
+    OverrideUnavailable "OVERRIDE_UNAVAILABLE" "the bundle of its override cannot be given to this device",
+    NoCohort "NO_COHORT" "the device is in no cohort",
+    NoReleases "NO_RELEASES" "the cohort has no published releases",
+    PositionUnknown "POSITION_UNKNOWN" "nothing tells where in the release graph the device is",
+    UpToDate "UP_TO_DATE" "there is nothing newer",
+    DeadEnd "DEAD_END" "the release is a dead end: devices on it stay",
+    Withdrawn "WITHDRAWN" "the release was withdrawn",
+    NotAvailable "NOT_AVAILABLE" "the bundle is not complete",
+    Recalled "RECALLED" "the bundle was recalled",
+    Unsigned "UNSIGNED" "the bundle is not signed by an accepted key",
+    NotAttested "NOT_ATTESTED" "the bundle lacks a required attestation",
+    Disabled "DISABLED" "the release is disabled",
+    NotPublished "NOT_PUBLISHED" "the release is a draft",
+    Paused "PAUSED" "the rollout is paused, or that of the release it is a copy of",
+    Scheduled "SCHEDULED" "the release is published for a later time",
+    DowngradeBlocked "DOWNGRADE_BLOCKED" "it would lower the device's version or security epoch",
+    IncompatibleHardware "INCOMPATIBLE_HARDWARE" "it is not for this hardware",
+    IncompatibleOs "INCOMPATIBLE_OS" "it is not for this version of the operating system",
+    IncompatibleFramework "INCOMPATIBLE_FRAMEWORK" "the device lacks a framework that it needs",
+    IncompatibleFromVersion "INCOMPATIBLE_FROM_VERSION" "it cannot be reached from the version that the device has",
+    NotInStage "NOT_IN_STAGE" "the device is in no stage that the rollout has reached",
+    DomainClosed "DOMAIN_CLOSED" "it is not the turn of the device's domain",
+    NotInPhase "NOT_IN_PHASE" "the share, count or list of the stage does not admit the device now",
+    NoDeviceKey "NO_DEVICE_KEY" "not everybody is admitted, and the device tells no key",
+    NeedsUser "NEEDS_USER" "a user must agree",
 }
 
 impl Reason {

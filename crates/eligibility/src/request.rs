@@ -74,9 +74,9 @@ impl<'r> Request<'r> {
     }
 
     /// The same, but allows tag lists whose items are also present.
-    pub(crate) fn is_finished(&self) -> bool {
-        let mut said = self.tags.iter().flat_map(|tag| tags_in(tag));
-        self.has_plain_texts() && self.tags.iter().all(|tag| is_plain(tag)) && said.all(|tag| self.tags.contains(&tag))
+    pub(crate) fn is_expanded(&self) -> bool {
+        let mut expanded = self.tags.iter().flat_map(|tag| tags_in(tag));
+        self.has_plain_texts() && self.tags.iter().all(|tag| is_plain(tag)) && expanded.all(|tag| self.tags.contains(&tag))
     }
 
     fn has_plain_texts(&self) -> bool {
@@ -96,7 +96,7 @@ impl<'r> Request<'r> {
             pending: self.pending.map(plain),
             attributes: self.attributes.iter().map(|(name, value)| (plain(attribute_name(name)), plain(value))).collect(),
             tags: self.tags.iter().flat_map(|tag| tags_in(tag)).map(plain).collect(),
-            names_one_twice: same_attribute(&names).is_some(),
+            has_ambiguous_attribute: same_attribute(&names).is_some(),
         }
     }
 
@@ -121,7 +121,7 @@ pub(crate) struct NormalizedTexts {
     attributes: Vec<(String, String)>,
     tags: Vec<String>,
     /// One attribute was reported in two spellings.
-    names_one_twice: bool,
+    has_ambiguous_attribute: bool,
 }
 
 impl NormalizedTexts {
@@ -142,8 +142,8 @@ impl NormalizedTexts {
     }
 
     /// False if an attribute is ambiguous or the expanded tags exceed the limit.
-    pub(crate) fn is_sound(&self) -> bool {
-        !self.names_one_twice && self.tags.len() <= limits::TAGS_MAX
+    pub(crate) fn is_valid(&self) -> bool {
+        !self.has_ambiguous_attribute && self.tags.len() <= limits::TAGS_MAX
     }
 }
 

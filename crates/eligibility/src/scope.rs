@@ -29,18 +29,18 @@ pub(crate) trait Scoped: PartialEq {
 }
 
 /// Short lists, replaced as a whole: a decision walks them without allocating.
-type List<T> = Arc<[Filed<T>]>;
+type List<T> = Arc<[Indexed<T>]>;
 
 #[derive(Debug, PartialEq)]
-pub(crate) struct Filed<T> {
+pub(crate) struct Indexed<T> {
     item: Arc<T>,
     /// Whether its selector has conditions beyond the index key.
-    asks_for_more: bool,
+    needs_recheck: bool,
 }
 
-impl<T> Clone for Filed<T> {
+impl<T> Clone for Indexed<T> {
     fn clone(&self) -> Self {
-        Self { item: self.item.clone(), asks_for_more: self.asks_for_more }
+        Self { item: self.item.clone(), needs_recheck: self.needs_recheck }
     }
 }
 
@@ -103,7 +103,7 @@ impl<T: Scoped> ScopeIndex<T> {
         let mut places: BTreeMap<ListKey<'_>, Change<'_, T>> = BTreeMap::new();
         for (items, is_new) in [(gone, false), (new, true)] {
             for item in items {
-                for place in places_of(&**item) {
+                for place in keys_of(&**item) {
                     let change = places.entry(place).or_default();
                     if is_new { change.new.push(item) } else { change.gone.push(item) }
                 }
@@ -114,8 +114,8 @@ impl<T: Scoped> ScopeIndex<T> {
 
     fn edit(&mut self, place: &ListKey<'_>, change: &Change<'_, T>) {
         match *place {
-            ListKey::Everybody => self.everybody = change.made_to(&self.everybody),
-            ListKey::Unindexed => self.unindexed = change.made_to(&self.unindexed),
+            ListKey::Everybody => self.everybody = change.apply_to(&self.everybody),
+            ListKey::Unindexed => self.unindexed = change.apply_to(&self.unindexed),
             ListKey::Cohort(cohort) => edit_table(&mut self.by_cohort, cohort, change),
             ListKey::Device(key) => edit_table(&mut self.by_device, key, change),
             ListKey::Tag(tag) => edit_table(&mut self.by_tag, tag, change),
@@ -135,9 +135,9 @@ impl<T: Scoped> ScopeIndex<T> {
     /// Calls `each` for everything that concerns the device, in no particular order; for some things more than once.
     pub(crate) fn visit<'s>(&'s self, facts: &Facts<'_>, mut each: impl FnMut(&'s Arc<T>)) {
         let mut try_list = |list: &'s List<T>| {
-            let is_meant = |item: &T| item.selector().is_none_or(|selector| selector.matches(facts));
-            let concerned = list.iter().filter(|filed| !filed.asks_for_more || is_meant(&filed.item));
-            concerned.for_each(|filed| each(&filed.item));
+            let is_match = |item: &T| item.selector().is_none_or(|selector| selector.matches(facts));
+            let concerned = list.iter().filter(|indexed| !indexed.needs_recheck || is_match(&indexed.item));
+            concerned.for_each(|indexed| each(&indexed.item));
         };
         try_list(&self.everybody);
         try_list(&self.unindexed);
@@ -171,7 +171,7 @@ enum ListKey<'a> {
 }
 
 /// The index keys of an item.
-fn places_of<T: Scoped>(item: &T) -> Vec<ListKey<'_>> {
+fn keys_of<T: Scoped>(item: &T) -> Vec<ListKey<'_>> {
     let selector = match item.scope() {
         Scope::Everybody => return vec![ListKey::Everybody],
         Scope::Cohort(cohort) => return vec![ListKey::Cohort(cohort.as_str())],
@@ -206,23 +206,23 @@ impl<T> Default for Change<'_, T> {
 
 impl<T: Scoped> Change<'_, T> {
     /// The list as it is afterwards, ordered by id.
-    fn made_to(&self, list: &[Filed<T>]) -> List<T> {
+    fn apply_to(&self, list: &[Indexed<T>]) -> List<T> {
         let gone: BTreeSet<&str> = self.gone.iter().map(|item| item.id()).collect();
-        let mut edited: Vec<_> = list.iter().filter(|filed| !gone.contains(filed.item.id())).cloned().collect();
-        let filed = |item: &Arc<T>| Filed { item: item.clone(), asks_for_more: item.selector().is_some_and(asks_for_more) };
-        edited.extend(self.new.iter().map(|item| filed(item)));
+        let mut edited: Vec<_> = list.iter().filter(|indexed| !gone.contains(indexed.item.id())).cloned().collect();
+        let indexed = |item: &Arc<T>| Indexed { item: item.clone(), needs_recheck: item.selector().is_some_and(needs_recheck) };
+        edited.extend(self.new.iter().map(|item| indexed(item)));
         edited.sort_by(|a, b| a.item.id().cmp(b.item.id()));
         Arc::from(edited)
     }
 }
 
 fn edit_table<T: Scoped>(table: &mut Table<List<T>>, key: &str, change: &Change<'_, T>) {
-    let list = change.made_to(table.get(key).map_or(&[][..], |list| list));
+    let list = change.apply_to(table.get(key).map_or(&[][..], |list| list));
     if list.is_empty() { table.remove(key) } else { table.insert(key, list) }
 }
 
 /// False if the selector's only condition is the attribute that it is indexed by.
-fn asks_for_more(selector: &Selector) -> bool {
+fn needs_recheck(selector: &Selector) -> bool {
     let Selector { attributes, tags_any_of, tags_all_of, tags_none_of, devices } = selector;
     let is_one_attribute = attributes.len() == 1
         && tags_any_of.is_empty()

@@ -19,7 +19,7 @@ pub fn trimmed(text: &str) -> &str {
     let is_seen = |byte: Option<&u8>| byte.is_none_or(u8::is_ascii_graphic);
     let bytes = text.as_bytes();
     // Nearly every text begins and ends with a letter or digit.
-    if is_seen(bytes.first()) && is_seen(bytes.last()) { text } else { text.trim_matches(is_unseen) }
+    if is_seen(bytes.first()) && is_seen(bytes.last()) { text } else { text.trim_matches(is_invisible) }
 }
 
 /// The text in Unicode NFC.
@@ -42,16 +42,16 @@ pub fn plain(text: &str) -> String {
 #[inline]
 #[must_use]
 pub fn is_plain(text: &str) -> bool {
-    is_graphic(text.as_bytes()) || is_plain_with_more(text)
+    is_graphic(text.as_bytes()) || is_plain_slow(text)
 }
 
 /// The slow path, for spaces and non-ASCII text.
 #[cold]
-fn is_plain_with_more(text: &str) -> bool {
+fn is_plain_slow(text: &str) -> bool {
     trimmed(text).len() == text.len() && is_composed(text)
 }
 
-fn is_unseen(c: char) -> bool {
+fn is_invisible(c: char) -> bool {
     c.is_whitespace() || c.is_control() || matches!(c, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
 }
 
@@ -80,8 +80,8 @@ pub fn same_attribute<'n>(names: &[&'n str]) -> Option<(&'n str, &'n str)> {
 }
 
 /// Expands a tag into itself and its comma- or semicolon-separated items, omitting blank ones.
-pub fn tags_in(told: &str) -> impl Iterator<Item = &str> {
-    let whole = trimmed(told);
+pub fn tags_in(reported: &str) -> impl Iterator<Item = &str> {
+    let whole = trimmed(reported);
     let parts = whole.split(SEPARATORS).map(trimmed).filter(move |part| part.len() < whole.len());
     std::iter::once(whole).chain(parts).filter(|tag| !tag.is_empty())
 }
@@ -89,8 +89,8 @@ pub fn tags_in(told: &str) -> impl Iterator<Item = &str> {
 const SEPARATORS: [char; 2] = [',', ';'];
 
 /// True if the tag is normalized and not a list.
-pub(crate) fn is_one_tag(told: &str) -> bool {
-    is_plain(told) && !told.bytes().any(|byte| matches!(byte, b',' | b';'))
+pub(crate) fn is_one_tag(reported: &str) -> bool {
+    is_plain(reported) && !reported.bytes().any(|byte| matches!(byte, b',' | b';'))
 }
 
 #[cfg(test)]
@@ -130,7 +130,7 @@ mod tests {
 
     #[test]
     fn a_text_may_list_several_tags() {
-        let tags = |told| tags_in(told).collect::<Vec<_>>();
+        let tags = |reported| tags_in(reported).collect::<Vec<_>>();
         assert_eq!(tags("museum"), ["museum"]);
         assert_eq!(tags(" museum, old "), ["museum, old", "museum", "old"]);
         assert_eq!(tags("museum;old,"), ["museum;old,", "museum", "old"]);

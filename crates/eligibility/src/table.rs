@@ -66,7 +66,7 @@ enum Child<V> {
     /// Keys of up to 23 bytes are inline, which saves a cache miss.
     Leaf(KeyHash, SmolStr, V),
     /// Two or more keys with the same hash, sorted.
-    Several(KeyHash, Arc<[(SmolStr, V)]>),
+    Collision(KeyHash, Arc<[(SmolStr, V)]>),
     /// Keys whose hashes share the prefix so far.
     Branch(Branch<V>),
 }
@@ -99,7 +99,7 @@ impl<V: Clone> Table<V> {
             match branch.child(rest)? {
                 Child::Branch(below) => branch = below,
                 Child::Leaf(found, text, value) => return (*found == hash && text.as_str() == key).then_some(value),
-                Child::Several(_, entries) => {
+                Child::Collision(_, entries) => {
                     return entries.iter().find(|(text, _)| text.as_str() == key).map(|(_, value)| value);
                 }
             }
@@ -150,7 +150,7 @@ impl<V: Clone> Branch<V> {
         match child {
             Child::Branch(below) => below.set(level + 1, (hash, key), value),
             Child::Leaf(found, text, old) if *found == hash && text.as_str() == key => *old = value,
-            Child::Several(found, entries) if *found == hash => {
+            Child::Collision(found, entries) if *found == hash => {
                 let mut longer = entries.to_vec();
                 match longer.binary_search_by(|(text, _)| text.as_str().cmp(key)) {
                     Ok(at) => longer[at].1 = value,
@@ -161,9 +161,9 @@ impl<V: Clone> Branch<V> {
             Child::Leaf(found, text, old) if *found == hash => {
                 let mut both = vec![(text.clone(), old.clone()), (SmolStr::new(key), value)];
                 both.sort_by(|(a, _), (b, _)| a.cmp(b));
-                *child = Child::Several(hash, Arc::from(both));
+                *child = Child::Collision(hash, Arc::from(both));
             }
-            Child::Leaf(KeyHash(other), ..) | Child::Several(KeyHash(other), ..) => {
+            Child::Leaf(KeyHash(other), ..) | Child::Collision(KeyHash(other), ..) => {
                 // Different hashes diverge by the thirteenth level.
                 let map = bit_of(*other >> ((level + 1) * BITS));
                 let mut below = Self { map, children: Arc::from(vec![child.clone()]) };
@@ -181,18 +181,18 @@ impl<V: Clone> Branch<V> {
             Child::Branch(below) => {
                 below.take(level + 1, (hash, key));
                 let alone = match &*below.children {
-                    [only @ (Child::Leaf(..) | Child::Several(..))] => Some(only.clone()),
+                    [only @ (Child::Leaf(..) | Child::Collision(..))] => Some(only.clone()),
                     _ => None,
                 };
                 if let Some(alone) = alone {
                     self.owned()[place] = alone;
                 }
             }
-            Child::Several(_, entries) => {
+            Child::Collision(_, entries) => {
                 let left: Vec<_> = entries.iter().filter(|(text, _)| text.as_str() != key).cloned().collect();
                 let child = match <[_; 1]>::try_from(left) {
                     Ok([(text, value)]) => Child::Leaf(hash, text, value),
-                    Err(left) => Child::Several(hash, Arc::from(left)),
+                    Err(left) => Child::Collision(hash, Arc::from(left)),
                 };
                 self.owned()[place] = child;
             }

@@ -247,7 +247,7 @@ impl World {
     }
 
     /// Decides, asserting that the compiled, traced and reference implementations agree.
-    pub(crate) fn hears(&self, request: &Request<'_>, now: Timestamp) -> Outcome {
+    pub(crate) fn outcome(&self, request: &Request<'_>, now: Timestamp) -> Outcome {
         let snapshot = self.snapshot();
         let slow = naive::decide(&self.catalog, self.stamp(), request, now);
         assert_eq!(Outcome::from(crate::decide(&snapshot, request, now)), slow, "compiled and naive differ on {request:?}");
@@ -258,7 +258,7 @@ impl World {
 
     /// The reason and the target release (or bundle, for an override).
     pub(crate) fn answer(&self, request: &Request<'_>, now: Timestamp) -> (Reason, Option<String>) {
-        let outcome = self.hears(request, now);
+        let outcome = self.outcome(request, now);
         (outcome.reason, outcome.target.map(|(release, bundle, _)| release.map_or(bundle.to_string(), |id| id.to_string())))
     }
 

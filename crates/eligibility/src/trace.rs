@@ -108,9 +108,9 @@ pub enum Entry<'s> {
 }
 
 /// An optional sink.
-pub(crate) struct Trail<'t, 's>(pub(crate) Option<&'t mut dyn TraceSink<'s>>);
+pub(crate) struct Tracer<'t, 's>(pub(crate) Option<&'t mut dyn TraceSink<'s>>);
 
-impl<'s> Trail<'_, 's> {
+impl<'s> Tracer<'_, 's> {
     /// Whether tracing is enabled. Guards work that only the trace needs.
     pub(crate) fn is_on(&self) -> bool {
         self.0.is_some()

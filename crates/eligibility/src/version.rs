@@ -26,7 +26,7 @@ pub(crate) enum VersionRef<'a> {
 #[must_use]
 pub fn is_newer(scheme: VersionScheme, reported: &str, other: &str) -> bool {
     let cells = (OnceCell::new(), OnceCell::new());
-    let read = |text, cell| VersionRef::read(scheme, told(Some(crate::spelling::trimmed(text)))?, cell);
+    let read = |text, cell| VersionRef::read(scheme, self::reported(Some(crate::spelling::trimmed(text)))?, cell);
     read(other, &cells.0).zip(read(reported, &cells.1)).is_some_and(|(other, reported)| other.is_below(&reported))
 }
 
@@ -83,7 +83,7 @@ impl<'a> VersionRef<'a> {
 }
 
 /// The reported version without decoration; `None` if that leaves nothing.
-pub(crate) fn told(version: Option<&str>) -> Option<&str> {
+pub(crate) fn reported(version: Option<&str>) -> Option<&str> {
     version.map(bare).filter(|text| !text.is_empty())
 }
 

@@ -7,8 +7,8 @@
 //! monotonic in local time, and searches can stop at the first hit. With a wildcard hour, the second occurrence opens it too;
 //! those openings are searched separately.
 
-mod fault;
-mod seen;
+mod cache;
+mod error;
 
 use croner::parser::{CronParser, Seconds, Year};
 use croner::{Cron, Weekday};
@@ -16,10 +16,10 @@ use jiff::civil::{Date, DateTime};
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone, TimeZoneDatabase};
 use tidegate_model::{Timestamp, Window};
 
-pub use fault::window_fault;
+pub use error::window_error;
 
 use crate::limits;
-use crate::window::seen::Seen;
+use crate::window::cache::StateCache;
 
 /// True if cron expression, time zone and duration are valid. An invalid window never opens, so check before storing one.
 #[must_use]
@@ -39,7 +39,7 @@ pub(crate) struct Openings {
     opens_again: bool,
     duration_ms: i64,
     zone: TimeZone,
-    seen: Seen,
+    cache: StateCache,
 }
 
 /// An expression of five fields.
@@ -82,24 +82,24 @@ impl Openings {
         // `*/2` is a wildcard, as cron has it; `1-3` names its hours.
         let has_wildcard = window.cron.split_whitespace().nth(1).is_some_and(|hour| hour.contains(['*', '?']));
         let opens_again = has_wildcard || hours == up_to(23);
-        Some(Self { minutes, hours, months, days, opens_again, duration_ms, zone, seen: Seen::default() })
+        Some(Self { minutes, hours, months, days, opens_again, duration_ms, zone, cache: StateCache::default() })
     }
 
     /// True if the window is open at `now`.
     pub(crate) fn is_open(&self, now: Timestamp) -> bool {
         let now_ms = now.as_millis();
-        if let Some(is_open) = self.seen.at(now_ms) {
+        if let Some(is_open) = self.cache.at(now_ms) {
             return is_open;
         }
         // All openings are equally long, so the last one ends last.
         let Some(opened) = self.last_opening(now) else { return false };
-        let shuts = opened.saturating_add(self.duration_ms);
-        if now_ms < shuts {
-            self.seen.note(opened, shuts, true);
+        let closes = opened.saturating_add(self.duration_ms);
+        if now_ms < closes {
+            self.cache.store(opened, closes, true);
         } else if let Some(next) = self.next_opening(now) {
-            self.seen.note(shuts, next, false);
+            self.cache.store(closes, next, false);
         }
-        now_ms < shuts
+        now_ms < closes
     }
 
     /// The first instant from `now` on at which the window is open.
@@ -479,11 +479,11 @@ mod tests {
             let open = opened.iter().any(|at| *at <= now.as_millis() && now.as_millis() - at < window.duration_ms);
             prop_assert_eq!(window.is_open(now), open);
             // The cache must not depend on the order of queries.
-            let mut asked = window.clone();
+            let mut uncached = window.clone();
             for minutes in [0, -300, 1, 59, 300, -1, 0, 90, -60] {
                 let now = Timestamp::from_millis(now.as_millis() + minutes * 60_000 + shift);
-                asked.seen = Seen::default();
-                prop_assert_eq!(window.is_open(now), asked.is_open(now), "{} minutes on", minutes);
+                uncached.cache = StateCache::default();
+                prop_assert_eq!(window.is_open(now), uncached.is_open(now), "{} minutes on", minutes);
             }
             if let Some(next) = opened.iter().copied().filter(|at| *at > now.as_millis()).min() {
                 prop_assert_eq!(window.next_opening(now), Some(next));

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use tidegate_model::{Catalog, CatalogChange, Digest, Entry, ProductId};
+use tidegate_model::{Catalog, CatalogChange, Digest, Entry, Operation, OperationStatus, ProductId};
 
 use crate::audit::{AuditRecord, AuditResult, Description};
 use crate::commands;
@@ -46,7 +46,7 @@ pub struct Replaced {
 pub fn apply(state: &mut State, index: u64, entry: &Entry) -> Applied {
     state.applied_index = index;
     state.log_time = state.log_time.max(entry.proposed_at);
-    state.requests.forget_old(state.log_time);
+    state.requests.evict_expired(state.log_time);
 
     let digest = entry.command.digest();
     let refusal = |state: &State, cause: Cause| cause.into_rejection(|object| version_of(state, object));
@@ -54,13 +54,13 @@ pub fn apply(state: &mut State, index: u64, entry: &Entry) -> Applied {
         Err(cause) => (Err(refusal(state, cause)), Changes::default(), false),
         Ok(Admitted::Replay(result)) => (result, Changes::default(), true),
         Ok(Admitted::New) => {
-            let (result, changes) = match carry_out(state, index, entry) {
+            let (result, changes) = match execute(state, index, entry) {
                 Ok((outcome, changes)) => (Ok(outcome), changes),
                 Err(cause) => (Err(refusal(state, cause)), Changes::default()),
             };
             let record = RequestRecord { digest, index, at: state.log_time, result: result.clone() };
             let key = (entry.principal.clone(), entry.request_id.clone());
-            state.requests.remember(Arc::new((key, record)));
+            state.requests.insert(Arc::new((key, record)));
             (result, changes, false)
         }
     };
@@ -72,6 +72,32 @@ pub fn apply(state: &mut State, index: u64, entry: &Entry) -> Applied {
 /// Advances the applied index past an entry without a command (blank, membership).
 pub fn skip(state: &mut State, index: u64) {
     state.applied_index = index;
+}
+
+/// Applies the operation at `index`. Only the audit chain, the log time and the applied index change.
+pub fn record_operation(state: &mut State, index: u64, operation: Operation) -> AuditRecord {
+    state.applied_index = index;
+    state.log_time = state.log_time.max(operation.proposed_at);
+    let mut record = AuditRecord {
+        number: state.audit.count + 1,
+        index,
+        at: state.log_time,
+        principal: operation.principal,
+        request_id: operation.request_id,
+        command: Digest::of("operation", operation.action.as_bytes()),
+        action: operation.action,
+        reason: None,
+        result: match operation.status {
+            OperationStatus::Started => AuditResult::Started,
+            OperationStatus::Done => AuditResult::Done(state.config_version),
+            OperationStatus::Failed(code) => AuditResult::Refused(code),
+        },
+        replayed: false,
+        objects: Vec::new(),
+        head: state.audit.head,
+    };
+    state.audit.append(&mut record);
+    record
 }
 
 enum Admitted {
@@ -96,7 +122,7 @@ fn admit(state: &State, entry: &Entry, digest: Digest) -> Result<Admitted, Cause
     match state.requests.get(principal, &entry.request_id) {
         Some(record) if record.digest == digest => Ok(Admitted::Replay(record.result.clone())),
         Some(_) => Err(Cause::RequestIdReused { principal: principal.clone(), request_id: entry.request_id.clone() }),
-        None if state.requests.has_room(&entry.command) => Ok(Admitted::New),
+        None if state.requests.has_capacity(&entry.command) => Ok(Admitted::New),
         None => Err(Cause::RequestTableFull { max: limits::REQUESTS_MAX }),
     }
 }
@@ -105,10 +131,10 @@ fn admit(state: &State, entry: &Entry, digest: Digest) -> Result<Admitted, Cause
 pub(crate) type Changes = (Vec<CatalogChange>, Vec<Replaced>);
 
 /// Executes the command atomically.
-pub(crate) fn carry_out(state: &mut State, index: u64, entry: &Entry) -> Result<(Outcome, Changes), Cause> {
+pub(crate) fn execute(state: &mut State, index: u64, entry: &Entry) -> Result<(Outcome, Changes), Cause> {
     let config_version = state.genesis.version_base.saturating_add(index);
     let mut edit = Edit::new(state, config_version, entry);
-    commands::carry_out(&mut edit, &entry.command)?;
+    commands::execute(&mut edit, &entry.command)?;
     let done = edit.finish();
     let replaced = done.changes.iter().map(|change| replaced_by(&state.catalog, change)).collect();
     if !done.changes.is_empty() {

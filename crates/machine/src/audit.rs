@@ -2,10 +2,9 @@
 
 mod description;
 
-use tidegate_model::{Digest, ObjectRef, Operation, OperationStatus, Principal, RequestId, Timestamp};
+use tidegate_model::{Digest, ObjectRef, Principal, RequestId, Timestamp};
 
 pub(crate) use self::description::Description;
-use crate::state::State;
 
 /// What one entry did, for the shell to store.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,30 +95,4 @@ impl AuditRecord {
         out.extend(self.command.0);
         Digest::of("audit", &out)
     }
-}
-
-/// Applies the operation at `index`. Only the audit chain, the log time and the applied index change.
-pub fn record_operation(state: &mut State, index: u64, operation: Operation) -> AuditRecord {
-    state.applied_index = index;
-    state.log_time = state.log_time.max(operation.proposed_at);
-    let mut record = AuditRecord {
-        number: state.audit.count + 1,
-        index,
-        at: state.log_time,
-        principal: operation.principal,
-        request_id: operation.request_id,
-        command: Digest::of("operation", operation.action.as_bytes()),
-        action: operation.action,
-        reason: None,
-        result: match operation.status {
-            OperationStatus::Started => AuditResult::Started,
-            OperationStatus::Done => AuditResult::Done(state.config_version),
-            OperationStatus::Failed(code) => AuditResult::Refused(code),
-        },
-        replayed: false,
-        objects: Vec::new(),
-        head: state.audit.head,
-    };
-    state.audit.append(&mut record);
-    record
 }

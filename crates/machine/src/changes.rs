@@ -14,6 +14,7 @@ use crate::limits;
 #[error("changes after config version {asked} are not kept, only those after {floor}")]
 pub struct Compacted {
     /// The requested config version.
+    // RENAME: requested
     pub asked: u64,
     /// The oldest config version from which changes can be followed.
     pub floor: u64,

@@ -2,7 +2,7 @@
 
 use tidegate_model::{ObjectRef, Policy, Release, ReleaseId};
 
-use crate::edit::{Counts, Edit};
+use crate::edit::{BumpRevision, Edit};
 use crate::graph;
 
 /// The default policy of the release's cohort, for this release.
@@ -12,14 +12,14 @@ pub(crate) fn of(edit: &Edit, release: &Release) -> Option<Policy> {
 }
 
 /// Assigns the cohort's default policy to a new draft without one. Insertions get none, since they ignore policies.
-pub(crate) fn give(edit: &mut Edit, id: &ReleaseId) {
+pub(crate) fn assign(edit: &mut Edit, id: &ReleaseId) {
     let Some(release) = edit.release(id).filter(|release| !release.body.linked) else { return };
-    let is_insertion = graph::resolve(edit, &release.body).is_ok_and(|spot| spot.next.is_some());
+    let is_insertion = graph::resolve(edit, &release.body).is_ok_and(|position| position.next.is_some());
     if is_insertion || edit.policy(id).is_some() {
         return;
     }
     if let Some(policy) = of(edit, &release.body) {
-        edit.put(policy, Counts::Yes);
+        edit.put(policy, BumpRevision::Yes);
         edit.name(ObjectRef::Policy(id.clone()));
     }
 }

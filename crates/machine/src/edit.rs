@@ -62,7 +62,7 @@ pub(crate) struct Done {
 
 /// Whether a change increments the revision.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Counts {
+pub(crate) enum BumpRevision {
     Yes,
     /// For example new graph edges, approvals and consents.
     No,
@@ -188,13 +188,13 @@ impl Edit {
     }
 
     /// Stores an object; one that is new is created next in order.
-    pub(crate) fn put<T: StoredBody>(&mut self, body: T, counts: Counts) {
+    pub(crate) fn put<T: StoredBody>(&mut self, body: T, bump: BumpRevision) {
         let seq = self.reserve_order(1);
-        self.put_at(body, counts, seq);
+        self.put_at(body, bump, seq);
     }
 
     /// Stores an object; one that is new gets this place in the order of creation.
-    pub(crate) fn put_at<T: StoredBody>(&mut self, body: T, counts: Counts, seq: u32) {
+    pub(crate) fn put_at<T: StoredBody>(&mut self, body: T, bump: BumpRevision, seq: u32) {
         let name = body.reference();
         let current = self.get(&name);
         let (current_version, created) = match &current {
@@ -202,9 +202,9 @@ impl Edit {
             None => (0, Created { config_version: self.config_version, seq }),
         };
         let before_version = self.before.get(&name).map_or(0, |object| object.version());
-        let version = match counts {
-            Counts::Yes => before_version.saturating_add(1),
-            Counts::No => current_version.max(1),
+        let version = match bump {
+            BumpRevision::Yes => before_version.saturating_add(1),
+            BumpRevision::No => current_version.max(1),
         };
         self.set(name, Some(T::into_object(Arc::new(Stored { version, created, body }))));
     }

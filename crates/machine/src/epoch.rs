@@ -6,7 +6,7 @@
 use thiserror::Error;
 use tidegate_model::{CatalogChange, Command, Digest, Entry, Principal, RequestId, Seed, Timestamp};
 
-use crate::apply::{Applied, Changes, carry_out};
+use crate::apply::{Applied, Changes, execute};
 use crate::audit::{AuditRecord, AuditResult, Description};
 use crate::changes::ChangeTable;
 use crate::limits::{CONFIG_VERSION_MAX, VERSION_LEAP};
@@ -133,7 +133,7 @@ fn take_precautions(state: &mut State, commands: Vec<Command>, new: &NewEpoch) -
         let (principal, request_id) = (new.principal.clone(), new.request_id.clone());
         // No precaution draws a random number.
         let entry = Entry { proposed_at: state.log_time, principal, auth_epoch: 0, request_id, seed: Seed([0; 32]), command };
-        let (_, (changes, replaced)) = carry_out(state, state.applied_index, &entry).map_err(|cause| EpochError::Refused {
+        let (_, (changes, replaced)) = execute(state, state.applied_index, &entry).map_err(|cause| EpochError::Refused {
             action: Description::of(&entry, &[], state.settings.cluster_version).action,
             sentence: cause.into_rejection(|_| None).sentence,
         })?;

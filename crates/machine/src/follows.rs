@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_model::{CohortId, GraphPlacement, ProductId, Release, ReleaseId, Rollout};
 
-use crate::edit::{Counts, Edit};
+use crate::edit::{BumpRevision, Edit};
 
 /// The id of a copy as text: it may be too long for an id.
 pub(crate) fn copy_name(release: &ReleaseId, cohort: &CohortId) -> String {
@@ -71,7 +71,7 @@ pub(crate) fn set_disabled(edit: &mut Edit, release: &Release, disabled: bool, e
     };
     for release in copies(edit, release).into_iter().filter(|copy| !is_excepted(copy)).chain([release.clone()]) {
         if release.disabled != disabled {
-            edit.put(Release { disabled, ..release }, Counts::Yes);
+            edit.put(Release { disabled, ..release }, BumpRevision::Yes);
         }
     }
 }

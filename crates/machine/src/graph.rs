@@ -5,7 +5,7 @@
 
 use tidegate_model::{GraphPlacement, ObjectRef, Release, ReleaseId};
 
-use crate::edit::{Counts, Edit};
+use crate::edit::{BumpRevision, Edit};
 use crate::index::cohort_of;
 use crate::rejection::{Cause, Code};
 
@@ -28,7 +28,7 @@ pub(crate) fn resolve(edit: &Edit, draft: &Release) -> Result<LinkPosition, Caus
         GraphPlacement::After(previous) => {
             let mut nexts = Vec::new();
             for id in previous {
-                nexts.push(neighbour(edit, draft, id)?.next.clone());
+                nexts.push(linked_release(edit, draft, id)?.next.clone());
             }
             nexts.sort();
             nexts.dedup();
@@ -45,19 +45,19 @@ pub(crate) fn resolve(edit: &Edit, draft: &Release) -> Result<LinkPosition, Caus
             Ok(LinkPosition { previous: previous.iter().cloned().collect(), next })
         }
         GraphPlacement::Before(next) => {
-            neighbour(edit, draft, next)?;
+            linked_release(edit, draft, next)?;
             Ok(LinkPosition { previous: Vec::new(), next: Some(next.clone()) })
         }
     }
 }
 
-/// Links a release at `spot`, and points its predecessors to it.
-pub(crate) fn link(edit: &mut Edit, mut release: Release, spot: &LinkPosition) {
+/// Links a release at `position`, and points its predecessors to it.
+pub(crate) fn link(edit: &mut Edit, mut release: Release, position: &LinkPosition) {
     release.linked = true;
-    release.next.clone_from(&spot.next);
+    release.next.clone_from(&position.next);
     let id = release.id.clone();
-    edit.put(release, Counts::Yes);
-    for previous in &spot.previous {
+    edit.put(release, BumpRevision::Yes);
+    for previous in &position.previous {
         point_to(edit, previous, &id);
     }
 }
@@ -65,12 +65,12 @@ pub(crate) fn link(edit: &mut Edit, mut release: Release, spot: &LinkPosition) {
 /// Sets a release's successor, without changing its revision.
 pub(crate) fn point_to(edit: &mut Edit, from: &ReleaseId, to: &ReleaseId) {
     if let Some(release) = edit.release(from) {
-        edit.put(Release { next: Some(to.clone()), ..release.body.clone() }, Counts::No);
+        edit.put(Release { next: Some(to.clone()), ..release.body.clone() }, BumpRevision::No);
     }
 }
 
 /// A linked release of the same cohort.
-pub(crate) fn neighbour(edit: &Edit, release: &Release, id: &ReleaseId) -> Result<Release, Cause> {
+pub(crate) fn linked_release(edit: &Edit, release: &Release, id: &ReleaseId) -> Result<Release, Cause> {
     let Some(found) = edit.release(id) else { return Err(invalid(release, format!("{id} does not exist"))) };
     if cohort_of(&found.body) != cohort_of(release) {
         return Err(invalid(release, format!("{id} is in cohort {}, not in {}", found.body.cohort, release.cohort)));

@@ -29,10 +29,10 @@ impl Index {
             return;
         }
         if let Some(object) = before {
-            self.forget(object);
+            self.remove(object);
         }
         if let Some(object) = after {
-            self.note(object);
+            self.insert(object);
         }
     }
 
@@ -84,7 +84,7 @@ impl Index {
         by_others.or_else(by_devices)
     }
 
-    fn note(&mut self, object: &Object) {
+    fn insert(&mut self, object: &Object) {
         let name = object.reference();
         for used in object.uses() {
             if name.kind() == ObjectKind::Device {
@@ -107,7 +107,7 @@ impl Index {
         }
     }
 
-    fn forget(&mut self, object: &Object) {
+    fn remove(&mut self, object: &Object) {
         let name = object.reference();
         for used in object.uses() {
             if name.kind() == ObjectKind::Device {

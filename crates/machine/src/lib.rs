@@ -31,8 +31,8 @@ pub mod stages;
 mod state;
 pub mod state_parts;
 
-pub use apply::{Applied, Replaced, apply, skip};
-pub use audit::{AuditHead, AuditRecord, AuditResult, record_operation};
+pub use apply::{Applied, Replaced, apply, record_operation, skip};
+pub use audit::{AuditHead, AuditRecord, AuditResult};
 pub use changes::{ChangeTable, Compacted};
 pub use epoch::{EpochError, NewEpoch, Origin, begin_epoch};
 pub use outcome::{Effect, ObjectOutcome, Outcome, Warning, WarningCode};

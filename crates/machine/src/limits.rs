@@ -10,7 +10,7 @@ pub const REQUESTS_RESERVE: usize = 10_000;
 /// Minimum retention of a response, in log time.
 pub const REQUEST_AGE: Span = Span::from_days(1);
 /// Expired responses that one entry evicts, which bounds its latency.
-pub const REQUESTS_FORGOTTEN_PER_ENTRY: usize = 16;
+pub const REQUESTS_EVICTED_PER_ENTRY: usize = 16;
 
 /// How far the config version jumps with each new epoch: an old cluster would have to write so often after a backup before
 /// a config version could mean two things.

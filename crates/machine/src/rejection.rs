@@ -24,6 +24,7 @@ pub struct Rejection {
     /// Broken rules, one per field; at most [`crate::limits::FIELD_ERRORS_MAX`].
     pub fields: Vec<FieldError>,
     /// One sentence that names the object, the value and the rule; no code, no full stop.
+    // RENAME: message
     pub sentence: String,
 }
 
@@ -206,25 +207,8 @@ impl Cause {
     /// `version_of` looks up the subject's revision before the command.
     pub(crate) fn into_rejection(self, version_of: impl FnOnce(&ObjectRef) -> Option<u64>) -> Rejection {
         let (code, subject, sentence) = (self.code(), self.subject(), self.to_string());
-        let current_version = match &self {
-            Self::SettingsConflict { current, .. } => Some(*current),
-            Self::Forbidden { .. }
-            | Self::CredentialsChanged { .. }
-            | Self::ControllerOnly { .. }
-            | Self::RequestIdReused { .. }
-            | Self::RequestTableFull { .. }
-            | Self::NotFound { .. }
-            | Self::AlreadyExists { .. }
-            | Self::Conflict { .. }
-            | Self::Invalid(_)
-            | Self::Immutable { .. }
-            | Self::IllegalTransition { .. }
-            | Self::IllegalNow { .. }
-            | Self::IllegalStep { .. }
-            | Self::Guard { .. }
-            | Self::InUse { .. }
-            | Self::HasDevices { .. } => subject.as_ref().and_then(version_of),
-        };
+        let current_version =
+            if let Self::SettingsConflict { current, .. } = self { Some(current) } else { subject.as_ref().and_then(version_of) };
         let mut fields = if let Self::Invalid(fields) = self { fields } else { Vec::new() };
         fields.truncate(crate::limits::FIELD_ERRORS_MAX);
         Rejection { code, subject, current_version, fields, sentence }

@@ -27,6 +27,7 @@ pub struct RequestRecord {
 }
 
 /// An entry of the request table.
+// RENAME: RequestEntry
 pub type Remembered = (RequestKey, RequestRecord);
 
 /// The responses of at least the last [`limits::REQUEST_AGE`] of log time.
@@ -72,10 +73,10 @@ impl RequestTable {
         self.find(hash_of(principal, request_id), |key| key.0 == *principal && key.1 == *request_id)
     }
 
-    fn find(&self, hash: u64, is_meant: impl Fn(&RequestKey) -> bool) -> Option<&RequestRecord> {
+    fn find(&self, hash: u64, is_match: impl Fn(&RequestKey) -> bool) -> Option<&RequestRecord> {
         self.of_hash(hash).find_map(|index| {
             let (key, record) = self.by_index.get(&index)?.as_ref();
-            is_meant(key).then_some(record)
+            is_match(key).then_some(record)
         })
     }
 
@@ -90,13 +91,13 @@ impl RequestTable {
     }
 
     /// True if the command's response can be stored. Stop commands may use the reserve.
-    pub(crate) fn has_room(&self, command: &Command) -> bool {
-        self.len() < room(command)
+    pub(crate) fn has_capacity(&self, command: &Command) -> bool {
+        self.len() < capacity(command)
     }
 
     /// Returns false, and stores nothing, if the key or index exists.
-    pub(crate) fn remember(&mut self, answer: Arc<Remembered>) -> bool {
-        let (key, record) = answer.as_ref();
+    pub(crate) fn insert(&mut self, response: Arc<Remembered>) -> bool {
+        let (key, record) = response.as_ref();
         let (hash, index) = (hash_of(&key.0, &key.1), record.index);
         if self.by_index.contains_key(&index) {
             return false;
@@ -109,13 +110,13 @@ impl RequestTable {
             taken += 1;
         }
         self.by_hash.insert((hash, taken), index);
-        self.by_index.insert(index, answer);
+        self.by_index.insert(index, response);
         true
     }
 
     /// Evicts a bounded number of expired entries, oldest first.
-    pub(crate) fn forget_old(&mut self, now: Timestamp) {
-        for _ in 0..limits::REQUESTS_FORGOTTEN_PER_ENTRY {
+    pub(crate) fn evict_expired(&mut self, now: Timestamp) {
+        for _ in 0..limits::REQUESTS_EVICTED_PER_ENTRY {
             let Some((index, oldest)) = self.by_index.get_min() else { return };
             let (key, record) = oldest.as_ref();
             if record.at.plus(limits::REQUEST_AGE) >= now {
@@ -123,12 +124,12 @@ impl RequestTable {
             }
             let (index, hash) = (*index, hash_of(&key.0, &key.1));
             self.by_index.remove(&index);
-            self.forget_hash(hash, index);
+            self.remove_hash(hash, index);
         }
     }
 
     /// Removes a hash index entry and renumbers later collisions.
-    fn forget_hash(&mut self, hash: u64, index: u64) {
+    fn remove_hash(&mut self, hash: u64, index: u64) {
         let from_it: Vec<(u32, u64)> = (0..).zip(self.of_hash(hash)).skip_while(|(_, found)| *found != index).collect();
         for ((number, _), (_, next)) in from_it.iter().zip(from_it.iter().skip(1)) {
             self.by_hash.insert((hash, *number), *next);
@@ -139,7 +140,7 @@ impl RequestTable {
     }
 }
 
-fn room(command: &Command) -> usize {
+fn capacity(command: &Command) -> usize {
     if command.only_stops() { limits::REQUESTS_MAX + limits::REQUESTS_RESERVE } else { limits::REQUESTS_MAX }
 }
 
@@ -155,48 +156,48 @@ mod tests {
         Command::Transition(Transition { release, expected_version: None, reason: None, verb })
     }
 
-    fn remember(table: &mut RequestTable, number: u64, secs: i64) -> bool {
+    fn insert(table: &mut RequestTable, number: u64, secs: i64) -> bool {
         let key = (Principal::new("ops").unwrap(), RequestId::new(&format!("q{number}")).unwrap());
         let outcome = Outcome { config_version: number, objects: Vec::new(), warnings: Vec::new() };
         let at = Timestamp::from_secs(secs);
         let record = RequestRecord { digest: Digest([0; 32]), index: number, at, result: Ok(outcome) };
-        table.remember(Arc::new((key, record)))
+        table.insert(Arc::new((key, record)))
     }
 
     #[test]
     fn a_full_table_still_takes_emergency_stops() {
-        assert_eq!(room(&transition(Verb::Resume { acknowledge: true })), limits::REQUESTS_MAX);
-        assert_eq!(room(&Command::Apply(Vec::new())), limits::REQUESTS_MAX);
+        assert_eq!(capacity(&transition(Verb::Resume { acknowledge: true })), limits::REQUESTS_MAX);
+        assert_eq!(capacity(&Command::Apply(Vec::new())), limits::REQUESTS_MAX);
         for stop in [Verb::Pause, Verb::Disable, Verb::Discard] {
-            assert_eq!(room(&transition(stop)), limits::REQUESTS_MAX + limits::REQUESTS_RESERVE);
+            assert_eq!(capacity(&transition(stop)), limits::REQUESTS_MAX + limits::REQUESTS_RESERVE);
         }
         // A batch may hold anything, so it may not use the reserve.
-        assert_eq!(room(&Command::Batch(vec![transition(Verb::Pause)])), limits::REQUESTS_MAX);
+        assert_eq!(capacity(&Command::Batch(vec![transition(Verb::Pause)])), limits::REQUESTS_MAX);
     }
 
     #[test]
-    fn old_answers_go_a_few_at_a_time_and_young_ones_stay() {
+    fn expired_responses_are_evicted_incrementally() {
         let mut table = RequestTable::default();
-        let many = limits::REQUESTS_FORGOTTEN_PER_ENTRY as u64 + 3;
+        let many = limits::REQUESTS_EVICTED_PER_ENTRY as u64 + 3;
         for number in 0..many {
-            assert!(remember(&mut table, number, 100));
+            assert!(insert(&mut table, number, 100));
         }
-        assert!(remember(&mut table, many, 200));
-        assert!(!remember(&mut table, many, 200), "a key is taken once");
+        assert!(insert(&mut table, many, 200));
+        assert!(!insert(&mut table, many, 200), "a key is taken once");
         let day = 86_400;
-        table.forget_old(Timestamp::from_secs(100 + day));
+        table.evict_expired(Timestamp::from_secs(100 + day));
         assert_eq!(table.len() as u64, many + 1, "exactly a day is not more than a day");
-        table.forget_old(Timestamp::from_secs(101 + day));
+        table.evict_expired(Timestamp::from_secs(101 + day));
         assert_eq!(table.len(), 4);
-        table.forget_old(Timestamp::from_secs(101 + day));
-        table.forget_old(Timestamp::from_secs(101 + day));
-        assert_eq!(table.iter().map(|answer| answer.1.index).collect::<Vec<_>>(), [many]);
+        table.evict_expired(Timestamp::from_secs(101 + day));
+        table.evict_expired(Timestamp::from_secs(101 + day));
+        assert_eq!(table.iter().map(|response| response.1.index).collect::<Vec<_>>(), [many]);
     }
 
     #[test]
-    fn keys_of_one_hash_are_told_apart() {
+    fn colliding_keys_are_distinguished() {
         let mut table = RequestTable::default();
-        (1..=3).for_each(|number| assert!(remember(&mut table, number, 100)));
+        (1..=3).for_each(|number| assert!(insert(&mut table, number, 100)));
         // As if all of them had the hash of the first.
         let one = hash_of(&Principal::new("ops").unwrap(), &RequestId::new("q1").unwrap());
         table.by_hash = (0..).zip(1..=3_u64).map(|(number, index)| ((one, number), index)).collect();
@@ -209,21 +210,21 @@ mod tests {
         // Whichever goes, the others are found, and their numbers have no hole.
         for (gone, left) in [(1, [None, Some(2), Some(3)]), (2, [Some(1), None, Some(3)]), (3, [Some(1), Some(2), None])] {
             let mut table = table.clone();
-            table.forget_hash(one, gone);
+            table.remove_hash(one, gone);
             assert_eq!([1, 2, 3].map(|number| found(&table, number)), left);
             assert_eq!(table.by_hash.keys().map(|(_, number)| *number).collect::<Vec<_>>(), [0, 1]);
         }
     }
 
     #[test]
-    fn both_trees_hold_the_same_answers() {
+    fn both_indexes_hold_the_same_entries() {
         let mut table = RequestTable::default();
         for number in 0..500 {
-            assert!(remember(&mut table, number, i64::try_from(number).unwrap() * 400));
-            table.forget_old(Timestamp::from_secs(i64::try_from(number).unwrap() * 400));
+            assert!(insert(&mut table, number, i64::try_from(number).unwrap() * 400));
+            table.evict_expired(Timestamp::from_secs(i64::try_from(number).unwrap() * 400));
             assert_eq!(table.by_hash.len(), table.by_index.len());
-            for answer in table.iter() {
-                let (key, record) = answer.as_ref();
+            for response in table.iter() {
+                let (key, record) = response.as_ref();
                 assert_eq!(table.get(&key.0, &key.1), Some(record));
             }
         }

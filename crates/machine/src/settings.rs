@@ -7,8 +7,9 @@ pub const CLUSTER_VERSION_MAX: u32 = 6;
 /// The cluster version from which new products default to `version_identifies_release`.
 pub const IDENTIFYING_VERSIONS: u32 = 2;
 /// The cluster version from which versions in manifests are normalized.
-pub const FORMS_OF_VERSIONS: u32 = 2;
+pub const NORMALIZED_VERSIONS: u32 = 2;
 /// The cluster version from which rollouts store gate evidence.
+// RENAME: STORED_EVIDENCE
 pub const KEPT_EVIDENCE: u32 = 2;
 /// The cluster version from which policies support sequential tests, deadlines, isolation and `proven` exposure.
 pub const PROVEN_ROLLOUTS: u32 = 4;
@@ -82,18 +83,10 @@ pub fn role_needed(command: &Command) -> Role {
     match command {
         Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::ControllerStep(_) => Role::Operate,
         Command::Settings(_) | Command::Token(_) => Role::Admin,
-        // A batch inside a batch is refused later; one level is enough to judge.
-        Command::Batch(commands) => commands
-            .iter()
-            .map(|command| match command {
-                Command::Apply(_)
-                | Command::Transition(_)
-                | Command::Delete(_)
-                | Command::Batch(_)
-                | Command::ControllerStep(_) => Role::Operate,
-                Command::Settings(_) | Command::Token(_) => Role::Admin,
-            })
-            .max()
-            .unwrap_or(Role::Operate),
+        Command::Batch(commands) => {
+            // Nested batches are rejected later, so their content is ignored.
+            let parts = commands.iter().filter(|command| !matches!(command, Command::Batch(_)));
+            parts.map(role_needed).max().unwrap_or(Role::Operate)
+        }
     }
 }

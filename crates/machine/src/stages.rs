@@ -57,14 +57,14 @@ pub fn sub_status(release: &Release, now: Timestamp) -> Option<SubStatus> {
         StageState::Pending | StageState::Open | StageState::Failed => status_of_cells(rollout),
         StageState::Passed => SubStatus::Running,
         StageState::Baking => SubStatus::Baking,
-        StageState::Inconclusive if waits_for_its_first(rollout) => SubStatus::Running,
+        StageState::Inconclusive if awaits_first_report(rollout) => SubStatus::Running,
         StageState::Inconclusive => SubStatus::Inconclusive,
         StageState::AwaitingApproval => SubStatus::AwaitingApproval,
     })
 }
 
 /// True if a formerly empty stage now has devices but has not settled.
-fn waits_for_its_first(rollout: &Rollout) -> bool {
+fn awaits_first_report(rollout: &Rollout) -> bool {
     rollout.stage_settled_at.is_none() && rollout.reason != EMPTY_STAGE
 }
 
@@ -171,15 +171,8 @@ pub fn last_stage_has_passed(release: &Release, policy: &Policy, now: Timestamp)
 pub fn last_stage_is_for_everybody(release: &Release, policy: &Policy, now: Timestamp) -> bool {
     let rollout = &release.rollout;
     let Some(stage) = policy.stages.last() else { return false };
-    let exposure = match rollout.stage_state {
-        StageState::Passed => rollout.passed.last().map(|passed| &passed.exposure),
-        StageState::Pending
-        | StageState::Open
-        | StageState::Baking
-        | StageState::Inconclusive
-        | StageState::AwaitingApproval
-        | StageState::Failed => Some(&stage.exposure),
-    };
+    let has_passed = rollout.stage_state == StageState::Passed;
+    let exposure = if has_passed { rollout.passed.last().map(|passed| &passed.exposure) } else { Some(&stage.exposure) };
     let origin = rollout.ramp_origin(release.published_at);
     let now = rollout.ramp_now(now);
     stage.selector.is_everybody() && exposure.is_some_and(|exposure| exposure.is_everybody(origin, now))

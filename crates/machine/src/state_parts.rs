@@ -162,15 +162,15 @@ impl State {
     }
 }
 
-fn requests_of(answers: Vec<Arc<Remembered>>) -> Result<RequestTable, InvalidState> {
+fn requests_of(responses: Vec<Arc<Remembered>>) -> Result<RequestTable, InvalidState> {
     let mut table = RequestTable::default();
     let mut previous = None;
-    for answer in answers {
-        let ((principal, request), record) = answer.as_ref();
+    for response in responses {
+        let ((principal, request), record) = response.as_ref();
         let (principal, request) = (principal.clone(), request.clone());
         let is_in_order = previous < Some(record.index);
         previous = Some(record.index);
-        if !is_in_order || !table.remember(answer) {
+        if !is_in_order || !table.insert(response) {
             return Err(InvalidState::Request { principal, request: request.to_string() });
         }
     }
@@ -219,15 +219,15 @@ fn check_graphs(catalog: &Catalog, index: &Index) -> Result<(), InvalidState> {
         if index.sinks(&cohort) > 1 {
             return Err(bad_graph());
         }
-        let mut way = std::collections::BTreeSet::new();
+        let mut path = std::collections::BTreeSet::new();
         let mut current = Some(&release.id);
         while let Some(id) = current.filter(|id| !reaches_an_end.contains(*id)) {
-            if !way.insert(id) {
+            if !path.insert(id) {
                 return Err(bad_graph());
             }
             current = catalog.releases().get(id).and_then(|release| release.body.next.as_ref());
         }
-        reaches_an_end.append(&mut way);
+        reaches_an_end.append(&mut path);
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use crate::ids::{AttestationKind, BundleId, ObjectRef, Principal};
 use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
 use crate::time::Timestamp;
-use crate::validate::Broken;
+use crate::validate::FieldErrors;
 
 /// A statement about a bundle, such as a QA sign-off.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,9 +69,9 @@ impl ObjectSpec for AttestationSpec {
     }
 
     fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
-        broken.text("evidence", &self.evidence);
-        broken.into_vec()
+        let mut errors = FieldErrors::default();
+        errors.text("evidence", &self.evidence);
+        errors.into_vec()
     }
 }
 

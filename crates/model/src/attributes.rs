@@ -82,7 +82,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn they_are_what_a_sorted_map_is(pairs in proptest::collection::vec(("[a-d]{0,2}", "[a-z]{0,2}"), 0..12), more in ("[a-d]{0,2}", "x")) {
+        fn behaves_as_a_sorted_map(pairs in proptest::collection::vec(("[a-d]{0,2}", "[a-z]{0,2}"), 0..12), more in ("[a-d]{0,2}", "x")) {
             let mut map: BTreeMap<String, String> = pairs.iter().cloned().collect();
             let mut attributes: Attributes = pairs.into_iter().collect();
             prop_assert_eq!(attributes.insert(more.0.clone(), more.1.clone()), map.insert(more.0.clone(), more.1));

@@ -8,7 +8,7 @@ use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
 use crate::limits;
 use crate::requirement::Requirement;
-use crate::validate::{Broken, is_hex};
+use crate::validate::{FieldErrors, is_hex};
 use crate::version::{DottedVersion, VersionScheme, VersionText};
 
 /// Immutable content with its description. Only `recalled` (once, one way) and signatures ever change.
@@ -135,69 +135,69 @@ impl ObjectSpec for Bundle {
     }
 
     fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
-        broken.count("artifacts", self.artifacts.len(), 0, limits::ARTIFACTS_MAX);
+        let mut errors = FieldErrors::default();
+        errors.count("artifacts", self.artifacts.len(), 0, limits::ARTIFACTS_MAX);
         for (i, artifact) in self.artifacts.iter().enumerate() {
-            broken.part(&format!("artifacts[{i}]"), artifact.validate());
+            errors.part(&format!("artifacts[{i}]"), artifact.validate());
         }
-        broken.distinct("artifacts", self.artifacts.iter().map(|artifact| artifact.name.as_str()));
-        broken.part("requires", self.requires.validate());
-        broken.count("provides", self.provides.len(), 0, limits::FRAMEWORKS_MAX);
-        self.provides.iter().for_each(|provides| broken.name("provides", &provides.name));
-        broken.distinct("provides", self.provides.iter().map(|provides| provides.name.as_str()));
-        broken.count("signatures", self.signatures.len(), 0, limits::SIGNATURES_MAX);
+        errors.distinct("artifacts", self.artifacts.iter().map(|artifact| artifact.name.as_str()));
+        errors.part("requires", self.requires.validate());
+        errors.count("provides", self.provides.len(), 0, limits::FRAMEWORKS_MAX);
+        self.provides.iter().for_each(|provides| errors.name("provides", &provides.name));
+        errors.distinct("provides", self.provides.iter().map(|provides| provides.name.as_str()));
+        errors.count("signatures", self.signatures.len(), 0, limits::SIGNATURES_MAX);
         for (i, signature) in self.signatures.iter().enumerate() {
-            broken.name(&format!("signatures[{i}].key"), &signature.key);
-            broken.text(&format!("signatures[{i}].signature"), signature.signature.as_deref().unwrap_or_default());
+            errors.name(&format!("signatures[{i}].key"), &signature.key);
+            errors.text(&format!("signatures[{i}].signature"), signature.signature.as_deref().unwrap_or_default());
         }
-        broken.into_vec()
+        errors.into_vec()
     }
 
     fn validate_versions(&self, scheme: VersionScheme) -> Vec<Invalid> {
-        let mut broken = Broken::default();
-        broken.version(scheme, "version", self.version.as_ref());
-        broken.into_vec()
+        let mut errors = FieldErrors::default();
+        errors.version(scheme, "version", self.version.as_ref());
+        errors.into_vec()
     }
 }
 
 impl Artifact {
     /// Whether it sets a field that needs cluster version 5.
     #[must_use]
-    pub fn has_more(&self) -> bool {
+    pub fn has_protocol_fields(&self) -> bool {
         self.digests != Digests::default() || self.signature.is_some() || self.platform.is_some()
     }
 
     /// Whether the cluster hosts the file.
     #[must_use]
-    pub fn is_kept(&self) -> bool {
+    pub fn is_hosted(&self) -> bool {
         self.url.as_deref().and_then(|url| url.strip_prefix(PAYLOADS)) == Some(self.sha256.as_str())
     }
 
     /// Returns all field errors.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
-        broken.name("name", &self.name);
-        broken.sha256("sha256", Some(&self.sha256));
-        broken.sha256("base_sha256", self.base_sha256.as_deref());
+        let mut errors = FieldErrors::default();
+        errors.name("name", &self.name);
+        errors.sha256("sha256", Some(&self.sha256));
+        errors.sha256("base_sha256", self.base_sha256.as_deref());
         if let Some(url) = &self.url {
-            broken.rule(!url.is_empty(), "url", url, "must not be empty");
-            broken.text("url", url);
+            errors.rule(!url.is_empty(), "url", url, "must not be empty");
+            errors.text("url", url);
         }
         let Digests { md5, sha1, sha512 } = &self.digests;
         for (field, digest, length) in [("md5", md5, 32), ("sha1", sha1, 40), ("sha512", sha512, 128)] {
             let digest = digest.as_deref().unwrap_or_default();
             let rule = format!("must be {length} lower-case hexadecimal digits");
-            broken.rule(digest.is_empty() || is_hex(digest, length), field, digest, rule);
+            errors.rule(digest.is_empty() || is_hex(digest, length), field, digest, rule);
         }
         if let Some(signature) = &self.signature {
-            broken.rule(!signature.is_empty(), "signature", signature, "must not be empty");
-            broken.text("signature", signature);
+            errors.rule(!signature.is_empty(), "signature", signature, "must not be empty");
+            errors.text("signature", signature);
         }
         if let Some(platform) = &self.platform {
-            broken.name("platform", platform);
+            errors.name("platform", platform);
         }
-        broken.into_vec()
+        errors.into_vec()
     }
 }
 

@@ -183,7 +183,7 @@ mod tests {
 
     /// Optional fields that were added later must not change the digests of stored objects.
     #[test]
-    fn a_gate_without_later_flags_is_encoded_as_ever() {
+    fn a_gate_without_later_flags_keeps_its_encoding() {
         let bytes = |allow_empty, fail_on_new_problem| {
             let mut out = Vec::new();
             Gate { allow_empty, fail_on_new_problem, ..Gate::default() }.encode(&mut out);
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_product_without_later_fields_is_encoded_as_ever() {
+    fn a_product_without_later_fields_keeps_its_encoding() {
         let bytes = |flatten_reasons, version_identifies_release| {
             let product = Product {
                 id: ProductId::new("os").expect("an id"),
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cohort_without_a_default_policy_is_encoded_as_ever() {
+    fn a_cohort_without_a_default_policy_keeps_its_encoding() {
         let bytes = |fixed_salt: Option<Salt>, policy: Option<&Policy>| {
             let default_policy = policy.map(|policy| DefaultPolicy {
                 stages: policy.stages.clone(),
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn an_artifact_without_later_fields_is_encoded_as_ever() {
+    fn an_artifact_without_later_fields_keeps_its_encoding() {
         let bytes = |url: Option<&str>, sha1: Option<&str>| {
             let text = |text: &str| text.to_owned();
             let digests = Digests { sha1: sha1.map(text), ..Digests::default() };

@@ -8,7 +8,7 @@ use crate::kind::{ObjectBody, ObjectSpec};
 use crate::limits;
 use crate::position::Salt;
 use crate::selector::Selector;
-use crate::validate::Broken;
+use crate::validate::FieldErrors;
 
 /// A channel of a product. A device is in at most one cohort per product.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,18 +60,18 @@ impl ObjectSpec for Cohort {
     }
 
     fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
-        broken.count("rules", self.rules.len(), 0, limits::COHORT_RULES_MAX);
+        let mut errors = FieldErrors::default();
+        errors.count("rules", self.rules.len(), 0, limits::COHORT_RULES_MAX);
         for (i, rule) in self.rules.iter().enumerate() {
-            broken.part(&format!("rules[{i}]"), rule.validate());
+            errors.part(&format!("rules[{i}]"), rule.validate());
         }
         if let Some(followed) = &self.follows {
-            broken.rule(*followed != self.id, "follows", followed.as_str(), "must be another cohort");
+            errors.rule(*followed != self.id, "follows", followed.as_str(), "must be another cohort");
         }
         if let Some(policy) = &self.default_policy {
-            broken.part("default_policy", policy.validate());
+            errors.part("default_policy", policy.validate());
         }
-        broken.into_vec()
+        errors.into_vec()
     }
 }
 

@@ -72,7 +72,7 @@ impl Command {
             Self::Transition(transition) => {
                 matches!(transition.verb, Verb::Pause | Verb::Withdraw { .. } | Verb::Disable | Verb::Discard)
             }
-            Self::ControllerStep(steer) => matches!(steer.step, StepAction::Fail { .. }),
+            Self::ControllerStep(command) => matches!(command.step, StepAction::Fail { .. }),
             // A batch may hold anything.
             Self::Apply(_) | Self::Delete(_) | Self::Batch(_) | Self::Settings(_) | Self::Token(_) => false,
         }

@@ -9,7 +9,7 @@ use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
 use crate::limits;
 use crate::selector::DeviceFacts;
-use crate::validate::Broken;
+use crate::validate::FieldErrors;
 
 /// Attribute keys that a registered device cannot claim: they come from its record alone, also when it has none.
 pub const AUTHORITATIVE_ATTRIBUTES: [&str; 5] = ["cohort", "region", "env", "mf", "fd"];
@@ -94,16 +94,16 @@ impl ObjectSpec for Device {
     }
 
     fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
-        broken.count("attributes", self.attributes.len(), 0, limits::ATTRIBUTES_MAX);
+        let mut errors = FieldErrors::default();
+        errors.count("attributes", self.attributes.len(), 0, limits::ATTRIBUTES_MAX);
         for (key, value) in self.attributes.iter() {
-            broken.name("attributes", key);
-            broken.name(&format!("attributes.{key}"), value);
+            errors.name("attributes", key);
+            errors.name(&format!("attributes.{key}"), value);
         }
-        broken.count("tags", self.tags.len(), 0, limits::TAGS_MAX);
-        self.tags.iter().for_each(|tag| broken.name("tags", tag));
-        broken.sha256("token_sha256", self.token_sha256.as_deref());
-        broken.into_vec()
+        errors.count("tags", self.tags.len(), 0, limits::TAGS_MAX);
+        self.tags.iter().for_each(|tag| errors.name("tags", tag));
+        errors.sha256("token_sha256", self.token_sha256.as_deref());
+        errors.into_vec()
     }
 }
 
@@ -132,7 +132,7 @@ mod tests {
 
     /// Digests of a cluster that has no such tokens stay what they were.
     #[test]
-    fn a_device_without_a_token_is_encoded_as_ever() {
+    fn a_device_without_a_token_keeps_its_encoding() {
         let bytes = |state: DeviceState, token: Option<&str>| {
             let device = Device {
                 key: DeviceKey::new("d").expect("a key"),

@@ -7,7 +7,7 @@ use crate::ids::{ExclusionId, ObjectRef, Principal};
 use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
 use crate::limits;
-use crate::validate::Broken;
+use crate::validate::FieldErrors;
 
 /// Groups of domain values of which only one may be open.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,15 +55,15 @@ impl ObjectSpec for Exclusion {
     }
 
     fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
-        broken.name("key", &self.key);
-        broken.count("groups", self.groups.len(), 1, limits::EXCLUSION_GROUPS_MAX);
+        let mut errors = FieldErrors::default();
+        errors.name("key", &self.key);
+        errors.count("groups", self.groups.len(), 1, limits::EXCLUSION_GROUPS_MAX);
         for (i, group) in self.groups.iter().enumerate() {
             let field = format!("groups[{i}]");
-            broken.count(&field, group.len(), 2, limits::EXCLUSION_GROUPS_MAX);
-            group.iter().for_each(|value| broken.name(&field, value));
+            errors.count(&field, group.len(), 2, limits::EXCLUSION_GROUPS_MAX);
+            group.iter().for_each(|value| errors.name(&field, value));
         }
-        broken.into_vec()
+        errors.into_vec()
     }
 }
 

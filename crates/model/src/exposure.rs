@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::invalid::Invalid;
 use crate::position::{Position, Ppm, share_threshold};
 use crate::time::{Span, Timestamp};
-use crate::validate::Broken;
+use crate::validate::FieldErrors;
 
 /// Which of a stage's selected devices are admitted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,20 +43,20 @@ pub struct Proven {
 impl Proven {
     /// The roster size for this many healthy devices, capped at the roster limit.
     #[must_use]
-    pub fn places(self, healthy: u64) -> u32 {
-        let places = u64::from(self.first).saturating_add(u64::from(self.factor).saturating_mul(healthy));
-        u32::try_from(places.min(crate::limits::DEVICE_KEYS_MAX as u64)).unwrap_or(u32::MAX)
+    pub fn roster_size(self, healthy: u64) -> u32 {
+        let roster_size = u64::from(self.first).saturating_add(u64::from(self.factor).saturating_mul(healthy));
+        u32::try_from(roster_size.min(crate::limits::DEVICE_KEYS_MAX as u64)).unwrap_or(u32::MAX)
     }
 
     pub(crate) fn validate(self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
+        let mut errors = FieldErrors::default();
         let max = crate::limits::DEVICE_KEYS_MAX;
         let fits = (1..=max).contains(&usize::try_from(self.first).unwrap_or(usize::MAX));
-        broken.rule(fits, "first", self.first.to_string(), format!("must be 1 to {max}"));
+        errors.rule(fits, "first", self.first.to_string(), format!("must be 1 to {max}"));
         let max = crate::limits::PROVEN_FACTOR_MAX;
-        broken.rule((1..=max).contains(&self.factor), "factor", self.factor.to_string(), format!("must be 1 to {max}"));
-        broken.some_span("soak", self.soak);
-        broken.into_vec()
+        errors.rule((1..=max).contains(&self.factor), "factor", self.factor.to_string(), format!("must be 1 to {max}"));
+        errors.positive_span("soak", self.soak);
+        errors.into_vec()
     }
 }
 
@@ -170,13 +170,13 @@ impl Ramp {
             }
             Self::Linear { from, duration } => {
                 // Exact at each whole minute: from + (1 - from) * elapsed / duration, over the common denominator.
-                let gone = u128::from(elapsed.as_millis() / MINUTE * MINUTE);
+                let elapsed_ms = u128::from(elapsed.as_millis() / MINUTE * MINUTE);
                 let whole = u128::from(duration.as_millis());
                 if elapsed >= *duration {
                     return Admission::Everybody;
                 }
                 let from = u128::from(from.get());
-                Admission::of_share(from * whole + (1_000_000 - from) * gone, 1_000_000 * whole)
+                Admission::of_share(from * whole + (1_000_000 - from) * elapsed_ms, 1_000_000 * whole)
             }
         }
     }
@@ -279,8 +279,8 @@ impl Ramp {
 fn minute_near(from: Ppm, duration: Span, position: Position) -> u64 {
     let needed = ((u128::from(position.0) + 1) * 1_000_000) >> 20;
     let from = u128::from(from.get());
-    let gone = needed.saturating_sub(from << 44) * u128::from(duration.as_millis()) / (1_000_000 - from).max(1);
-    u64::try_from((gone >> 44).div_ceil(u128::from(MINUTE))).unwrap_or(u64::MAX)
+    let elapsed_ms = needed.saturating_sub(from << 44) * u128::from(duration.as_millis()) / (1_000_000 - from).max(1);
+    u64::try_from((elapsed_ms >> 44).div_ceil(u128::from(MINUTE))).unwrap_or(u64::MAX)
 }
 
 impl Exposure {

@@ -5,7 +5,7 @@ use crate::invalid::Invalid;
 use crate::limits;
 use crate::position::Ppm;
 use crate::time::Span;
-use crate::validate::Broken;
+use crate::validate::FieldErrors;
 
 /// The conditions for passing a stage.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -50,21 +50,21 @@ impl Gate {
     /// Returns all field errors.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
-        broken.span("bake", self.bake);
+        let mut errors = FieldErrors::default();
+        errors.span("bake", self.bake);
         // `fail_on_new_problem` needs no wait: it applies while the stage is open. A sequential test waits for its own sample.
         let has_limit = self.max_failure_share.is_some() || self.max_failures.is_some() || self.min_success_share.is_some();
         let waits = self.min_sample >= 1 || self.bake > Span::ZERO || self.sequential_test.is_some();
         let rule = "must be at least 1, or bake more than 0s: a gate with a limit would pass at its own opening";
-        broken.rule(!has_limit || waits, "min_sample", self.min_sample.to_string(), rule);
+        errors.rule(!has_limit || waits, "min_sample", self.min_sample.to_string(), rule);
         let max = limits::APPROVALS_MAX;
         let fits = usize::try_from(self.approvals).is_ok_and(|approvals| approvals <= max);
-        broken.rule(fits, "approvals", self.approvals.to_string(), format!("must be at most {max}"));
-        broken.rule(self.max_failures != Some(0), "max_failures", "0", "must be at least 1: reaching it fails the gate");
+        errors.rule(fits, "approvals", self.approvals.to_string(), format!("must be at most {max}"));
+        errors.rule(self.max_failures != Some(0), "max_failures", "0", "must be at least 1: reaching it fails the gate");
         if let Some(SequentialTest { tolerate, stop }) = self.sequential_test {
-            broken.rule(tolerate > Ppm::NOBODY, "tolerate_percent", tolerate.to_string(), "must be more than 0");
-            broken.rule(stop < Ppm::EVERYBODY, "stop_percent", stop.to_string(), "must be less than 100");
-            broken.rule(
+            errors.rule(tolerate > Ppm::NOBODY, "tolerate_percent", tolerate.to_string(), "must be more than 0");
+            errors.rule(stop < Ppm::EVERYBODY, "stop_percent", stop.to_string(), "must be less than 100");
+            errors.rule(
                 tolerate < stop,
                 "stop_percent",
                 stop.to_string(),
@@ -72,20 +72,20 @@ impl Gate {
             );
         }
         if let Some(deadline) = self.deadline {
-            broken.some_span("deadline", deadline);
+            errors.positive_span("deadline", deadline);
         }
-        broken.count("isolate", self.isolate.len(), 0, limits::ISOLATING_ATTRIBUTES_MAX);
-        self.isolate.iter().for_each(|name| broken.name("isolate", name));
-        broken.distinct("isolate", self.isolate.iter().map(String::as_str));
+        errors.count("isolate", self.isolate.len(), 0, limits::ISOLATING_ATTRIBUTES_MAX);
+        self.isolate.iter().for_each(|name| errors.name("isolate", name));
+        errors.distinct("isolate", self.isolate.iter().map(String::as_str));
         if let Some(site) = &self.site {
-            broken.name("site", site);
+            errors.name("site", site);
         }
-        broken.into_vec()
+        errors.into_vec()
     }
 
     /// Whether it sets a field that needs cluster version 4. Older builds would ignore it.
     #[must_use]
-    pub fn asks_for_a_judge(&self) -> bool {
+    pub fn has_analysis_fields(&self) -> bool {
         self.sequential_test.is_some() || self.deadline.is_some() || !self.isolate.is_empty() || self.site.is_some()
     }
 }

@@ -7,7 +7,7 @@ use crate::kind::{ObjectBody, ObjectSpec};
 use crate::limits;
 use crate::selector::Selector;
 use crate::time::{Span, Timestamp};
-use crate::validate::Broken;
+use crate::validate::FieldErrors;
 
 /// A rule that blocks updates. Soft kinds can be bypassed; hard ones cannot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -183,28 +183,28 @@ impl ObjectSpec for HoldSpec {
     }
 
     fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
+        let mut errors = FieldErrors::default();
         if let HoldScope::Selector(selector) = &self.scope {
-            broken.part("scope.selector", selector.validate());
+            errors.part("scope.selector", selector.validate());
         }
         if let (Some(_), Some(bundle)) = (&self.release, &self.bundle) {
-            broken.rule(false, "bundle", bundle.as_str(), "must not be combined with release");
+            errors.rule(false, "bundle", bundle.as_str(), "must not be combined with release");
         }
-        broken.instant("from", self.from);
-        broken.instant("until", self.until);
+        errors.instant("from", self.from);
+        errors.instant("until", self.until);
         if let (Some(from), Some(until)) = (self.from, self.until) {
-            broken.rule(from < until, "until", until.to_string(), "must come after from");
+            errors.rule(from < until, "until", until.to_string(), "must come after from");
         }
         let is_window = self.kind == HoldKind::Window;
         match &self.window {
-            Some(window) if is_window => broken.part("window", window.validate()),
-            Some(window) => broken.rule(false, "window", &window.cron, "must only be given for a hold of kind window"),
-            None => broken.rule(!is_window, "window", "", "must be given for a hold of kind window"),
+            Some(window) if is_window => errors.part("window", window.validate()),
+            Some(window) => errors.rule(false, "window", &window.cron, "must only be given for a hold of kind window"),
+            None => errors.rule(!is_window, "window", "", "must be given for a hold of kind window"),
         }
         let may_pierce = !self.critical_pierces || self.kind == HoldKind::OptOut;
-        broken.rule(may_pierce, "critical_pierces", "true", "must only be given for a hold of kind opt_out");
-        broken.text("reason", &self.reason);
-        broken.into_vec()
+        errors.rule(may_pierce, "critical_pierces", "true", "must only be given for a hold of kind opt_out");
+        errors.text("reason", &self.reason);
+        errors.into_vec()
     }
 }
 
@@ -212,15 +212,15 @@ impl Window {
     /// Validates the fields. `tidegate-eligibility` parses the cron expression and the time zone.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
+        let mut errors = FieldErrors::default();
         let fields = self.cron.split_ascii_whitespace().count();
         let fits = fields == 5 && self.cron.len() <= limits::ATTRIBUTE_BYTES_MAX;
-        broken.rule(fits, "cron", &self.cron, "must have five fields: minute, hour, day, month, weekday");
-        broken.some_span("duration", self.duration);
+        errors.rule(fits, "cron", &self.cron, "must have five fields: minute, hour, day, month, weekday");
+        errors.positive_span("duration", self.duration);
         if let Some(timezone) = &self.timezone {
-            broken.name("timezone", timezone);
+            errors.name("timezone", timezone);
         }
-        broken.into_vec()
+        errors.into_vec()
     }
 }
 

@@ -89,7 +89,7 @@ id!(
     Principal
 );
 id!(
-    /** Chosen by the caller of a write; the same one answers the same result again. */
+    /** Idempotency key of a write, chosen by the caller. */
     RequestId
 );
 id!(

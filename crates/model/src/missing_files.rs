@@ -23,11 +23,11 @@ pub fn is_held(catalog: &Catalog, bundle: &BundleId) -> bool {
 /// The files that the cluster must have to offer a bundle. Deltas are optional: devices fall back to the full file.
 pub fn required(bundle: &Bundle) -> impl Iterator<Item = &Artifact> {
     let is_ready = bundle.state == BundleState::Ready;
-    bundle.artifacts.iter().filter(move |artifact| is_ready && artifact.is_kept() && artifact.base_sha256.is_none())
+    bundle.artifacts.iter().filter(move |artifact| is_ready && artifact.is_hosted() && artifact.base_sha256.is_none())
 }
 
 /// All bundles that are held.
 pub fn held(catalog: &Catalog) -> impl Iterator<Item = &Bundle> {
     let bundles = catalog.bundles().values().map(|stored| &stored.body);
-    bundles.filter(|bundle| bundle.artifacts.iter().any(Artifact::is_kept) && is_held(catalog, &bundle.id))
+    bundles.filter(|bundle| bundle.artifacts.iter().any(Artifact::is_hosted) && is_held(catalog, &bundle.id))
 }

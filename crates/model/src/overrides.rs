@@ -9,7 +9,7 @@ use crate::kind::{ObjectBody, ObjectSpec};
 use crate::limits;
 use crate::selector::Selector;
 use crate::time::Timestamp;
-use crate::validate::Broken;
+use crate::validate::FieldErrors;
 
 /// A bundle for named devices. While one is active, releases do not count for them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,17 +107,17 @@ impl ObjectSpec for OverrideSpec {
     }
 
     fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
+        let mut errors = FieldErrors::default();
         match &self.target {
-            OverrideTarget::Devices(devices) => broken.count("devices", devices.len(), 1, limits::DEVICE_KEYS_MAX),
-            OverrideTarget::Selector(selector) => broken.part("selector", selector.validate()),
+            OverrideTarget::Devices(devices) => errors.count("devices", devices.len(), 1, limits::DEVICE_KEYS_MAX),
+            OverrideTarget::Selector(selector) => errors.part("selector", selector.validate()),
         }
-        broken.instant("starts_at", self.starts_at);
-        broken.instant("ends_at", self.ends_at);
+        errors.instant("starts_at", self.starts_at);
+        errors.instant("ends_at", self.ends_at);
         if let (Some(start), Some(end)) = (self.starts_at, self.ends_at) {
-            broken.rule(start < end, "ends_at", end.to_string(), "must come after starts_at");
+            errors.rule(start < end, "ends_at", end.to_string(), "must come after starts_at");
         }
-        broken.into_vec()
+        errors.into_vec()
     }
 }
 

@@ -8,7 +8,7 @@ use crate::kind::{ObjectBody, ObjectSpec};
 use crate::limits;
 use crate::selector::Selector;
 use crate::time::Timestamp;
-use crate::validate::Broken;
+use crate::validate::FieldErrors;
 
 // The path in the first release.
 #[doc(hidden)]
@@ -111,14 +111,14 @@ impl Policy {
 
     /// Validates each stage, and that their names are unique.
     pub(crate) fn validate_stages(stages: &[Stage]) -> Vec<Invalid> {
-        let mut broken = Broken::default();
-        broken.count("stages", stages.len(), 1, limits::STAGES_MAX);
+        let mut errors = FieldErrors::default();
+        errors.count("stages", stages.len(), 1, limits::STAGES_MAX);
         for (i, stage) in stages.iter().enumerate() {
-            broken.part(&format!("stages[{i}]"), stage.validate());
+            errors.part(&format!("stages[{i}]"), stage.validate());
             let is_new = stages[..i].iter().all(|earlier| earlier.name != stage.name);
-            broken.rule(is_new, &format!("stages[{i}].name"), &stage.name, "must not occur twice");
+            errors.rule(is_new, &format!("stages[{i}].name"), &stage.name, "must not occur twice");
         }
-        broken.into_vec()
+        errors.into_vec()
     }
 }
 
@@ -154,17 +154,17 @@ impl ObjectSpec for Policy {
     }
 
     fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
+        let mut errors = FieldErrors::default();
         match &self.trigger {
             Trigger::Now => {}
-            Trigger::At(at) => broken.instant("trigger.at", Some(*at)),
+            Trigger::At(at) => errors.instant("trigger.at", Some(*at)),
             Trigger::After(other) => {
-                broken.rule(*other != self.release, "trigger.after", other.as_str(), "must be another release");
+                errors.rule(*other != self.release, "trigger.after", other.as_str(), "must be another release");
             }
         }
-        let mut broken = broken.into_vec();
-        broken.extend(Self::validate_stages(&self.stages));
-        broken
+        let mut errors = errors.into_vec();
+        errors.extend(Self::validate_stages(&self.stages));
+        errors
     }
 }
 
@@ -178,27 +178,27 @@ impl Stage {
     /// Returns all field errors.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
-        broken.name("name", &self.name);
-        broken.part("selector", self.selector.validate());
-        broken.part("exposure", self.exposure.validate());
+        let mut errors = FieldErrors::default();
+        errors.name("name", &self.name);
+        errors.part("selector", self.selector.validate());
+        errors.part("exposure", self.exposure.validate());
         if let Some(domains) = &self.domains {
-            broken.part("domains", domains.validate());
+            errors.part("domains", domains.validate());
             for value in &domains.values {
                 let accepted = self.selector.attributes.get(&domains.key);
                 let fits = accepted.is_none_or(|accepted| accepted.contains(value));
-                broken.rule(fits, "domains.values", value, "must be accepted by the selector: nobody matches");
+                errors.rule(fits, "domains.values", value, "must be accepted by the selector: nobody matches");
             }
         }
         if let Exposure::Tags(tags) = &self.exposure {
             let forbidden = &self.selector.tags_none_of;
             let fits = tags.is_empty() || !tags.is_subset(forbidden);
-            broken.rule(fits, "exposure.tags", "", "must not all be forbidden by the selector: nobody matches");
+            errors.rule(fits, "exposure.tags", "", "must not all be forbidden by the selector: nobody matches");
         }
         if let Some(gate) = &self.gate {
-            broken.part("gate", gate.validate());
+            errors.part("gate", gate.validate());
         }
-        broken.into_vec()
+        errors.into_vec()
     }
 }
 
@@ -206,30 +206,30 @@ impl Exposure {
     /// Returns all field errors.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
+        let mut errors = FieldErrors::default();
         match self {
             Self::All | Self::Percent { .. } => {}
             Self::Count(devices) => {
                 let fits = (1..=limits::DEVICE_KEYS_MAX).contains(&usize::try_from(*devices).unwrap_or(usize::MAX));
-                broken.rule(fits, "count", devices.to_string(), format!("must be 1 to {}", limits::DEVICE_KEYS_MAX));
+                errors.rule(fits, "count", devices.to_string(), format!("must be 1 to {}", limits::DEVICE_KEYS_MAX));
             }
             Self::Tags(tags) => {
-                broken.count("tags", tags.len(), 1, limits::TAGS_MAX);
-                tags.iter().for_each(|tag| broken.name("tags", tag));
+                errors.count("tags", tags.len(), 1, limits::TAGS_MAX);
+                tags.iter().for_each(|tag| errors.name("tags", tag));
             }
-            Self::Proven(proven) => broken.part("proven", proven.validate()),
+            Self::Proven(proven) => errors.part("proven", proven.validate()),
             Self::Ramp(ramp) => {
                 if let Err(invalid) = ramp.validate() {
-                    broken.part("ramp", vec![invalid]);
+                    errors.part("ramp", vec![invalid]);
                 }
                 match ramp {
-                    Ramp::Steps(_) | Ramp::Apple => broken.span("ramp", ramp.length()),
-                    Ramp::Groups { interval, .. } => broken.span("ramp.interval", *interval),
-                    Ramp::Linear { duration, .. } => broken.span("ramp.linear.duration", *duration),
+                    Ramp::Steps(_) | Ramp::Apple => errors.span("ramp", ramp.length()),
+                    Ramp::Groups { interval, .. } => errors.span("ramp.interval", *interval),
+                    Ramp::Linear { duration, .. } => errors.span("ramp.linear.duration", *duration),
                 }
             }
         }
-        broken.into_vec()
+        errors.into_vec()
     }
 }
 
@@ -237,13 +237,13 @@ impl Domains {
     /// Returns all field errors.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
-        broken.name("key", &self.key);
-        broken.count("values", self.values.len(), 1, limits::DOMAINS_MAX);
-        self.values.iter().for_each(|value| broken.name("values", value));
-        broken.distinct("values", self.values.iter().map(String::as_str));
-        broken.rule(self.parallel >= 1, "parallel", self.parallel.to_string(), "must be at least 1");
-        broken.into_vec()
+        let mut errors = FieldErrors::default();
+        errors.name("key", &self.key);
+        errors.count("values", self.values.len(), 1, limits::DOMAINS_MAX);
+        self.values.iter().for_each(|value| errors.name("values", value));
+        errors.distinct("values", self.values.iter().map(String::as_str));
+        errors.rule(self.parallel >= 1, "parallel", self.parallel.to_string(), "must be at least 1");
+        errors.into_vec()
     }
 }
 

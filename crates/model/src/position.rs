@@ -76,15 +76,7 @@ impl Salt {
     /// # Errors
     /// [`Invalid`] if it is anything else.
     pub fn from_hex(text: &str) -> Result<Self, Invalid> {
-        let invalid = || Invalid::new("salt", text, "must be 32 hexadecimal digits");
-        if text.len() != 32 || !text.bytes().all(|b| b.is_ascii_hexdigit()) {
-            return Err(invalid());
-        }
-        let mut bytes = [0; 16];
-        for (i, byte) in bytes.iter_mut().enumerate() {
-            *byte = u8::from_str_radix(&text[2 * i..2 * i + 2], 16).map_err(|_| invalid())?;
-        }
-        Ok(Self(bytes))
+        hex::FromHex::from_hex(text).map(Self).map_err(|_| Invalid::new("salt", text, "must be 32 hexadecimal digits"))
     }
 
     /// The position of `key` under this salt: SipHash-2-4 with the salt as 128-bit key over the key's bytes.
@@ -98,7 +90,7 @@ impl Salt {
 
 impl fmt::Display for Salt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+        f.write_str(&hex::encode(self.0))
     }
 }
 

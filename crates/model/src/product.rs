@@ -9,7 +9,7 @@ use crate::kind::{ObjectBody, ObjectSpec};
 use crate::limits;
 use crate::protocol::Protocol;
 use crate::time::Span;
-use crate::validate::Broken;
+use crate::validate::FieldErrors;
 use crate::version::VersionScheme;
 
 /// Something that is released: an operating system, a firmware, an app.
@@ -92,23 +92,23 @@ impl ObjectSpec for Product {
     }
 
     fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
+        let mut errors = FieldErrors::default();
         if let Some(span) = self.max_staleness {
-            broken.some_span("max_staleness", span);
+            errors.positive_span("max_staleness", span);
         }
         if let Some(span) = self.poll_interval {
-            broken.some_span("poll_interval", span);
+            errors.positive_span("poll_interval", span);
         }
-        broken.some_span("active_window", self.active_window);
-        broken.count("required_attestations", self.required_attestations.len(), 0, limits::TRUST_ITEMS_MAX);
-        broken.count("trusted_keys", self.trusted_keys.len(), 0, limits::TRUST_ITEMS_MAX);
-        broken.sha256("gateway_token_sha256", self.gateway_token_sha256.as_deref());
-        self.trusted_keys.iter().for_each(|key| broken.name("trusted_keys", key));
+        errors.positive_span("active_window", self.active_window);
+        errors.count("required_attestations", self.required_attestations.len(), 0, limits::TRUST_ITEMS_MAX);
+        errors.count("trusted_keys", self.trusted_keys.len(), 0, limits::TRUST_ITEMS_MAX);
+        errors.sha256("gateway_token_sha256", self.gateway_token_sha256.as_deref());
+        self.trusted_keys.iter().for_each(|key| errors.name("trusted_keys", key));
         if let Some(retry) = self.retry {
-            broken.rule(retry.limit >= 1, "retry.limit", retry.limit.to_string(), "must be at least 1");
-            broken.some_span("retry.backoff", retry.backoff);
+            errors.rule(retry.limit >= 1, "retry.limit", retry.limit.to_string(), "must be at least 1");
+            errors.positive_span("retry.backoff", retry.backoff);
         }
-        broken.into_vec()
+        errors.into_vec()
     }
 }
 

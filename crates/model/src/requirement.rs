@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::canonical::encode_fields;
 use crate::invalid::Invalid;
 use crate::limits;
-use crate::validate::Broken;
+use crate::validate::FieldErrors;
 use crate::version::DottedVersion;
 
 /// Hardware, OS and framework conditions; the empty one fits every device.
@@ -34,15 +34,15 @@ impl Requirement {
     /// Returns all field errors.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
-        broken.attribute_values(&self.attributes);
+        let mut errors = FieldErrors::default();
+        errors.attribute_values(&self.attributes);
         if let (Some(min), Some(max)) = (self.os_min, self.os_max) {
-            broken.rule(min <= max, "os.min", min.to_string(), format!("must be <= os.max {max}"));
+            errors.rule(min <= max, "os.min", min.to_string(), format!("must be <= os.max {max}"));
         }
-        broken.count("frameworks", self.frameworks.len(), 0, limits::FRAMEWORKS_MAX);
-        self.frameworks.iter().for_each(|framework| broken.name("frameworks", &framework.name));
-        broken.distinct("frameworks", self.frameworks.iter().map(|framework| framework.name.as_str()));
-        broken.into_vec()
+        errors.count("frameworks", self.frameworks.len(), 0, limits::FRAMEWORKS_MAX);
+        self.frameworks.iter().for_each(|framework| errors.name("frameworks", &framework.name));
+        errors.distinct("frameworks", self.frameworks.iter().map(|framework| framework.name.as_str()));
+        errors.into_vec()
     }
 }
 

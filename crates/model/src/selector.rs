@@ -6,7 +6,7 @@ use crate::canonical::encode_fields;
 use crate::ids::DeviceKey;
 use crate::invalid::Invalid;
 use crate::limits;
-use crate::validate::Broken;
+use crate::validate::FieldErrors;
 
 /// The facts that selectors match, from a request or a device record.
 pub trait DeviceFacts {
@@ -54,21 +54,21 @@ impl Selector {
     /// Returns all field errors. One that can match nobody is a mistake, not a way to say "nobody".
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
-        let mut broken = Broken::default();
-        broken.attribute_values(&self.attributes);
+        let mut errors = FieldErrors::default();
+        errors.attribute_values(&self.attributes);
         for (field, tags) in
             [("tags.any_of", &self.tags_any_of), ("tags.all_of", &self.tags_all_of), ("tags.none_of", &self.tags_none_of)]
         {
-            broken.count(field, tags.len(), 0, limits::TAGS_MAX);
-            tags.iter().for_each(|tag| broken.name(field, tag));
+            errors.count(field, tags.len(), 0, limits::TAGS_MAX);
+            tags.iter().for_each(|tag| errors.name(field, tag));
         }
         for tag in self.tags_all_of.intersection(&self.tags_none_of) {
-            broken.rule(false, "tags.none_of", tag, "must not forbid a tag that all_of asks for: nobody matches");
+            errors.rule(false, "tags.none_of", tag, "must not forbid a tag that all_of asks for: nobody matches");
         }
         let any_is_possible = self.tags_any_of.is_empty() || self.tags_any_of.iter().any(|tag| !self.tags_none_of.contains(tag));
-        broken.rule(any_is_possible, "tags.none_of", "", "must not forbid every tag of any_of: nobody matches");
-        broken.count("devices", self.devices.len(), 0, limits::DEVICE_KEYS_MAX);
-        broken.into_vec()
+        errors.rule(any_is_possible, "tags.none_of", "", "must not forbid every tag of any_of: nobody matches");
+        errors.count("devices", self.devices.len(), 0, limits::DEVICE_KEYS_MAX);
+        errors.into_vec()
     }
 }
 

@@ -64,17 +64,17 @@ impl Ramp {
         if now < origin {
             return Some(origin);
         }
-        let gone = now.since(origin);
+        let elapsed = now.since(origin);
         let after = match self {
-            Self::Steps(steps) => steps.iter().map(|step| step.offset).find(|offset| *offset > gone)?,
+            Self::Steps(steps) => steps.iter().map(|step| step.offset).find(|offset| *offset > elapsed)?,
             Self::Groups { groups, interval } => {
-                let open = gone.as_millis().checked_div(interval.as_millis())? + 1;
+                let open = elapsed.as_millis().checked_div(interval.as_millis())? + 1;
                 (open < u64::from(*groups)).then(|| interval.times(open))?
             }
-            Self::Apple => (1..APPLE_PERCENT.len() as u64).map(Span::from_days).find(|offset| *offset > gone)?,
+            Self::Apple => (1..APPLE_PERCENT.len() as u64).map(Span::from_days).find(|offset| *offset > elapsed)?,
             Self::Linear { duration, .. } => {
-                let next_minute = Span::from_millis((gone.as_millis() / 60_000 + 1) * 60_000);
-                (gone < *duration).then(|| next_minute.min(*duration))?
+                let next_minute = Span::from_millis((elapsed.as_millis() / 60_000 + 1) * 60_000);
+                (elapsed < *duration).then(|| next_minute.min(*duration))?
             }
         };
         Some(origin.plus(after))
@@ -163,7 +163,7 @@ mod tests {
     proptest! {
         /// What a manifest says is what a page shows.
         #[test]
-        fn a_step_is_told_as_it_was_written(ppm in 0..=1_000_000_u32) {
+        fn a_step_is_reported_exactly(ppm in 0..=1_000_000_u32) {
             let share = Ppm::new(ppm).unwrap();
             let exposure = Exposure::Ramp(Ramp::Steps(vec![RampStep { offset: Span::ZERO, share }]));
             prop_assert_eq!(rolling().share(&exposure, OPENED), Some(share));

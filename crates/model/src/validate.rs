@@ -13,9 +13,9 @@ use crate::version::{Version, VersionRequirement, VersionScheme, VersionText};
 
 /// Collects field errors.
 #[derive(Default)]
-pub(crate) struct Broken(Vec<Invalid>);
+pub(crate) struct FieldErrors(Vec<Invalid>);
 
-impl Broken {
+impl FieldErrors {
     pub(crate) fn into_vec(self) -> Vec<Invalid> {
         self.0
     }
@@ -28,8 +28,8 @@ impl Broken {
     }
 
     /// Adds the errors of a nested field.
-    pub(crate) fn part(&mut self, field: &str, broken: Vec<Invalid>) {
-        self.0.extend(broken.into_iter().map(|invalid| invalid.within(field)));
+    pub(crate) fn part(&mut self, field: &str, errors: Vec<Invalid>) {
+        self.0.extend(errors.into_iter().map(|invalid| invalid.within(field)));
     }
 
     /// An attribute name or value, a tag or a stage name.
@@ -71,7 +71,7 @@ impl Broken {
         self.rule(span <= longest, field, span.to_string(), format!("must be at most {longest}"));
     }
 
-    pub(crate) fn some_span(&mut self, field: &str, span: Span) {
+    pub(crate) fn positive_span(&mut self, field: &str, span: Span) {
         self.rule(span > Span::ZERO, field, span.to_string(), "must be more than 0s");
         self.span(field, span);
     }

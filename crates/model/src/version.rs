@@ -3,15 +3,15 @@
 //! Stored objects keep the text ([`VersionText`]); the scheme of the product says how to read it. Comparison is only
 //! possible between versions of one scheme.
 
+mod lenient;
 mod requirement;
-mod written;
 
 use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
 
+pub use lenient::bare;
 pub use requirement::{Comparator, VersionRequirement};
-pub use written::bare;
 
 use crate::invalid::Invalid;
 use crate::limits;

@@ -21,12 +21,12 @@ pub(super) fn touched(
     let mut bundles: BTreeSet<BundleId> = BTreeSet::new();
     for id in releases {
         let (old, new) = (find(before, id), find(catalog, id));
-        let says =
+        let key =
             |stored: &Arc<Stored<Release>>| (stored.body.bundle.clone(), stored.body.cohort.clone(), is_paused(&stored.body));
-        let (said, says) = (old.as_ref().map(says), new.as_ref().map(says));
-        if said != says {
-            let was_paused = said.as_ref().is_some_and(|(_, _, was_paused)| *was_paused);
-            let of = said.into_iter().chain(says).map(|(bundle, ..)| bundle);
+        let (old_key, key) = (old.as_ref().map(key), new.as_ref().map(key));
+        if old_key != key {
+            let was_paused = old_key.as_ref().is_some_and(|(_, _, was_paused)| *was_paused);
+            let of = old_key.into_iter().chain(key).map(|(bundle, ..)| bundle);
             bundles.extend(of.filter(|bundle| was_paused || of_bundle(view, bundle).any(is_paused_now)));
         }
     }

@@ -88,7 +88,7 @@ fn update_releases(
     let mut releases = std::mem::take(&mut touched.releases);
     let is_new = view.names.of_bundle.is_empty();
     for release in &releases {
-        refile_release(view, product, release, (before, catalog), &mut touched.holds);
+        reindex_release(view, product, release, (before, catalog), &mut touched.holds);
     }
     // In a new product, every release is already touched.
     if !is_new {
@@ -111,7 +111,7 @@ fn release_of<'c>(catalog: &'c Catalog, product: &ProductId, id: &ReleaseId) -> 
 }
 
 /// Indexes a release by cohort and bundle. If the bundle changed, its holds need recompiling.
-fn refile_release(
+fn reindex_release(
     view: &mut ProductView,
     product: &ProductId,
     id: &ReleaseId,
@@ -120,9 +120,9 @@ fn refile_release(
 ) {
     let (old, new) = (release_of(before, product, id), release_of(catalog, product, id));
     let (was_in, is_in) = (old.map(|stored| &stored.body.cohort), new.map(|stored| &stored.body.cohort));
-    refile(&mut view.names.of_cohort, id, was_in, is_in);
+    reindex(&mut view.names.of_cohort, id, was_in, is_in);
     let (had, has) = (old.map(|stored| &stored.body.bundle), new.map(|stored| &stored.body.bundle));
-    refile(&mut view.names.of_bundle, id, had, has);
+    reindex(&mut view.names.of_bundle, id, had, has);
     if had != has {
         holds.extend(view.names.holds_on.get(id).into_iter().flatten().cloned());
     }
@@ -222,7 +222,7 @@ fn update_overrides(view: &mut ProductView, product: &ProductId, ids: &BTreeSet<
 }
 
 /// Moves `item` between two sets, without copying if the key is unchanged.
-fn refile<K: Ord + Clone, V: Ord + Clone>(sets: &mut OrdMap<K, OrdSet<V>>, item: &V, from: Option<&K>, to: Option<&K>) {
+fn reindex<K: Ord + Clone, V: Ord + Clone>(sets: &mut OrdMap<K, OrdSet<V>>, item: &V, from: Option<&K>, to: Option<&K>) {
     if from != to {
         from.into_iter().for_each(|key| edit_set(sets, key, item, false));
         to.into_iter().for_each(|key| edit_set(sets, key, item, true));

@@ -42,7 +42,7 @@ pub(crate) struct Node {
 
 /// How a search continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Onward {
+pub(crate) enum SearchNext {
     /// To the next lower candidate.
     Next,
     /// To the next lower candidate that may bypass soft holds. Skipped ones count towards the limit.
@@ -58,7 +58,7 @@ pub(crate) struct Graph {
     tree_ends: Pages<usize>,
     chain_ends: Pages<usize>,
     /// Some release names a next one that is not linked.
-    has_loose_end: bool,
+    has_dangling_edge: bool,
     by_release: Table<usize>,
     /// The nodes of each bundle; the first one locates devices that report it.
     by_bundle: Table<Arc<[usize]>>,
@@ -84,7 +84,7 @@ impl Graph {
 
     /// The earliest created release that no other one leads to.
     pub(crate) fn first_release(&self) -> Option<usize> {
-        let starts = self.nodes().enumerate().filter(|(_, node)| node.place == 0 && node.leads_somewhere());
+        let starts = self.nodes().enumerate().filter(|(_, node)| node.place == 0 && node.is_acyclic());
         starts.min_by_key(|(_, node)| creation(node)).map(|(index, _)| index)
     }
 
@@ -94,20 +94,20 @@ impl Graph {
         from.tree.map(|tree| from.stop.unwrap_or_else(|| self.tree_ends[tree]))
     }
 
-    /// Calls `each`, newest first, for the releases in `start..end` that pass the device-independent checks. `onward`, and then
+    /// Calls `each`, newest first, for the releases in `start..end` that pass the device-independent checks. `next_step`, and then
     /// each result, selects the next one. Stops after `limit` candidates, including skipped ones. `end` must be reachable from
     /// `start`.
     pub(crate) fn search_below(
         &self,
         (start, end): (usize, usize),
-        mut onward: Onward,
+        mut next_step: SearchNext,
         limit: usize,
-        mut each: impl FnMut(usize) -> Onward,
+        mut each: impl FnMut(usize) -> SearchNext,
     ) {
-        if onward == Onward::Done {
+        if next_step == SearchNext::Done {
             return;
         }
-        let mut met = 0;
+        let mut visited = 0;
         // Searches one segment; false if the search ends.
         let mut along = |(enters, leaves): (usize, usize)| {
             // Its candidates have ranks in `below + 1..=highest`.
@@ -116,12 +116,12 @@ impl Graph {
             let highest = node.rank - usize::from(leaves == end && node.passes());
             let mut is_inclusive = leaves != end;
             loop {
-                let found = match onward {
-                    Onward::Done => return false,
-                    Onward::Next if is_inclusive && node.passes() => Some(leaves),
-                    Onward::Next => node.candidate_before,
-                    Onward::NextBypassing if is_inclusive && node.bypasses() => Some(leaves),
-                    Onward::NextBypassing => node.bypassing_before,
+                let found = match next_step {
+                    SearchNext::Done => return false,
+                    SearchNext::Next if is_inclusive && node.passes() => Some(leaves),
+                    SearchNext::Next => node.candidate_before,
+                    SearchNext::NextBypassing if is_inclusive && node.bypasses() => Some(leaves),
+                    SearchNext::NextBypassing => node.bypassing_before,
                 };
                 is_inclusive = false;
                 let Some(candidate) = found else { break };
@@ -129,31 +129,31 @@ impl Graph {
                 if node.rank <= below {
                     break;
                 }
-                if met + highest - node.rank >= limit {
+                if visited + highest - node.rank >= limit {
                     return false;
                 }
-                onward = each(candidate);
+                next_step = each(candidate);
             }
-            met += highest - below;
-            met < limit
+            visited += highest - below;
+            visited < limit
         };
         if self.nodes[start].chain == self.nodes[end].chain {
             along((start, end));
         } else {
-            let mut stretches = [(0, 0); limits::CHAINS_MAX];
-            let count = self.stretches(start, end, &mut stretches);
-            stretches[..count].iter().rev().copied().all(along);
+            let mut segments = [(0, 0); limits::CHAINS_MAX];
+            let count = self.segments(start, end, &mut segments);
+            segments[..count].iter().rev().copied().all(along);
         }
     }
 
     /// Splits the path into one (first, last) segment per chain. Returns their number.
-    fn stretches(&self, start: usize, end: usize, stretches: &mut [(usize, usize); limits::CHAINS_MAX]) -> usize {
+    fn segments(&self, start: usize, end: usize, segments: &mut [(usize, usize); limits::CHAINS_MAX]) -> usize {
         let mut count = 0;
         let mut enters = start;
         loop {
             let is_last = self.nodes[enters].chain == self.nodes[end].chain;
             let leaves = if is_last { end } else { self.chain_ends[self.nodes[enters].chain] };
-            stretches[count] = (enters, leaves);
+            segments[count] = (enters, leaves);
             count += 1;
             match self.nodes[leaves].next.filter(|_| !is_last) {
                 Some(next) => enters = next,
@@ -207,7 +207,7 @@ fn first(sorted: &Pages<usize>, is_far_enough: impl Fn(usize) -> bool) -> usize 
 
 impl Node {
     /// False if it leads into a cycle.
-    pub(crate) fn leads_somewhere(&self) -> bool {
+    pub(crate) fn is_acyclic(&self) -> bool {
         self.tree.is_some()
     }
 
@@ -218,7 +218,7 @@ impl Node {
 
     /// True if it passes, and may bypass soft holds.
     fn bypasses(&self) -> bool {
-        self.passes() && self.view.may_pierce
+        self.passes() && self.view.may_bypass
     }
 
     fn is_entry(&self) -> bool {
@@ -239,7 +239,7 @@ impl PartialEq for Graph {
             nodes
         };
         // A node's data, with release ids instead of indexes.
-        let said = |graph: &Self, node: usize| {
+        let describe = |graph: &Self, node: usize| {
             let Node { next, candidate_before, bypassing_before, place, rank, chain, .. } = graph.nodes[node];
             let others = [next, graph.stop(node), Some(graph.chain_ends[chain]), candidate_before, bypassing_before];
             let others = others.map(|other| other.map(|other| graph.nodes[other].view.id().clone()));
@@ -248,8 +248,8 @@ impl PartialEq for Graph {
             let at = graph.by_release(view.hash, view.id().as_str());
             (others, place, rank, names(graph, &mut at_bundle.into_iter().chain(at)), view.clone())
         };
-        let all = |graph: &Self| sorted(graph).into_iter().map(|node| said(graph, node)).collect::<Vec<_>>();
-        self.has_loose_end == other.has_loose_end && entries(self) == entries(other) && all(self) == all(other)
+        let all = |graph: &Self| sorted(graph).into_iter().map(|node| describe(graph, node)).collect::<Vec<_>>();
+        self.has_dangling_edge == other.has_dangling_edge && entries(self) == entries(other) && all(self) == all(other)
     }
 }
 

@@ -35,7 +35,7 @@ pub(crate) struct ReleaseView {
     /// The reached stages, in order.
     pub(crate) reached: Vec<Reached>,
     /// Whether it may bypass soft holds for some device, by urgency or consent.
-    pub(crate) may_pierce: bool,
+    pub(crate) may_bypass: bool,
     /// Whether the trigger may still lie ahead: an embargo, and the first stage has not been left.
     pub(crate) has_embargo: bool,
 }
@@ -134,7 +134,7 @@ impl ReleaseView {
             failure: bundle_failure.or_else(|| state_failure(release, origin)),
             counts_as_required: counts_as_required(release),
             has_requirement: release.requirement != Requirement::default(),
-            may_pierce: release.urgency != Urgency::Normal || !release.consents.is_empty(),
+            may_bypass: release.urgency != Urgency::Normal || !release.consents.is_empty(),
             reached: reached(release, &policy.body),
             has_embargo: matches!(policy.body.trigger, Trigger::At(_)) && rollout.stage_index == 0,
             hash: KeyHash::of(release.id.as_str()),

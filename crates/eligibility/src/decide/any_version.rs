@@ -17,7 +17,7 @@ use crate::decide::{Answer, check, offer, phase, revert};
 use crate::limits;
 use crate::query::RequiredReleases;
 use crate::reason::Reason;
-use crate::trace::Trail;
+use crate::trace::Tracer;
 use crate::version::VersionRef;
 
 /// Whether the ordinary search cannot serve the device. An entry release alone does not prevent a downgrade.
@@ -55,7 +55,7 @@ pub(super) fn decide<'s>(
             Err(failure) => *highest.get_or_insert(failure),
         };
         if context.version.is_none() && may_be_installed(context, node) {
-            return revert::from(context, active, node, &mut Trail(None)).unwrap_or(failure.into());
+            return revert::from(context, active, node, &mut Tracer(None)).unwrap_or(failure.into());
         }
     }
     highest.map_or(Reason::UpToDate.into(), Answer::from)
@@ -69,7 +69,7 @@ fn path(context: &Context<'_, '_>, active: &Active, start: usize, required: Requ
     };
     let next = |index: &usize| {
         let node = context.node(*index);
-        node.next.filter(|_| node.leads_somewhere() && (!node.view.counts_as_required || can_pass(node)))
+        node.next.filter(|_| node.is_acyclic() && (!node.view.counts_as_required || can_pass(node)))
     };
     std::iter::successors(Some(start), next).collect()
 }

@@ -1,6 +1,6 @@
 //! Evaluates the bypass table for one candidate.
 
-use crate::bypass::{Bypass, BypassRule, Caution};
+use crate::bypass::{Bypass, BypassRule, Check};
 
 /// The bypass conditions of one candidate and request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,19 +19,19 @@ impl Bypasses {
     }
 
     /// True if the check is bypassed.
-    pub(super) fn allow(self, row: Caution) -> bool {
+    pub(super) fn allow(self, row: Check) -> bool {
         self.allow_hold(row, false)
     }
 
-    /// True if the hold is bypassed. `is_mild`: it has `critical_pierces`.
-    pub(super) fn allow_hold(self, row: Caution, is_mild: bool) -> bool {
+    /// True if the hold is bypassed. `allows_critical`: it has `critical_pierces`.
+    pub(super) fn allow_hold(self, row: Check, allows_critical: bool) -> bool {
         let by = |is_at_work: bool, bypass: Bypass| {
             is_at_work
                 && match row.bypassed_by(bypass) {
                     BypassRule::Yes => true,
                     BypassRule::IfInteractiveBypasses => self.interactive_bypasses_phase,
                     BypassRule::IfCriticalIgnoresDomains => self.critical_ignores_domains,
-                    BypassRule::IfHoldAllows => is_mild,
+                    BypassRule::IfHoldAllows => allows_critical,
                     BypassRule::No | BypassRule::NotConcerned | BypassRule::IfDowngradeAllowed => false,
                 }
         };

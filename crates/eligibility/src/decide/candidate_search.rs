@@ -1,13 +1,13 @@
 //! Step 9 with step 11: from the end of the path to its start, the first candidate that the device may have now.
 
-use crate::compiled::Onward;
+use crate::compiled::SearchNext;
 use crate::decide::check;
 use crate::decide::context::Context;
 use crate::decide::holds::{self, Active};
 use crate::decide::verdict::Failure;
 use crate::limits;
 use crate::reason::Reason;
-use crate::trace::{Entry, Trail};
+use crate::trace::{Entry, Tracer};
 
 /// The result of a search.
 #[derive(Clone, Copy, Debug, Default)]
@@ -16,7 +16,7 @@ pub(super) struct Search {
     pub(super) target: Option<(usize, bool)>,
     /// The highest candidate that needs a prompt in an interactive check, as a fallback target. Only for client-phased products:
     /// Sparkle prefers an update that needs no prompt.
-    asking: Option<(usize, bool)>,
+    needs_prompt: Option<(usize, bool)>,
     /// The soft hold on the highest candidate that passed all checks.
     pub(super) held: Option<Failure>,
     /// The highest candidate that only lacks the user's agreement.
@@ -26,34 +26,34 @@ pub(super) struct Search {
 }
 
 /// Searches the path that begins at `start`. What nobody could be offered is skipped.
-pub(super) fn search<'s>(context: &Context<'s, '_>, active: &Active, start: usize, trail: &mut Trail<'_, 's>) -> Search {
-    if trail.is_on() {
-        tell(context, start, trail);
+pub(super) fn search<'s>(context: &Context<'s, '_>, active: &Active, start: usize, tracer: &mut Tracer<'_, 's>) -> Search {
+    if tracer.is_on() {
+        trace(context, start, tracer);
     }
     let mut search = Search::default();
     let Some(end) = context.graph().stop(start) else { return search };
-    let onward = search.test(context, active, end);
+    let next_step = search.test(context, active, end);
     if start != end {
         let limit = limits::CANDIDATES_TESTED_MAX;
-        context.graph().search_below((start, end), onward, limit, |node| search.test(context, active, node));
+        context.graph().search_below((start, end), next_step, limit, |node| search.test(context, active, node));
     }
-    search.target = search.target.or(search.asking);
+    search.target = search.target.or(search.needs_prompt);
     search
 }
 
 impl Search {
     /// Tests the next lower candidate. A soft hold also blocks all lower candidates that lack urgency or consent, and outranks
     /// their other failures, so these are skipped.
-    fn test(&mut self, context: &Context<'_, '_>, active: &Active, node: usize) -> Onward {
+    fn test(&mut self, context: &Context<'_, '_>, active: &Active, node: usize) -> SearchNext {
         let is_highest = self.highest.is_none() && self.held.is_none();
         let candidate = context.node(node);
         match check::check(context, candidate) {
             // Step 11 for one candidate.
-            Ok(past_checks) => match check::passage(context, active, &candidate.view) {
+            Ok(past_checks) => match check::test_holds(context, active, &candidate.view) {
                 Ok(past_holds) => {
                     let found = Some((node, past_checks || past_holds));
                     if context.product.client_phased && context.needs_user(&candidate.view) {
-                        self.asking = self.asking.or(found);
+                        self.needs_prompt = self.needs_prompt.or(found);
                     } else {
                         self.target = found;
                     }
@@ -70,15 +70,15 @@ impl Search {
             }
         }
         match (&self.target, &self.held) {
-            (Some(_), _) => Onward::Done,
-            (None, Some(_)) => Onward::NextBypassing,
-            (None, None) => Onward::Next,
+            (Some(_), _) => SearchNext::Done,
+            (None, Some(_)) => SearchNext::NextBypassing,
+            (None, None) => SearchNext::Next,
         }
     }
 }
 
 /// Traces every candidate, newest first, with the holds on its bundle.
-fn tell<'s>(context: &Context<'s, '_>, start: usize, trail: &mut Trail<'_, 's>) {
+fn trace<'s>(context: &Context<'s, '_>, start: usize, tracer: &mut Tracer<'_, 's>) {
     let end = context.graph().stop(start).unwrap_or(start);
     let mut path = vec![start];
     let mut node = start;
@@ -89,11 +89,11 @@ fn tell<'s>(context: &Context<'s, '_>, start: usize, trail: &mut Trail<'_, 's>) 
     for node in path.into_iter().rev().map(|node| context.node(node)) {
         if let Some(limited) = context.view.holds.limited.get(node.view.release().bundle.as_str()) {
             holds::visit_active(limited, &context.facts, context.now, |hold| {
-                trail.record(Entry::Hold { hold: &hold.hold().id, reason: Reason::of_hold(hold.hold().kind) });
+                tracer.record(Entry::Hold { hold: &hold.hold().id, reason: Reason::of_hold(hold.hold().kind) });
             });
         }
         let failure = check::check(context, node).err();
-        trail.record(Entry::Candidate {
+        tracer.record(Entry::Candidate {
             release: node.view.id(),
             failure: failure.map(|failure| failure.reason),
             next_eligible_at: failure.and_then(|failure| failure.next_eligible_at),

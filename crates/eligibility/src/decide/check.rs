@@ -2,10 +2,10 @@
 
 use tidegate_model::{DeviceFacts, Requirement, RolloutState};
 
-use crate::bypass::Caution;
+use crate::bypass::Check;
 use crate::compiled::{FromVersion, Node, ReleaseView};
 use crate::decide::context::Context;
-use crate::decide::holds::{Active, Blocked, Passage, windows_open_from};
+use crate::decide::holds::{Active, Blocked, HoldVerdict, windows_open_from};
 use crate::decide::phase;
 use crate::decide::verdict::{Failure, Verdict};
 use crate::facts::Facts;
@@ -29,7 +29,7 @@ pub(super) fn check(context: &Context<'_, '_>, node: &Node) -> Verdict {
         return Err(Reason::PositionUnknown.into());
     }
     // Check 13: nothing but the user is missing.
-    if context.needs_user(view) && !context.bypasses(view).allow(Caution::NeedsUser) {
+    if context.needs_user(view) && !context.bypasses(view).allow(Check::NeedsUser) {
         return Err(Reason::NeedsUser.into());
     }
     Ok(past_holds || past_phase)
@@ -38,7 +38,7 @@ pub(super) fn check(context: &Context<'_, '_>, node: &Node) -> Verdict {
 /// All checks, and then the soft holds (step 11).
 pub(super) fn with_soft_holds(context: &Context<'_, '_>, active: &Active, node: &Node) -> Verdict {
     let past_checks = check(context, node)?;
-    Ok(passage(context, active, &node.view)? || past_checks)
+    Ok(test_holds(context, active, &node.view)? || past_checks)
 }
 
 /// Checks 1 to 6. Only the latest release can wait for its trigger.
@@ -127,15 +127,15 @@ pub(super) fn not_held(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict
     let limited = context.view.holds.limited.get_hashed(view.bundle_hash, view.release().bundle.as_str());
     let Some(index) = limited else { return Ok(false) };
     let active = Active::of(index, &context.facts, context.now);
-    passage(context, &active, view)
+    test_holds(context, &active, view)
 }
 
 /// Tests a release against the `active` holds.
-pub(super) fn passage(context: &Context<'_, '_>, active: &Active, view: &ReleaseView) -> Verdict {
-    match active.passage(&context.bypasses(view), context.has_consent(view)) {
-        Passage::Free => Ok(false),
-        Passage::FreeAsCritical => Ok(true),
-        Passage::Blocked(blocked) => Err(held(context, blocked, &view.release().bundle)),
+pub(super) fn test_holds(context: &Context<'_, '_>, active: &Active, view: &ReleaseView) -> Verdict {
+    match active.test_holds(&context.bypasses(view), context.has_consent(view)) {
+        HoldVerdict::Free => Ok(false),
+        HoldVerdict::FreeAsCritical => Ok(true),
+        HoldVerdict::Blocked(blocked) => Err(held(context, blocked, &view.release().bundle)),
     }
 }
 

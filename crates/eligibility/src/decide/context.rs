@@ -64,8 +64,8 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         facts.cohort = cohort.map(|cohort| (&cohort.stored.body.id, cohort.hash));
         let release = present(request.release).map(hashed);
         let bundle = present(request.bundle).filter(|id| tidegate_model::BundleId::is_valid(id)).map(hashed);
-        let told = version::told(request.version);
-        let reported_version = told.and_then(|text| VersionRef::read(product.version_scheme, text, dotted));
+        let reported = version::reported(request.version);
+        let reported_version = reported.and_then(|text| VersionRef::read(product.version_scheme, text, dotted));
         let place = cohort
             .map_or(GraphPosition::default(), |cohort| position::locate(product, cohort, release, bundle, reported_version));
 
@@ -87,7 +87,7 @@ impl<'s: 'a, 'a> Context<'s, 'a> {
         let of_bundle = known_bundle.and_then(|known| known.version.as_ref()).map(VersionRef::of);
         let of_current = || place.current.and_then(|node| cohort?.graph.node(node).view.version());
         let version = reported_version.or_else(|| greater(of_release, of_bundle)).or_else(of_current);
-        let has_unclear_version = told.is_some() && version.is_none();
+        let has_unclear_version = reported.is_some() && version.is_none();
         let of_known = known_release.and_then(|known| known.bundle.as_ref()).map_or(0, |bundle| bundle.bundle().security_epoch);
         let epoch = (request.security_epoch.unwrap_or(0))
             .max(record.map_or(0, |device| device.security_epoch))

@@ -61,7 +61,7 @@ fn verdict(context: &Context<'_, '_>, unlimited: &Active, node: &Node, kind: Fee
     let limited = context.view.holds.limited.get(release.bundle.as_str());
     let active = limited.map_or(*unlimited, |index| Active::of(index, &context.facts, context.now).with(unlimited));
     // Windows are tested last, so no other hold hides behind one.
-    if let Err(failure) = check::passage(context, &active, &node.view)
+    if let Err(failure) = check::test_holds(context, &active, &node.view)
         && (kind, failure.reason) != (FeedKind::Static, Reason::HoldWindow)
     {
         return Err(failure.reason);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tidegate_model::{HoldKind, Timestamp};
 
-use crate::bypass::Caution;
+use crate::bypass::Check;
 use crate::compiled::HoldView;
 use crate::decide::bypasses::Bypasses;
 use crate::facts::Facts;
@@ -30,17 +30,17 @@ enum Class {
 }
 
 /// Classes in the order in which they are tried.
-const CLASSES: [(Class, HoldKind, Caution); 10] = [
-    (Class::Quarantine, HoldKind::Quarantine, Caution::Hard),
-    (Class::Repair, HoldKind::Repair, Caution::Hard),
-    (Class::Freeze, HoldKind::Freeze, Caution::Hard),
-    (Class::Safeguard, HoldKind::Safeguard, Caution::Hard),
-    (Class::OptOut, HoldKind::OptOut, Caution::OptOut),
-    (Class::MildOptOut, HoldKind::OptOut, Caution::OptOut),
-    (Class::Consent, HoldKind::Consent, Caution::Consent),
-    (Class::Backoff, HoldKind::Backoff, Caution::Backoff),
-    (Class::Memory, HoldKind::Backoff, Caution::Memory),
-    (Class::Window, HoldKind::Window, Caution::Window),
+const CLASSES: [(Class, HoldKind, Check); 10] = [
+    (Class::Quarantine, HoldKind::Quarantine, Check::Hard),
+    (Class::Repair, HoldKind::Repair, Check::Hard),
+    (Class::Freeze, HoldKind::Freeze, Check::Hard),
+    (Class::Safeguard, HoldKind::Safeguard, Check::Hard),
+    (Class::OptOut, HoldKind::OptOut, Check::OptOut),
+    (Class::MildOptOut, HoldKind::OptOut, Check::OptOut),
+    (Class::Consent, HoldKind::Consent, Check::Consent),
+    (Class::Backoff, HoldKind::Backoff, Check::Backoff),
+    (Class::Memory, HoldKind::Backoff, Check::Memory),
+    (Class::Window, HoldKind::Window, Check::Window),
 ];
 
 impl Class {
@@ -69,8 +69,8 @@ pub(super) fn visit_active<'s>(
     mut each: impl FnMut(&'s Arc<HoldView>),
 ) {
     index.visit(facts, |view| {
-        let is_shut = |view: &HoldView| view.openings.as_ref().is_none_or(|openings| !openings.is_open(now));
-        if view.hold().is_in_force(now) && (view.hold().kind != HoldKind::Window || is_shut(view)) {
+        let is_closed = |view: &HoldView| view.openings.as_ref().is_none_or(|openings| !openings.is_open(now));
+        if view.hold().is_in_force(now) && (view.hold().kind != HoldKind::Window || is_closed(view)) {
             each(view);
         }
     });
@@ -98,7 +98,7 @@ pub(super) struct Blocked {
 
 /// Whether holds block a release, and whether it needed urgency to pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Passage {
+pub(super) enum HoldVerdict {
     Free,
     FreeAsCritical,
     Blocked(Blocked),
@@ -145,23 +145,23 @@ impl Active {
     }
 
     /// The first active hold that the target does not bypass. `has_consent`: its consents list the device.
-    pub(super) fn passage(&self, bypasses: &Bypasses, has_consent: bool) -> Passage {
+    pub(super) fn test_holds(&self, bypasses: &Bypasses, has_consent: bool) -> HoldVerdict {
         if self.is_free() {
-            return Passage::Free;
+            return HoldVerdict::Free;
         }
         let concerns = |class: Class| !(class == Class::Consent && has_consent);
-        let stands = |by: &Bypasses| {
+        let blocks = |by: &Bypasses| {
             let by = *by;
             self.first(|_| true, |(class, row)| concerns(class) && !by.allow_hold(row, class == Class::MildOptOut))
         };
-        match stands(bypasses) {
-            Some(blocked) => Passage::Blocked(blocked),
-            None if bypasses.is_critical && stands(&bypasses.without_urgency()).is_some() => Passage::FreeAsCritical,
-            None => Passage::Free,
+        match blocks(bypasses) {
+            Some(blocked) => HoldVerdict::Blocked(blocked),
+            None if bypasses.is_critical && blocks(&bypasses.without_urgency()).is_some() => HoldVerdict::FreeAsCritical,
+            None => HoldVerdict::Free,
         }
     }
 
-    fn first(&self, is_asked_for: impl Fn(HoldKind) -> bool, stands: impl Fn((Class, Caution)) -> bool) -> Option<Blocked> {
+    fn first(&self, is_relevant: impl Fn(HoldKind) -> bool, blocks: impl Fn((Class, Check)) -> bool) -> Option<Blocked> {
         let mut blocked: Option<Blocked> = None;
         let mut left = self.classes;
         while left != 0 {
@@ -169,7 +169,7 @@ impl Active {
             left &= left - 1;
             let ((class, kind, row), ends) = (CLASSES[at], Some(self.until[at]).filter(|until| *until != NEVER));
             let is_of_kind = blocked.is_none_or(|blocked| blocked.kind == kind);
-            if is_of_kind && is_asked_for(kind) && stands((class, row)) {
+            if is_of_kind && is_relevant(kind) && blocks((class, row)) {
                 // For two classes of one kind, the later end applies.
                 let until = blocked.map_or(ends, |blocked| blocked.until.zip(ends).map(|(a, b)| a.max(b)));
                 blocked = Some(Blocked { kind, until });

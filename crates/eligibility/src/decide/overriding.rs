@@ -2,7 +2,7 @@
 
 use tidegate_model::Override;
 
-use crate::bypass::{Bypass, BypassRule, Caution};
+use crate::bypass::{Bypass, BypassRule, Check};
 use crate::compiled::{BundleView, OverrideView};
 use crate::decide::Answer;
 use crate::decide::check::{held, incompatibility};
@@ -11,16 +11,16 @@ use crate::decide::holds::Active;
 use crate::decide::verdict::Failure;
 use crate::decision::{Source, Target};
 use crate::reason::Reason;
-use crate::trace::{Entry, Trail};
+use crate::trace::{Entry, Tracer};
 use crate::version::VersionRef;
 
 /// Decides by the device's active override, if any. `unlimited`: its holds that apply to all bundles.
-pub(super) fn decide<'s>(context: &Context<'s, '_>, unlimited: &Active, trail: &mut Trail<'_, 's>) -> Option<Answer<'s>> {
+pub(super) fn decide<'s>(context: &Context<'s, '_>, unlimited: &Active, tracer: &mut Tracer<'_, 's>) -> Option<Answer<'s>> {
     let chosen = choose(context)?;
     let id = &chosen.bundle;
     let verdict = verdict(context, unlimited, chosen);
     let failure = verdict.as_ref().err().map(|refused| refused.because);
-    trail.record(Entry::Override { id: &chosen.id, bundle: id, failure });
+    tracer.record(Entry::Override { id: &chosen.id, bundle: id, failure });
     Some(match verdict {
         Err(refused) => refused.failure.into(),
         Ok(view) => Answer {
@@ -97,7 +97,7 @@ fn unavailability(context: &Context<'_, '_>, chosen: &Override, view: &BundleVie
         (Some(_), None) => context.has_unclear_version,
         (None, _) => false,
     };
-    let may_lower = match Caution::Downgrade.bypassed_by(Bypass::Override) {
+    let may_lower = match Check::Downgrade.bypassed_by(Bypass::Override) {
         BypassRule::IfDowngradeAllowed => chosen.allow_downgrade,
         _other => false,
     };

@@ -4,7 +4,7 @@ use crate::decide::context::Context;
 use crate::decide::position::By;
 use crate::reason::Reason;
 use crate::request::present;
-use crate::trace::{Entry, Field, Trail};
+use crate::trace::{Entry, Field, Tracer};
 use crate::version;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,10 +16,10 @@ pub(super) struct Path {
 }
 
 /// Fails with `POSITION_UNKNOWN`, or with `NOT_READY` if the graph has a cycle, which validation excludes.
-pub(super) fn find<'s>(context: &Context<'s, '_>, trail: &mut Trail<'_, 's>) -> Result<Path, Reason> {
-    tell(context, trail);
+pub(super) fn find<'s>(context: &Context<'s, '_>, tracer: &mut Tracer<'_, 's>) -> Result<Path, Reason> {
+    trace(context, tracer);
     if let Some(entry) = context.place.entry {
-        if !context.node(entry).leads_somewhere() {
+        if !context.node(entry).is_acyclic() {
             return Err(Reason::NotReady);
         }
         return Ok(Path { current: None, start: Some(entry) });
@@ -30,7 +30,7 @@ pub(super) fn find<'s>(context: &Context<'s, '_>, trail: &mut Trail<'_, 's>) -> 
         return Ok(Path { current: Some(current), start: None });
     }
     // Without a cycle, the loop below terminates.
-    if !here.leads_somewhere() {
+    if !here.is_acyclic() {
         return Err(Reason::NotReady);
     }
     let bundle = context.bundle.map_or(here.view.release().bundle.as_str(), |(id, _)| id);
@@ -39,15 +39,15 @@ pub(super) fn find<'s>(context: &Context<'s, '_>, trail: &mut Trail<'_, 's>) -> 
         if ahead.view.release().bundle.as_str() != bundle {
             return Ok(Path { current: Some(current), start: Some(next) });
         }
-        trail.record(Entry::MovedOn { release: ahead.view.id() });
+        tracer.record(Entry::MovedOn { release: ahead.view.id() });
         (current, here) = (next, ahead);
     }
     Ok(Path { current: Some(current), start: None })
 }
 
 /// Traces which field located the device, and which earlier ones were ignored.
-fn tell<'s>(context: &Context<'s, '_>, trail: &mut Trail<'_, 's>) {
-    if !trail.is_on() {
+fn trace<'s>(context: &Context<'s, '_>, tracer: &mut Tracer<'_, 's>) {
+    if !tracer.is_on() {
         return;
     }
     let request = context.facts.request;
@@ -55,17 +55,17 @@ fn tell<'s>(context: &Context<'s, '_>, trail: &mut Trail<'_, 's>) {
     let levels = [
         (Field::Release, present(request.release), &[By::Release][..]),
         (Field::Bundle, present(request.bundle), &[By::Bundle]),
-        (Field::Version, version::told(request.version), &[By::VersionOfRelease, By::Version]),
+        (Field::Version, version::reported(request.version), &[By::VersionOfRelease, By::Version]),
     ];
     for (field, value, by) in levels {
-        if place.by.is_some_and(|told| by.contains(&told)) {
+        if place.by.is_some_and(|reported| by.contains(&reported)) {
             break;
         }
         if value.is_some() {
-            trail.record(Entry::Ignored { field });
+            tracer.record(Entry::Ignored { field });
         }
     }
     if let (Some(by), Some(node)) = (place.by, place.current.or(place.entry)) {
-        trail.record(Entry::Position { by: by.into(), release: context.node(node).view.id() });
+        tracer.record(Entry::Position { by: by.into(), release: context.node(node).view.id() });
     }
 }

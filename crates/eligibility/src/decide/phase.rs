@@ -8,7 +8,7 @@ use std::cell::OnceCell;
 
 use tidegate_model::{Basis, CellState, DeviceFacts, Domains, Exposure, Position, Ppm, Ramp, Stage, Timestamp};
 
-use crate::bypass::Caution;
+use crate::bypass::Check;
 use crate::compiled::{Reached, ReleaseView};
 use crate::decide::context::Context;
 use crate::decide::verdict::{Failure, Verdict};
@@ -37,7 +37,7 @@ pub(super) fn admitted(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict
         }
     }
     let bypasses = context.bypasses(view);
-    if !bypasses.allow(Caution::Phase) {
+    if !bypasses.allow(Check::Phase) {
         return Err(failure);
     }
     let is_current_open = view
@@ -46,9 +46,9 @@ pub(super) fn admitted(context: &Context<'_, '_>, view: &ReleaseView) -> Verdict
         .is_none_or(|current| domain_is_open(view, current, &view.policy.body.stages[current.stage], &context.facts));
     let past_domain = |pierces_it: bool| is_current_open || pierces_it;
     let without = bypasses.without_urgency();
-    if without.allow(Caution::Phase) && past_domain(without.allow(Caution::Domain)) {
+    if without.allow(Check::Phase) && past_domain(without.allow(Check::Domain)) {
         Ok(false)
-    } else if past_domain(bypasses.allow(Caution::Domain)) {
+    } else if past_domain(bypasses.allow(Check::Domain)) {
         Ok(true)
     } else {
         Err(Reason::DomainClosed.into())

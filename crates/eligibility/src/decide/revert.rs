@@ -14,11 +14,11 @@ use crate::decide::verdict::Failure;
 use crate::decision::Source;
 use crate::reason::Reason;
 use crate::table::KeyHash;
-use crate::trace::{Entry, Trail};
+use crate::trace::{Entry, Tracer};
 
 /// The revert offer, or the soft hold on it. `None` if there is no valid revert target.
-pub(super) fn decide<'s>(context: &Context<'s, '_>, active: &Active, trail: &mut Trail<'_, 's>) -> Option<Answer<'s>> {
-    from(context, active, context.node(context.place.current?), trail)
+pub(super) fn decide<'s>(context: &Context<'s, '_>, active: &Active, tracer: &mut Tracer<'_, 's>) -> Option<Answer<'s>> {
+    from(context, active, context.node(context.place.current?), tracer)
 }
 
 /// As [`decide`], for a device that runs, or may run, `current`.
@@ -27,22 +27,22 @@ pub(super) fn from<'s>(
     context: &Context<'s, '_>,
     active: &Active,
     current: &'s Node,
-    trail: &mut Trail<'_, 's>,
+    tracer: &mut Tracer<'_, 's>,
 ) -> Option<Answer<'s>> {
-    let to = way_back(context, current)?;
+    let to = revert_target(context, current)?;
     let graph = &context.cohort?.graph;
     let node = graph.by_release(KeyHash::of(to.as_str()), to.as_str()).map(|node| context.node(node))?;
     let verdict = check(context, current, node);
-    trail.record(Entry::Revert { release: node.view.id(), failure: verdict.err().map(|failure| failure.reason) });
+    tracer.record(Entry::Revert { release: node.view.id(), failure: verdict.err().map(|failure| failure.reason) });
     verdict.ok()?;
-    Some(match check::passage(context, active, &node.view) {
+    Some(match check::test_holds(context, active, &node.view) {
         Err(failure) => failure.into(),
-        Ok(_) => Answer::from(Reason::OfferRevert).naming(context, &node.view, Source::Revert),
+        Ok(_) => Answer::from(Reason::OfferRevert).with_target(context, &node.view, Source::Revert),
     })
 }
 
 /// The revert target, if it applies to this device.
-fn way_back<'s>(context: &Context<'s, '_>, current: &'s Node) -> Option<&'s ReleaseId> {
+fn revert_target<'s>(context: &Context<'s, '_>, current: &'s Node) -> Option<&'s ReleaseId> {
     let rollout = &current.view.release().rollout;
     let is_meant = || match (rollout.revert_share, context.facts.key, rollout.salt) {
         (Ppm::EVERYBODY, _, _) => true,

@@ -6,14 +6,14 @@ use tidegate_model::{
     StageState, Stored, Timestamp, Trigger, VersionRequirement,
 };
 
-use crate::naive::No;
+use crate::naive::Denial;
 use crate::naive::device::Device;
 use crate::reason::Reason;
 use crate::request::Mode;
 
 impl Device<'_> {
     /// All checks; true if only being critical gets past them.
-    pub(crate) fn check(&self, candidate: &Stored<Release>) -> Result<bool, No> {
+    pub(crate) fn check(&self, candidate: &Stored<Release>) -> Result<bool, Denial> {
         let release = &candidate.body;
         let bundle = self.checks_1_to_6(candidate)?;
         // 7
@@ -38,7 +38,7 @@ impl Device<'_> {
         }
         // 17: a device that enters with an invalid version may run something newer.
         let enters = self.position().is_some_and(|(current, _)| current.is_none());
-        if enters && self.tells_a_version() && self.known_version().is_none() {
+        if enters && self.reports_version() && self.known_version().is_none() {
             return Err(Reason::PositionUnknown.into());
         }
         // 13
@@ -49,7 +49,7 @@ impl Device<'_> {
     }
 
     /// The checks of a revert target: 1 to 6, the epoch, 8 to 10, 12.
-    pub(crate) fn check_for_revert(&self, candidate: &Stored<Release>) -> Result<(), No> {
+    pub(crate) fn check_for_revert(&self, candidate: &Stored<Release>) -> Result<(), Denial> {
         let bundle = self.checks_1_to_6(candidate)?;
         if bundle.security_epoch < self.epoch() {
             return Err(Reason::DowngradeBlocked.into());
@@ -64,7 +64,7 @@ impl Device<'_> {
     }
 
     /// Checks 1 to 3.
-    pub(crate) fn trust(&self, bundle: &Bundle) -> Result<(), No> {
+    pub(crate) fn trust(&self, bundle: &Bundle) -> Result<(), Denial> {
         match bundle.state {
             BundleState::Uploading => return Err(Reason::NotAvailable.into()),
             BundleState::Recalled => return Err(Reason::Recalled.into()),
@@ -83,7 +83,7 @@ impl Device<'_> {
         Ok(())
     }
 
-    fn checks_1_to_6(&self, candidate: &Stored<Release>) -> Result<&Bundle, No> {
+    fn checks_1_to_6(&self, candidate: &Stored<Release>) -> Result<&Bundle, Denial> {
         let release = &candidate.body;
         let rollout = &release.rollout;
         let bundle = self.known_bundle(&release.bundle).ok_or(Reason::NotAvailable)?;
@@ -108,16 +108,16 @@ impl Device<'_> {
             && rollout.stage_index == 0
             && matches!(self.policy(release).trigger, Trigger::At(_));
         if is_scheduled && rollout.stage_opened_at.is_none_or(|opens| self.now < opens) {
-            return Err(No { reason: Reason::Scheduled, next: rollout.stage_opened_at });
+            return Err(Denial { reason: Reason::Scheduled, next: rollout.stage_opened_at });
         }
         Ok(bundle)
     }
 
     /// Stage, domain and exposure.
-    fn checks_14_to_16(&self, release: &Release) -> Result<bool, No> {
+    fn checks_14_to_16(&self, release: &Release) -> Result<bool, Denial> {
         let policy = self.policy(release);
         let current = release.rollout.stage_index as usize;
-        let mut code = No::from(Reason::NotInStage);
+        let mut code = Denial::from(Reason::NotInStage);
         for (index, stage) in policy.stages.iter().enumerate().filter(|(index, _)| *index <= current) {
             if !stage.selector.matches(self) {
                 continue;
@@ -128,7 +128,7 @@ impl Device<'_> {
             }
             match self.exposed(release, stage, index == current) {
                 Ok(()) => return Ok(false),
-                Err(no) => code = no,
+                Err(denial) => code = denial,
             }
         }
         let is_open = policy.stages.get(current).is_none_or(|stage| self.domain_is_open(release, stage, false));
@@ -160,17 +160,17 @@ impl Device<'_> {
             && matches!(state(value), Some(CellState::Open | CellState::Settled | CellState::Passed))
     }
 
-    fn exposed(&self, release: &Release, stage: &Stage, is_current: bool) -> Result<(), No> {
+    fn exposed(&self, release: &Release, stage: &Stage, is_current: bool) -> Result<(), Denial> {
         let rollout = &release.rollout;
         let no_key = self.key().is_none();
-        let no = |next| No { reason: if no_key { Reason::NoDeviceKey } else { Reason::NotInPhase }, next };
+        let denial = |next| Denial { reason: if no_key { Reason::NoDeviceKey } else { Reason::NotInPhase }, next };
         let position = || Some(rollout.salt?.position(self.key()?));
         let on_roster = || self.key().is_some_and(|key| rollout.admitted.iter().any(|device| device.as_str() == key));
         let ended_with = rollout.passed.iter().find(|passed| passed.name == stage.name).map(|passed| &passed.exposure);
         let exposure = match ended_with {
             Some(exposure) => exposure,
             None if is_current => &stage.exposure,
-            None => return Err(no(None)),
+            None => return Err(denial(None)),
         };
         let admits = match exposure {
             Exposure::All => true,
@@ -185,23 +185,23 @@ impl Device<'_> {
                 let (origin, now) = match (ended_with, origin) {
                     (Some(_), _) => (Timestamp::default(), Timestamp::default().plus(ramp.length())),
                     (None, Some(origin)) => (origin, rollout.frozen_since.map_or(self.now, |since| since.min(self.now))),
-                    (None, None) => return Err(no(None)),
+                    (None, None) => return Err(denial(None)),
                 };
                 let is_still = ended_with.is_some() || rollout.frozen_since.is_some();
                 let group = self.request.group.filter(|_| self.product.client_phased && ended_with.is_none());
                 if let (Some(group), Ramp::Groups { groups: 7, interval }) = (group, ramp) {
                     let opens = origin.plus(interval.times(u64::from(group)));
                     let next = if is_still { None } else { Some(opens) };
-                    return if opens <= now { Ok(()) } else { Err(No { reason: Reason::NotInPhase, next }) };
+                    return if opens <= now { Ok(()) } else { Err(Denial { reason: Reason::NotInPhase, next }) };
                 }
                 let admission = ramp.admission(origin, now);
                 if admission != Admission::Everybody && !admission.admits(position()) {
                     let next = if is_still { None } else { ramp.admitted_from(origin, position()) };
-                    return Err(no(next));
+                    return Err(denial(next));
                 }
                 true
             }
         };
-        if admits { Ok(()) } else { Err(no(None)) }
+        if admits { Ok(()) } else { Err(denial(None)) }
     }
 }

@@ -25,7 +25,9 @@ impl Device<'_> {
         while let Some(next) = same.iter().find(|release| {
             let is_new = copies.iter().all(|copy| copy.id != release.id);
             let is_named = names.iter().any(|name| is_named_after(release, name));
-            is_new && (is_named || self.came_together(release, origin)) && self.can_be_copy_in(&release.cohort, &origin.cohort)
+            is_new
+                && (is_named || self.imported_together(release, origin))
+                && self.can_be_copy_in(&release.cohort, &origin.cohort)
         }) {
             copies.push(next);
             names.push(next.id.to_string());
@@ -34,7 +36,7 @@ impl Device<'_> {
     }
 
     /// Whether both were imported with a suffix because the plain version was taken.
-    fn came_together(&self, release: &Release, origin: &Release) -> bool {
+    fn imported_together(&self, release: &Release, origin: &Release) -> bool {
         let ids = release.id.as_str().match_indices('@').map(|(at, _)| &release.id.as_str()[..at]);
         ids.into_iter().filter(|name| is_named_after(release, name) && is_named_after(origin, name)).any(|name| {
             let is_taken =

@@ -6,7 +6,7 @@ use tidegate_model::{
     Requirement, Stored, Timestamp, Urgency, Version, VersionText,
 };
 
-use crate::naive::no::No;
+use crate::naive::denial::Denial;
 use crate::reason::Reason;
 use crate::request::Request;
 
@@ -24,7 +24,12 @@ pub(crate) struct Device<'c> {
 
 impl<'c> Device<'c> {
     /// Step 3.
-    pub(crate) fn find(catalog: &'c Catalog, product: &'c Product, request: &'c Request<'c>, now: Timestamp) -> Result<Self, No> {
+    pub(crate) fn find(
+        catalog: &'c Catalog,
+        product: &'c Product,
+        request: &'c Request<'c>,
+        now: Timestamp,
+    ) -> Result<Self, Denial> {
         let key = request.device.and_then(|key| DeviceKey::new(key).ok());
         let record = key.and_then(|key| catalog.devices().get(&(product.id.clone(), key))).map(|stored| &stored.body);
         match record {
@@ -99,7 +104,7 @@ impl<'c> Device<'c> {
     }
 
     /// True if the device reports a version, valid or not.
-    pub(crate) fn tells_a_version(&self) -> bool {
+    pub(crate) fn reports_version(&self) -> bool {
         self.request.version.is_some_and(|text| !tidegate_model::version::bare(text).is_empty())
     }
 
@@ -172,7 +177,7 @@ impl<'c> Device<'c> {
     }
 
     /// Checks 8 to 10.
-    pub(crate) fn fits(&self, requirements: &[&Requirement]) -> Result<(), No> {
+    pub(crate) fn fits(&self, requirements: &[&Requirement]) -> Result<(), Denial> {
         let hardware = |r: &Requirement| {
             r.attributes.iter().all(|(name, values)| self.attribute(name).is_some_and(|value| values.contains(value)))
         };

@@ -2,7 +2,7 @@
 
 use tidegate_model::{BundleId, DeviceFacts, Hold, HoldKind, HoldScope, Release, Stored, Timestamp};
 
-use crate::naive::No;
+use crate::naive::Denial;
 use crate::naive::device::Device;
 use crate::reason::Reason;
 use crate::request::Mode;
@@ -13,7 +13,7 @@ const HORIZON_MINUTES: i64 = 3 * 24 * 60;
 
 /// The candidate's grounds for bypassing a hold.
 #[derive(Clone, Copy)]
-struct Asks {
+struct BypassGrounds {
     as_critical: bool,
     has_consent: bool,
 }
@@ -46,14 +46,14 @@ impl Device<'_> {
     }
 
     /// The first kind of hold that blocks, and when its last hold ends.
-    fn standing(&self, is_asked_for: impl Fn(&Hold) -> bool) -> Option<(HoldKind, Option<Timestamp>)> {
+    fn blocking(&self, is_relevant: impl Fn(&Hold) -> bool) -> Option<(HoldKind, Option<Timestamp>)> {
         let active = self
             .holds()
             .into_iter()
             .filter(|hold| hold.is_in_force(self.now) && !(hold.kind == HoldKind::Window && Self::is_open(hold, self.now)));
-        let standing: Vec<_> = active.filter(|hold| is_asked_for(hold)).collect();
+        let blocking: Vec<_> = active.filter(|hold| is_relevant(hold)).collect();
         HoldKind::ALL.into_iter().find_map(|kind| {
-            let ends: Vec<_> = standing.iter().filter(|hold| hold.kind == kind).map(|hold| hold.until).collect();
+            let ends: Vec<_> = blocking.iter().filter(|hold| hold.kind == kind).map(|hold| hold.until).collect();
             let last = if ends.contains(&None) { None } else { ends.iter().flatten().max().copied() };
             (!ends.is_empty()).then_some((kind, last))
         })
@@ -78,62 +78,62 @@ impl Device<'_> {
         instants.into_iter().find(|at| *at >= self.now && all_open(*at))
     }
 
-    fn stands(&self, kind: HoldKind, until: Option<Timestamp>, bundle: Option<&BundleId>) -> No {
+    fn denial_by(&self, kind: HoldKind, until: Option<Timestamp>, bundle: Option<&BundleId>) -> Denial {
         let next = match (kind, bundle) {
             (HoldKind::Window, Some(bundle)) => self.windows_open_from(bundle),
             _ => until,
         };
-        No { reason: Reason::of_hold(kind), next }
+        Denial { reason: Reason::of_hold(kind), next }
     }
 
     /// Step 4.
-    pub(crate) fn no_hard_hold(&self) -> Result<(), No> {
-        let standing = self.standing(|hold| hold.kind.is_hard() && !hold.is_limited());
-        standing.map_or(Ok(()), |(kind, until)| Err(self.stands(kind, until, None)))
+    pub(crate) fn no_hard_hold(&self) -> Result<(), Denial> {
+        let blocking = self.blocking(|hold| hold.kind.is_hard() && !hold.is_limited());
+        blocking.map_or(Ok(()), |(kind, until)| Err(self.denial_by(kind, until, None)))
     }
 
     /// Step 5b.
-    pub(crate) fn no_hard_hold_on(&self, bundle: &BundleId) -> Result<(), No> {
-        let standing = self.standing(|hold| hold.kind.is_hard() && self.is_about(hold, bundle));
-        standing.map_or(Ok(()), |(kind, until)| Err(self.stands(kind, until, None)))
+    pub(crate) fn no_hard_hold_on(&self, bundle: &BundleId) -> Result<(), Denial> {
+        let blocking = self.blocking(|hold| hold.kind.is_hard() && self.is_about(hold, bundle));
+        blocking.map_or(Ok(()), |(kind, until)| Err(self.denial_by(kind, until, None)))
     }
 
     /// Step 5d.
-    pub(crate) fn no_soft_hold_on(&self, bundle: &BundleId) -> Result<(), No> {
-        let standing = self.standing(|h| !h.kind.is_hard() && (!h.is_limited() || self.is_about(h, bundle)));
-        standing.map_or(Ok(()), |(kind, until)| Err(self.stands(kind, until, Some(bundle))))
+    pub(crate) fn no_soft_hold_on(&self, bundle: &BundleId) -> Result<(), Denial> {
+        let blocking = self.blocking(|h| !h.kind.is_hard() && (!h.is_limited() || self.is_about(h, bundle)));
+        blocking.map_or(Ok(()), |(kind, until)| Err(self.denial_by(kind, until, Some(bundle))))
     }
 
     /// The bypass table for holds.
-    fn bypasses(&self, hold: &Hold, asks: Asks) -> bool {
+    fn bypasses(&self, hold: &Hold, grounds: BypassGrounds) -> bool {
         let is_interactive = self.request.mode == Mode::Interactive;
         match hold.kind {
             HoldKind::Quarantine | HoldKind::Repair | HoldKind::Freeze | HoldKind::Safeguard => false,
-            HoldKind::OptOut => is_interactive || (asks.as_critical && hold.critical_pierces),
-            HoldKind::Consent => is_interactive || asks.has_consent,
+            HoldKind::OptOut => is_interactive || (grounds.as_critical && hold.critical_pierces),
+            HoldKind::Consent => is_interactive || grounds.has_consent,
             HoldKind::Backoff => is_interactive && hold.until.is_some(),
-            HoldKind::Window => is_interactive || asks.as_critical,
+            HoldKind::Window => is_interactive || grounds.as_critical,
         }
     }
 
-    fn not_held(&self, release: &Release, is_asked_for: impl Fn(&Hold) -> bool) -> Result<bool, No> {
+    fn not_held(&self, release: &Release, is_relevant: impl Fn(&Hold) -> bool) -> Result<bool, Denial> {
         let has_consent = self.key().is_some_and(|key| release.consents.iter().any(|device| device.as_str() == key));
-        let standing = |as_critical: bool| {
-            self.standing(|hold| is_asked_for(hold) && !self.bypasses(hold, Asks { as_critical, has_consent }))
+        let blocking = |as_critical: bool| {
+            self.blocking(|hold| is_relevant(hold) && !self.bypasses(hold, BypassGrounds { as_critical, has_consent }))
         };
-        match standing(self.is_critical(release)) {
-            Some((kind, until)) => Err(self.stands(kind, until, Some(&release.bundle))),
-            None => Ok(standing(false).is_some()),
+        match blocking(self.is_critical(release)) {
+            Some((kind, until)) => Err(self.denial_by(kind, until, Some(&release.bundle))),
+            None => Ok(blocking(false).is_some()),
         }
     }
 
     /// Check 12; true if only being critical gets past.
-    pub(crate) fn not_held_by_limited(&self, release: &Release) -> Result<bool, No> {
+    pub(crate) fn not_held_by_limited(&self, release: &Release) -> Result<bool, Denial> {
         self.not_held(release, |hold| self.is_about(hold, &release.bundle))
     }
 
     /// Step 11 for one release; true if only being critical gets past.
-    pub(crate) fn soft_holds(&self, release: &Stored<Release>) -> Result<bool, No> {
+    pub(crate) fn soft_holds(&self, release: &Stored<Release>) -> Result<bool, Denial> {
         self.not_held(&release.body, |hold| !hold.kind.is_hard() && !hold.is_limited())
     }
 }

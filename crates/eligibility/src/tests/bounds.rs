@@ -61,8 +61,10 @@ fn a_path_through_many_chains_is_searched_in_full() {
             let at = format!("r{i}");
             for epoch in [0, 1, 2] {
                 // Agrees with the twin, which walks every step.
-                world
-                    .hears(&Request { release: Some(&at), bundle: Some("none"), security_epoch: Some(epoch), ..ask() }, after(0));
+                world.outcome(
+                    &Request { release: Some(&at), bundle: Some("none"), security_epoch: Some(epoch), ..ask() },
+                    after(0),
+                );
             }
         }
     }

@@ -5,7 +5,7 @@ use tidegate_model::{
     RolloutState, Span, Trigger, Urgency, Window,
 };
 
-use crate::bypass::{Bypass, BypassRule, Caution};
+use crate::bypass::{Bypass, BypassRule, Check};
 use crate::reason::Reason;
 use crate::request::{Mode, Request};
 use crate::testing::{DAY, World, after, attribute, bundle_id, on, texts, version};
@@ -20,7 +20,7 @@ struct Allowed {
 }
 
 /// Ways to put a row between the device and r5, each with the code that it gives.
-fn obstacles(row: Caution, allowed: Allowed) -> Vec<(World, Reason)> {
+fn obstacles(row: Check, allowed: Allowed) -> Vec<(World, Reason)> {
     let policy = |world: &mut World, edit: fn(&mut Policy)| {
         world.roll_out("r5", |policy| {
             policy.interactive_bypasses_phase = allowed.interactive_bypasses_phase;
@@ -46,7 +46,7 @@ fn obstacles(row: Caution, allowed: Allowed) -> Vec<(World, Reason)> {
         })
     };
     match row {
-        Caution::Trust => vec![
+        Check::Trust => vec![
             with(&|w| w.bundle("b5", |b| b.state = BundleState::Recalled), Reason::Recalled),
             with(&|w| w.bundle("b5", |b| b.state = BundleState::Uploading), Reason::NotAvailable),
             with(&|w| w.product(|p| p.trusted_keys = texts(&["k"])), Reason::Unsigned),
@@ -55,25 +55,25 @@ fn obstacles(row: Caution, allowed: Allowed) -> Vec<(World, Reason)> {
                 Reason::NotAttested,
             ),
         ],
-        Caution::State => vec![
+        Check::State => vec![
             with(&|w| w.release("r5", |r| r.disabled = true), Reason::Disabled),
             with(&|w| w.release("r5", |r| r.dead_end = true), Reason::DeadEnd),
             with(&|w| w.state("r5", RolloutState::Paused), Reason::Paused),
             with(&|w| w.state("r5", RolloutState::RolledBack), Reason::Withdrawn),
             with(&|w| w.state("r5", RolloutState::Draft), Reason::NotPublished),
         ],
-        Caution::Trigger => {
+        Check::Trigger => {
             let make = |w: &mut World| {
                 policy(w, |policy| policy.trigger = Trigger::At(after(DAY)));
                 w.release("r5", |r| r.rollout.stage_opened_at = Some(after(DAY)));
             };
             vec![with(&make, Reason::Scheduled)]
         }
-        Caution::Hardware => {
+        Check::Hardware => {
             let make = |w: &mut World| w.bundle("b5", |b| b.requires.attributes = attribute("arch", &["riscv"]).attributes);
             vec![with(&make, Reason::IncompatibleHardware)]
         }
-        Caution::Software => vec![
+        Check::Software => vec![
             with(&|w| w.bundle("b5", |b| b.requires.os_min = DottedVersion::parse("99").ok()), Reason::IncompatibleOs),
             with(
                 &|w| {
@@ -83,24 +83,24 @@ fn obstacles(row: Caution, allowed: Allowed) -> Vec<(World, Reason)> {
                 Reason::IncompatibleFramework,
             ),
         ],
-        Caution::FromVersion => {
+        Check::FromVersion => {
             vec![with(
                 &|w| w.release("r5", |r| r.version_requirement = Some("<1.0.0".to_owned())),
                 Reason::IncompatibleFromVersion,
             )]
         }
-        Caution::Downgrade => {
+        Check::Downgrade => {
             let make = |w: &mut World| {
                 w.release("r5", |r| r.version = None);
                 w.bundle("b5", |b| b.version = Some(version("1.0.0")));
             };
             vec![with(&make, Reason::DowngradeBlocked)]
         }
-        Caution::Epoch => vec![with(&|w| w.bundle("b1", |b| b.security_epoch = 1), Reason::DowngradeBlocked)],
-        Caution::NeedsUser => {
+        Check::Epoch => vec![with(&|w| w.bundle("b1", |b| b.security_epoch = 1), Reason::DowngradeBlocked)],
+        Check::NeedsUser => {
             vec![with(&|w| w.release("r5", |r| r.install_mode = InstallMode::Ask { auto_from: None }), Reason::NeedsUser)]
         }
-        Caution::Phase => {
+        Check::Phase => {
             let nobody = |policy: &mut Policy| {
                 policy.stages[0].exposure = Exposure::Percent { share: Ppm::NOBODY, basis: Basis::Hash };
             };
@@ -114,7 +114,7 @@ fn obstacles(row: Caution, allowed: Allowed) -> Vec<(World, Reason)> {
                 with(&|w| policy(w, stage), Reason::NotInStage),
             ]
         }
-        Caution::Domain => {
+        Check::Domain => {
             let domains = |policy: &mut Policy| {
                 policy.stages[0].domains = Some(Domains {
                     key: "fd".to_owned(),
@@ -132,17 +132,17 @@ fn obstacles(row: Caution, allowed: Allowed) -> Vec<(World, Reason)> {
             };
             vec![with(&make, Reason::DomainClosed)]
         }
-        Caution::Window => {
+        Check::Window => {
             let shut = |hold: &mut tidegate_model::Hold| {
                 hold.window = Some(Window { cron: "0 2 * * *".to_owned(), duration: Span::from_secs(60), timezone: None });
             };
             hold(HoldKind::Window, shut).into()
         }
-        Caution::OptOut => hold(HoldKind::OptOut, |_| {}).into(),
-        Caution::Consent => hold(HoldKind::Consent, |_| {}).into(),
-        Caution::Backoff => hold(HoldKind::Backoff, |_| {}).into(),
-        Caution::Memory => hold(HoldKind::Backoff, |hold| hold.until = None).into(),
-        Caution::Hard => [HoldKind::Quarantine, HoldKind::Repair, HoldKind::Freeze, HoldKind::Safeguard]
+        Check::OptOut => hold(HoldKind::OptOut, |_| {}).into(),
+        Check::Consent => hold(HoldKind::Consent, |_| {}).into(),
+        Check::Backoff => hold(HoldKind::Backoff, |_| {}).into(),
+        Check::Memory => hold(HoldKind::Backoff, |hold| hold.until = None).into(),
+        Check::Hard => [HoldKind::Quarantine, HoldKind::Repair, HoldKind::Freeze, HoldKind::Safeguard]
             .into_iter()
             .flat_map(|kind| hold(kind, |_| {}))
             .collect(),
@@ -150,17 +150,17 @@ fn obstacles(row: Caution, allowed: Allowed) -> Vec<(World, Reason)> {
 }
 
 /// What the device hears when `bypass` tries each way to put `row` in between: whether r5 is offered.
-fn offers(row: Caution, bypass: Bypass, allowed: Allowed) -> Vec<bool> {
+fn offers(row: Check, bypass: Bypass, allowed: Allowed) -> Vec<bool> {
     let try_it = |(mut world, code): (World, Reason)| {
         let mut request = Request { version: Some("1.1.0"), attributes: &[("fd", "fd1")], ..on("r1") };
         // Nothing is in the way but the row: without a bypass the code is the row's own.
-        assert_eq!(world.hears(&request, after(0)).reason, code, "{row:?}");
+        assert_eq!(world.outcome(&request, after(0)).reason, code, "{row:?}");
         match bypass {
             Bypass::Critical => world.release("r5", |release| release.urgency = Urgency::Critical),
             Bypass::Interactive => request.mode = Mode::Interactive,
             Bypass::Override => world.overriding("b5", |chosen| chosen.allow_downgrade = allowed.allow_downgrade),
         }
-        let outcome = world.hears(&request, after(0));
+        let outcome = world.outcome(&request, after(0));
         if !outcome.reason.is_offer() {
             let expected = if bypass == Bypass::Override && !code.is_hold() { Reason::OverrideUnavailable } else { code };
             assert_eq!(outcome.reason, expected, "{row:?} {bypass:?}");
@@ -170,7 +170,7 @@ fn offers(row: Caution, bypass: Bypass, allowed: Allowed) -> Vec<bool> {
     obstacles(row, allowed).into_iter().map(try_it).collect()
 }
 
-fn check(row: Caution, bypass: Bypass, effect: BypassRule) {
+fn check(row: Check, bypass: Bypass, effect: BypassRule) {
     assert_eq!(row.bypassed_by(bypass), effect);
     let all = Allowed {
         interactive_bypasses_phase: true,
@@ -196,7 +196,7 @@ macro_rules! cells {
         $(
             #[test]
             fn $name() {
-                check(Caution::$row, Bypass::$bypass, BypassRule::$effect);
+                check(Check::$row, Bypass::$bypass, BypassRule::$effect);
             }
         )*
     };
@@ -258,17 +258,17 @@ cells! {
 
 #[test]
 fn an_override_without_force_stops_at_soft_holds() {
-    for row in [Caution::Window, Caution::OptOut, Caution::Consent, Caution::Backoff, Caution::Memory] {
+    for row in [Check::Window, Check::OptOut, Check::Consent, Check::Backoff, Check::Memory] {
         for (mut world, code) in obstacles(row, Allowed::default()) {
             world.overriding("b5", |chosen| chosen.force = false);
-            assert_eq!(world.hears(&on("r1"), after(0)).reason, code, "{row:?}");
+            assert_eq!(world.outcome(&on("r1"), after(0)).reason, code, "{row:?}");
         }
     }
 }
 
 #[test]
 fn a_domainless_stage_that_has_passed_lets_no_critical_release_past_the_domains() {
-    let obstacle = obstacles(Caution::Domain, Allowed::default()).remove(0).0;
+    let obstacle = obstacles(Check::Domain, Allowed::default()).remove(0).0;
     let mut world = obstacle;
     let policy = world.catalog.policies().get("r5").unwrap().body.clone();
     world.roll_out("r5", |edited| {

@@ -35,7 +35,7 @@ fn release(world: &mut World, (id, number, bundle): (&str, &str, &str), cohort: 
 }
 
 /// What a device of the cohort on version 1 hears.
-fn hears(world: &World, cohort: &str) -> (Reason, Option<String>) {
+fn outcome(world: &World, cohort: &str) -> (Reason, Option<String>) {
     world.answer(&Request { bundle: Some("b1"), attributes: &[("cohort", cohort)], ..ask() }, after(0))
 }
 
@@ -48,17 +48,17 @@ const PAUSED: (Reason, Option<String>) = (Reason::Paused, None);
 #[test]
 fn a_pause_reaches_copies_and_copies_of_copies_and_goes_with_it() {
     let mut world = world();
-    assert_eq!(hears(&world, "beta"), offered("r2@beta"));
+    assert_eq!(outcome(&world, "beta"), offered("r2@beta"));
     world.state("r2", RolloutState::Paused);
-    assert_eq!(["stable", "beta", "nightly"].map(|cohort| hears(&world, cohort)), [PAUSED; 3]);
+    assert_eq!(["stable", "beta", "nightly"].map(|cohort| outcome(&world, cohort)), [PAUSED; 3]);
     let copies = [(release_id("r2"), vec![release_id("r2@beta"), release_id("r2@beta@nightly")])];
     assert_eq!(copies_of_paused(&world.catalog), copies.into());
     world.state("r2", RolloutState::Completed);
-    assert_eq!(hears(&world, "nightly"), offered("r2@beta@nightly"));
+    assert_eq!(outcome(&world, "nightly"), offered("r2@beta@nightly"));
     // The pause of a copy stops what comes after it, not what it came from.
     world.state("r2@beta", RolloutState::Paused);
-    assert_eq!(hears(&world, "stable"), offered("r2"));
-    assert_eq!([hears(&world, "beta"), hears(&world, "nightly")], [PAUSED; 2]);
+    assert_eq!(outcome(&world, "stable"), offered("r2"));
+    assert_eq!([outcome(&world, "beta"), outcome(&world, "nightly")], [PAUSED; 2]);
 }
 
 #[test]
@@ -66,9 +66,9 @@ fn what_a_copy_is_by_itself_stays_so() {
     let mut world = world();
     world.state("r2", RolloutState::Paused);
     world.release("r2@beta", |release| release.disabled = true);
-    assert_eq!(hears(&world, "beta"), (Reason::Disabled, None));
+    assert_eq!(outcome(&world, "beta"), (Reason::Disabled, None));
     world.state("r2@beta@nightly", RolloutState::RolledBack);
-    assert_eq!(hears(&world, "nightly"), (Reason::Withdrawn, None));
+    assert_eq!(outcome(&world, "nightly"), (Reason::Withdrawn, None));
 }
 
 #[test]
@@ -82,13 +82,13 @@ fn only_copies_are_stopped() {
     release(&mut world, ("r3", "3.0.0", "b2"), "stable", None);
     world.release("r2", |release| release.next = Some(release_id("r3")));
     world.state("r3", RolloutState::Paused);
-    assert_eq!(hears(&world, "beta"), offered("r3@beta"));
+    assert_eq!(outcome(&world, "beta"), offered("r3@beta"));
     // The cohort that is followed has no copies of what its followers have.
     let mut world = self::world();
     release(&mut world, ("r2@beta@stable", "3.0.0", "b2"), "stable", None);
     world.release("r2", |release| release.next = Some(release_id("r2@beta@stable")));
     world.state("r2@beta", RolloutState::Paused);
-    assert_eq!(hears(&world, "stable"), offered("r2@beta@stable"));
+    assert_eq!(outcome(&world, "stable"), offered("r2@beta@stable"));
 }
 
 /// Two products with the same version numbers: the second one's releases are all named after their cohorts.
@@ -103,9 +103,9 @@ fn copies_of_imports_are_known_whatever_names_were_free() {
         release(&mut world, (copy, "3.0.0", "b3"), "beta", None);
         world.release("r2", |release| release.next = Some(release_id(origin)));
         world.release("r2@beta", |release| release.next = Some(release_id(copy)));
-        assert_eq!(hears(&world, "beta"), offered(copy));
+        assert_eq!(outcome(&world, "beta"), offered(copy));
         world.state(origin, RolloutState::Paused);
-        assert_eq!(hears(&world, "beta").0, Reason::OfferCandidate, "{copy} is a copy of {origin}");
+        assert_eq!(outcome(&world, "beta").0, Reason::OfferCandidate, "{copy} is a copy of {origin}");
     }
 }
 

@@ -12,7 +12,7 @@ fn g_80_a_repair_hold_beats_an_override_with_force() {
     world.overriding("b4", |_| {});
     world.expect(&on("r0"), after(0), Reason::OfferOverride, "b4");
     world.hold(HoldKind::Repair, |hold| hold.scope = HoldScope::Device(device_key("dev-1")));
-    let held = world.hears(&on("r0"), after(0));
+    let held = world.outcome(&on("r0"), after(0));
     assert_eq!((held.reason, held.next_eligible_at), (Reason::HoldRepair, Some(after(30 * DAY))));
 }
 
@@ -62,9 +62,9 @@ fn holds_are_tried_in_their_order_and_the_last_to_end_counts() {
     ] {
         world.hold(kind, |hold| hold.until = until);
     }
-    let held = world.hears(&on("r0"), after(0));
+    let held = world.outcome(&on("r0"), after(0));
     assert_eq!((held.reason, held.next_eligible_at), (Reason::HoldFreeze, Some(after(2 * DAY))));
-    assert_eq!(world.hears(&on("r0"), after(2 * DAY)).reason, Reason::HoldSafeguard);
+    assert_eq!(world.outcome(&on("r0"), after(2 * DAY)).reason, Reason::HoldSafeguard);
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn windows_must_all_be_open() {
         });
     }
     for (hours, next) in [(0, 3), (1, 3), (4, 27)] {
-        let held = world.hears(&on("r0"), after(hours * HOUR));
+        let held = world.outcome(&on("r0"), after(hours * HOUR));
         assert_eq!((held.reason, held.next_eligible_at), (Reason::HoldWindow, Some(after(next * HOUR))), "at +{hours} h");
     }
     world.expect(&on("r0"), after(3 * HOUR), Reason::OfferLatest, "r5");
@@ -105,7 +105,7 @@ fn windows_must_all_be_open() {
         hold.window = Some(Window { cron: "x".to_owned(), duration: Span::from_secs(HOUR), timezone: None });
         hold.until = Some(after(6 * HOUR));
     });
-    let held = world.hears(&on("r0"), after(3 * HOUR));
+    let held = world.outcome(&on("r0"), after(3 * HOUR));
     assert_eq!((held.reason, held.next_eligible_at), (Reason::HoldWindow, Some(after(27 * HOUR))));
 }
 

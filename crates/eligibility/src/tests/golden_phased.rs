@@ -42,7 +42,7 @@ fn in_group(group: u8) -> Request<'static> {
 fn g_25_each_group_waits_for_its_interval() {
     let offered = [0, 1, 2, 3, 6].map(|group| sparkle().answer(&in_group(group), after(2 * DAY)).0.is_offer());
     assert_eq!(offered, [true, true, true, false, false]);
-    let waits = sparkle().hears(&in_group(3), after(2 * DAY));
+    let waits = sparkle().outcome(&in_group(3), after(2 * DAY));
     assert_eq!((waits.reason, waits.next_eligible_at), (Reason::NotInPhase, Some(after(3 * DAY))));
     sparkle().expect(&in_group(3), after(3 * DAY), Reason::OfferLatest, "r5");
 }
@@ -80,9 +80,9 @@ fn g_30_critical_below_a_version() {
     world.cohort("stable", |cohort| cohort.entry_release = Some(release_id("r5")));
     world.release("r5", |release| release.urgency = Haste::CriticalBelow(version("1.5.0")));
     for (host, urgency) in [("1.0.0", Urgency::Critical), ("1.5.0", Urgency::Normal), ("1.6.0", Urgency::Normal)] {
-        assert_eq!(world.hears(&Request { version: Some(host), ..ask() }, after(0)).urgency, urgency, "{host}");
+        assert_eq!(world.outcome(&Request { version: Some(host), ..ask() }, after(0)).urgency, urgency, "{host}");
     }
-    assert_eq!(world.hears(&ask(), after(0)).urgency, Urgency::Normal, "an unknown version is not below");
+    assert_eq!(world.outcome(&ask(), after(0)).urgency, Urgency::Normal, "an unknown version is not below");
 }
 
 fn major() -> World {
@@ -102,7 +102,7 @@ fn major() -> World {
 #[test]
 fn g_33_a_major_release_goes_by_itself_from_its_version_on() {
     for (host, target) in [("1.0.0", "r2"), ("2.0.0", "r3"), ("2.5.0", "r3")] {
-        let outcome = major().hears(&Request { version: Some(host), ..ask() }, after(0));
+        let outcome = major().outcome(&Request { version: Some(host), ..ask() }, after(0));
         assert_eq!(outcome.target.unwrap().0, Some(release_id(target)), "{host}");
         assert_eq!(outcome.install_mode, InstallMode::Auto);
     }
@@ -116,7 +116,7 @@ fn g_34_if_only_a_major_release_is_newer_the_client_may_prompt() {
     world.expect(&host, after(0), Reason::NeedsUser, "r3");
     let asks = Request { mode: Mode::Interactive, ..host };
     world.expect(&asks, after(0), Reason::OfferLatest, "r3");
-    assert_eq!(world.hears(&asks, after(0)).install_mode, InstallMode::Ask);
+    assert_eq!(world.outcome(&asks, after(0)).install_mode, InstallMode::Ask);
 }
 
 #[test]
@@ -278,7 +278,7 @@ fn an_embargo_tells_when_it_ends() {
     let mut world = World::graph();
     world.roll_out("r5", |policy| policy.trigger = tidegate_model::Trigger::At(after(DAY)));
     world.release("r5", |release| release.rollout.stage_opened_at = Some(after(DAY)));
-    let waits = world.hears(&on("r1"), after(DAY - 1));
+    let waits = world.outcome(&on("r1"), after(DAY - 1));
     assert_eq!((waits.reason, waits.next_eligible_at), (Reason::Scheduled, Some(after(DAY))));
     world.expect(&on("r1"), after(DAY), Reason::OfferLatest, "r5");
 }

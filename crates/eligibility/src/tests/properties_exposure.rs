@@ -66,8 +66,8 @@ proptest! {
             let of = |share| world(Exposure::Percent { share: ppm(share), basis }, salt);
             for device in [None, Some(""), Some("dev-7")] {
                 let request = Request { device, ..on("r1") };
-                prop_assert!(!of(0).hears(&request, T).reason.is_offer());
-                prop_assert!(of(1_000_000).hears(&request, T).reason.is_offer());
+                prop_assert!(!of(0).outcome(&request, T).reason.is_offer());
+                prop_assert!(of(1_000_000).outcome(&request, T).reason.is_offer());
             }
         }
     }
@@ -145,10 +145,10 @@ proptest! {
             let now = admitted(&world, 40, after(secs));
             prop_assert!(before.is_subset(&now));
             before = now;
-            let first = world.hears(&on("r1"), after(secs));
+            let first = world.outcome(&on("r1"), after(secs));
             if let Some(at) = first.next_eligible_at {
-                prop_assert!(world.hears(&on("r1"), at).reason.is_offer());
-                prop_assert!(!world.hears(&on("r1"), Timestamp::from_millis(at.as_millis() - 1)).reason.is_offer());
+                prop_assert!(world.outcome(&on("r1"), at).reason.is_offer());
+                prop_assert!(!world.outcome(&on("r1"), Timestamp::from_millis(at.as_millis() - 1)).reason.is_offer());
             }
         }
     }
@@ -173,7 +173,7 @@ proptest! {
         let before = admitted(&world, 60, after(at));
         world.release("r5", |release| release.rollout.frozen_since = Some(after(at)));
         prop_assert_eq!(&before, &admitted(&world, 60, after(at + frozen)));
-        prop_assert_eq!(world.hears(&on("r1"), after(at + frozen)).next_eligible_at, None);
+        prop_assert_eq!(world.outcome(&on("r1"), after(at + frozen)).next_eligible_at, None);
         world.release("r5", |release| {
             release.rollout.frozen_since = None;
             release.rollout.stage_paused = Span::from_secs(frozen);

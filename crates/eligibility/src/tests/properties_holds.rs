@@ -79,7 +79,7 @@ proptest! {
         for_many(seed, |world, snapshot, request, now| {
             let mut held = world.clone();
             held.hold(HoldKind::ALL[kind], |hold| hold.bundle = limit.map(|i| bundle_id(&format!("b{i}"))));
-            let (before, after) = (Outcome::from(crate::decide(snapshot, request, now)), held.hears(request, now));
+            let (before, after) = (Outcome::from(crate::decide(snapshot, request, now)), held.outcome(request, now));
             if after.reason.is_offer() && after.source == Some(Source::Release) {
                 assert_eq!(before.source, Some(Source::Release), "{request:?}");
                 assert!(before.reason.is_offer(), "{request:?}");
@@ -107,13 +107,13 @@ proptest! {
             };
             let mut held = world.clone();
             held.hold(kind, in_force);
-            assert!(!held.hears(request, now).reason.is_offer());
+            assert!(!held.outcome(request, now).reason.is_offer());
             let mut limited = world.clone();
             limited.hold(kind, |hold| {
                 in_force(hold);
                 hold.bundle = Some(target.bundle.id.clone());
             });
-            let outcome = limited.hears(request, now);
+            let outcome = limited.outcome(request, now);
             assert!(!outcome.reason.is_offer() || outcome.target.is_some_and(|(_, bundle, _)| bundle != target.bundle.id));
         });
     }

@@ -72,7 +72,7 @@ proptest! {
                 }
                 shrunk.catalog.apply(&tidegate_model::CatalogChange::Put(Object::Policy(policy.into())));
             }
-            let outcome = shrunk.hears(request, now);
+            let outcome = shrunk.outcome(request, now);
             let scheme = world.catalog.products().get("os").unwrap().body.version_scheme;
             let reported = request.version.and_then(|text| Version::read(scheme, text));
             let offered = outcome.target.as_ref().and_then(|(_, _, text)| Version::parse(scheme, text.as_ref()?).ok());
@@ -162,14 +162,14 @@ proptest! {
     #[test]
     fn p_27_garbage_is_ignored(seed: u64) {
         for_many(seed, |_, snapshot, request, now| {
-            let hears = |request: &Request<'_>| Outcome::from(crate::decide(snapshot, request, now));
+            let outcome = |request: &Request<'_>| Outcome::from(crate::decide(snapshot, request, now));
             for garbage in ["no id!", "-", "", "ÿ"] {
                 let as_release = Request { release: Some(garbage), ..*request };
-                assert_eq!(hears(&as_release), hears(&Request { release: None, ..*request }), "{as_release:?}");
+                assert_eq!(outcome(&as_release), outcome(&Request { release: None, ..*request }), "{as_release:?}");
                 let as_bundle = Request { bundle: Some(garbage), ..*request };
-                assert_eq!(hears(&as_bundle), hears(&Request { bundle: None, ..*request }), "{as_bundle:?}");
+                assert_eq!(outcome(&as_bundle), outcome(&Request { bundle: None, ..*request }), "{as_bundle:?}");
                 let as_version = Request { version: Some(garbage), ..*request };
-                let (heard, without) = (hears(&as_version), hears(&Request { version: None, ..*request }));
+                let (heard, without) = (outcome(&as_version), outcome(&Request { version: None, ..*request }));
                 assert!(heard == without || heard.target.is_none(), "{as_version:?}");
             }
         });

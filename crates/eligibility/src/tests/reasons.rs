@@ -142,7 +142,7 @@ fn every_code_is_given() {
         let heard = if *reason == Reason::NotReady {
             crate::decide(&snapshot, &request, after(60)).reason
         } else {
-            world.hears(&request, after(60)).reason
+            world.outcome(&request, after(60)).reason
         };
         assert_eq!(heard, *reason);
     }
@@ -159,7 +159,7 @@ fn every_answer_is_explained() {
         let lines = crate::explain(&decision, &trace);
         assert!(lines[0].starts_with(reason.as_str()) && lines[0].ends_with(reason.meaning()), "{lines:?}");
         let tells_when = lines.last().is_some_and(|line| line.starts_with("this changes when") || line.contains("asking again"));
-        assert_eq!(tells_when, reason.way_out().is_some(), "{lines:?}");
+        assert_eq!(tells_when, reason.remedy().is_some(), "{lines:?}");
     }
 }
 
@@ -206,10 +206,10 @@ fn g_78_a_device_waits_for_its_domain() {
         ([CellState::Passed, CellState::Passed], [true, true, true]),
     ] {
         let world = with_cells(states);
-        let heard = [&fd0, &fd1, &elsewhere].map(|request| world.hears(request, after(60)).reason);
+        let heard = [&fd0, &fd1, &elsewhere].map(|request| world.outcome(request, after(60)).reason);
         let expected = opens.map(|open| if open { Reason::OfferLatest } else { Reason::DomainClosed });
         assert_eq!(heard, expected, "{states:?}");
-        assert_eq!(world.hears(&on("r1"), after(60)).reason, expected[2], "{states:?}, no value");
+        assert_eq!(world.outcome(&on("r1"), after(60)).reason, expected[2], "{states:?}, no value");
     }
     // All cells of a stage that was left count as passed.
     let mut world = with_cells([CellState::Passed, CellState::Closed]);
@@ -223,7 +223,7 @@ fn a_pending_offer_changes_nothing() {
     for world in [World::graph(), graph(|w| w.state("r5", RolloutState::Paused))] {
         for request in [on("r0"), on("r1"), on("r5")] {
             let pending = Request { pending: Some("r5"), ..request };
-            assert_eq!(world.hears(&pending, T), world.hears(&request, T));
+            assert_eq!(world.outcome(&pending, T), world.outcome(&request, T));
         }
     }
 }

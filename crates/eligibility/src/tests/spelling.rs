@@ -164,7 +164,7 @@ proptest! {
             let tags: Vec<_> = tags.iter().map(String::as_str).collect();
             let release = request.release.map(|id| text(id, dice));
             let asked = Request { attributes: &attributes, tags: &tags, release: release.as_deref(), ..request };
-            prop_assert_eq!(world.hears(&asked, parts.now), clean.hears(&request, parts.now), "{:?}", asked);
+            prop_assert_eq!(world.outcome(&asked, parts.now), clean.outcome(&request, parts.now), "{:?}", asked);
         }
     }
 }

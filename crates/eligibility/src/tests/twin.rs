@@ -33,7 +33,7 @@ proptest! {
         let world = plausible_world(seed);
         let dice = &mut Dice::new(seed ^ 1);
         let requests: Vec<_> = (0..40).map(|_| request_parts(dice)).collect();
-        let answers: Vec<_> = requests.iter().map(|parts| world.hears(&parts.request(), parts.now)).collect();
+        let answers: Vec<_> = requests.iter().map(|parts| world.outcome(&parts.request(), parts.now)).collect();
         let snapshot = world.snapshot();
         for (parts, answer) in requests.iter().zip(answers).rev() {
             let again = crate::decide(&snapshot, &parts.request(), parts.now);

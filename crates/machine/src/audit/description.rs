@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use tidegate_model::{
-    BundleState, Command, DeviceState, Document, Entry, HoldKind, HoldScope, ObjectRef, Principal, Role, SettingsChange, Spec,
+    BundleState, Command, DeviceState, Document, Entry, HoldKind, HoldScope, ObjectRef, Principal, SettingsChange, Spec,
     TokenChange, Transition, Verb,
 };
 
 use crate::lifecycle::Action;
 use crate::limits::{AUDIT_NAMES_MAX, AUDIT_REASON_CHARS_MAX};
+use crate::rejection::role_name;
 use crate::settings::DETAILED_AUDIT;
 
 /// What an audit record says about a command.
@@ -117,15 +118,6 @@ fn settings(change: &SettingsChange) -> impl Iterator<Item = String> {
         ("cluster_version", cluster_version.map(u64::from)),
     ];
     values.into_iter().filter_map(|(name, value)| Some(format!("{name}={}", value?)))
-}
-
-fn role_name(role: Role) -> &'static str {
-    match role {
-        Role::Backup => "backup",
-        Role::Read => "read",
-        Role::Operate => "operate",
-        Role::Admin => "admin",
-    }
 }
 
 /// The wording below [`DETAILED_AUDIT`].

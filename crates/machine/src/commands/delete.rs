@@ -6,7 +6,7 @@ use crate::edit::Edit;
 use crate::lifecycle::{Action, Step, step};
 use crate::rejection::{Cause, Code};
 
-pub(super) fn carry_out(edit: &mut Edit, delete: &Delete) -> Result<(), Cause> {
+pub(super) fn execute(edit: &mut Edit, delete: &Delete) -> Result<(), Cause> {
     let name = &delete.object;
     edit.name(name.clone());
     let object = edit.get(name).ok_or_else(|| Cause::NotFound { object: name.clone() })?;

@@ -4,7 +4,7 @@ mod apply;
 mod control;
 mod controller_step;
 mod delete;
-mod passage;
+mod stage_change;
 mod transition;
 
 use tidegate_model::{Command, Invalid};
@@ -14,7 +14,7 @@ use crate::limits;
 use crate::rejection::Cause;
 
 /// Executes a command. After an error, the edit must be discarded.
-pub(crate) fn carry_out(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
+pub(crate) fn execute(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
     match command {
         Command::Batch(commands) => {
             let is_small = commands.len() <= limits::BATCH_MAX;
@@ -22,28 +22,16 @@ pub(crate) fn carry_out(edit: &mut Edit, command: &Command) -> Result<(), Cause>
             for command in commands {
                 let is_nested = matches!(command, Command::Batch(_));
                 rule(!is_nested, "batch", "batch", || "must not contain batches".to_owned())?;
-                single(edit, command)?;
+                execute(edit, command)?;
             }
             Ok(())
         }
-        Command::Apply(_)
-        | Command::Transition(_)
-        | Command::Delete(_)
-        | Command::Settings(_)
-        | Command::Token(_)
-        | Command::ControllerStep(_) => single(edit, command),
-    }
-}
-
-fn single(edit: &mut Edit, command: &Command) -> Result<(), Cause> {
-    match command {
-        Command::Apply(documents) => apply::carry_out(edit, documents),
-        Command::Transition(transition) => transition::carry_out(edit, transition),
-        Command::Delete(delete) => delete::carry_out(edit, delete),
+        Command::Apply(documents) => apply::execute(edit, documents),
+        Command::Transition(transition) => transition::execute(edit, transition),
+        Command::Delete(delete) => delete::execute(edit, delete),
         Command::Settings(change) => control::change_settings(edit, change),
         Command::Token(change) => control::change_token(edit, change),
-        Command::ControllerStep(steer) => controller_step::carry_out(edit, steer),
-        Command::Batch(_) => Ok(()),
+        Command::ControllerStep(command) => controller_step::execute(edit, command),
     }
 }
 

@@ -45,7 +45,7 @@ encode_fields! {
 }
 
 encode_variants! {
-    Command { 1 Apply(documents), 2 Transition(transition), 3 Delete(delete), 4 Batch(commands), 5 Settings(change), 6 Token(change), 7 ControllerStep(steer) }
+    Command { 1 Apply(documents), 2 Transition(transition), 3 Delete(delete), 4 Batch(commands), 5 Settings(change), 6 Token(change), 7 ControllerStep(step) }
     Verb {
         1 Publish { supersede, insert_unphased },
         2 Pause,

@@ -75,9 +75,9 @@ fn set(values: &[&str]) -> BTreeSet<String> {
 /// Fields of the broken rules, in the order in which they are found.
 #[track_caller]
 fn check(spec: &Spec, expected: &[&str]) {
-    let broken = spec.validate();
-    let fields: Vec<_> = broken.iter().map(|invalid| invalid.field.as_str()).collect();
-    assert_eq!(fields, expected, "{broken:?}");
+    let errors = spec.validate();
+    let fields: Vec<_> = errors.iter().map(|invalid| invalid.field.as_str()).collect();
+    assert_eq!(fields, expected, "{errors:?}");
 }
 
 #[test]
@@ -149,14 +149,14 @@ fn policies_name_the_stage() {
         site: Some(String::new()),
         ..Gate::default()
     };
-    let broken = ["tolerate_percent", "stop_percent", "deadline", "isolate", "site"].map(|name| format!("stages[0].gate.{name}"));
+    let errors = ["tolerate_percent", "stop_percent", "deadline", "isolate", "site"].map(|name| format!("stages[0].gate.{name}"));
     check(
         &Spec::Policy(policy(vec![Stage { gate: Some(gate), ..stage(Exposure::All) }])),
-        &broken.each_ref().map(String::as_str),
+        &errors.each_ref().map(String::as_str),
     );
     let proven = Exposure::Proven(Proven { first: 0, factor: 101, soak: Span::ZERO });
-    let broken = ["first", "factor", "soak"].map(|name| format!("stages[0].exposure.proven.{name}"));
-    check(&Spec::Policy(policy(vec![stage(proven)])), &broken.each_ref().map(String::as_str));
+    let errors = ["first", "factor", "soak"].map(|name| format!("stages[0].exposure.proven.{name}"));
+    check(&Spec::Policy(policy(vec![stage(proven)])), &errors.each_ref().map(String::as_str));
     let watching = Gate { fail_on_new_problem: true, ..Gate::default() };
     check(&Spec::Policy(policy(vec![Stage { gate: Some(watching), ..stage(Exposure::All) }])), &[]);
     let domains = Domains {

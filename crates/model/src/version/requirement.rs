@@ -112,15 +112,15 @@ fn is_within(comparator: &semver::Comparator, version: &semver::Version) -> bool
     let is_before = |end: Option<(u64, u64, u64)>| end.is_none_or(|end| (version.major, version.minor, version.patch) < end);
     // The upper bound of all versions with the given prefix.
     let after_line = if minor.is_none() { after_major } else { after_minor };
-    let is_whole = patch.is_some();
+    let has_patch = patch.is_some();
     match op {
-        Op::Exact | Op::Wildcard if is_whole => order.is_eq(),
+        Op::Exact | Op::Wildcard if has_patch => order.is_eq(),
         Op::Exact | Op::Wildcard => order.is_ge() && is_before(after_line),
-        Op::Greater if is_whole => order.is_gt(),
+        Op::Greater if has_patch => order.is_gt(),
         Op::Greater => !is_before(after_line),
         Op::GreaterEq => order.is_ge(),
         Op::Less => order.is_lt(),
-        Op::LessEq if is_whole => order.is_le(),
+        Op::LessEq if has_patch => order.is_le(),
         Op::LessEq => is_before(after_line),
         Op::Tilde => order.is_ge() && is_before(after_line),
         Op::Caret => {

@@ -13,12 +13,12 @@ impl Graph {
         let views: Vec<_> = releases.filter(|view| view.release().linked).collect();
         let mut by_release = Table::default();
         views.iter().enumerate().for_each(|(i, view)| by_release.insert(view.id().as_str(), i));
-        let mut has_loose_end = false;
+        let mut has_dangling_edge = false;
         let mut nodes = Vec::with_capacity(views.len());
         for view in views {
             let next = view.release().next.as_ref();
             let found = next.and_then(|id| by_release.get_hashed(KeyHash::of(id.as_str()), id.as_str()).copied());
-            has_loose_end |= next.is_some() && found.is_none();
+            has_dangling_edge |= next.is_some() && found.is_none();
             nodes.push(Node {
                 view,
                 next: found,
@@ -41,7 +41,7 @@ impl Graph {
             by_release,
             entries: entries.into_iter().collect(),
             versioned: versioned.into_iter().collect(),
-            has_loose_end,
+            has_dangling_edge,
             tree_ends: tree_ends.into_iter().collect(),
             chain_ends: chain_ends.into_iter().collect(),
             nodes: nodes.into_iter().collect(),

@@ -17,7 +17,7 @@ const PATCHED_MAX: usize = 64;
 #[derive(Default)]
 struct Plan<'p> {
     /// Changed releases that keep their position.
-    kept: Vec<(usize, &'p Arc<ReleaseView>)>,
+    changed: Vec<(usize, &'p Arc<ReleaseView>)>,
     /// The single new release, which extends a tree or starts one.
     added: Option<&'p Arc<ReleaseView>>,
     /// The tree end that it follows.
@@ -30,15 +30,15 @@ impl Graph {
     pub(crate) fn patched(&self, changed: &[(ReleaseId, Option<Arc<ReleaseView>>)]) -> Option<Self> {
         let plan = self.plan(changed)?;
         let mut graph = self.clone();
-        for (at, view) in &plan.kept {
+        for (at, view) in &plan.changed {
             let at = *at;
             let (had, has) = (self.nodes[at].passes(), view.failure.is_none());
             let node = graph.nodes.edit(at);
             node.view = Arc::clone(view);
             node.rank = node.rank + usize::from(has) - usize::from(had);
         }
-        let differs = |(at, view): &&(usize, &Arc<ReleaseView>)| self.nodes[*at].differs_to_search(view);
-        plan.kept.iter().filter(differs).for_each(|(at, _)| graph.tell_lane(*at));
+        let differs = |(at, view): &&(usize, &Arc<ReleaseView>)| self.nodes[*at].changes_skip_links(view);
+        plan.changed.iter().filter(differs).for_each(|(at, _)| graph.update_chain(*at));
         if let Some(view) = plan.added {
             graph.add(view, plan.predecessor);
         }
@@ -54,19 +54,19 @@ impl Graph {
             let linked = view.as_ref().filter(|view| view.release().linked);
             match (self.by_release(KeyHash::of(id.as_str()), id.as_str()), linked) {
                 (None, None) => {}
-                (Some(at), Some(view)) => plan.kept.push((at, view)),
+                (Some(at), Some(view)) => plan.changed.push((at, view)),
                 // With a dangling edge, the new release might be its target.
-                (None, Some(view)) if plan.added.is_none() && !self.has_loose_end && view.release().next.is_none() => {
+                (None, Some(view)) if plan.added.is_none() && !self.has_dangling_edge && view.release().next.is_none() => {
                     plan.added = Some(view);
                 }
                 (None, Some(_)) | (Some(_), None) => return None,
             }
         }
-        for (at, view) in &plan.kept {
+        for (at, view) in &plan.changed {
             let node = &self.nodes[*at];
             let after = self.nodes[self.chain_ends[node.chain]].place - node.place;
             let is_far = node.tree.is_none() || after > PATCHED_MAX;
-            if !node.stands_with(view) || (node.differs_to_search(view) && is_far) {
+            if !node.has_same_keys(view) || (node.changes_skip_links(view) && is_far) {
                 return None;
             }
             if view.release().next != node.view.release().next {
@@ -82,12 +82,12 @@ impl Graph {
     }
 
     /// Recomputes the chain fields of a changed node's successors.
-    fn tell_lane(&mut self, changed: usize) {
+    fn update_chain(&mut self, changed: usize) {
         let mut before = changed;
         while before != self.chain_ends[self.nodes[changed].chain] {
             let Some(next) = self.nodes[before].next else { return };
-            let told = self.nodes[next].clone().along(Some((before, &self.nodes[before])));
-            *self.nodes.edit(next) = told;
+            let updated = self.nodes[next].clone().along(Some((before, &self.nodes[before])));
+            *self.nodes.edit(next) = updated;
             before = next;
         }
     }
@@ -153,7 +153,7 @@ fn has_version_of(old: &ReleaseView, new: &ReleaseView) -> bool {
 
 impl Node {
     /// True if `view` has the same index keys and required flag.
-    fn stands_with(&self, view: &ReleaseView) -> bool {
+    fn has_same_keys(&self, view: &ReleaseView) -> bool {
         let old = &self.view;
         old.stored.created == view.stored.created
             && old.bundle_hash == view.bundle_hash
@@ -165,8 +165,8 @@ impl Node {
     }
 
     /// True if replacing the node's release with `view` changes skip links.
-    fn differs_to_search(&self, view: &ReleaseView) -> bool {
-        let pierces = view.failure.is_none() && view.may_pierce;
+    fn changes_skip_links(&self, view: &ReleaseView) -> bool {
+        let pierces = view.failure.is_none() && view.may_bypass;
         self.passes() != view.failure.is_none() || self.bypasses() != pierces
     }
 }

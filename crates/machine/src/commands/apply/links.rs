@@ -6,7 +6,7 @@ use tidegate_model::{ReleaseId, ReleaseSpec, RolloutState, StageState};
 
 use super::Item;
 use crate::commands::transition;
-use crate::edit::{Counts, Edit};
+use crate::edit::{BumpRevision, Edit};
 use crate::graph;
 use crate::index::{CohortKey, cohort_of};
 use crate::rejection::Cause;
@@ -31,8 +31,8 @@ pub(super) fn adopt(edit: &mut Edit, items: &[Item<'_>]) -> Result<(), Cause> {
         graph::point_to(edit, from, to);
     }
     let touched: BTreeSet<&ReleaseId> = edges.keys().chain(adopted.iter().map(|spec| &spec.id)).collect();
-    judge(edit, &touched)?;
-    former.iter().try_for_each(|(cohort, latest)| judge_latest(edit, cohort, latest.as_ref()))
+    check_graph(edit, &touched)?;
+    former.iter().try_for_each(|(cohort, latest)| check_latest(edit, cohort, latest.as_ref()))
 }
 
 fn complete(edit: &mut Edit, spec: &ReleaseSpec) {
@@ -45,7 +45,7 @@ fn complete(edit: &mut Edit, spec: &ReleaseSpec) {
     release.rollout.stage_opened_at = Some(edit.now);
     release.rollout.stage_state = StageState::Open;
     transition::draw_salt(edit, &mut release);
-    edit.put(release, Counts::Yes);
+    edit.put(release, BumpRevision::Yes);
 }
 
 /// The edges that the documents write: to `next`, and from each of `previous`.
@@ -56,7 +56,7 @@ fn edges(edit: &Edit, adopted: &[&ReleaseSpec]) -> Result<BTreeMap<ReleaseId, Re
         let written = spec.previous.iter().map(|from| (from, &spec.id)).chain(spec.next.iter().map(|to| (&spec.id, to)));
         for (from, to) in written {
             let other = if *from == spec.id { to } else { from };
-            graph::neighbour(edit, &release.body, other)?;
+            graph::linked_release(edit, &release.body, other)?;
             if let Some(earlier) = edges.insert(from.clone(), to.clone()).filter(|earlier| earlier != to) {
                 return Err(graph::invalid(&release.body, format!("{from} cannot lead both to {earlier} and to {to}")));
             }
@@ -66,20 +66,20 @@ fn edges(edit: &Edit, adopted: &[&ReleaseSpec]) -> Result<BTreeMap<ReleaseId, Re
 }
 
 /// Checks the graph around the touched releases: no cycle, and one latest release per cohort.
-fn judge(edit: &Edit, touched: &BTreeSet<&ReleaseId>) -> Result<(), Cause> {
+fn check_graph(edit: &Edit, touched: &BTreeSet<&ReleaseId>) -> Result<(), Cause> {
     let mut reaches_an_end: BTreeSet<ReleaseId> = BTreeSet::new();
     for start in touched {
         let Some(first) = edit.release(start) else { continue };
-        let mut way = BTreeSet::new();
+        let mut path = BTreeSet::new();
         let mut current = Some((*start).clone());
         while let Some(id) = current.filter(|id| !reaches_an_end.contains(id)) {
-            if !way.insert(id.clone()) {
+            if !path.insert(id.clone()) {
                 return Err(graph::invalid(&first.body, format!("the way on from it comes back to {id}")));
             }
             current = edit.release(&id).and_then(|release| release.body.next.clone());
         }
         // Not `append`, which rebuilds the whole set each time.
-        reaches_an_end.extend(way);
+        reaches_an_end.extend(path);
         let cohort = cohort_of(&first.body);
         if edit.index().sinks(&cohort) > 1 {
             let rule = format!("cohort {} would have more than one latest release: say what comes next", cohort.1);
@@ -90,7 +90,7 @@ fn judge(edit: &Edit, touched: &BTreeSet<&ReleaseId>) -> Result<(), Cause> {
 }
 
 /// An adopted release may only become the latest if the former one is unconstrained.
-fn judge_latest(edit: &Edit, cohort: &CohortKey, former: Option<&ReleaseId>) -> Result<(), Cause> {
+fn check_latest(edit: &Edit, cohort: &CohortKey, former: Option<&ReleaseId>) -> Result<(), Cause> {
     let (Some(former), Some(latest)) = (former, edit.index().latest(cohort)) else { return Ok(()) };
     let Some(release) = edit.release(former).filter(|_| former != latest) else { return Ok(()) };
     let policy = edit.policy_of(&release.body);

@@ -43,10 +43,10 @@ impl Item<'_> {
     }
 }
 
-pub(super) fn carry_out(edit: &mut Edit, documents: &[Document]) -> Result<(), Cause> {
+pub(super) fn execute(edit: &mut Edit, documents: &[Document]) -> Result<(), Cause> {
     let (count, max) = (documents.len(), limits::DOCUMENTS_MAX);
     super::rule(count <= max, "documents", count, || format!("must be at most {max}"))?;
-    let documents = &*versions::in_form(edit, documents);
+    let documents = &*versions::normalize(edit, documents);
     let items: Vec<Item<'_>> = documents
         .iter()
         .map(|document| {
@@ -60,14 +60,14 @@ pub(super) fn carry_out(edit: &mut Edit, documents: &[Document]) -> Result<(), C
     items.iter().filter(|item| !item.is_unchanged(edit)).try_for_each(|item| kinds::check_change(edit, item))?;
     for item in &items {
         if let Spec::Policy(policy) = item.spec {
-            policy::take_effect(edit, policy, item)?;
+            policy::apply_edit(edit, policy, item)?;
         }
     }
     check_places(edit, &items)?;
     replace_drafts(edit, &items)?;
     links::adopt(edit, &items)?;
-    items.iter().filter_map(Item::new_release).for_each(|spec| default_policy::give(edit, &spec.id));
-    let explicit: BTreeSet<&ReleaseId> = items.iter().filter_map(says_whether_disabled).collect();
+    items.iter().filter_map(Item::new_release).for_each(|spec| default_policy::assign(edit, &spec.id));
+    let explicit: BTreeSet<&ReleaseId> = items.iter().filter_map(sets_disabled).collect();
     items.iter().for_each(|item| disable_copies(edit, item, &explicit));
     for item in items.iter().filter(|item| !item.is_unchanged(edit)).collect::<Vec<_>>() {
         kinds::warn(edit, item.spec, &item.name);
@@ -75,7 +75,7 @@ pub(super) fn carry_out(edit: &mut Edit, documents: &[Document]) -> Result<(), C
     Ok(())
 }
 
-fn says_whether_disabled<'a>(item: &Item<'a>) -> Option<&'a ReleaseId> {
+fn sets_disabled<'a>(item: &Item<'a>) -> Option<&'a ReleaseId> {
     match item.spec {
         Spec::Release(spec) if spec.disabled.is_some() => Some(&spec.id),
         _ => None, // Only releases can be disabled.
@@ -123,13 +123,13 @@ fn check_values(edit: &Edit, items: &[Item<'_>]) -> Result<(), Cause> {
     let mut errors = Vec::new();
     let mut seen = BTreeSet::new();
     for (i, item) in items.iter().enumerate() {
-        let mut broken = item.spec.validate();
+        let mut invalid = item.spec.validate();
         if !seen.insert(&item.name) {
-            broken.push(Invalid::new("id", item.name.id(), "must not occur twice in one apply"));
+            invalid.push(Invalid::new("id", item.name.id(), "must not occur twice in one apply"));
         }
-        broken.extend(kinds::check(edit, item.spec));
+        invalid.extend(kinds::check(edit, item.spec));
         let document = Some(i);
-        errors.extend(broken.into_iter().map(|invalid| FieldError { document, object: Some(item.name.clone()), invalid }));
+        errors.extend(invalid.into_iter().map(|invalid| FieldError { document, object: Some(item.name.clone()), invalid }));
     }
     if errors.is_empty() { Ok(()) } else { Err(Cause::Invalid(errors)) }
 }

@@ -3,14 +3,14 @@
 use tidegate_model::{ObjectRef, Policy, Release, Rollout, RolloutState, Stage, StageState, Trigger};
 
 use super::Item;
-use crate::commands::passage;
-use crate::edit::{Counts, Edit};
+use crate::commands::stage_change;
+use crate::edit::{BumpRevision, Edit};
 use crate::lifecycle::{Action, Step, step};
 use crate::rejection::Cause;
 use crate::{roster, stages};
 
 /// Validates the edit and adjusts the rollout. Salt, stage and ramp origin are preserved.
-pub(super) fn take_effect(edit: &mut Edit, wanted: &Policy, item: &Item<'_>) -> Result<(), Cause> {
+pub(super) fn apply_edit(edit: &mut Edit, wanted: &Policy, item: &Item<'_>) -> Result<(), Cause> {
     let Some(release) = edit.release(&wanted.release) else { return Ok(()) };
     let release = &release.body;
     if item.is_unchanged(edit) {
@@ -20,7 +20,7 @@ pub(super) fn take_effect(edit: &mut Edit, wanted: &Policy, item: &Item<'_>) -> 
         // Clear the flag, so that the controller retries publication.
         if release.rollout.flag.is_some() {
             let rollout = Rollout { flag: None, ..release.rollout.clone() };
-            edit.put(Release { rollout, ..release.clone() }, Counts::No);
+            edit.put(Release { rollout, ..release.clone() }, BumpRevision::No);
         }
         return Ok(());
     }
@@ -46,50 +46,50 @@ pub(super) fn take_effect(edit: &mut Edit, wanted: &Policy, item: &Item<'_>) -> 
         return Err(immutable(wanted, "trigger".to_owned(), "of a published release may not wait for another one"));
     }
     if has_fired {
-        carry_over(edit, release, &before, wanted)
+        adjust_rollout(edit, release, &before, wanted)
     } else {
-        begin_anew(edit, release, &before, wanted)
+        reschedule(edit, release, &before, wanted)
     }
     Ok(())
 }
 
 /// Reschedules a rollout whose trigger has not fired.
-fn begin_anew(edit: &mut Edit, release: &Release, before: &Policy, wanted: &Policy) {
+fn reschedule(edit: &mut Edit, release: &Release, before: &Policy, wanted: &Policy) {
     let mut moved = release.clone();
     let opens_at = match wanted.trigger {
         _ if before.trigger == wanted.trigger => release.rollout.stage_opened_at.unwrap_or(edit.now),
         Trigger::At(at) => edit.now.max(at),
         Trigger::Now | Trigger::After(_) => edit.now,
     };
-    passage::open_stage(&mut moved, wanted, 0, opens_at);
+    stage_change::open_stage(&mut moved, wanted, 0, opens_at);
     if moved != *release {
-        edit.put(moved, Counts::No);
+        edit.put(moved, BumpRevision::No);
     }
 }
 
 /// Adjusts a running rollout. A new exposure or a larger sample restarts the bake, so that widening a stage cannot skip it. Other
 /// gate changes keep the settle time, so a shorter bake ends earlier.
-fn carry_over(edit: &mut Edit, release: &Release, before: &Policy, wanted: &Policy) {
+fn adjust_rollout(edit: &mut Edit, release: &Release, before: &Policy, wanted: &Policy) {
     let mut moved = release.clone();
-    let mut counts = Counts::No;
+    let mut bump = BumpRevision::No;
     let index = stages::current_index(release);
     if let (Some(old), Some(new)) = (before.stages.get(index), wanted.stages.get(index)) {
         let sample = |stage: &Stage| stage.gate.as_ref().map(|gate| gate.min_sample);
         let stays_settled = old.exposure == new.exposure && sample(new).zip(sample(old)).is_some_and(|(new, old)| new <= old);
         if !stays_settled && (old.exposure != new.exposure || old.gate != new.gate) {
-            passage::settle_anew(&mut moved.rollout);
+            stage_change::restart_bake(&mut moved.rollout);
         } else if old.gate != new.gate {
-            passage::judge_anew(&mut moved.rollout);
+            stage_change::clear_verdict(&mut moved.rollout);
         }
     }
     let has_more = index.saturating_add(1) < wanted.stages.len();
     if release.rollout.stage_state == StageState::Passed && has_more {
-        passage::open_stage(&mut moved, wanted, index.saturating_add(1), edit.now);
-        counts = Counts::Yes;
+        stage_change::open_stage(&mut moved, wanted, index.saturating_add(1), edit.now);
+        bump = BumpRevision::Yes;
     }
     roster::fit(&mut moved, wanted);
     if moved != *release {
-        edit.put(moved, counts);
+        edit.put(moved, bump);
     }
 }
 

@@ -5,13 +5,13 @@ use std::borrow::Cow;
 use tidegate_model::{Document, InstallMode, ProductId, Spec, Urgency, VersionScheme, VersionText};
 
 use crate::edit::Edit;
-use crate::settings::FORMS_OF_VERSIONS;
+use crate::settings::NORMALIZED_VERSIONS;
 
 /// Does nothing at cluster versions whose members may reject such versions.
-pub(super) fn in_form<'d>(edit: &Edit, documents: &'d [Document]) -> Cow<'d, [Document]> {
-    let mut meant = Cow::Borrowed(documents);
-    if edit.settings.cluster_version < FORMS_OF_VERSIONS {
-        return meant;
+pub(super) fn normalize<'d>(edit: &Edit, documents: &'d [Document]) -> Cow<'d, [Document]> {
+    let mut normalized = Cow::Borrowed(documents);
+    if edit.settings.cluster_version < NORMALIZED_VERSIONS {
+        return normalized;
     }
     for (i, document) in documents.iter().enumerate() {
         let product = match &document.spec {
@@ -21,10 +21,10 @@ pub(super) fn in_form<'d>(edit: &Edit, documents: &'d [Document]) -> Cow<'d, [Do
         };
         let Some(scheme) = scheme_of(edit, documents, product) else { continue };
         if !document.spec.validate_versions(scheme).is_empty() {
-            rewrite(&mut meant.to_mut()[i].spec, scheme);
+            rewrite(&mut normalized.to_mut()[i].spec, scheme);
         }
     }
-    meant
+    normalized
 }
 
 /// The product's scheme after the apply.
@@ -37,7 +37,7 @@ fn scheme_of(edit: &Edit, documents: &[Document], product: &ProductId) -> Option
 }
 
 fn rewrite(spec: &mut Spec, scheme: VersionScheme) {
-    let write = |version: &mut VersionText| *version = meant(version, scheme);
+    let write = |version: &mut VersionText| *version = normalized(version, scheme);
     match spec {
         Spec::Bundle(bundle) => bundle.version.iter_mut().for_each(write),
         Spec::Release(release) => {
@@ -49,7 +49,7 @@ fn rewrite(spec: &mut Spec, scheme: VersionScheme) {
                 InstallMode::Auto => {}
                 InstallMode::Ask { auto_from } => auto_from.iter_mut().for_each(write),
                 InstallMode::Info { versions, below } => {
-                    *versions = versions.iter().map(|version| meant(version, scheme)).collect();
+                    *versions = versions.iter().map(|version| normalized(version, scheme)).collect();
                     below.iter_mut().for_each(write);
                 }
             }
@@ -58,6 +58,6 @@ fn rewrite(spec: &mut Spec, scheme: VersionScheme) {
     }
 }
 
-fn meant(version: &VersionText, scheme: VersionScheme) -> VersionText {
-    version.in_form_of(scheme).unwrap_or_else(|| version.clone())
+fn normalized(version: &VersionText, scheme: VersionScheme) -> VersionText {
+    version.normalized(scheme).unwrap_or_else(|| version.clone())
 }

@@ -2,9 +2,9 @@
 
 use tidegate_model::{Object, ObjectRef, Release, ReleaseId, Rollout, RolloutState, Trigger};
 
-use super::Due;
+use super::StepContext;
 use crate::commands::transition;
-use crate::edit::{Counts, Edit};
+use crate::edit::{BumpRevision, Edit};
 use crate::rejection::Cause;
 
 /// The flag of a draft whose trigger can never fire.
@@ -12,15 +12,15 @@ const AFTER_WITHDRAWN: &str = "AFTER_WITHDRAWN";
 
 /// Publishes the drafts that wait for a COMPLETED release, oldest first, or flags them if it is ROLLED_BACK. Flagged drafts are
 /// skipped until their policy changes.
-pub(super) fn fire(edit: &mut Edit, due: &Due) -> Result<(), Cause> {
-    let has_completed = match due.rollout().state {
+pub(super) fn fire(edit: &mut Edit, context: &StepContext) -> Result<(), Cause> {
+    let has_completed = match context.rollout().state {
         RolloutState::Completed => true,
         RolloutState::RolledBack => false,
         RolloutState::Draft | RolloutState::Active | RolloutState::Paused => {
-            return Err(due.not_now("it is neither COMPLETED nor ROLLED_BACK"));
+            return Err(context.illegal("it is neither COMPLETED nor ROLLED_BACK"));
         }
     };
-    for id in waiting(edit, &due.body().id) {
+    for id in waiting(edit, &context.body().id) {
         if has_completed {
             publish_or_flag(edit, &id);
         } else {
@@ -32,7 +32,7 @@ pub(super) fn fire(edit: &mut Edit, due: &Due) -> Result<(), Cause> {
 
 /// Publishes a draft, or flags it with the rejection code.
 pub(super) fn publish_or_flag(edit: &mut Edit, id: &ReleaseId) {
-    if let Err(cause) = transition::publish_by_itself(edit, id) {
+    if let Err(cause) = transition::auto_publish(edit, id) {
         flag(edit, id, cause.code().as_str());
     }
 }
@@ -40,7 +40,7 @@ pub(super) fn publish_or_flag(edit: &mut Edit, id: &ReleaseId) {
 fn flag(edit: &mut Edit, id: &ReleaseId, flag: &str) {
     let Some(draft) = edit.release(id) else { return };
     let rollout = Rollout { flag: Some(flag.to_owned()), ..draft.body.rollout.clone() };
-    edit.put(Release { rollout, ..draft.body.clone() }, Counts::No);
+    edit.put(Release { rollout, ..draft.body.clone() }, BumpRevision::No);
 }
 
 /// Drafts without a flag whose trigger waits for this release, in the order of their creation.

@@ -3,32 +3,32 @@
 
 use tidegate_model::{CohortId, ObjectRef, Policy, Release, ReleaseId, RolloutState, Version};
 
-use super::{Due, fire};
+use super::{StepContext, fire};
 use crate::default_policy;
-use crate::edit::{Counts, Edit};
+use crate::edit::{BumpRevision, Edit};
 use crate::follows;
 use crate::index::CohortKey;
 use crate::rejection::Cause;
 
 /// Makes the copy `RELEASE@COHORT` and publishes it; a refusal leaves it a flagged draft.
-pub(super) fn follow(edit: &mut Edit, due: &Due, cohort: &CohortId) -> Result<(), Cause> {
-    let source = due.body();
+pub(super) fn follow(edit: &mut Edit, context: &StepContext, cohort: &CohortId) -> Result<(), Cause> {
+    let source = context.body();
     let target: CohortKey = (source.product.clone(), cohort.clone());
     let is_follower =
         edit.cohort(&target.0, &target.1).is_some_and(|follower| follower.body.follows.as_ref() == Some(&source.cohort));
     if !is_follower {
-        return Err(due.invalid("cohort", cohort.as_str(), format!("must be a cohort that follows {}", source.cohort)));
+        return Err(context.invalid("cohort", cohort.as_str(), format!("must be a cohort that follows {}", source.cohort)));
     }
     let text = follows::copy_name(&source.id, cohort);
-    let id = ReleaseId::new(&text).map_err(|invalid| due.invalid("cohort", &text, invalid.rule))?;
+    let id = ReleaseId::new(&text).map_err(|invalid| context.invalid("cohort", &text, invalid.rule))?;
     if let Some(taken) = edit.release(&id) {
         return Err(Cause::AlreadyExists { object: ObjectRef::Release(id), current: taken.version });
     }
     if source.rollout.state != RolloutState::Completed {
-        return Err(due.not_now("it is not COMPLETED"));
+        return Err(context.illegal("it is not COMPLETED"));
     }
     if !is_newer(edit, source, &target) {
-        return Err(due.not_now(format!("its version is not above that of the latest of cohort {cohort}")));
+        return Err(context.illegal(format!("its version is not above that of the latest of cohort {cohort}")));
     }
     edit.name(ObjectRef::Release(id.clone()));
     let copy = Release {
@@ -39,8 +39,8 @@ pub(super) fn follow(edit: &mut Edit, due: &Due, cohort: &CohortId) -> Result<()
     };
     let everybody = || Policy { auto_complete: true, ..Policy::implicit(id.clone()) };
     let policy = default_policy::of(edit, &copy).unwrap_or_else(everybody);
-    edit.put(copy, Counts::Yes);
-    edit.put(policy, Counts::Yes);
+    edit.put(copy, BumpRevision::Yes);
+    edit.put(policy, BumpRevision::Yes);
     fire::publish_or_flag(edit, &id);
     Ok(())
 }

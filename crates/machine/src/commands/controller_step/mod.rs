@@ -14,42 +14,42 @@ use tidegate_model::{
     CellState, ControllerStep, Invalid, ObjectRef, Policy, Release, Rollout, RolloutState, StageState, StepAction, Stored,
 };
 
-use crate::commands::{delete, passage, transition};
-use crate::edit::{Counts, Edit};
+use crate::commands::{delete, stage_change, transition};
+use crate::edit::{BumpRevision, Edit};
 use crate::exclusions;
 use crate::rejection::Cause;
 use crate::stages;
 
-pub(super) fn carry_out(edit: &mut Edit, steer: &ControllerStep) -> Result<(), Cause> {
-    let name = ObjectRef::Release(steer.release.clone());
+pub(super) fn execute(edit: &mut Edit, command: &ControllerStep) -> Result<(), Cause> {
+    let name = ObjectRef::Release(command.release.clone());
     edit.name(name.clone());
-    let release = edit.release(&steer.release).ok_or_else(|| Cause::NotFound { object: name.clone() })?;
-    delete::check_version(&name, Some(steer.expected_version), Some(release.version))?;
+    let release = edit.release(&command.release).ok_or_else(|| Cause::NotFound { object: name.clone() })?;
+    delete::check_version(&name, Some(command.expected_version), Some(release.version))?;
     let policy = edit.policy_of(&release.body);
-    let due = Due { release, policy, step: steer.step.as_str() };
-    match &steer.step {
-        StepAction::Fire => fire::fire(edit, &due),
-        StepAction::Freeze { since } => freeze::freeze(edit, &due, *since),
-        StepAction::Thaw { until } => freeze::thaw(edit, &due, *until),
-        StepAction::Follow { cohort } => follow::follow(edit, &due, cohort),
-        StepAction::OpenCells(domains) => open_cells(edit, &due, domains),
-        StepAction::Settle { domain } => gate::settle(edit, &due, domain.as_deref()),
-        StepAction::Doubt { domain, lack } => gate::doubt(edit, &due, domain.as_deref(), *lack),
-        StepAction::Pass { domain, evidence } => gate::pass(edit, &due, domain.as_deref(), evidence),
-        StepAction::Fail { domain, reason, evidence } => gate::fail(edit, &due, domain.as_deref(), reason, evidence),
-        StepAction::Admit { devices, size } => roster::admit(edit, &due, devices, *size),
-        StepAction::Complete => complete(edit, &due),
+    let context = StepContext { release, policy, step: command.step.as_str() };
+    match &command.step {
+        StepAction::Fire => fire::fire(edit, &context),
+        StepAction::Freeze { since } => freeze::freeze(edit, &context, *since),
+        StepAction::Thaw { until } => freeze::thaw(edit, &context, *until),
+        StepAction::Follow { cohort } => follow::follow(edit, &context, cohort),
+        StepAction::OpenCells(domains) => open_cells(edit, &context, domains),
+        StepAction::Settle { domain } => gate::settle(edit, &context, domain.as_deref()),
+        StepAction::Doubt { domain, lack } => gate::mark_inconclusive(edit, &context, domain.as_deref(), *lack),
+        StepAction::Pass { domain, evidence } => gate::pass(edit, &context, domain.as_deref(), evidence),
+        StepAction::Fail { domain, reason, evidence } => gate::fail(edit, &context, domain.as_deref(), reason, evidence),
+        StepAction::Admit { devices, size } => roster::admit(edit, &context, devices, *size),
+        StepAction::Complete => complete(edit, &context),
     }
 }
 
 /// The context of a step: the release, its policy and the step's name.
-struct Due {
+struct StepContext {
     release: Arc<Stored<Release>>,
     policy: Arc<Stored<Policy>>,
     step: &'static str,
 }
 
-impl Due {
+impl StepContext {
     fn body(&self) -> &Release {
         &self.release.body
     }
@@ -62,7 +62,7 @@ impl Due {
         &self.policy.body
     }
 
-    fn not_now(&self, why: impl Into<Cow<'static, str>>) -> Cause {
+    fn illegal(&self, why: impl Into<Cow<'static, str>>) -> Cause {
         Cause::IllegalStep { release: self.body().id.clone(), step: self.step, why: why.into() }
     }
 
@@ -71,69 +71,61 @@ impl Due {
     }
 
     /// Refuses unless the rollout is ACTIVE and its trigger has fired.
-    fn ask_for_a_running_rollout(&self, edit: &Edit) -> Result<(), Cause> {
+    fn require_running(&self, edit: &Edit) -> Result<(), Cause> {
         if self.rollout().state != RolloutState::Active {
-            return Err(self.not_now("it is not ACTIVE"));
+            return Err(self.illegal("it is not ACTIVE"));
         }
         if self.rollout().waits_for_trigger(edit.now) {
-            return Err(self.not_now("its trigger has not fired"));
+            return Err(self.illegal("its trigger has not fired"));
         }
         Ok(())
     }
 
     /// The same, and refuses if its current stage has passed.
-    fn ask_for_an_open_stage(&self, edit: &Edit) -> Result<(), Cause> {
-        self.ask_for_a_running_rollout(edit)?;
-        match self.rollout().stage_state {
-            StageState::Passed => Err(self.not_now("its last stage has passed")),
-            StageState::Pending
-            | StageState::Open
-            | StageState::Baking
-            | StageState::Inconclusive
-            | StageState::AwaitingApproval
-            | StageState::Failed => Ok(()),
-        }
+    fn require_open_stage(&self, edit: &Edit) -> Result<(), Cause> {
+        self.require_running(edit)?;
+        if self.rollout().stage_state == StageState::Passed { Err(self.illegal("its last stage has passed")) } else { Ok(()) }
     }
 
     /// Nothing advances by itself while a freeze lasts.
-    fn ask_for_no_freeze(&self) -> Result<(), Cause> {
-        if self.rollout().frozen_since.is_some() { Err(self.not_now("a freeze holds it")) } else { Ok(()) }
+    fn require_unfrozen(&self) -> Result<(), Cause> {
+        if self.rollout().frozen_since.is_some() { Err(self.illegal("a freeze holds it")) } else { Ok(()) }
     }
 }
 
 /// Opens cells one by one, so that each sees the exclusion tokens of the previous ones.
-fn open_cells(edit: &mut Edit, due: &Due, wanted: &BTreeSet<String>) -> Result<(), Cause> {
-    let domains = stages::current_stage(due.body(), due.policy()).and_then(|stage| stage.domains.as_ref());
-    let Some(domains) = domains else { return Err(due.not_now("its current stage has no domains")) };
+fn open_cells(edit: &mut Edit, context: &StepContext, wanted: &BTreeSet<String>) -> Result<(), Cause> {
+    let domains = stages::current_stage(context.body(), context.policy()).and_then(|stage| stage.domains.as_ref());
+    let Some(domains) = domains else { return Err(context.illegal("its current stage has no domains")) };
     if let Some(unlisted) = wanted.iter().find(|value| !domains.values.contains(value)) {
-        return Err(due.invalid("domains", unlisted, "must be listed domains of the current stage"));
+        return Err(context.invalid("domains", unlisted, "must be listed domains of the current stage"));
     }
-    due.ask_for_an_open_stage(edit)?;
-    due.ask_for_no_freeze()?;
+    context.require_open_stage(edit)?;
+    context.require_unfrozen()?;
     let parallel = usize::try_from(domains.parallel).unwrap_or(usize::MAX);
-    let mut release = due.body().clone();
+    let mut release = context.body().clone();
     for value in wanted {
         let is_closed = release.rollout.cells.get(value).is_some_and(|cell| cell.state == CellState::Closed);
         if !is_closed {
-            return Err(due.not_now(format!("domain {value} is not closed")));
+            return Err(context.illegal(format!("domain {value} is not closed")));
         }
         let open = release.rollout.cells.values().filter(|cell| cell.holds_token()).count();
         if open >= parallel {
-            return Err(due.not_now(format!("open domains: {open}, and at most {parallel} may be")));
+            return Err(context.illegal(format!("open domains: {open}, and at most {parallel} may be")));
         }
         if let Some(holder) = exclusions::blocker(edit, &release, value) {
-            return Err(due.not_now(exclusions::closed_by(value, &holder)));
+            return Err(context.illegal(exclusions::closed_by(value, &holder)));
         }
-        passage::open_cell(edit, &mut release.rollout, value);
-        edit.put(release.clone(), Counts::Yes);
+        stage_change::open_cell(edit, &mut release.rollout, value);
+        edit.put(release.clone(), BumpRevision::Yes);
     }
     Ok(())
 }
 
 /// Completes a rollout whose policy has `auto_complete`.
-fn complete(edit: &mut Edit, due: &Due) -> Result<(), Cause> {
-    if !due.policy().auto_complete {
-        return Err(due.not_now("its policy does not complete by itself"));
+fn complete(edit: &mut Edit, context: &StepContext) -> Result<(), Cause> {
+    if !context.policy().auto_complete {
+        return Err(context.illegal("its policy does not complete by itself"));
     }
-    transition::complete_by_itself(edit, &due.body().id)
+    transition::auto_complete(edit, &context.body().id)
 }

@@ -3,8 +3,8 @@
 use tidegate_model::{CellState, Policy};
 
 use super::TransitionRequest;
-use crate::commands::passage::{self, PassedBy};
-use crate::edit::{Counts, Edit};
+use crate::commands::stage_change::{self, PassedBy};
+use crate::edit::{BumpRevision, Edit};
 use crate::exclusions;
 use crate::lifecycle::Action;
 use crate::rejection::Cause;
@@ -18,7 +18,7 @@ pub(super) fn advance(edit: &mut Edit, request: &TransitionRequest, domain: Opti
     }
     request.allow(Action::Advance)?;
     if request.is_waiting_for_trigger(edit) {
-        return Err(request.not_now(Action::Advance, "its trigger has not fired"));
+        return Err(request.illegal(Action::Advance, "its trigger has not fired"));
     }
     match domain {
         None => advance_stage(edit, request, &policy.body),
@@ -39,15 +39,15 @@ fn advance_stage(edit: &mut Edit, request: &TransitionRequest, policy: &Policy) 
     let release = request.body();
     let is_last = stages::current_index(release).saturating_add(1) >= policy.stages.len();
     if is_last && stages::last_stage_has_passed(release, policy, edit.now) {
-        return Err(request.not_now(Action::Advance, "its last stage has passed"));
+        return Err(request.illegal(Action::Advance, "its last stage has passed"));
     }
     if let Some((value, _)) = release.rollout.cells.iter().find(|(_, cell)| cell.state != CellState::Passed) {
-        return Err(request.not_now(Action::Advance, format!("domain {value} has not passed: advance the domains")));
+        return Err(request.illegal(Action::Advance, format!("domain {value} has not passed: advance the domains")));
     }
-    ask_for_a_reason(request, stages::sub_status(release, edit.now))?;
+    require_reason(request, stages::sub_status(release, edit.now))?;
     let mut release = request.moved_on();
-    passage::pass_stage(edit, &mut release, policy, PassedBy::Hand);
-    edit.put(release, Counts::Yes);
+    stage_change::pass_stage(edit, &mut release, policy, PassedBy::Operator);
+    edit.put(release, BumpRevision::Yes);
     Ok(())
 }
 
@@ -55,32 +55,32 @@ fn advance_cell(edit: &mut Edit, request: &TransitionRequest, policy: &Policy, d
     let release = request.body();
     let cell = release.rollout.cells.get(domain).copied().unwrap_or(tidegate_model::Cell::CLOSED);
     match cell.state {
-        CellState::Passed => return Err(request.not_now(Action::Advance, format!("domain {domain} has passed"))),
-        CellState::Settled => ask_for_a_reason(request, Some(stages::status_of_cell(&cell)))?,
+        CellState::Passed => return Err(request.illegal(Action::Advance, format!("domain {domain} has passed"))),
+        CellState::Settled => require_reason(request, Some(stages::status_of_cell(&cell)))?,
         CellState::Closed | CellState::Open | CellState::Failed => {
-            ask_for_a_reason(request, stages::sub_status(release, edit.now))?;
+            require_reason(request, stages::sub_status(release, edit.now))?;
         }
     }
     if cell.state == CellState::Closed
         && let Some(holder) = exclusions::blocker(edit, release, domain)
     {
-        return Err(request.not_now(Action::Advance, exclusions::closed_by(domain, &holder)));
+        return Err(request.illegal(Action::Advance, exclusions::closed_by(domain, &holder)));
     }
     let mut release = request.moved_on();
     if cell.state == CellState::Closed {
-        passage::open_cell(edit, &mut release.rollout, domain);
+        stage_change::open_cell(edit, &mut release.rollout, domain);
     }
-    passage::pass_cell(edit, &mut release, policy, domain, PassedBy::Hand);
-    edit.put(release, Counts::Yes);
+    stage_change::pass_cell(edit, &mut release, policy, domain, PassedBy::Operator);
+    edit.put(release, BumpRevision::Yes);
     Ok(())
 }
 
-fn ask_for_a_reason(request: &TransitionRequest, status: Option<SubStatus>) -> Result<(), Cause> {
+fn require_reason(request: &TransitionRequest, status: Option<SubStatus>) -> Result<(), Cause> {
     let why = match status {
         Some(SubStatus::Baking) => "it bakes: give a reason to skip that",
         Some(SubStatus::AwaitingApproval) => "it awaits approval: give a reason to go without",
         Some(SubStatus::WaitingDomain) => "its domains wait for their turn: give a reason to go past that",
         Some(SubStatus::WaitingTrigger | SubStatus::Running | SubStatus::Inconclusive) | None => return Ok(()),
     };
-    if request.has_reason() { Ok(()) } else { Err(request.not_now(Action::Advance, why)) }
+    if request.has_reason() { Ok(()) } else { Err(request.illegal(Action::Advance, why)) }
 }

@@ -3,7 +3,7 @@
 use tidegate_model::{DeviceKey, Principal, Release};
 
 use super::TransitionRequest;
-use crate::edit::{Counts, Edit};
+use crate::edit::{BumpRevision, Edit};
 use crate::lifecycle::Action;
 use crate::limits;
 use crate::rejection::Cause;
@@ -18,11 +18,11 @@ pub(super) fn approve(edit: &mut Edit, request: &TransitionRequest, by: Option<&
     }
     request.allow(Action::Approve)?;
     if request.is_waiting_for_trigger(edit) {
-        return Err(request.not_now(Action::Approve, "no stage is open: its trigger has not fired"));
+        return Err(request.illegal(Action::Approve, "no stage is open: its trigger has not fired"));
     }
     let mut release: Release = request.body().clone();
     release.rollout.approvals.insert(by);
-    edit.put(release, Counts::No);
+    edit.put(release, BumpRevision::No);
     Ok(())
 }
 
@@ -36,6 +36,6 @@ pub(super) fn consent(edit: &mut Edit, request: &TransitionRequest, device: &Dev
     request.allow(Action::Consent)?;
     let mut release: Release = request.body().clone();
     release.consents.insert(device.clone());
-    edit.put(release, Counts::No);
+    edit.put(release, BumpRevision::No);
     Ok(())
 }

@@ -27,7 +27,7 @@ use crate::lifecycle::{Action, Step, step};
 use crate::outcome::WarningCode;
 use crate::rejection::Cause;
 
-pub(super) fn carry_out(edit: &mut Edit, transition: &Transition) -> Result<(), Cause> {
+pub(super) fn execute(edit: &mut Edit, transition: &Transition) -> Result<(), Cause> {
     let name = ObjectRef::Release(transition.release.clone());
     edit.name(name.clone());
     let release = edit.release(&transition.release).ok_or_else(|| Cause::NotFound { object: name.clone() })?;
@@ -60,14 +60,14 @@ pub(super) fn carry_out(edit: &mut Edit, transition: &Transition) -> Result<(), 
 }
 
 /// Publishes a draft whose trigger has fired. A refusal writes nothing.
-pub(super) fn publish_by_itself(edit: &mut Edit, release: &ReleaseId) -> Result<(), Cause> {
-    let request = TransitionRequest::by_itself(edit, release)?;
+pub(super) fn auto_publish(edit: &mut Edit, release: &ReleaseId) -> Result<(), Cause> {
+    let request = TransitionRequest::automatic(edit, release)?;
     publish::publish(edit, &request, false, false)
 }
 
 /// Completes a rollout that has reached everybody.
-pub(super) fn complete_by_itself(edit: &mut Edit, release: &ReleaseId) -> Result<(), Cause> {
-    let request = TransitionRequest::by_itself(edit, release)?;
+pub(super) fn auto_complete(edit: &mut Edit, release: &ReleaseId) -> Result<(), Cause> {
+    let request = TransitionRequest::automatic(edit, release)?;
     progress::complete(edit, &request)
 }
 
@@ -78,7 +78,7 @@ struct TransitionRequest {
 }
 
 impl TransitionRequest {
-    fn by_itself(edit: &Edit, release: &ReleaseId) -> Result<Self, Cause> {
+    fn automatic(edit: &Edit, release: &ReleaseId) -> Result<Self, Cause> {
         let object = ObjectRef::Release(release.clone());
         let release = edit.release(release).ok_or(Cause::NotFound { object })?;
         Ok(Self { release, reason: String::new() })
@@ -121,7 +121,7 @@ impl TransitionRequest {
     }
 
     /// The lifecycle allows the action, but a precondition fails.
-    fn not_now(&self, action: Action, why: impl Into<Cow<'static, str>>) -> Cause {
+    fn illegal(&self, action: Action, why: impl Into<Cow<'static, str>>) -> Cause {
         Cause::IllegalNow { release: self.body().id.clone(), action, why: why.into() }
     }
 

@@ -3,8 +3,8 @@
 use tidegate_model::{Cell, CellState, Evidence, Release, Rollout, StageState};
 
 use super::TransitionRequest;
-use crate::commands::passage;
-use crate::edit::{Counts, Edit};
+use crate::commands::stage_change;
+use crate::edit::{BumpRevision, Edit};
 use crate::lifecycle::Action;
 use crate::rejection::{Cause, Code};
 use crate::stages;
@@ -13,7 +13,7 @@ use crate::stages;
 pub(super) fn pause(edit: &mut Edit, request: &TransitionRequest) -> Result<(), Cause> {
     let mut release = request.moved(request.allow(Action::Pause)?);
     release.rollout.paused_at = Some(edit.now);
-    edit.put(release, Counts::Yes);
+    edit.put(release, BumpRevision::Yes);
     Ok(())
 }
 
@@ -28,7 +28,7 @@ pub(super) fn resume(edit: &mut Edit, request: &TransitionRequest, acknowledge: 
     if release.rollout.gate_failed {
         acknowledge_failure(edit, &mut release.rollout);
     }
-    edit.put(release, Counts::Yes);
+    edit.put(release, BumpRevision::Yes);
     Ok(())
 }
 
@@ -57,7 +57,7 @@ pub(super) fn end_pause(edit: &Edit, release: &mut Release) {
     rollout.frozen_since = rollout.frozen_since.map(|_| now);
     match rollout.stage_opened_at {
         Some(opened_at) if opened_at > paused_at => rollout.stage_opened_at = Some(opened_at.max(now)),
-        Some(_) => passage::stand_still(rollout, stood_since, now),
+        Some(_) => stage_change::exclude_interval(rollout, stood_since, now),
         None => {}
     }
 }
@@ -66,7 +66,7 @@ pub(super) fn end_pause(edit: &Edit, release: &mut Release) {
 pub(super) fn complete(edit: &mut Edit, request: &TransitionRequest) -> Result<(), Cause> {
     let step = request.allow(Action::Complete)?;
     if request.is_waiting_for_trigger(edit) {
-        return Err(request.not_now(Action::Complete, "its trigger has not fired"));
+        return Err(request.illegal(Action::Complete, "its trigger has not fired"));
     }
     let policy = edit.policy_of(request.body());
     let (release, policy, now) = (request.body(), &policy.body, edit.now);
@@ -82,6 +82,6 @@ pub(super) fn complete(edit: &mut Edit, request: &TransitionRequest) -> Result<(
     let mut release = request.moved(step);
     release.rollout.was_completed = true;
     release.rollout.frozen_since = None;
-    edit.put(release, Counts::Yes);
+    edit.put(release, BumpRevision::Yes);
     Ok(())
 }

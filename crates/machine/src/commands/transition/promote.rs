@@ -6,7 +6,7 @@ use tidegate_model::{
 
 use super::TransitionRequest;
 use crate::default_policy;
-use crate::edit::{Counts, Edit};
+use crate::edit::{BumpRevision, Edit};
 use crate::follows;
 use crate::index::CohortKey;
 use crate::lifecycle::Action;
@@ -47,8 +47,8 @@ pub(super) fn promote(
     let version_requirement = source.version_requirement.clone().filter(|_| keep_version);
     let copy = Release { version, version_requirement, ..follows::draft_of(source, id, to.clone()) };
     let id = copy.id.clone();
-    edit.put(copy, Counts::Yes);
-    default_policy::give(edit, &id);
+    edit.put(copy, BumpRevision::Yes);
+    default_policy::assign(edit, &id);
     Ok(())
 }
 

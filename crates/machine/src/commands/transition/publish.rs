@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use tidegate_model::{Exposure, Invalid, ObjectRef, Policy, Release, RolloutState, SaltOrigin, Trigger};
 
 use super::TransitionRequest;
-use crate::commands::passage;
-use crate::edit::{Counts, Edit};
+use crate::commands::stage_change;
+use crate::edit::{BumpRevision, Edit};
 use crate::graph::{self, LinkPosition};
 use crate::index::cohort_of;
 use crate::lifecycle::Action;
@@ -19,14 +19,14 @@ use crate::stages;
 pub(super) fn publish(edit: &mut Edit, request: &TransitionRequest, supersede: bool, insert_unphased: bool) -> Result<(), Cause> {
     let draft = request.body();
     let policy = edit.policy_of(draft);
-    let spot = graph::resolve(edit, draft);
-    if draft.rollout.state == RolloutState::Draft && spot.as_ref().is_ok_and(|spot| spot.next.is_some()) {
+    let position = graph::resolve(edit, draft);
+    if draft.rollout.state == RolloutState::Draft && position.as_ref().is_ok_and(|position| position.next.is_some()) {
         refuse_trigger_on_insertion(&policy.body)?;
     }
     let step = request.allow(Action::Publish)?;
     readiness::check(edit, &request.name(), &draft.bundle)?;
-    let spot = spot?;
-    let salt = match &spot.next {
+    let position = position?;
+    let salt = match &position.next {
         Some(next) if !insert_unphased => {
             let rule = format!("would be available at once to everybody before {next}: confirm with insert_unphased");
             return Err(Cause::guard(Code::InsertNotConfirmed, request.name(), rule));
@@ -38,7 +38,7 @@ pub(super) fn publish(edit: &mut Edit, request: &TransitionRequest, supersede: b
             }
             None
         }
-        None => take_over(edit, request, &spot, supersede)?,
+        None => replace_latest(edit, request, &position, supersede)?,
     };
 
     warn_of_exclusions(edit, draft, &policy.body);
@@ -59,7 +59,7 @@ pub(super) fn publish(edit: &mut Edit, request: &TransitionRequest, supersede: b
         None => draw_salt(edit, &mut release),
     }
     open_first_stage(edit, &mut release, &policy.body);
-    graph::link(edit, release, &spot);
+    graph::link(edit, release, &position);
     Ok(())
 }
 
@@ -74,14 +74,14 @@ pub(crate) fn draw_salt(edit: &Edit, release: &mut Release) {
 
 /// The former latest release must be unconstrained, or is withdrawn by `supersede`. Returns it in that case, to inherit its salt
 /// and roster.
-fn take_over(
+fn replace_latest(
     edit: &mut Edit,
     request: &TransitionRequest,
-    spot: &LinkPosition,
+    position: &LinkPosition,
     supersede: bool,
 ) -> Result<Option<Release>, Cause> {
     let Some(latest) = edit.index().latest(&cohort_of(request.body())).cloned() else { return Ok(None) };
-    let Some(former) = edit.release(&latest).filter(|_| spot.next.is_none()) else { return Ok(None) };
+    let Some(former) = edit.release(&latest).filter(|_| position.next.is_none()) else { return Ok(None) };
     let policy = edit.policy_of(&former.body);
     if stages::is_unconstrained(&former.body, &policy.body, edit.now) {
         if supersede {
@@ -100,7 +100,7 @@ fn take_over(
     }
     let mut withdrawn = former.body.clone();
     super::withdraw::roll_back(edit, &mut withdrawn, "SUPERSEDED".to_owned());
-    edit.put(withdrawn, Counts::Yes);
+    edit.put(withdrawn, BumpRevision::Yes);
     Ok(Some(former.body.clone()))
 }
 
@@ -112,7 +112,7 @@ fn open_first_stage(edit: &Edit, release: &mut Release, policy: &Policy) {
         Trigger::Now | Trigger::After(_) => now,
     };
     release.rollout.activated_at = Some(now);
-    passage::open_stage(release, policy, 0, opens_at);
+    stage_change::open_stage(release, policy, 0, opens_at);
 }
 
 /// An exclusion only constrains stages with domains on its key.

@@ -3,7 +3,7 @@
 use tidegate_model::{ObjectRef, Ppm, Release, ReleaseId, RolloutState};
 
 use super::{TransitionRequest, progress};
-use crate::edit::{Counts, Edit};
+use crate::edit::{BumpRevision, Edit};
 use crate::follows;
 use crate::lifecycle::{Action, Step};
 use crate::outcome::WarningCode;
@@ -26,10 +26,7 @@ pub(super) fn withdraw(
         None => {}
     }
     let mut release = request.body().clone();
-    let is_first = match request.allow(Action::Withdraw)? {
-        Step::To(_) => true,
-        Step::Stays | Step::Gone | Step::No => false,
-    };
+    let is_first = matches!(request.allow(Action::Withdraw)?, Step::To(_));
     if is_first {
         roll_back(edit, &mut release, request.reason.clone());
     }
@@ -38,7 +35,7 @@ pub(super) fn withdraw(
         withdraw_copy(edit, copy, &options, is_first, &request.reason);
     }
     options.write(&mut release);
-    edit.put(release, Counts::Yes);
+    edit.put(release, BumpRevision::Yes);
     Ok(())
 }
 
@@ -65,17 +62,15 @@ fn withdraw_copy(edit: &mut Edit, mut copy: Release, options: &Options, is_first
         RolloutState::RolledBack => {}
         RolloutState::Active | RolloutState::Paused | RolloutState::Completed => roll_back(edit, &mut copy, reason.to_owned()),
     }
-    let stands =
-        |release: &Release| release.linked && matches!(release.rollout.state, RolloutState::Completed | RolloutState::Active);
     let copy_of = |to: &ReleaseId| {
         let id = ReleaseId::new(&follows::copy_name(to, &copy.cohort)).ok()?;
         let to = edit.release(&id)?;
-        (to.body.cohort == copy.cohort && stands(&to.body)).then_some(id)
+        (to.body.cohort == copy.cohort && is_live(&to.body)).then_some(id)
     };
     let revert_to = options.revert_to.as_ref().and_then(copy_of);
     let revert_share = if revert_to.is_some() { options.revert_share } else { Ppm::EVERYBODY };
     Options { revert_to, revert_share, open_barrier: options.open_barrier }.write(&mut copy);
-    edit.put(copy, Counts::Yes);
+    edit.put(copy, BumpRevision::Yes);
 }
 
 /// Ends a rollout for good.
@@ -86,7 +81,11 @@ pub(crate) fn roll_back(edit: &Edit, release: &mut Release, reason: String) {
     release.rollout.reason = reason;
 }
 
-/// A revert target must be linked in the same cohort, and COMPLETED or ACTIVE.
+fn is_live(release: &Release) -> bool {
+    release.linked && matches!(release.rollout.state, RolloutState::Completed | RolloutState::Active)
+}
+
+/// A revert target must be a live release of the same cohort.
 fn check_target(edit: &mut Edit, request: &TransitionRequest, target: &ReleaseId) -> Result<(), Cause> {
     let refuse = |rule| Err(request.invalid("revert_to", target.as_str(), rule));
     let release = request.body();
@@ -97,13 +96,8 @@ fn check_target(edit: &mut Edit, request: &TransitionRequest, target: &ReleaseId
     if (&to.body.product, &to.body.cohort) != (&release.product, &release.cohort) {
         return refuse("must be a release of the same cohort");
     }
-    match to.body.rollout.state {
-        RolloutState::Completed | RolloutState::Active if to.body.linked => {}
-        RolloutState::Completed
-        | RolloutState::Active
-        | RolloutState::Draft
-        | RolloutState::Paused
-        | RolloutState::RolledBack => return refuse("must be COMPLETED or ACTIVE"),
+    if !is_live(&to.body) {
+        return refuse("must be COMPLETED or ACTIVE");
     }
     let epoch = |release: &Release| edit.bundle(&release.bundle).map_or(0, |bundle| bundle.body.security_epoch);
     let (from, below) = (epoch(release), epoch(&to.body));

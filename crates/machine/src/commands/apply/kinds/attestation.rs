@@ -2,7 +2,7 @@
 
 use tidegate_model::{Attestation, AttestationSpec};
 
-use super::{Findings, Fixed, Rules};
+use super::{Findings, ImmutableField, Rules};
 use crate::edit::Edit;
 
 impl Rules for AttestationSpec {
@@ -20,7 +20,7 @@ impl Rules for AttestationSpec {
         found.rule(found.edit.bundle(&self.bundle).is_some(), "bundle", self.bundle.as_str(), "must be an existing bundle");
     }
 
-    fn check_change(&self, _edit: &Edit, _before: &Attestation, _after: &Attestation) -> Result<(), Fixed> {
+    fn check_change(&self, _edit: &Edit, _before: &Attestation, _after: &Attestation) -> Result<(), ImmutableField> {
         Err(("evidence", "of an attestation is never changed"))
     }
 }

@@ -2,7 +2,7 @@
 
 use tidegate_model::{Bundle, BundleState};
 
-use super::{Findings, Fixed, Rules};
+use super::{Findings, ImmutableField, Rules};
 use crate::edit::Edit;
 
 impl Rules for Bundle {
@@ -22,7 +22,7 @@ impl Rules for Bundle {
     }
 
     /// Content is immutable. Signatures may change, and the state only advances.
-    fn check_change(&self, _edit: &Edit, before: &Self, after: &Self) -> Result<(), Fixed> {
+    fn check_change(&self, _edit: &Edit, before: &Self, after: &Self) -> Result<(), ImmutableField> {
         for (field, is_same) in [
             ("product", before.product == after.product),
             ("version", before.version == after.version),

@@ -21,14 +21,14 @@ impl Rules for Cohort {
         }
         if let Some(followed) = &self.follows {
             found.cohort("follows", &self.product, followed);
-            let is_ring = leads_back(found.edit, self, followed);
-            found.rule(!is_ring, "follows", followed.as_str(), "must not follow this cohort in turn");
+            let is_cycle = has_cycle(found.edit, self, followed);
+            found.rule(!is_cycle, "follows", followed.as_str(), "must not follow this cohort in turn");
         }
     }
 }
 
 /// True if this cohort is part of a cycle of followers.
-fn leads_back(edit: &Edit, cohort: &Cohort, followed: &CohortId) -> bool {
+fn has_cycle(edit: &Edit, cohort: &Cohort, followed: &CohortId) -> bool {
     let mut seen = BTreeSet::from([cohort.id.clone()]);
     let mut current = Some(followed.clone()).filter(|followed| *followed != cohort.id);
     while let Some(id) = current {

@@ -7,22 +7,22 @@ use crate::edit::Edit;
 /// The errors so far, and the state after the apply.
 pub(super) struct Findings<'a> {
     pub(super) edit: &'a Edit,
-    broken: Vec<Invalid>,
+    errors: Vec<Invalid>,
 }
 
 impl<'a> Findings<'a> {
     pub(super) fn new(edit: &'a Edit) -> Self {
-        Self { edit, broken: Vec::new() }
+        Self { edit, errors: Vec::new() }
     }
 
     pub(super) fn into_vec(self) -> Vec<Invalid> {
-        self.broken
+        self.errors
     }
 
     /// Records an error unless `holds`.
     pub(super) fn rule(&mut self, holds: bool, field: &str, value: &str, rule: &str) {
         if !holds {
-            self.broken.push(Invalid::new(field, value, rule));
+            self.errors.push(Invalid::new(field, value, rule));
         }
     }
 
@@ -34,7 +34,7 @@ impl<'a> Findings<'a> {
     /// The cohort must be one of the product.
     pub(super) fn cohort(&mut self, field: &str, product: &ProductId, id: &CohortId) {
         if self.edit.cohort(product, id).is_none() {
-            self.broken.push(Invalid::new(field, id.as_str(), format!("must be a cohort of product {product}")));
+            self.errors.push(Invalid::new(field, id.as_str(), format!("must be a cohort of product {product}")));
         }
     }
 
@@ -42,14 +42,14 @@ impl<'a> Findings<'a> {
     pub(super) fn bundle(&mut self, product: &ProductId, id: &BundleId) {
         let is_of_product = self.edit.bundle(id).is_some_and(|bundle| bundle.body.product == *product);
         if !is_of_product {
-            self.broken.push(Invalid::new("bundle", id.as_str(), format!("must be a bundle of product {product}")));
+            self.errors.push(Invalid::new("bundle", id.as_str(), format!("must be a bundle of product {product}")));
         }
     }
 
     /// The versions of the object must be readable under the scheme of its product.
     pub(super) fn versions(&mut self, spec: &impl ObjectSpec, product: &ProductId) {
         if let Some(product) = self.edit.product(product) {
-            self.broken.extend(spec.validate_versions(product.body.version_scheme));
+            self.errors.extend(spec.validate_versions(product.body.version_scheme));
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use tidegate_model::{Hold, HoldScope, HoldSpec};
 
-use super::{Findings, Fixed, Rules};
+use super::{Findings, ImmutableField, Rules};
 use crate::edit::Edit;
 
 impl Rules for HoldSpec {
@@ -43,7 +43,7 @@ impl Rules for HoldSpec {
         }
     }
 
-    fn check_change(&self, _edit: &Edit, before: &Hold, after: &Hold) -> Result<(), Fixed> {
+    fn check_change(&self, _edit: &Edit, before: &Hold, after: &Hold) -> Result<(), ImmutableField> {
         if before.product == after.product { Ok(()) } else { Err(("product", "of a hold is fixed at creation")) }
     }
 }

@@ -16,11 +16,11 @@ use tidegate_model::{Invalid, ObjectRef, ObjectSpec, Spec, StoredBody, each_kind
 
 use self::findings::Findings;
 use super::Item;
-use crate::edit::{Counts, Edit};
+use crate::edit::{BumpRevision, Edit};
 use crate::rejection::Cause;
 
 /// An immutable field and its rule.
-type Fixed = (&'static str, &'static str);
+type ImmutableField = (&'static str, &'static str);
 
 /// The rules of one kind.
 trait Rules: ObjectSpec<Body: StoredBody> {
@@ -31,7 +31,7 @@ trait Rules: ObjectSpec<Body: StoredBody> {
     fn check(&self, _found: &mut Findings<'_>) {}
 
     /// Rejects changes of immutable fields. Key fields need no rule: they identify another object.
-    fn check_change(&self, _edit: &Edit, _before: &Self::Body, _after: &Self::Body) -> Result<(), Fixed> {
+    fn check_change(&self, _edit: &Edit, _before: &Self::Body, _after: &Self::Body) -> Result<(), ImmutableField> {
         Ok(())
     }
 
@@ -43,12 +43,12 @@ trait Rules: ObjectSpec<Body: StoredBody> {
         let stored = edit.stored::<Self::Body>(&self.target(&edit.principal));
         let body = self.complete(edit, stored.as_ref().map(|stored| &stored.body));
         if stored.is_none_or(|stored| stored.body != body) {
-            edit.put_at(body, Counts::Yes, seq);
+            edit.put_at(body, BumpRevision::Yes, seq);
         }
     }
 
     /// [`Self::check_change`] of an object that was there before.
-    fn check_item(&self, edit: &Edit, item: &Item<'_>) -> Result<(), Fixed> {
+    fn check_item(&self, edit: &Edit, item: &Item<'_>) -> Result<(), ImmutableField> {
         let before = item.before.as_ref().and_then(Self::Body::of);
         let after = edit.stored::<Self::Body>(&item.name);
         before.zip(after).map_or(Ok(()), |(before, after)| self.check_change(edit, &before.body, &after.body))

@@ -2,7 +2,7 @@
 
 use tidegate_model::{Override, OverrideSpec};
 
-use super::{Findings, Fixed, Rules};
+use super::{Findings, ImmutableField, Rules};
 use crate::edit::Edit;
 
 impl Rules for OverrideSpec {
@@ -24,7 +24,7 @@ impl Rules for OverrideSpec {
         found.bundle(&self.product, &self.bundle);
     }
 
-    fn check_change(&self, _edit: &Edit, before: &Override, after: &Override) -> Result<(), Fixed> {
+    fn check_change(&self, _edit: &Edit, before: &Override, after: &Override) -> Result<(), ImmutableField> {
         if before.product == after.product { Ok(()) } else { Err(("product", "of an override is fixed at creation")) }
     }
 }

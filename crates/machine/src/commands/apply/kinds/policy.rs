@@ -48,8 +48,8 @@ fn check_trigger(found: &mut Findings<'_>, policy: &Policy, release: &Release) {
             ("trigger.after", other.to_string())
         }
     };
-    let spot = graph::resolve(found.edit, release);
-    let is_insertion = !release.linked && spot.is_ok_and(|spot| spot.next.is_some());
+    let position = graph::resolve(found.edit, release);
+    let is_insertion = !release.linked && position.is_ok_and(|position| position.next.is_some());
     let rule = "must be now: the release stands before another one and is available at once";
     found.rule(!is_insertion, field, &value, rule);
 }

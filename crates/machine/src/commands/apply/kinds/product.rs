@@ -2,7 +2,7 @@
 
 use tidegate_model::{ObjectBody as _, ObjectKind, ObjectRef, Product};
 
-use super::{Findings, Fixed, Rules};
+use super::{Findings, ImmutableField, Rules};
 use crate::edit::Edit;
 use crate::outcome::WarningCode;
 use crate::settings::IDENTIFYING_VERSIONS;
@@ -21,7 +21,7 @@ impl Rules for Product {
         }
     }
 
-    fn check_change(&self, edit: &Edit, before: &Self, after: &Self) -> Result<(), Fixed> {
+    fn check_change(&self, edit: &Edit, before: &Self, after: &Self) -> Result<(), ImmutableField> {
         let has_versions = |user: &ObjectRef| matches!(user.kind(), ObjectKind::Bundle | ObjectKind::Release);
         if before.version_scheme != after.version_scheme && edit.index().users(&self.reference()).any(has_versions) {
             return Err(("version_scheme", "is fixed once the product has a release or bundle"));

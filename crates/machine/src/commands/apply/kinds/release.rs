@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_model::{GraphPlacement, Release, ReleaseSpec, Rollout};
 
-use super::{Findings, Fixed, Rules};
+use super::{Findings, ImmutableField, Rules};
 use crate::edit::Edit;
 
 impl Rules for ReleaseSpec {
@@ -51,7 +51,7 @@ impl Rules for ReleaseSpec {
         found.versions(self, &self.product);
     }
 
-    fn check_change(&self, _edit: &Edit, before: &Release, after: &Release) -> Result<(), Fixed> {
+    fn check_change(&self, _edit: &Edit, before: &Release, after: &Release) -> Result<(), ImmutableField> {
         for (field, is_same) in [
             ("product", before.product == after.product),
             ("cohort", before.cohort == after.cohort),

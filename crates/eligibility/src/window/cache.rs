@@ -9,19 +9,19 @@ const MINUTE_MS: i64 = 60_000;
 
 /// First minute since 1970 (32 bits), length in minutes (31 bits; 0: empty), and whether the window is open.
 #[derive(Debug, Default)]
-pub(super) struct Seen(AtomicU64);
+pub(super) struct StateCache(AtomicU64);
 
-impl Seen {
+impl StateCache {
     /// The cached state at `now_ms`.
     pub(super) fn at(&self, now_ms: i64) -> Option<bool> {
-        let seen = self.0.load(Ordering::Relaxed);
-        let (first, minutes) = (seen >> 32, seen >> 1 & 0x7fff_ffff);
+        let cache = self.0.load(Ordering::Relaxed);
+        let (first, minutes) = (cache >> 32, cache >> 1 & 0x7fff_ffff);
         let since = u64::try_from(now_ms).ok()? / 60_000;
-        (since.checked_sub(first)? < minutes).then_some(seen & 1 == 1)
+        (since.checked_sub(first)? < minutes).then_some(cache & 1 == 1)
     }
 
     /// Caches the whole minutes in `from_ms..until_ms`.
-    pub(super) fn note(&self, from_ms: i64, until_ms: i64, is_open: bool) {
+    pub(super) fn store(&self, from_ms: i64, until_ms: i64, is_open: bool) {
         let first = from_ms.max(0).saturating_add(MINUTE_MS - 1) / MINUTE_MS;
         let minutes = (until_ms / MINUTE_MS).saturating_sub(first).min(0x7fff_ffff);
         if let (Ok(first), Ok(minutes @ 1..)) = (u32::try_from(first), u64::try_from(minutes)) {
@@ -30,13 +30,13 @@ impl Seen {
     }
 }
 
-impl Clone for Seen {
+impl Clone for StateCache {
     fn clone(&self) -> Self {
         Self::default()
     }
 }
 
-impl PartialEq for Seen {
+impl PartialEq for StateCache {
     fn eq(&self, _other: &Self) -> bool {
         true
     }
@@ -49,15 +49,15 @@ mod tests {
 
     #[test]
     fn only_whole_minutes_are_remembered() {
-        let seen = Seen::default();
-        assert_eq!(seen.at(0), None);
-        seen.note(MINUTE_MS + 1, 5 * MINUTE_MS + 59_999, true);
-        let at: Vec<_> = [1, 2, 4, 5].iter().map(|minute| seen.at(minute * MINUTE_MS)).collect();
+        let cache = StateCache::default();
+        assert_eq!(cache.at(0), None);
+        cache.store(MINUTE_MS + 1, 5 * MINUTE_MS + 59_999, true);
+        let at: Vec<_> = [1, 2, 4, 5].iter().map(|minute| cache.at(minute * MINUTE_MS)).collect();
         assert_eq!(at, [None, Some(true), Some(true), None]);
-        assert_eq!(seen.at(-1), None);
-        seen.note(0, 30_000, false);
-        assert_eq!(seen.at(2 * MINUTE_MS), Some(true), "less than a minute is not worth a word");
-        seen.note(i64::MIN, i64::MAX, false);
-        assert_eq!((seen.at(0), seen.at(i64::MAX), seen.at(-MINUTE_MS)), (Some(false), None, None));
+        assert_eq!(cache.at(-1), None);
+        cache.store(0, 30_000, false);
+        assert_eq!(cache.at(2 * MINUTE_MS), Some(true), "less than a minute is not worth a word");
+        cache.store(i64::MIN, i64::MAX, false);
+        assert_eq!((cache.at(0), cache.at(i64::MAX), cache.at(-MINUTE_MS)), (Some(false), None, None));
     }
 }

@@ -9,14 +9,14 @@ pub fn bare(text: &str) -> &str {
     let bytes = text.as_bytes();
     // Fast path: every decision calls this, and most versions need no stripping.
     let is_bare = bytes.first().is_some_and(u8::is_ascii_digit) && bytes.last().is_some_and(u8::is_ascii_alphanumeric);
-    if is_bare { text } else { laid_bare(text) }
+    if is_bare { text } else { strip_decoration(text) }
 }
 
-fn laid_bare(text: &str) -> &str {
-    let says_nothing = |c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}';
-    let text = text.trim_matches(says_nothing);
+fn strip_decoration(text: &str) -> &str {
+    let is_blank = |c: char| c.is_whitespace() || c.is_control() || c == '\u{feff}';
+    let text = text.trim_matches(is_blank);
     let within = |quote: char| text.strip_prefix(quote)?.strip_suffix(quote);
-    let text = within('"').or_else(|| within('\'')).map_or(text, |text| text.trim_matches(says_nothing));
+    let text = within('"').or_else(|| within('\'')).map_or(text, |text| text.trim_matches(is_blank));
     text.strip_prefix(['v', 'V']).filter(|rest| rest.starts_with(|c: char| c.is_ascii_digit())).unwrap_or(text)
 }
 
@@ -25,25 +25,25 @@ impl Version {
     /// before build metadata is a URL-decoded `+`. `None` if the text is invalid or ambiguous.
     #[must_use]
     pub fn read(scheme: VersionScheme, text: &str) -> Option<Self> {
-        Self::parse(scheme, text).ok().or_else(|| Self::parse(scheme, &plain(scheme, text)?).ok())
+        Self::parse(scheme, text).ok().or_else(|| Self::parse(scheme, &normalize(scheme, text)?).ok())
     }
 }
 
 impl VersionText {
     /// Normalizes the version for `scheme`, leaving valid text unchanged. `None` if it cannot be parsed.
     #[must_use]
-    pub fn in_form_of(&self, scheme: VersionScheme) -> Option<Self> {
+    pub fn normalized(&self, scheme: VersionScheme) -> Option<Self> {
         if Version::parse(scheme, self.as_str()).is_ok() {
             return Some(self.clone());
         }
-        let text = plain(scheme, self.as_str())?;
+        let text = normalize(scheme, self.as_str())?;
         Version::parse(scheme, &text).ok()?;
         Self::new(&text).ok()
     }
 }
 
 /// Rewrites the text in the scheme's form. [`Version::parse`] still has to validate it.
-fn plain(scheme: VersionScheme, text: &str) -> Option<String> {
+fn normalize(scheme: VersionScheme, text: &str) -> Option<String> {
     let text = bare(text);
     let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
     let (numbers, rest) = text.split_at(end);
@@ -70,9 +70,9 @@ mod tests {
     use super::*;
 
     #[track_caller]
-    fn reads(scheme: VersionScheme, written: &str, plain: &str) {
-        let read = Version::read(scheme, written);
-        assert!(read.is_some() && read == Version::parse(scheme, plain).ok(), "{written:?} is {read:?}, not {plain}");
+    fn reads(scheme: VersionScheme, text: &str, normalize: &str) {
+        let read = Version::read(scheme, text);
+        assert!(read.is_some() && read == Version::parse(scheme, normalize).ok(), "{text:?} is {read:?}, not {normalize}");
     }
 
     #[test]
@@ -84,7 +84,7 @@ mod tests {
                 reads(VersionScheme::Integer, &format!("{around}{v}42{around}"), "42");
             }
         }
-        for (written, plain) in [
+        for (text, normalize) in [
             ("2", "2.0.0"),
             ("2.1", "2.1.0"),
             ("2.0.0.0", "2.0.0"),
@@ -94,14 +94,14 @@ mod tests {
             ("1.0.0 build5", "1.0.0"),
             ("1.0.0-rc.1 build5", "1.0.0-rc.1"),
         ] {
-            reads(VersionScheme::SemVer, written, plain);
+            reads(VersionScheme::SemVer, text, normalize);
         }
         reads(VersionScheme::Integer, "7.0", "7");
         reads(VersionScheme::Integer, "007", "7");
     }
 
     #[test]
-    fn what_can_mean_nothing_or_several_things_is_refused() {
+    fn invalid_and_ambiguous_versions_are_rejected() {
         let semantic =
             ["", " ", "v", "banana", "vv1", "v 1", "1.", ".1", "1..2", "1.2.3.4", "1,2", "1.2.x", "1.0.0 build 5", "1.0.0 a+b"];
         let whole = ["7.1", "7-rc.1", "7 build5", "-7", "+7", "18446744073709551616"];
@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn a_version_that_has_its_form_keeps_its_text() {
-        let form = |scheme, text: &str| VersionText::new(text).unwrap().in_form_of(scheme).map(|text| text.to_string());
+        let form = |scheme, text: &str| VersionText::new(text).unwrap().normalized(scheme).map(|text| text.to_string());
         assert_eq!(form(VersionScheme::SemVer, "1.0.0+007").as_deref(), Some("1.0.0+007"));
         assert_eq!(form(VersionScheme::Dotted, "15.04").as_deref(), Some("15.04"));
         assert_eq!(form(VersionScheme::SemVer, "v1.2").as_deref(), Some("1.2.0"));

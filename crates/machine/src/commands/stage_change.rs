@@ -12,7 +12,7 @@ use crate::{roster, stages};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PassedBy {
     /// An operator: the gate is skipped.
-    Hand,
+    Operator,
     /// The controller, on evidence.
     Gate,
 }
@@ -84,7 +84,7 @@ pub(crate) fn open_cell(edit: &Edit, rollout: &mut Rollout, domain: &str) {
 }
 
 /// Clears an inconclusive verdict, keeping the settle time.
-pub(crate) fn judge_anew(rollout: &mut Rollout) {
+pub(crate) fn clear_verdict(rollout: &mut Rollout) {
     match rollout.stage_state {
         StageState::Inconclusive | StageState::AwaitingApproval => {
             rollout.stage_state = if rollout.stage_settled_at.is_some() { StageState::Baking } else { StageState::Open };
@@ -98,7 +98,7 @@ pub(crate) fn judge_anew(rollout: &mut Rollout) {
 }
 
 /// Clears the settle time, so that the bake restarts.
-pub(crate) fn settle_anew(rollout: &mut Rollout) {
+pub(crate) fn restart_bake(rollout: &mut Rollout) {
     match rollout.stage_state {
         StageState::Baking | StageState::Inconclusive | StageState::AwaitingApproval => rollout.stage_state = StageState::Open,
         StageState::Pending | StageState::Open | StageState::Passed | StageState::Failed => {}
@@ -126,7 +126,7 @@ pub(crate) fn clear_empty_stage(rollout: &mut Rollout) {
 }
 
 /// Excludes an interval from the ramps and bakes that had started by then.
-pub(crate) fn stand_still(rollout: &mut Rollout, from: Timestamp, until: Timestamp) {
+pub(crate) fn exclude_interval(rollout: &mut Rollout, from: Timestamp, until: Timestamp) {
     let lost_since = |begin: Timestamp| until.since(from.max(begin));
     if let Some(opened_at) = rollout.stage_opened_at {
         rollout.stage_paused = rollout.stage_paused.plus(lost_since(opened_at));

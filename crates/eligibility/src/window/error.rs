@@ -7,7 +7,7 @@ use crate::window::{Openings, read_cron};
 
 /// The invalid field of a window; `None` if [`crate::window_is_readable`].
 #[must_use]
-pub fn window_fault(window: &Window) -> Option<Invalid> {
+pub fn window_error(window: &Window) -> Option<Invalid> {
     if Openings::compile(window).is_some() {
         return None;
     }
@@ -37,9 +37,9 @@ fn timezone_rule(name: &str) -> String {
 /// Parses whole-hour offsets such as `UTC+1`, `GMT-05:00` or `+02`.
 fn hours_from_utc(name: &str) -> Option<i32> {
     let name = name.trim().to_ascii_uppercase();
-    let distance = name.strip_prefix("UTC").or_else(|| name.strip_prefix("GMT")).unwrap_or(&name).trim();
-    let sign = if distance.starts_with('-') { -1 } else { 1 };
-    let digits = distance.strip_prefix(['+', '-'])?;
+    let offset = name.strip_prefix("UTC").or_else(|| name.strip_prefix("GMT")).unwrap_or(&name).trim();
+    let sign = if offset.starts_with('-') { -1 } else { 1 };
+    let digits = offset.strip_prefix(['+', '-'])?;
     let hours =
         digits.strip_suffix(":00").or_else(|| digits.strip_suffix("00").filter(|hours| hours.len() == 2)).unwrap_or(digits);
     let is_number = (1..=2).contains(&hours.len()) && hours.bytes().all(|byte| byte.is_ascii_digit());
@@ -50,25 +50,25 @@ fn hours_from_utc(name: &str) -> Option<i32> {
 mod tests {
     use super::*;
 
-    fn fault(cron: &str, timezone: Option<&str>, secs: u64) -> Option<String> {
+    fn error(cron: &str, timezone: Option<&str>, secs: u64) -> Option<String> {
         let window = Window { cron: cron.to_owned(), duration: Span::from_secs(secs), timezone: timezone.map(str::to_owned) };
-        window_fault(&window).map(|invalid| invalid.to_string())
+        window_error(&window).map(|invalid| invalid.to_string())
     }
 
     #[test]
     fn the_part_that_is_wrong_is_named() {
-        assert_eq!(fault("0 2 * * *", Some("Europe/Berlin"), 60), None);
-        let starts = |fault: Option<String>, expected: &str| {
-            let fault = fault.unwrap_or_default();
-            assert!(fault.starts_with(expected), "{fault}");
+        assert_eq!(error("0 2 * * *", Some("Europe/Berlin"), 60), None);
+        let starts = |error: Option<String>, expected: &str| {
+            let error = error.unwrap_or_default();
+            assert!(error.starts_with(expected), "{error}");
         };
-        starts(fault("0 0 2 * * *", Some("UTC+1"), 60), "cron: \"0 0 2 * * *\" must be a cron expression of five fields");
-        starts(fault("0 2 * * *", Some("Mars/Base"), 60), "timezone: \"Mars/Base\" must be a name of the time zone database");
-        starts(fault("0 2 * * *", None, 0), "duration: \"0s\" must be above 0s");
+        starts(error("0 0 2 * * *", Some("UTC+1"), 60), "cron: \"0 0 2 * * *\" must be a cron expression of five fields");
+        starts(error("0 2 * * *", Some("Mars/Base"), 60), "timezone: \"Mars/Base\" must be a name of the time zone database");
+        starts(error("0 2 * * *", None, 0), "duration: \"0s\" must be above 0s");
     }
 
     #[test]
-    fn distances_from_utc_are_told_the_name_that_they_have() {
+    fn utc_offsets_get_a_suggested_zone_name() {
         for (written, name) in [
             ("UTC+1", "Etc/GMT-1"),
             ("gmt-05:00", "Etc/GMT+5"),
@@ -76,12 +76,12 @@ mod tests {
             ("UTC+0200", "Etc/GMT-2"),
             ("UTC +3", "Etc/GMT-3"),
         ] {
-            let fault = fault("0 2 * * *", Some(written), 60).unwrap_or_default();
-            assert!(fault.ends_with(name) && fault.contains(written), "{fault}");
-            assert_eq!(self::fault("0 2 * * *", Some(name), 60), None);
+            let error = error("0 2 * * *", Some(written), 60).unwrap_or_default();
+            assert!(error.ends_with(name) && error.contains(written), "{error}");
+            assert_eq!(self::error("0 2 * * *", Some(name), 60), None);
         }
         for other in ["CEST", "UTC+5:30", "+", "UTC+99"] {
-            assert!(!fault("0 2 * * *", Some(other), 60).unwrap_or_default().contains("Etc/"), "{other}");
+            assert!(!error("0 2 * * *", Some(other), 60).unwrap_or_default().contains("Etc/"), "{other}");
         }
     }
 }

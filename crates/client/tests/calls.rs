@@ -44,30 +44,42 @@ async fn a_write_comes_back_typed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_is_down_is_passed_over() {
+async fn calls_fail_over_from_a_node_that_is_down() {
     let net = Net::default();
     let up = net.up("b");
     up.then(status()).then(status());
     let client = client(&net, &["a", "b"]);
     assert_eq!(client.cluster_status().await.unwrap().node, 2);
     assert_eq!(client.cluster_status().await.unwrap().node, 2);
-    assert_eq!(up.heard().len(), 2);
+    assert_eq!(up.received().len(), 2);
 }
 
 #[tokio::test(start_paused = true)]
 async fn with_every_node_down_nothing_was_done() {
     let error = client(&Net::default(), &["a", "b"]).transition(&pause(), &id()).await.unwrap_err();
     assert_eq!(error.code(), "UNREACHABLE");
-    let text = error.to_string();
-    assert!(text.contains("http://a:1") && text.contains("http://b:1"), "{text}");
+    assert_eq!(error.to_string(), "cannot reach the cluster: connection refused by a:1, b:1");
 }
 
-/// Whoever speaks something else cannot have carried out a write: its outcome is known.
 #[tokio::test(start_paused = true)]
-async fn who_speaks_something_else_has_done_nothing() {
-    for says in [&b"\x15\x03\x03\x00\x02\x02\x32"[..], &b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], &b"220 mail.example\r\n"[..]] {
+async fn an_existing_object_is_reported_without_its_revision() {
+    let net = Net::default();
+    let details = admin::v1::Refusal { code: "ALREADY_EXISTS".to_owned(), current_version: Some(1), ..Default::default() };
+    let details = refusal(Code::AlreadyExists, details).details().to_vec();
+    let replicated = "release r1 exists with version 1 and must not exist";
+    net.up("a").then(Reply::Status(tonic::Status::with_details(Code::AlreadyExists, replicated, details.into())));
+    let error = client(&net, &["a"]).transition(&pause(), &id()).await.unwrap_err();
+    assert_eq!(error.to_string(), "ALREADY_EXISTS: release r1 already exists");
+    assert_eq!(error.refusal().unwrap().current_version, Some(1));
+}
+
+/// A server of another protocol cannot have executed the write, so its outcome is known.
+#[tokio::test(start_paused = true)]
+async fn a_protocol_mismatch_is_no_unknown_outcome() {
+    for greeting in [&b"\x15\x03\x03\x00\x02\x02\x32"[..], &b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], &b"220 mail.example\r\n"[..]]
+    {
         let net = Net::default();
-        net.stranger("a", says);
+        net.foreign_server("a", greeting);
         let error = client(&net, &["a"]).transition(&pause(), &id()).await.unwrap_err();
         assert_eq!(error.code(), "UNREACHABLE", "{error}");
         assert!(error.to_string().contains("http://a:1: "), "{error}");
@@ -110,11 +122,11 @@ async fn a_write_that_stays_lost_is_an_unknown_outcome() {
         Error::UnknownOutcome { request_id, .. } => assert_eq!(request_id, Some(id())),
         other => panic!("{other:?}"),
     }
-    assert!(node.heard().len() <= 16, "bounded");
+    assert!(node.received().len() <= 16, "bounded");
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_unknown_outcome_of_the_server_is_asked_about_again() {
+async fn an_unknown_outcome_is_retried() {
     let net = Net::default();
     let node = net.up("a");
     node.then(refused(Code::Unknown, "UNKNOWN_OUTCOME")).then(paused());
@@ -122,13 +134,13 @@ async fn an_unknown_outcome_of_the_server_is_asked_about_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn doubt_is_settled_by_the_state_machine_and_by_nobody_else() {
+async fn only_the_state_machine_resolves_an_unknown_outcome() {
     let net = Net::default();
     let node = net.up("a");
     node.then(lost()).then(refused(Code::Aborted, "CONFLICT"));
     let error = client(&net, &["a"]).transition(&pause(), &id()).await.unwrap_err();
     assert_eq!(error.code(), "CONFLICT");
-    // The door does not know what became of the first attempt.
+    // An authentication failure says nothing about the first attempt.
     node.then(lost()).then(refused(Code::Unauthenticated, "UNAUTHENTICATED"));
     let error = client(&net, &["a"]).transition(&pause(), &id()).await.unwrap_err();
     assert_eq!(error.code(), "UNKNOWN_OUTCOME");
@@ -144,7 +156,7 @@ async fn a_change_of_the_membership_is_never_sent_twice() {
     first.then(lost());
     let error = client(&net, &["a", "b"]).cluster_remove(3).await.unwrap_err();
     assert!(matches!(error, Error::UnknownOutcome { request_id: None, .. }), "{error:?}");
-    assert_eq!((first.heard().len(), second.heard().len()), (1, 0));
+    assert_eq!((first.received().len(), second.received().len()), (1, 0));
     // A node that says that nothing was done may be followed by another.
     first.then(refused(Code::Unavailable, "NO_LEADER"));
     second.then(Reply::one(&admin::v1::RemoveResponse {}));
@@ -166,12 +178,12 @@ async fn a_cluster_without_leader_is_waited_for() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_full_disk_is_said_at_once() {
+async fn a_full_disk_is_not_retried() {
     let net = Net::default();
     let node = net.up("a");
     node.then(refused(Code::ResourceExhausted, "DISK_LOW"));
     assert_eq!(client(&net, &["a"]).transition(&pause(), &id()).await.unwrap_err().code(), "DISK_LOW");
-    assert_eq!(node.heard().len(), 1);
+    assert_eq!(node.received().len(), 1);
 }
 
 #[tokio::test(start_paused = true)]
@@ -234,8 +246,8 @@ async fn the_token_travels_with_every_call() {
     node.then(status());
     let client = client_with(&net, &["a"], |options| options.token = Some(Token::new("s3cret").unwrap()));
     client.cluster_status().await.unwrap();
-    assert_eq!(node.heard()[0].headers["authorization"], "Bearer s3cret");
-    assert!(node.heard()[0].headers.contains_key("grpc-timeout"), "the server may give up when the client does");
+    assert_eq!(node.received()[0].headers["authorization"], "Bearer s3cret");
+    assert!(node.received()[0].headers.contains_key("grpc-timeout"), "the server may give up when the client does");
 }
 
 #[tokio::test(start_paused = true)]
@@ -261,7 +273,7 @@ async fn a_dry_run_says_so_and_an_apply_answers_per_object() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_list_is_begun_anew_while_somebody_writes() {
+async fn a_list_restarts_after_a_concurrent_write() {
     let net = Net::default();
     let node = net.up("a");
     let page = |config_version, token: &str| {
@@ -276,7 +288,7 @@ async fn a_list_is_begun_anew_while_somebody_writes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn fleet_columns_that_do_not_fit_are_no_answer() {
+async fn mismatched_fleet_results_are_an_error() {
     let net = Net::default();
     let node = net.up("a");
     let instant = |answer_of_device: Vec<u32>| admin::v1::FleetInstant {
@@ -302,9 +314,9 @@ async fn fleet_columns_that_do_not_fit_are_no_answer() {
 async fn ready_means_every_node() {
     let net = Net::default();
     let (a, b) = (net.up("a"), net.up("b"));
-    let says = |ready| Reply::one(&admin::v1::GetStatusResponse { ready, ..admin::v1::GetStatusResponse::default() });
-    a.then(says(true)).then(says(true)).then(says(true));
-    b.then(says(false)).then(says(true)).then(says(false));
+    let greeting = |ready| Reply::one(&admin::v1::GetStatusResponse { ready, ..admin::v1::GetStatusResponse::default() });
+    a.then(greeting(true)).then(greeting(true)).then(greeting(true));
+    b.then(greeting(false)).then(greeting(true)).then(greeting(false));
     let client = client(&net, &["a", "b"]);
     client.wait_ready(Duration::from_secs(5)).await.unwrap();
     let error = client.wait_ready(Duration::from_millis(50)).await.unwrap_err();

@@ -79,7 +79,7 @@ async fn a_snapshot_decides_locally() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_not_whole_or_not_what_it_says_is_refused() {
+async fn an_incomplete_or_corrupt_snapshot_is_rejected() {
     let mut short = parts();
     short.remove(1);
     let mut cut = parts();

@@ -38,11 +38,11 @@ async fn config_versions_come_whole_and_in_order_across_broken_streams() {
     b.then(broken(vec![message(9, &[], false), message(12, &["w"], false)]));
     let client = client(&net, &["a", "b"]);
     let mut watch = client.watch(WatchPosition::default(), Filter::default());
-    let mut heard = Vec::new();
+    let mut received = Vec::new();
     for _ in 0..4 {
-        heard.push(watch.next().await.unwrap());
+        received.push(watch.next().await.unwrap());
     }
-    let got: Vec<_> = heard.into_iter().map(|changes| (changes.place, changes.changes)).collect();
+    let got: Vec<_> = received.into_iter().map(|changes| (changes.place, changes.changes)).collect();
     let expected = vec![
         (place(7), vec![]),
         (place(8), vec![removal("x")]),
@@ -57,11 +57,11 @@ async fn config_versions_come_whole_and_in_order_across_broken_streams() {
         .map(|asked| (asked.epoch, asked.from_config_version))
         .collect();
     assert!(asked.contains(&(0, 0)) && asked.contains(&(1, 8)) && asked.contains(&(1, 9)), "{asked:?}");
-    assert!(!a.heard()[0].headers.contains_key("grpc-timeout"), "a watch has no deadline");
+    assert!(!a.received()[0].headers.contains_key("grpc-timeout"), "a watch has no deadline");
 }
 
 #[tokio::test(start_paused = true)]
-async fn compaction_is_said_with_the_floor() {
+async fn compaction_reports_the_floor() {
     let net = Net::default();
     let node = net.up("a");
     let compacted = || {
@@ -84,7 +84,7 @@ async fn compaction_is_said_with_the_floor() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stream_that_goes_back_is_not_believed() {
+async fn a_stream_that_goes_backwards_is_an_error() {
     let net = Net::default();
     net.up("a").then(Reply::Messages(vec![message(2, &["x"], false)]));
     let mut watch = client(&net, &["a"]).watch(place(3), Filter::default());
@@ -92,7 +92,7 @@ async fn a_stream_that_goes_back_is_not_believed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_watch_gives_up_when_nobody_answers_for_long() {
+async fn a_watch_fails_after_too_many_reconnects() {
     let net = Net::default();
     let mut watch = client(&net, &["a"]).watch(place(3), Filter::default());
     assert!(matches!(watch.next().await.unwrap_err(), WatchError::Call(error) if error.code() == "UNREACHABLE"));
@@ -100,7 +100,7 @@ async fn a_watch_gives_up_when_nobody_answers_for_long() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_filter_travels() {
+async fn the_filter_is_sent() {
     let net = Net::default();
     let node = net.up("a");
     node.then(Reply::Messages(vec![message(4, &[], false)]));

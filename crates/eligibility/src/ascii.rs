@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_byte_is_looked_at_wherever_it_stands() {
+    fn every_byte_is_tested_at_every_offset() {
         for length in 0..20 {
             for place in 0..length {
                 for byte in 0..=255_u8 {

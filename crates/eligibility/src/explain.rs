@@ -28,7 +28,7 @@ fn answer(decision: &Decision<'_>) -> String {
 
 fn when(decision: &Decision<'_>) -> Option<String> {
     if let Some(at) = decision.next_eligible_at {
-        return Some(format!("asking again helps from {at} on"));
+        return Some(format!("this can change at {at}"));
     }
     decision.reason.remedy().map(|remedy| format!("this changes when {remedy}"))
 }
@@ -70,19 +70,19 @@ impl Reason {
             Self::NotReady | Self::ReplicaBehind | Self::SnapshotStale => "the node has caught up; another node may answer now",
             Self::DeviceDecommissioned => "the device's record is set to active",
             Self::UnknownDevice => "the device is registered",
-            Self::HoldQuarantine | Self::HoldRepair | Self::HoldFreeze | Self::HoldSafeguard => "the hold is taken away",
-            Self::HoldOptedOut => "the owner takes the hold away, or a user asks on the device",
-            Self::HoldConsent => "the owner approves the release for this device, or a user asks on the device",
+            Self::HoldQuarantine | Self::HoldRepair | Self::HoldFreeze | Self::HoldSafeguard => "the hold is deleted",
+            Self::HoldOptedOut => "the owner removes the hold, or a user requests the update",
+            Self::HoldConsent => "the owner approves the release for this device, or a user requests the update",
             Self::HoldBackoff => "an operator clears the device's failures of this bundle",
-            Self::HoldWindow => "an update window opens, or a user asks on the device",
+            Self::HoldWindow => "an update window opens, or a user requests the update",
             Self::UpToDateOverride => "the override ends",
-            Self::OverrideUnavailable => "the override ends, or its bundle can be given",
+            Self::OverrideUnavailable => "the override ends, or its bundle passes the checks",
             Self::NoCohort => "the device is put into a cohort, or a rule or the default places it",
             Self::NoReleases => "a release is published in the cohort",
             Self::PositionUnknown => {
                 "the device reports a release, bundle or version that is known here, or no version and the cohort has an entry release"
             }
-            Self::DeadEnd => "an override leads the device away",
+            Self::DeadEnd => "an override offers the device another bundle",
             Self::Withdrawn => "a newer release is published, or the withdrawal names a release to go back to",
             Self::NotAvailable => "the bundle's chunks are uploaded",
             Self::Recalled => "a release of another bundle is published",
@@ -91,17 +91,17 @@ impl Reason {
             Self::Disabled => "the release is enabled",
             Self::NotPublished => "the release is published",
             Self::Paused => "the rollout is resumed",
-            Self::Scheduled => "its time has come",
+            Self::Scheduled => "the scheduled time is reached",
             Self::DowngradeBlocked => "a release that is not lower is published; only an override may lower a version",
             Self::IncompatibleHardware => "a release for this hardware is published",
             Self::IncompatibleOs => "the device's operating system fits",
             Self::IncompatibleFramework => "the device has the framework",
-            Self::IncompatibleFromVersion => "the device has come to a version from which it can be reached",
+            Self::IncompatibleFromVersion => "the device runs a version that the release accepts",
             Self::NotInStage => "the rollout reaches a stage that the device matches",
             Self::DomainClosed => "the domain opens, or the stage passes",
             Self::NotInPhase => "the exposure widens, or a later stage admits the device",
-            Self::NoDeviceKey => "the device tells a key, or everybody is admitted",
-            Self::NeedsUser => "a user asks on the device",
+            Self::NoDeviceKey => "the device sends a key, or all devices are admitted",
+            Self::NeedsUser => "a user requests the update",
         })
     }
 }

@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_nobody_sees_around_a_text_is_no_part_of_it() {
+    fn invisible_characters_are_trimmed() {
         for written in ["wrack", " wrack", "wrack\n", "wrack\0", "\u{feff}wrack\r\n", "\u{a0}wrack\u{200b}", "\twrack \u{3000}"] {
             assert_eq!(trimmed(written), "wrack", "{written:?}");
         }

@@ -11,7 +11,7 @@ use crate::limits;
 
 /// The requested config version is no longer retained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("changes after config version {asked} are not kept, only those after {floor}")]
+#[error("changes after config version {asked} are not retained, only those after {floor}")]
 pub struct Compacted {
     /// The requested config version.
     // RENAME: requested

@@ -56,7 +56,7 @@ pub enum InvalidState {
         applied_index: u64,
     },
     /// Request table entries are duplicated or out of order.
-    #[error("the answer to request {request} of {principal} is out of order or occurs twice")]
+    #[error("the response to request {request} of {principal} is out of order or occurs twice")]
     Request {
         /// The caller.
         principal: Principal,
@@ -92,7 +92,7 @@ pub enum InvalidState {
         user: ObjectRef,
     },
     /// An edge of a release graph leads nowhere, to another cohort, or to a release that is not linked.
-    #[error("the edge from release {from} to {to} is none: both must be linked in one cohort")]
+    #[error("the edge from release {from} to {to} is invalid: both must be linked in one cohort")]
     Edge {
         /// From.
         from: String,

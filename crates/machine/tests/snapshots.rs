@@ -42,7 +42,7 @@ fn check_refused(change: impl FnOnce(&mut StateParts), is_expected: impl FnOnce(
 }
 
 #[test]
-fn parts_that_cannot_be_are_named() {
+fn inconsistent_parts_are_rejected() {
     check_refused(|parts| parts.config_version = 2_000, |bad| matches!(bad, InvalidState::ConfigVersion { .. }));
     check_refused(|parts| parts.genesis.version_base = 5_000, |bad| matches!(bad, InvalidState::ConfigVersion { .. }));
     check_refused(|parts| parts.requests.reverse(), |bad| matches!(bad, InvalidState::Request { .. }));
@@ -62,7 +62,7 @@ fn parts_that_cannot_be_are_named() {
 }
 
 #[test]
-fn an_intact_state_comes_back_whole() {
+fn an_intact_state_round_trips() {
     let state = staged();
     let again = State::from_parts(state.parts()).unwrap();
     assert_eq!(again.digest(), state.digest());

@@ -41,7 +41,7 @@ pub enum EntryError {
     #[error("entry cannot be decoded")]
     Undecodable(#[source] prost::DecodeError),
     /// Written by a newer build for newer readers.
-    #[error("entry of format {format} asks for a reader of format {min_reader}, this build reads up to {newest}")]
+    #[error("entry of format {format} requires a reader of format {min_reader}, this build reads up to {newest}")]
     TooNew {
         /// Format that it was written in.
         format: u32,

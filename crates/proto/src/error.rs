@@ -20,10 +20,10 @@ pub enum Problem {
     #[error("is missing")]
     Missing,
     /// No alternative of a oneof, or one that this build does not know: the sender may be newer.
-    #[error("holds no alternative that this build knows")]
+    #[error("is unset, or has a variant that this build does not support")]
     UnknownAlternative,
     /// An enum value that this build does not know: the sender may be newer.
-    #[error("value {0} is none that this build knows")]
+    #[error("value {0} is not supported by this build")]
     UnknownValue(i32),
     /// A hash, salt or seed of the wrong length.
     #[error("has {actual} bytes, must have {expected}")]
@@ -42,7 +42,7 @@ pub enum Problem {
         rule: String,
     },
     /// A batch within a batch.
-    #[error("a batch must not hold a batch")]
+    #[error("batches must not be nested")]
     NestedBatch,
 }
 

@@ -24,13 +24,13 @@ pub enum RecordError {
     #[error("record of a kind that this build does not know")]
     UnknownKind,
     /// A multi-part record is truncated.
-    #[error("a record in parts breaks off after {bytes} bytes")]
+    #[error("multi-part record is truncated after {bytes} bytes")]
     Truncated {
         /// Bytes received so far.
         bytes: usize,
     },
     /// A multi-part record contains another part.
-    #[error("a record in parts holds a part")]
+    #[error("multi-part record contains another part")]
     NestedPart,
 }
 

@@ -10,14 +10,14 @@ use crate::generators::{commands, objects};
 
 proptest! {
     #[test]
-    fn objects_come_back_as_they_were(object in objects::object()) {
+    fn objects_round_trip(object in objects::object()) {
         let bytes = wire::Object::from(&object).encode_to_vec();
         let read = Object::try_from(wire::Object::decode(bytes.as_slice()).unwrap());
         prop_assert_eq!(read, Ok(object));
     }
 
     #[test]
-    fn changes_and_names_come_back_as_they_were(object in objects::object(), reference in commands::reference()) {
+    fn changes_and_references_round_trip(object in objects::object(), reference in commands::reference()) {
         for change in [CatalogChange::Put(object), CatalogChange::Remove(reference.clone())] {
             let bytes = wire::Change::from(&change).encode_to_vec();
             prop_assert_eq!(CatalogChange::try_from(wire::Change::decode(bytes.as_slice()).unwrap()), Ok(change));
@@ -26,7 +26,7 @@ proptest! {
     }
 
     #[test]
-    fn entries_come_back_as_they_were(entry in commands::entry(), group in 0..3u32) {
+    fn entries_round_trip(entry in commands::entry(), group in 0..3u32) {
         let bytes = encode_entry(group, &entry);
         prop_assert_eq!(&bytes, &encode_entry(group, &entry), "the same entry has the same bytes");
         prop_assert_eq!(decode_entry(group, &bytes), Ok(entry));
@@ -84,21 +84,21 @@ fn what_a_newer_build_wrote_is_refused_and_named() {
         envelope.format = 3;
         envelope.min_reader = 2;
     });
-    assert_eq!(newer.to_string(), "entry of format 3 asks for a reader of format 2, this build reads up to 1");
+    assert_eq!(newer.to_string(), "entry of format 3 requires a reader of format 2, this build reads up to 1");
 
     let problem = |error: EntryError| match error {
         EntryError::Malformed(malformed) => malformed.to_string(),
         other => other.to_string(),
     };
     let command = problem(read_changed(|envelope| envelope.command = Some(wire::Command { op: None })));
-    assert_eq!(command, "command.op: holds no alternative that this build knows");
+    assert_eq!(command, "command.op: is unset, or has a variant that this build does not support");
     let verb = problem(read_changed(|envelope| {
         let Some(wire::command::Op::Transition(transition)) = envelope.command.as_mut().and_then(|c| c.op.as_mut()) else {
             unreachable!("the sample is a transition")
         };
         transition.verb = None;
     }));
-    assert_eq!(verb, "command.transition.verb: holds no alternative that this build knows");
+    assert_eq!(verb, "command.transition.verb: is unset, or has a variant that this build does not support");
     let seed = problem(read_changed(|envelope| envelope.seed = vec![1, 2].into()));
     assert_eq!(seed, "seed: has 2 bytes, must have 32");
 }
@@ -123,7 +123,7 @@ fn unknown_enum_values_are_refused_where_unspecified_ones_have_their_default() {
 }
 
 #[test]
-fn errors_name_the_way_to_the_field() {
+fn errors_include_the_field_path() {
     let stage = wire::Stage {
         exposure: Some(wire::Exposure {
             kind: Some(wire::exposure::Kind::Percent(wire::Percent { share_ppm: 1_000_001, basis: 1 })),
@@ -139,12 +139,12 @@ fn errors_name_the_way_to_the_field() {
 }
 
 #[test]
-fn batches_do_not_nest_however_deep_the_tower() {
+fn nested_batches_are_rejected_at_any_depth() {
     let mut command = wire::Command::from(&pause().command);
     for _ in 0..20 {
         command = wire::Command { op: Some(wire::command::Op::Batch(wire::Batch { commands: vec![command] })) };
     }
-    assert_eq!(Command::try_from(command.clone()).unwrap_err().to_string(), "commands[0]: a batch must not hold a batch");
+    assert_eq!(Command::try_from(command.clone()).unwrap_err().to_string(), "commands[0]: batches must not be nested");
     for _ in 0..200 {
         command = wire::Command { op: Some(wire::command::Op::Batch(wire::Batch { commands: vec![command] })) };
     }

@@ -42,7 +42,7 @@ impl Reply {
 
 /// One call as a node heard it.
 #[derive(Clone, Debug)]
-pub struct Heard {
+pub struct Received {
     pub message: Bytes,
     pub headers: HeaderMap,
 }
@@ -51,7 +51,7 @@ pub struct Heard {
 #[derive(Clone, Default)]
 pub struct Node {
     replies: Arc<Mutex<VecDeque<Reply>>>,
-    heard: Arc<Mutex<Vec<Heard>>>,
+    received: Arc<Mutex<Vec<Received>>>,
 }
 
 impl Node {
@@ -62,20 +62,20 @@ impl Node {
     }
 
     /// Everything that the node heard.
-    pub fn heard(&self) -> Vec<Heard> {
-        self.heard.lock().unwrap().clone()
+    pub fn received(&self) -> Vec<Received> {
+        self.received.lock().unwrap().clone()
     }
 
     /// The messages that it heard, decoded.
     pub fn messages<M: Message + Default>(&self) -> Vec<M> {
-        self.heard().iter().map(|heard| M::decode(heard.message.clone()).unwrap()).collect()
+        self.received().iter().map(|received| M::decode(received.message.clone()).unwrap()).collect()
     }
 
     async fn answer(self, request: Request<Incoming>) -> Result<Response<StreamBody<Frames>>, Infallible> {
         let (head, body) = request.into_parts();
         let framed = body.collect().await.unwrap().to_bytes();
-        let heard = Heard { message: framed.slice(5..), headers: head.headers };
-        self.heard.lock().unwrap().push(heard);
+        let received = Received { message: framed.slice(5..), headers: head.headers };
+        self.received.lock().unwrap().push(received);
         let reply = self.replies.lock().unwrap().pop_front();
         let (messages, end) = match reply {
             Some(Reply::Messages(messages)) => (messages, Status::ok("")),
@@ -120,19 +120,19 @@ impl Net {
     }
 
     /// Puts a program at `NAME:1` that speaks something else: whatever it hears, it says these bytes and hangs up.
-    pub fn stranger(&self, name: &str, says: &'static [u8]) {
-        self.strangers.lock().unwrap().insert(format!("{name}:1"), says);
+    pub fn foreign_server(&self, name: &str, greeting: &'static [u8]) {
+        self.strangers.lock().unwrap().insert(format!("{name}:1"), greeting);
     }
 }
 
 impl Network for Net {
     fn connect<'a>(&'a self, authority: &'a str) -> NetFuture<'a, Box<dyn Io>> {
         let node = self.nodes.lock().unwrap().get(authority).cloned();
-        let says = self.strangers.lock().unwrap().get(authority).copied();
+        let greeting = self.strangers.lock().unwrap().get(authority).copied();
         Box::pin(async move {
-            if let Some(says) = says {
+            if let Some(greeting) = greeting {
                 let (near, mut far) = tokio::io::duplex(1 << 16);
-                far.write_all(says).await?;
+                far.write_all(greeting).await?;
                 return Ok(Box::new(near) as Box<dyn Io>);
             }
             let node = node.ok_or_else(|| io::Error::from(io::ErrorKind::ConnectionRefused))?;

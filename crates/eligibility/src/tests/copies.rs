@@ -62,7 +62,7 @@ fn a_pause_reaches_copies_and_copies_of_copies_and_goes_with_it() {
 }
 
 #[test]
-fn what_a_copy_is_by_itself_stays_so() {
+fn the_own_state_of_a_copy_takes_precedence() {
     let mut world = world();
     world.state("r2", RolloutState::Paused);
     world.release("r2@beta", |release| release.disabled = true);

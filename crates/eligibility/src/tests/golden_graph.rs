@@ -228,7 +228,7 @@ fn a_share_of_the_devices_goes_back() {
 }
 
 #[test]
-fn devices_that_nothing_places_hear_so() {
+fn devices_that_cannot_be_placed_get_a_reason() {
     let mut world = World::graph();
     world.expect(&ask(), after(0), Reason::PositionUnknown, "");
     world.cohort("stable", |cohort| cohort.entry_release = Some(release_id("r0")));

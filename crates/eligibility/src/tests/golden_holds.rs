@@ -120,7 +120,7 @@ fn a_stop_of_one_bundle_is_a_safeguard_on_it() {
 }
 
 #[test]
-fn a_way_back_is_held_like_any_target() {
+fn holds_apply_to_a_revert_target() {
     let mut world = World::graph();
     world.release("r5", |release| {
         release.rollout.state = RolloutState::RolledBack;
@@ -132,7 +132,7 @@ fn a_way_back_is_held_like_any_target() {
 }
 
 #[test]
-fn a_hold_on_a_release_follows_it_into_being() {
+fn a_hold_applies_to_a_release_created_later() {
     let mut world = World::graph();
     world.hold(HoldKind::Freeze, |hold| hold.release = Some(release_id("r6")));
     let before = world.snapshot();

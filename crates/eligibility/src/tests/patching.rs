@@ -70,7 +70,7 @@ fn is_patched(world: &mut World, change: impl FnOnce(&mut World)) -> bool {
 }
 
 #[test]
-fn what_must_be_quick_is_patched() {
+fn urgent_changes_patch_the_graph() {
     let mut world = chain(40);
     assert!(is_patched(&mut world, |world| world.state("r039", RolloutState::Paused)));
     assert!(is_patched(&mut world, |world| world.state("r039", RolloutState::Active)));
@@ -84,7 +84,7 @@ fn what_must_be_quick_is_patched() {
 }
 
 #[test]
-fn what_places_other_releases_is_laid_out_anew() {
+fn structural_changes_rebuild_the_graph() {
     let disabled = |world: &mut World| world.release("r020", |release| release.disabled = true);
     assert!(!is_patched(&mut chain(100), disabled), "far from the end");
     assert!(!is_patched(&mut chain(40), |world| world.release("r020", |release| release.required = true)));

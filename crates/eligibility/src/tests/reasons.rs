@@ -186,9 +186,9 @@ fn why_not_me_and_when() {
             format!(
                 "candidate r5: NOT_IN_PHASE until {at} (the share, count or list of the stage does not admit the device now)"
             ),
-            "hold h0: HOLD_BACKOFF (held: it failed too often, or went back by itself)".to_owned(),
+            "hold h0: HOLD_BACKOFF (held: the update failed too often, or was rolled back locally)".to_owned(),
             "candidate r1: PAUSED (the rollout is paused, or that of the release it is a copy of)".to_owned(),
-            format!("asking again helps from {at} on"),
+            format!("this can change at {at}"),
         ]
     );
 }

@@ -20,7 +20,7 @@ fn held() -> World {
 }
 
 #[test]
-fn a_hold_is_not_missed_for_what_nobody_sees() {
+fn invisible_characters_do_not_evade_a_hold() {
     let world = held();
     world.expect(&Request { attributes: &[("model", "akita")], ..on("r0") }, after(0), Reason::OfferLatest, "r5");
     for written in [("model", "wrack "), ("model", "wrack\n"), ("Model", "wrack"), (" MODEL", "\twrack"), ("model", "wrack\0")] {
@@ -33,7 +33,7 @@ fn a_hold_is_not_missed_for_what_nobody_sees() {
 }
 
 #[test]
-fn what_stands_in_the_catalog_from_before_is_found_as_well() {
+fn unnormalized_catalog_objects_still_match() {
     let mut world = World::graph();
     world.hold(HoldKind::Safeguard, |hold| hold.scope = HoldScope::Selector(attribute("Model ", &["wrack\n"])));
     for written in [("model", "wrack"), ("Model ", "wrack\n")] {

@@ -52,7 +52,7 @@ fn a_version_that_cannot_be_read_keeps_the_entry_release_away() {
 }
 
 #[test]
-fn what_else_is_known_of_a_device_speaks_for_a_version_that_cannot_be_read() {
+fn release_or_bundle_replaces_an_invalid_version() {
     let mut world = with_entry();
     world.expect(&Request { version: Some("banana"), ..on("r1") }, after(0), Reason::OfferLatest, "r5");
     world.expect(&Request { bundle: Some("b2"), ..runs("banana") }, after(0), Reason::OfferLatest, "r5");

@@ -23,5 +23,5 @@ message! {
 field! { Protocol: String => |protocol| protocol.as_str().to_owned(), |field, value| text(field, &value, protocol) }
 
 fn protocol(text: &str) -> Result<Protocol, Invalid> {
-    Protocol::parse(text).ok_or_else(|| Invalid::new("protocols", text, "is no protocol that is known here"))
+    Protocol::parse(text).ok_or_else(|| Invalid::new("protocols", text, "is not a supported protocol"))
 }

@@ -101,7 +101,7 @@ async fn an_incomplete_or_corrupt_snapshot_is_rejected() {
         (tampered, "does not match"),
         (headless, "does not begin with its header"),
         (twice, "two headers"),
-        (hashless, "names no hash"),
+        (hashless, "without hashes"),
         (vec![], "before the trailer"),
     ];
     for (parts, expected) in cases {

@@ -158,7 +158,8 @@ fn every_answer_is_explained() {
         let decision = crate::decide_traced(&snapshot, &request, after(60), &mut trace);
         let lines = crate::explain(&decision, &trace);
         assert!(lines[0].starts_with(reason.as_str()) && lines[0].ends_with(reason.meaning()), "{lines:?}");
-        let tells_when = lines.last().is_some_and(|line| line.starts_with("this changes when") || line.contains("asking again"));
+        let tells_when =
+            lines.last().is_some_and(|line| line.starts_with("this changes when") || line.contains("this can change at"));
         assert_eq!(tells_when, reason.remedy().is_some(), "{lines:?}");
     }
 }

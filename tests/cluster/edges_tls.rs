@@ -127,7 +127,7 @@ async fn edges_follow_over_tls_with_a_token_and_say_what_is_missing() {
         refuses(&Edge::start_with(folder, &format!("no-tls-{place}"), &plain, &[], &[]), "write https://").await;
         let output = tokio::process::Command::new(binary::path()).args(["--endpoint", &plain, "get", "release"]).output().await;
         let error = String::from_utf8_lossy(&output.expect("the binary starts").stderr).into_owned();
-        assert!(error.contains(&format!("it speaks TLS: write {upstream}")), "{error}");
+        assert!(error.contains(&format!("the server requires TLS: use {upstream}")), "{error}");
     }
 
     let operator: Vec<&str> = ["--endpoint", upstream.as_str()].into_iter().chain(known).collect();

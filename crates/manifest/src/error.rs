@@ -11,7 +11,7 @@ use crate::tree::Mark;
 pub(crate) const UNKNOWN_FIELD: &str = "is no field";
 
 /// One broken rule, with the place where it is broken. Prints as one line:
-/// `rollout.yaml:12:5: release r5: urgency: "urgent" must be normal, critical or {critical_below: VERSION}`.
+/// `rollout.yaml:12:5: release r5: urgency: "urgent" must be one of normal, critical, {critical_below: VERSION}`.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub struct ManifestError {
     /// Name of the source, as given by the caller: a file name, `-`, `body`.

@@ -48,7 +48,7 @@ fn known(kind: ObjectKind) -> BTreeSet<String> {
         let about = |error: &&ManifestError| [outer.as_str(), &within(&outer, UNKNOWN)].contains(&error.field.as_str());
         let lists = refused.iter().filter(about).filter_map(|error| {
             let named = |words| error.rule.split_once(words).map(|(_, names)| names.split(", "));
-            named("there are ").or_else(|| named("must have one of "))
+            named("there are ").or_else(|| named("have one of "))
         });
         for name in lists.flatten() {
             let path = within(&outer, name);

@@ -71,13 +71,22 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
 
     /// Which of these fields is there; it must be exactly one. The field itself is still to be read.
     pub fn exactly_one(&mut self, names: &[&'static str]) -> Option<&'static str> {
+        self.choice(names, "must")
+    }
+
+    /// Like [`Fields::exactly_one`], for a map that also has a short form, which the error then mentions.
+    pub fn exactly_one_or(&mut self, names: &[&'static str], short_form: &str) -> Option<&'static str> {
+        self.choice(names, &format!("must be {short_form}, or"))
+    }
+
+    fn choice(&mut self, names: &[&'static str], rule_start: &str) -> Option<&'static str> {
         self.known.extend(names);
         let is_there = |name: &&&str| self.node.get(name).is_some_and(|value| !value.is_null());
         let there: Vec<_> = names.iter().filter(is_there).copied().collect();
         match there.as_slice() {
             [one] => Some(one),
             [] => {
-                let rule = format!("must have one of {}", names.join(", "));
+                let rule = format!("{rule_start} have one of {}", names.join(", "));
                 self.context.report(self.node, tidegate_model::Invalid::new(self.path.clone(), "", rule));
                 None
             }

@@ -27,7 +27,43 @@ fn exposure(text: &str) -> Option<Exposure> {
 }
 
 #[test]
-fn every_error_of_every_document_is_told() {
+fn an_exposure_may_be_a_percentage() {
+    for (text, ppm) in [
+        ("10%", 100_000),
+        ("\"10%\"", 100_000),
+        ("'10 %'", 100_000),
+        ("10 %", 100_000),
+        ("10\u{a0}%", 100_000),
+        ("{percent: 10%}", 100_000),
+        ("0.5%", 5_000),
+        ("0%", 0),
+        ("100%", 1_000_000),
+    ] {
+        let share = Ppm::new(ppm).expect("at most 100%");
+        assert_eq!(exposure(text), Some(Exposure::Percent { share, basis: Basis::Hash }), "{text}");
+    }
+}
+
+#[test]
+fn a_wrong_value_is_rejected_with_the_short_and_the_long_form() {
+    let check = |field: &str, values: &[&str], forms: [&str; 2]| {
+        for value in values {
+            let errors = read(&format!("{field}: {value}\n")).expect_err(value);
+            assert!(errors.len() == 1 && forms.iter().all(|form| errors[0].rule.contains(form)), "{value}: {errors:?}");
+        }
+    };
+    let stage = "kind: policy\nrelease: r\nstages:\n- name: a\n  exposure";
+    check(stage, &["10", "'10'", "0.1", "10,5%", "110%", "-1%", "0.00001%", "10%%", "half", "[10%]"], ["10%", "{percent: 10}"]);
+    check(stage, &["{}"], ["10%", "count"]);
+    check("kind: policy\nrelease: r\ntrigger", &["2026-01-01T00:00:00Z", "r1", "[now]", "{}"], ["now", "after"]);
+    let release = "kind: release\nid: r\nproduct: p\ncohort: c\nbundle: b\n";
+    check(&format!("{release}urgency"), &["urgent", "critical_below", "[critical]", "{}"], ["normal", "critical_below"]);
+    check(&format!("{release}install_mode"), &["manual", "[ask]"], ["auto,", "{ask: {auto_from"]);
+    check(&format!("{release}install_mode"), &["{}"], ["auto,", "have one of ask"]);
+}
+
+#[test]
+fn every_error_of_every_document_is_reported() {
     check_errors(
         "kind: product
 id: os

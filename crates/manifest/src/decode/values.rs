@@ -136,7 +136,7 @@ pub fn small_number(context: &mut Context<'_>, node: &Node, path: &str) -> Optio
 
 /// A percentage.
 pub fn percent(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Ppm> {
-    plain(context, node, path, "must be 0 to 100 with at most four decimals", scalar::percent)
+    plain(context, node, path, "must be 0 to 100 with at most four decimals, such as 10 or 0.5%", scalar::percent)
 }
 
 /// A number that `read` understands.
@@ -173,24 +173,25 @@ pub fn instant(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Tim
 
 /// One of some words.
 pub fn word<T: Copy>(words: &'static [(&'static str, T)]) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<T> {
+    word_or(words, &[])
+}
+
+/// A keyword in a field that also accepts `other_forms`. The caller parses those; the error lists them too.
+pub fn word_or<T: Copy>(
+    words: &'static [(&'static str, T)],
+    other_forms: &'static [&'static str],
+) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<T> {
     move |context, node, path| {
-        let names: Vec<_> = words.iter().map(|(name, _)| *name).collect();
-        let written = match &node.data {
-            Data::Scalar(scalar) => scalar.text.as_str(),
-            Data::List(_) | Data::Map(_) => "",
-        };
-        if let Some((_, value)) = words.iter().find(|(name, _)| name.eq_ignore_ascii_case(written)) {
+        if let Some((_, value)) = words.iter().find(|(name, _)| name.eq_ignore_ascii_case(node.quote())) {
             return Some(*value);
         }
-        let mut rule = match names.as_slice() {
-            [one] => format!("must be {one}"),
-            [one, other] => format!("must be {one} or {other}"),
-            many => format!("must be one of {}", many.join(", ")),
+        let names: Vec<_> = words.iter().map(|(name, _)| *name).collect();
+        let forms = match [&names, other_forms].concat().as_slice() {
+            few @ ([_] | [_, _]) => few.join(" or "),
+            many => format!("one of {}", many.join(", ")),
         };
-        if let Some(nearest) = suggestion(written, &names) {
-            rule.push_str(&format!("; did you mean {nearest}?"));
-        }
-        context.refuse(node, path, rule);
+        let hint = suggestion(node.quote(), &names).map(|nearest| format!("; did you mean {nearest}?")).unwrap_or_default();
+        context.refuse(node, path, format!("must be {forms}{hint}"));
         None
     }
 }

@@ -5,19 +5,28 @@ use tidegate_model::{Basis, Exposure, Ppm, Proven, Ramp, RampStep};
 use super::selector;
 use crate::decode::context::Context;
 use crate::decode::fields::Fields;
-use crate::decode::values::{flag, list, numeric, percent, small_number, span, word};
+use crate::decode::values::{flag, list, numeric, percent, small_number, span, word, word_or};
 use crate::print::map::{Map, only};
 use crate::print::value::Value;
 use crate::scalar;
 use crate::tree::{Data, Node};
 
-/// `all`, or a map with exactly one of `percent`, `count`, `tags`, `ramp`, `proven`, `phase_value`.
+/// `all`, a percentage such as `10%`, or a map with exactly one of `percent`, `count`, `tags`, `ramp`, `proven`, `phase_value`.
 pub fn read(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Exposure> {
-    if let Data::Scalar(_) = &node.data {
-        return word(&[("all", ())])(context, node, path).map(|()| Exposure::All);
+    if !matches!(node.data, Data::Map(_)) {
+        // The sign is required: a bare number could be a percentage, a fraction or a count.
+        if let Some(share) = scalar::percent(node.quote()).filter(|_| node.quote().ends_with('%')) {
+            return Some(Exposure::Percent { share, basis: Basis::Hash });
+        }
+        let forms = &[
+            "a percentage such as 10% or 0.5% (0% to 100%, at most four decimals)",
+            "a map such as {percent: 10} or {count: 10}",
+        ];
+        return word_or(&[("all", ())], forms)(context, node, path).map(|()| Exposure::All);
     }
     let mut fields = Fields::open(context, node, path)?;
-    let kind = fields.exactly_one(&["percent", "count", "tags", "ramp", "proven", "phase_value"]);
+    let kind =
+        fields.exactly_one_or(&["percent", "count", "tags", "ramp", "proven", "phase_value"], "all or a percentage such as 10%");
     let basis = fields.optional("basis", word(&[("hash", Basis::Hash), ("roster", Basis::Roster)]));
     if let (Some(written), Some("count" | "tags" | "ramp" | "proven" | "phase_value")) = (node.get("basis"), kind) {
         let path = fields.path("basis");

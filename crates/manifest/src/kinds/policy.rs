@@ -9,7 +9,7 @@ use super::{Manifest, exposure, selector};
 use crate::decode::context::Context;
 use crate::decode::fields::Fields;
 use crate::decode::guards::{refuse_empty, refuse_empty_but};
-use crate::decode::values::{checked, flag, instant, list, percent, small_number, span, text, word};
+use crate::decode::values::{checked, flag, instant, list, percent, small_number, span, text, word, word_or};
 use crate::print::map::{Map, only};
 use crate::print::value::Value;
 use crate::scalar;
@@ -76,11 +76,11 @@ impl Manifest for Policy {
 
 /// `now`, `{at: INSTANT}` or `{after: RELEASE}`.
 fn read_trigger(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Trigger> {
-    if let Data::Scalar(_) = &node.data {
-        return word(&[("now", ())])(context, node, path).map(|()| Trigger::Now);
+    if !matches!(node.data, Data::Map(_)) {
+        return word_or(&[("now", ())], &["{at: TIMESTAMP}", "{after: RELEASE}"])(context, node, path).map(|()| Trigger::Now);
     }
     let mut fields = Fields::open(context, node, path)?;
-    let trigger = match fields.exactly_one(&["at", "after"])? {
+    let trigger = match fields.exactly_one_or(&["at", "after"], "now")? {
         "at" => fields.required("at", instant).map(Trigger::At),
         _ => fields.required("after", checked(ReleaseId::new)).map(Trigger::After),
     };

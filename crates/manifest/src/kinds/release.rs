@@ -6,7 +6,7 @@ use super::{Manifest, requirement};
 use crate::decode::context::Context;
 use crate::decode::fields::Fields;
 use crate::decode::guards::refuse_empty;
-use crate::decode::values::{checked, flag, instant, set, text, version, word};
+use crate::decode::values::{checked, flag, instant, set, text, version, word, word_or};
 use crate::print::map::{Map, only};
 use crate::print::value::Value;
 use crate::tree::{Data, Node};
@@ -105,26 +105,29 @@ impl Manifest for ReleaseSpec {
 fn read_urgency(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Urgency> {
     if let Data::Map(_) = &node.data {
         let mut fields = Fields::open(context, node, path)?;
-        let below = fields.required("critical_below", version);
+        let below =
+            fields.exactly_one_or(&["critical_below"], "normal or critical").and_then(|name| fields.required(name, version));
         fields.finish();
         return below.map(Urgency::CriticalBelow);
     }
-    let is_critical = word(&[("normal", false), ("critical", true)])(context, node, path)?;
+    let is_critical = word_or(&[("normal", false), ("critical", true)], &["{critical_below: VERSION}"])(context, node, path)?;
     Some(if is_critical { Urgency::Critical } else { Urgency::Normal })
 }
 
 /// `auto`, `ask`, `info`, or the latter two with their rules.
 fn read_install_mode(context: &mut Context<'_>, node: &Node, path: &str) -> Option<InstallMode> {
     let info = |versions: Option<_>, below| InstallMode::Info { versions: versions.unwrap_or_default(), below };
-    if let Data::Scalar(_) = &node.data {
-        return match word(&[("auto", Mode::Auto), ("ask", Mode::Ask), ("info", Mode::Info)])(context, node, path)? {
+    if !matches!(node.data, Data::Map(_)) {
+        let long_forms = &["{ask: {auto_from: VERSION}}", "{info: {versions: [VERSION], below: VERSION}}"];
+        return match word_or(&[("auto", Mode::Auto), ("ask", Mode::Ask), ("info", Mode::Info)], long_forms)(context, node, path)?
+        {
             Mode::Auto => Some(InstallMode::Auto),
             Mode::Ask => Some(InstallMode::Ask { auto_from: None }),
             Mode::Info => Some(info(None, None)),
         };
     }
     let mut fields = Fields::open(context, node, path)?;
-    let mode = match fields.exactly_one(&["ask", "info"])? {
+    let mode = match fields.exactly_one_or(&["ask", "info"], "auto, ask or info")? {
         "ask" => fields.required("ask", read_ask).map(|auto_from| InstallMode::Ask { auto_from }),
         _ => fields.required("info", |context: &mut Context<'_>, node: &Node, path: &str| {
             let mut fields = Fields::open(context, node, path)?;

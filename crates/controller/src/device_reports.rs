@@ -3,11 +3,11 @@
 use tidegate_model::{Catalog, Exposure, StepAction, Timestamp};
 
 use crate::fleet::Fleets;
-use crate::gate_counts::{self, StageCounts};
+use crate::gate_counts::StageCounts;
 use crate::health::Health;
 use crate::rollout_view::RolloutView;
 use crate::silence::Silence;
-use crate::{proven, roster};
+use crate::{counting, proven, roster};
 
 /// Devices as one look at them finds them.
 pub trait DeviceReports {
@@ -37,7 +37,7 @@ impl<'a> ClusterReports<'a> {
 
 impl DeviceReports for ClusterReports<'_> {
     fn counted(&self, rollout: &RolloutView<'_>) -> StageCounts {
-        gate_counts::current(self.catalog, self.health, &self.fleets, rollout, self.now)
+        counting::current(self.catalog, self.health, &self.fleets, rollout, self.now)
     }
 
     fn joining(&self, rollout: &RolloutView<'_>) -> Option<StepAction> {

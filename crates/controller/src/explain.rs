@@ -157,29 +157,21 @@ fn new_codes(health: &Health, view: &RolloutView<'_>) -> Vec<(String, u64)> {
 }
 
 /// What a failed gate waits for; new problems are named, the false positives of earlier acknowledgements left out.
-fn waits_for_acknowledgement(health: &Health, view: &RolloutView<'_>) -> String {
+fn pause_cause(health: &Health, view: &RolloutView<'_>) -> String {
     let (rollout, id) = (view.rollout(), &view.release().id);
-    if rollout.reason == LATE_TROUBLE {
-        return "paused, because devices of a stage that had passed fail: it waits for resume with acknowledge and a reason"
-            .to_owned();
+    match rollout.reason.as_str() {
+        LATE_TROUBLE => "devices of a passed stage are failing".to_owned(),
+        MORE_CRASHES => "its devices crash or restart more than similar devices".to_owned(),
+        MORE_SILENT => "its devices go silent more often than similar devices".to_owned(),
+        NEW_PROBLEM => {
+            let baseline = rollout.acknowledged_at.map(|at| health.baseline(id, at));
+            let codes = health.new_codes(id).filter(|(_, reports)| !reports.is_acknowledged(baseline));
+            let codes = codes.filter(|(_, reports)| reports.reporters_in(rollout.stage_index).next().is_some());
+            let codes = codes.map(|(code, _)| code).collect::<Vec<_>>().join(", ");
+            format!("of a new problem ({})", if codes.is_empty() { "reported before this node stored evidence" } else { &codes })
+        }
+        _ => "its gate failed".to_owned(),
     }
-    if rollout.reason == MORE_CRASHES {
-        return "paused, because its devices crash or restart more than others like them: it waits for resume with acknowledge and a reason"
-            .to_owned();
-    }
-    if rollout.reason == MORE_SILENT {
-        return "paused, because more of its devices are heard of no more than of others like them: it waits for resume with acknowledge and a reason"
-            .to_owned();
-    }
-    if rollout.reason != NEW_PROBLEM {
-        return "paused, because its gate failed: it waits for resume with acknowledge and a reason".to_owned();
-    }
-    let baseline = rollout.acknowledged_at.map(|at| health.baseline(id, at));
-    let told = health.new_codes(id).filter(|(_, told)| !told.is_acknowledged(baseline));
-    let told = told.filter(|(_, told)| told.reporters_in(rollout.stage_index).next().is_some());
-    let codes: Vec<_> = told.map(|(code, _)| code).collect();
-    let named = if codes.is_empty() { "told before this node kept evidence".to_owned() } else { codes.join(", ") };
-    format!("paused, because of a new problem ({named}): it waits for resume with acknowledge and a reason")
 }
 
 fn waits(look: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &Progress, counts: &GateCounts) -> Vec<String> {
@@ -187,7 +179,10 @@ fn waits(look: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &P
     match rollout.state {
         RolloutState::Draft => return vec!["a draft: it waits to be published".to_owned()],
         RolloutState::Paused if rollout.gate_failed => {
-            return vec![waits_for_acknowledgement(health, view)];
+            return vec![format!(
+                "paused, because {}: it waits for resume with acknowledge and a reason",
+                pause_cause(health, view)
+            )];
         }
         RolloutState::Paused => return vec!["paused: it waits for resume".to_owned()],
         RolloutState::RolledBack | RolloutState::Completed => return Vec::new(),
@@ -213,11 +208,20 @@ fn waits(look: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &P
     if stage.gate.is_none() {
         waits.push(format!("stage {} has no gate: it waits for advance", stage.name));
     }
-    waits.extend(progress.verdict.map(|verdict| format!("stage {}: {}", stage.name, words(verdict, counts))));
+    let targets = judge::units(view);
+    // During a freeze the end of a bake is unknown.
+    let until = |domain: Option<&str>, verdict| {
+        let end = targets.iter().find(|target| target.domain == domain).and_then(judge::GateTarget::bake_ends_at);
+        let end = end.filter(|_| verdict == Verdict::Baking && !look.freezes.stop(view.release(), look.now));
+        end.map(|end| format!(" until {end}")).unwrap_or_default()
+    };
+    waits.extend(
+        progress.verdict.map(|verdict| format!("stage {}: {}{}", stage.name, words(verdict, counts), until(None, verdict))),
+    );
     waits.extend(stage.gate.as_ref().and_then(|gate| what_is_shown(gate, &counts.all)));
     for cell in &progress.cells {
         waits.push(match cell.verdict {
-            Some(verdict) => format!("domain {}: {verdict}", cell.domain),
+            Some(verdict) => format!("domain {}: {verdict}{}", cell.domain, until(Some(&cell.domain), verdict)),
             None => format!("domain {}: {}", cell.domain, state_of_cell(cell.state)),
         });
     }
@@ -235,10 +239,10 @@ fn what_is_shown(gate: &Gate, counts: &Counts) -> Option<String> {
         more => format!("{more} more healthy ones let it pass"),
     };
     let excluded = match (failed, succeeded) {
-        (0, 1..) => format!("; a failure rate above {:.1} % is excluded", excluded_percent(succeeded)),
-        _ => String::new(), // Nothing, or what failed shows the rate.
+        (0, 1..) => format!("; failure rate below {:.1}% (95% confidence)", excluded_percent(succeeded)),
+        _ => String::new(), // No outcomes yet, or the failures show the rate.
     };
-    Some(format!("of {} devices {failed} failed: {stops}, {passes}{excluded}", succeeded + failed))
+    Some(format!("{failed} of {} devices failed: {stops}, {passes}{excluded}", succeeded + failed))
 }
 
 fn words(verdict: Verdict, counts: &GateCounts) -> String {
@@ -287,6 +291,6 @@ impl Health {
         let Some(stored) = catalog.releases().get(release) else { return Counts::default() };
         let view = RolloutView::of(catalog, stored);
         let fleets = Fleets::new(catalog, self);
-        crate::gate_counts::current(catalog, self, &fleets, &view, now).of(domain).all
+        crate::counting::current(catalog, self, &fleets, &view, now).of(domain).all
     }
 }

@@ -122,11 +122,7 @@ pub(crate) fn asks_for_devices(gate: &Gate) -> bool {
 #[must_use]
 pub fn is_settled(gate: &Gate, counts: &GateCounts) -> bool {
     let told = counts.own.succeeded + counts.own.failed;
-    !counts.is_growing && has_settled(gate, counts, told)
-}
-
-fn has_settled(gate: &Gate, counts: &GateCounts, told: u64) -> bool {
-    gate.min_sample == 0 || told >= u64::from(gate.min_sample) || (counts.known > 0 && counts.awaited == 0)
+    !counts.is_growing && (told >= u64::from(gate.min_sample) || (counts.known > 0 && counts.awaited == 0))
 }
 
 fn parts(devices: u64) -> u128 {

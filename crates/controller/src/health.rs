@@ -10,6 +10,7 @@ mod neighbours;
 mod recall;
 pub mod rows;
 mod running;
+mod seen;
 mod totals;
 pub(crate) mod trial;
 mod version_counts;
@@ -26,6 +27,7 @@ use tidegate_model::{
 pub use self::attribution::Attribution;
 pub use self::neighbours::Troubles;
 pub use self::running::ToldRelease;
+pub(crate) use self::seen::{Seen, SeenFacts};
 pub use self::version_counts::VersionChange;
 
 use crate::event::{Event, EventKind, Intake, Sighting};
@@ -36,36 +38,6 @@ use crate::health::totals::{Standing, Totals};
 use crate::health::trial::{Baseline, Moment, Trial};
 use crate::health::version_counts::VersionCounts;
 use crate::limits;
-
-/// What is known of a device because it was seen.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Seen {
-    /// When, last.
-    pub(crate) at: Timestamp,
-    /// What it said of itself.
-    pub(crate) facts: Arc<SeenFacts>,
-    /// The release that it runs, as far as it has said.
-    pub(crate) runs: Option<ReleaseId>,
-    /// The release that it was offered last.
-    pub(crate) offered: Option<ReleaseId>,
-}
-
-/// What a device said of itself.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct SeenFacts {
-    pub(crate) attributes: Vec<(String, String)>,
-    pub(crate) tags: BTreeSet<String>,
-}
-
-impl SeenFacts {
-    fn of(sighting: &Sighting) -> Self {
-        let attributes = sighting.attributes.iter().take(limits::SIGHTED_FACTS_MAX);
-        Self {
-            attributes: attributes.map(|(name, value)| (name.clone(), value.clone())).collect(),
-            tags: sighting.tags.iter().take(limits::SIGHTED_FACTS_MAX).cloned().collect(),
-        }
-    }
-}
 
 /// All attempts at one release.
 #[derive(Clone, Debug)]
@@ -245,12 +217,6 @@ impl Health {
             self.note_running(&event.product, &event.device, about.map(|about| &about.release), at);
         }
         if is_counted { Intake::Counted } else { Intake::NotAttributed }
-    }
-
-    /// Whether an event with this id was taken in within the last [`limits::EVENT_ID_DAYS`] days.
-    #[must_use]
-    pub fn has_taken_in(&self, product: &ProductId, event_id: &str, at: Timestamp) -> bool {
-        self.ids.contains(product, event_id, at)
     }
 
     /// Events taken in so far.
@@ -444,9 +410,7 @@ impl Health {
             self.troubled = self.troubled.iter().filter(|(of, _)| of != release).cloned().collect();
         }
     }
-}
 
-impl Health {
     /// New problems of a release, in the order of their codes.
     pub(crate) fn new_codes<'a>(&'a self, release: &'a ReleaseId) -> impl Iterator<Item = (&'a str, &'a Reports)> {
         let codes = self.trials(release).into_iter().flat_map(|own| own.codes.iter().map(move |(code, told)| (own, code, told)));

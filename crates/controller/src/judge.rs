@@ -93,8 +93,7 @@ fn cell<'a>(view: &RolloutView<'_>, domains: &Domains, gate: &Gate, value: &'a s
 impl GateTarget<'_> {
     /// What its gate says.
     pub(crate) fn verdict(&self, view: &RolloutView<'_>, counts: &GateCounts, now: Timestamp) -> Verdict {
-        let bake_ends_at = self.settled_at.map(|at| at.plus(self.gate.bake));
-        let progressed = match bake_ends_at {
+        let progressed = match self.bake_ends_at() {
             None => Progressed::Open,
             Some(ends_at) if now < ends_at => Progressed::Baking,
             Some(_) => Progressed::Baked,
@@ -112,6 +111,11 @@ impl GateTarget<'_> {
     /// From when on it may settle: its opening, and not before the exposure has reached its end.
     fn begins_at(&self, view: &RolloutView<'_>) -> Option<Timestamp> {
         view.exposure_ends_at().map(|ends_at| ends_at.max(self.opened_at))
+    }
+
+    /// `None` until it has settled. A pause or freeze postpones the end.
+    pub(crate) fn bake_ends_at(&self) -> Option<Timestamp> {
+        self.settled_at.map(|at| at.plus(self.gate.bake))
     }
 
     fn domain(&self) -> Option<String> {

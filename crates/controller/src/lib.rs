@@ -10,6 +10,7 @@
 //! Start with [`due()`], which names every duty in order; [`health`] is the evidence, `gate` the judgement on it.
 
 mod after;
+mod counting;
 mod device_outcomes;
 mod device_reports;
 mod domains;

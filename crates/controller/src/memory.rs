@@ -33,7 +33,7 @@ pub(crate) fn due(catalog: &Catalog, health: &Health, now: Timestamp) -> Vec<Com
         let Some(retry) = catalog.products().get(&release.product).and_then(|product| product.body.retry) else { continue };
         let limit = usize::try_from(retry.limit).unwrap_or(usize::MAX).max(1);
         // After each full number of failures the device is left alone for a while.
-        let Some(last) = (trial.failures().len() / limit).checked_sub(1).map(|round| trial.failures()[round * limit + limit - 1])
+        let Some(last) = (trial.failures.len() / limit).checked_sub(1).map(|round| trial.failures[round * limit + limit - 1])
         else {
             continue;
         };

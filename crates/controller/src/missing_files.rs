@@ -2,8 +2,7 @@
 
 use tidegate_model::missing_files::{hold_id, is_held, required};
 use tidegate_model::{
-    Artifact, Bundle, Catalog, Command, Delete, Document, HoldKind, HoldScope, HoldSpec, ObjectRef, Release, Span, Spec,
-    Timestamp,
+    Artifact, Bundle, Catalog, Command, Delete, Document, HoldKind, HoldScope, HoldSpec, ObjectRef, Spec, Timestamp,
 };
 
 use crate::event::{Event, EventKind};
@@ -50,15 +49,6 @@ fn hold(bundle: &Bundle) -> Command {
         reason: format!("a file of bundle {} is missing: see `tidegate explain files-missing`", bundle.id),
     };
     Command::Apply(vec![Document { spec: Spec::Hold(spec), expected_version: None }])
-}
-
-/// The gate deadline for devices that are still downloading. If the cluster serves the files, time in which the rollout stood still does
-/// not count, because the files may have been missing; `None` while it is frozen.
-pub(crate) fn download_deadline(catalog: &Catalog, release: &Release, deadline: Span) -> Option<Span> {
-    if catalog.bundles().get(&release.bundle).is_none_or(|bundle| required(&bundle.body).next().is_none()) {
-        return Some(deadline);
-    }
-    release.rollout.frozen_since.is_none().then(|| deadline.plus(release.rollout.stage_paused))
 }
 
 impl Health {

@@ -31,32 +31,20 @@ mod export;
 mod feed;
 mod interval;
 mod notes;
+mod target;
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests;
 mod xml;
 
-use tidegate_model::{CohortId, Object, ProductId, Timestamp};
+use tidegate_model::{Object, Timestamp};
 
 pub use export::{Exported, channels, export, render};
+pub use target::Target;
 
 use crate::Source;
 use crate::error::ManifestError;
 use crate::stream::Plan;
-
-/// Where a feed goes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target {
-    /// Product that takes it; created if it does not exist.
-    pub product: ProductId,
-    /// Cohort of the default channel; created if it does not exist.
-    pub cohort: CohortId,
-    /// Cohorts of further channels, by the channel's name; a channel may have several. One that is not listed goes to the
-    /// cohort of its own name.
-    pub channels: Vec<(String, CohortId)>,
-    /// Where the feed lies, for the relative addresses in it.
-    pub feed_url: Option<String>,
-}
 
 /// Plans what brings the product's cohorts to what the feed says at `now`. `objects` are all products, cohorts, bundles,
 /// releases and policies of the cluster.

@@ -43,19 +43,7 @@ pub fn percent(text: &str) -> Option<Ppm> {
 /// A duration such as `90s`, `2d12h` or `0s`: units `d h m s ms`, each at most once, largest first, at most 100 years.
 #[must_use]
 pub fn span(text: &str) -> Option<Span> {
-    const UNITS: [(&str, u64); 5] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
-    let (mut rest, mut total, mut next_unit) = (text, 0_u64, 0);
-    while !rest.is_empty() || next_unit == 0 {
-        let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
-        let amount = number(&rest[..digits])?;
-        rest = &rest[digits..];
-        let name = &rest[..rest.bytes().take_while(u8::is_ascii_alphabetic).count()];
-        let unit = next_unit + UNITS[next_unit..].iter().position(|(unit, _)| *unit == name)?;
-        total = total.checked_add(amount.checked_mul(UNITS[unit].1)?)?;
-        next_unit = unit + 1;
-        rest = &rest[name.len()..];
-    }
-    (total <= SPAN_MS_MAX).then(|| Span::from_millis(total))
+    Span::parse(text).filter(|span| span.as_millis() <= SPAN_MS_MAX)
 }
 
 /// An instant in RFC 3339 with an offset or `Z`, rounded down to the millisecond; a space may stand between date and time.

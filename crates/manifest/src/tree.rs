@@ -5,6 +5,7 @@
 //! are expanded.
 
 mod json;
+mod mark;
 mod reader;
 pub(crate) mod slips;
 mod surrogates;
@@ -12,16 +13,8 @@ mod surrogates;
 use tidegate_model::Invalid;
 
 pub use json::from_json;
+pub use mark::Mark;
 pub use reader::{Budget, read};
-
-/// A place in a source text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub struct Mark {
-    /// Line, from 1; 0 for what came from no text.
-    pub line: usize,
-    /// Column in characters, from 1; 0 for what came from no text.
-    pub column: usize,
-}
 
 /// One value of a tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -125,6 +118,12 @@ impl Node {
         Self { mark: Mark::default(), data }
     }
 
+    /// The scalar, unless this is a list or a map.
+    #[must_use]
+    pub fn scalar(&self) -> Option<&Scalar> {
+        if let Data::Scalar(scalar) = &self.data { Some(scalar) } else { None }
+    }
+
     /// The value of a field, if this is a map that has it.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&Self> {
@@ -160,10 +159,7 @@ impl Node {
     /// The text within typographic quotes, if they are what its author meant as quotes.
     #[must_use]
     pub fn in_typographic_quotes(&self) -> Option<&str> {
-        match &self.data {
-            Data::Scalar(scalar) if !scalar.quoted => slips::unquoted(&scalar.text),
-            Data::Scalar(_) | Data::List(_) | Data::Map(_) => None,
-        }
+        slips::unquoted(&self.scalar().filter(|scalar| !scalar.quoted)?.text)
     }
 
     /// The node as error messages quote it: the text of a scalar; lists and maps by their kind.

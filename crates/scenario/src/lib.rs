@@ -15,7 +15,6 @@ mod read;
 mod report;
 mod run;
 mod script;
-mod steering;
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests;

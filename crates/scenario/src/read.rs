@@ -6,6 +6,7 @@
 
 mod act;
 mod ask;
+mod clock;
 mod events;
 mod expect;
 mod fleet;
@@ -14,9 +15,10 @@ pub(crate) mod object;
 
 use tidegate_manifest::read::{Context, Errors, Fields, values};
 use tidegate_manifest::tree::{Budget, Data, Node, read};
-use tidegate_manifest::{ManifestError, Source, instant, span};
-use tidegate_model::{Document, Invalid, Timestamp};
+use tidegate_manifest::{ManifestError, Source};
+use tidegate_model::{Document, Invalid};
 
+use self::clock::Clock;
 pub use self::manifests::ReadFile;
 use self::manifests::{manifests, nothing_beside};
 use crate::limits;
@@ -95,31 +97,6 @@ fn documents(context: &mut Context<'_>, source_name: &str, manifests: &Manifests
         errors.into_iter().for_each(|error| context.push(error));
         Vec::new()
     })
-}
-
-/// What times in a file are measured from.
-#[derive(Clone, Copy)]
-struct Clock {
-    start: Timestamp,
-}
-
-impl Clock {
-    /// A duration since the start, or an instant.
-    fn read(self, context: &mut Context<'_>, node: &Node, path: &str) -> Option<Timestamp> {
-        let read = |text: &str| instant(text).or_else(|| span(text).map(|span| self.start.plus(span)));
-        let at = match &node.data {
-            Data::Scalar(scalar) => read(&scalar.text),
-            Data::List(_) | Data::Map(_) => None,
-        };
-        if at.is_none() {
-            context.refuse(
-                node,
-                path,
-                "must be a duration since start, such as 1h30m, or an instant such as 2026-01-01T00:00:00Z",
-            );
-        }
-        at
-    }
 }
 
 fn steps(context: &mut Context<'_>, node: &Node, path: &str, clock: Clock, files: &ReadFile<'_>) -> Option<Vec<Step>> {

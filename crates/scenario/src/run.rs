@@ -5,16 +5,14 @@ mod events;
 mod fleet;
 mod objects;
 mod precedence;
+mod verify;
 mod writing;
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use self::fleet::Remembered;
+use self::verify::at_rest;
 use crate::report::{Failure, Mismatch, Report, StepReport};
 use crate::script::{Action, Scenario, Step};
-use crate::world::{NeverAtRest, World};
-
-/// Sets of device keys that fleets remember, by name.
-type Remembered = BTreeMap<String, BTreeSet<String>>;
+use crate::world::World;
 
 /// Runs the whole file. The same file gives the same report.
 #[must_use]
@@ -71,10 +69,6 @@ fn note(
     report.failure.is_none()
 }
 
-fn at_rest(result: Result<(), NeverAtRest>) -> Result<(), Mismatch> {
-    result.map_err(|stuck| Mismatch::new("a controller that comes to rest", stuck.to_string()))
-}
-
 /// What is asked or done, then the controller until it rests.
 fn play(world: &mut World, remembered: &mut Remembered, scenario: &Scenario, step: &Step) -> Result<String, Mismatch> {
     let came = match &step.action {
@@ -104,26 +98,5 @@ fn title(action: &Action) -> String {
         Action::Events { .. } => "events".to_owned(),
         Action::ExpectRollout(expected) => format!("expect_rollout {}", expected.release),
         Action::ExpectObject(expected) => format!("expect_object {} {}", expected.object.kind.as_str(), expected.object.id),
-    }
-}
-
-/// What is expected of a write, and whether it came so. A refusal must leave everything as it was.
-fn judge_write<T>(
-    refused_with: Option<&str>,
-    result: Result<T, (String, String)>,
-    is_changed: bool,
-    told: impl FnOnce(T) -> String,
-) -> Result<String, Mismatch> {
-    match (refused_with, result) {
-        (None, Ok(value)) => Ok(told(value)),
-        (None, Err((_, sentence))) => Err(Mismatch::new("it is carried out", sentence)),
-        (Some(code), Ok(value)) => Err(Mismatch::new(format!("refused with {code}"), format!("carried out: {}", told(value)))),
-        (Some(expected), Err((code, sentence))) if expected != code => {
-            Err(Mismatch::new(format!("refused with {expected}"), sentence))
-        }
-        (Some(_), Err(_)) if is_changed => {
-            Err(Mismatch::new("a refusal that changes nothing", "it was refused and something changed"))
-        }
-        (Some(_), Err((_, sentence))) => Ok(sentence),
     }
 }

@@ -5,7 +5,7 @@
 //! nothing is left to do.
 
 use thiserror::Error;
-use tidegate_controller::{Event, Sighting};
+use tidegate_controller::{Event, Health, Sighting, due, next_due};
 use tidegate_eligibility::{Snapshot, Stamp, compile};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::settings::CONTROLLER;
@@ -13,7 +13,6 @@ use tidegate_machine::{Code, Genesis, Outcome, Rejection, State};
 use tidegate_model::{Catalog, Command, Digest, Entry, Principal, RequestId, Seed, Timestamp, Verb};
 
 use crate::limits;
-use crate::steering::Steering;
 
 /// Who acts when a step does not say.
 const OPERATOR: &str = "operator";
@@ -38,7 +37,7 @@ pub(crate) struct World {
     entries: u64,
     /// Event ids made up so far.
     event_ids: u64,
-    steering: Steering,
+    health: Health,
     /// What the controller did since they were last taken.
     acts: Vec<String>,
     acts_left_out: usize,
@@ -54,7 +53,7 @@ impl World {
             seed: seed.to_owned(),
             entries: 0,
             event_ids: 0,
-            steering: Steering::default(),
+            health: Health::default(),
             acts: Vec::new(),
             acts_left_out: 0,
         }
@@ -74,12 +73,12 @@ impl World {
 
     /// A device was seen.
     pub(crate) fn sight(&mut self, sighting: &Sighting) {
-        self.steering.sight(sighting, self.now);
+        self.health.sight(sighting, self.now);
     }
 
     /// An install event came.
     pub(crate) fn take_in(&mut self, event: &Event) {
-        self.steering.take_in(self.state.catalog(), event, self.now);
+        self.health.take_in(self.state.catalog(), event, self.now);
     }
 
     /// An id for an event that has none: no other event of the test has it.
@@ -101,7 +100,7 @@ impl World {
             && let Verb::Clear { device } = &transition.verb
             && let Some(release) = self.catalog().releases().get(&transition.release).cloned()
         {
-            self.steering.clear(&release.body.product, device, &release.body.bundle);
+            self.health.clear(&release.body.product, device, &release.body.bundle);
         }
         result
     }
@@ -127,7 +126,7 @@ impl World {
         let (config_version, epoch) = (self.state.config_version(), self.state.epoch());
         let stamp = Stamp { config_version, epoch, applied_index: index };
         self.snapshot = compile(&self.snapshot, self.state.catalog(), &applied.changes, stamp);
-        self.steering.learn(&applied.changes, self.now);
+        self.health.learn(&applied.changes, self.now);
         applied.result.map_err(Box::new)
     }
 
@@ -135,7 +134,7 @@ impl World {
     /// itself.
     pub(crate) fn advance_to(&mut self, at: Timestamp) -> Result<(), NeverAtRest> {
         let mut instants = 0;
-        while let Some(next) = self.steering.next_due(&self.state, self.now).filter(|next| *next <= at) {
+        while let Some(next) = next_due(&self.state, &self.health, self.now).filter(|next| *next <= at) {
             if instants >= limits::INSTANTS_PER_STEP_MAX || next <= self.now {
                 return Err(NeverAtRest::Instants { at: self.now, count: instants });
             }
@@ -151,7 +150,7 @@ impl World {
     pub(crate) fn settle(&mut self) -> Result<(), NeverAtRest> {
         let mut entries = 0;
         loop {
-            let due = self.steering.due(&self.state, self.now);
+            let due = due(&self.state, &self.health, self.now);
             if due.is_empty() {
                 return Ok(());
             }

@@ -1,7 +1,5 @@
 //! The cluster of a simulation: a state machine with one release to let out, steered by the controller.
 
-use std::fmt::Write as _;
-
 use thiserror::Error;
 use tidegate_controller::RolloutView;
 use tidegate_machine::settings::{CLUSTER_VERSION_MAX, CONTROLLER};
@@ -60,8 +58,7 @@ impl Cluster {
 
     fn write(&mut self, by: &str, command: Command, now: Timestamp) -> Result<(), Box<Rejection>> {
         let index = self.state.applied_index() + 1;
-        let mut chance = String::new();
-        write!(chance, "{}/{index}", self.seed).expect("a text has room");
+        let chance = format!("{}/{index}", self.seed);
         let entry = Entry {
             proposed_at: now,
             principal: Principal::new(by).expect("letters and digits"),

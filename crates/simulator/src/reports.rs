@@ -38,10 +38,9 @@ impl FleetReports<'_> {
         }
         let deadline = stage.gate.as_ref().and_then(|gate| gate.deadline);
         let silent = devices.silent_since.iter().filter(|((_, began_in), _)| *began_in == index);
-        let overdue = silent.filter(|((since, _), _)| deadline.is_some_and(|deadline| since.plus(deadline) <= self.now));
+        let overdue = silent.clone().filter(|((since, _), _)| deadline.is_some_and(|deadline| since.plus(deadline) <= self.now));
         counts.overdue = overdue.map(|(_, count)| count).sum();
-        let silent: u64 =
-            devices.silent_since.iter().filter(|((_, began_in), _)| *began_in == index).map(|(_, count)| count).sum();
+        let silent: u64 = silent.map(|(_, count)| count).sum();
         let running = devices.installing(index) + silent - counts.overdue;
         for counted in [&mut counts.all, &mut counts.own] {
             add(counted, true, counts.overdue);

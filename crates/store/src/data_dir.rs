@@ -144,12 +144,6 @@ impl DataDir {
         Snapshots::open(Arc::clone(&self.files.vfs), &self.snapshot_dir(group), cluster, group)
     }
 
-    /// Where the journal goes.
-    #[must_use]
-    pub fn journal_dir(&self) -> PathBuf {
-        self.dir.join("journal")
-    }
-
     fn group_dir(&self, group: u64) -> PathBuf {
         self.dir.join(format!("group-{group}"))
     }

@@ -1,6 +1,6 @@
 //! The few file habits that every part of the store shares, each with its sync, over the seam.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tidegate_platform::{OpenMode, Vfs, VfsFile};
@@ -113,5 +113,38 @@ impl Files {
             Some(folder) => self.sync_dir(folder),
             None => Ok(()),
         }
+    }
+}
+
+/// A file that is removed unless it got its name.
+#[derive(Debug)]
+pub(crate) struct Temporary {
+    pub(crate) files: Files,
+    pub(crate) path: PathBuf,
+    pub(crate) file: Arc<dyn VfsFile>,
+    pub(crate) is_kept: bool,
+}
+
+impl Drop for Temporary {
+    fn drop(&mut self) {
+        if !self.is_kept
+            && let Err(fault) = self.files.remove(&self.path)
+        {
+            tracing::warn!(%fault, "cannot remove a temporary file");
+        }
+    }
+}
+
+impl Temporary {
+    pub(crate) fn create(files: Files, path: PathBuf) -> Result<Self, Fault> {
+        Ok(Self { file: files.create_anew(&path)?, files, path, is_kept: false })
+    }
+
+    pub(crate) fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), Fault> {
+        self.file.write_at(offset, bytes).map_err(|e| Fault::io("writing", &self.path, e))
+    }
+
+    pub(crate) fn sync(&self) -> Result<(), Fault> {
+        self.file.sync_data().map_err(|e| Fault::io("syncing", &self.path, e))
     }
 }

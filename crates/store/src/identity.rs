@@ -21,19 +21,15 @@ pub struct ClusterId(pub [u8; 16]);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StoreUuid(pub [u8; 16]);
 
-pub(crate) fn hex(bytes: &[u8], f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    bytes.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
-}
-
 impl fmt::Display for ClusterId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        hex(&self.0, f)
+        f.write_str(&hex::encode(self.0))
     }
 }
 
 impl fmt::Display for StoreUuid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        hex(&self.0, f)
+        f.write_str(&hex::encode(self.0))
     }
 }
 
@@ -69,23 +65,19 @@ impl Identity {
         bytes.extend_from_slice(&self.node.to_le_bytes());
         bytes.extend_from_slice(&self.store.0);
         bytes.extend_from_slice(&epoch.to_le_bytes());
-        bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_le_bytes());
-        bytes
+        prelude::with_checksum(bytes)
     }
 
     /// Identity and epoch.
     pub(crate) fn decode(path: &Path, bytes: &[u8]) -> Result<(Self, u64), Fault> {
         let damaged = || Fault::damaged(path, 0, Damage::Header);
-        let (head, crc) = bytes.split_last_chunk::<4>().ok_or_else(damaged)?;
-        if crc32c::crc32c(head) != u32::from_le_bytes(*crc) {
-            return Err(damaged());
-        }
+        let head = prelude::verified(bytes).ok_or_else(damaged)?;
         let mut reader = BodyReader(head);
         let found = prelude::take(path, &mut reader, &MAGIC, 1..=FORMAT)?;
         let mut fields = || {
-            let cluster = ClusterId(reader.bytes(16)?.try_into().ok()?);
+            let cluster = ClusterId(reader.array()?);
             let node = reader.u64()?;
-            let store = StoreUuid(reader.bytes(16)?.try_into().ok()?);
+            let store = StoreUuid(reader.array()?);
             let epoch = if found == 1 { FIRST_EPOCH } else { reader.u64()? };
             reader.0.is_empty().then_some((Self { cluster, node, store }, epoch))
         };

@@ -34,3 +34,15 @@ pub(crate) fn take(
     }
     Ok(found)
 }
+
+/// Appends the CRC32C of `bytes`.
+pub(crate) fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
+    bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
+    bytes
+}
+
+/// Strips a trailing CRC32C; `None` on a mismatch.
+pub(crate) fn verified(bytes: &[u8]) -> Option<&[u8]> {
+    let (body, crc) = bytes.split_last_chunk::<4>()?;
+    (crc32c::crc32c(body) == u32::from_le_bytes(*crc)).then_some(body)
+}

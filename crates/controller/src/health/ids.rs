@@ -44,10 +44,6 @@ impl SeenIds {
         self.days.len()
     }
 
-    pub(super) fn contains(&self, product: &ProductId, event_id: &str, at: Timestamp) -> bool {
-        self.days.get(&hash(product, event_id)).is_some_and(|day| is_remembered(*day, day_of(at)))
-    }
-
     /// Notes an id; false if it was taken in within the days that count.
     pub(super) fn note(&mut self, product: &ProductId, event_id: &str, at: Timestamp) -> bool {
         let (hash, today) = (hash(product, event_id), day_of(at));
@@ -103,7 +99,6 @@ mod tests {
         assert!(ids.note(&os, "e1", on_day(20_000)));
         assert!(ids.note(&app, "e1", on_day(20_000)));
         assert!(!ids.note(&os, "e1", on_day(20_030)));
-        assert!(ids.contains(&os, "e1", on_day(20_030)) && !ids.contains(&os, "e1", on_day(20_031)));
         assert!(ids.note(&os, "e1", on_day(20_031)), "whoever repeats it later counts again");
         assert!(!ids.note(&os, "e1", on_day(20_032)), "and once from then on");
     }

@@ -13,7 +13,7 @@
 use imbl::OrdMap;
 use tidegate_model::{ProductId, ReleaseId, Timestamp};
 
-use super::SeenFacts;
+use super::seen::SeenFacts;
 use super::version_counts::hour;
 use crate::event::EventKind;
 use crate::limits::{NEIGHBOUR_ATTRIBUTES, NEIGHBOUR_FALSE_ALARMS, TROUBLE_HOURS_MAX};

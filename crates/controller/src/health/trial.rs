@@ -1,10 +1,10 @@
 //! What one device has told of one release.
 
+use tidegate_model::missing_files::required;
 use tidegate_model::{Catalog, Release, ReleaseId, Span, Timestamp};
 
 use crate::event::{Ending, EventKind};
 use crate::limits;
-use crate::missing_files::download_deadline;
 
 /// When something was taken in: several things at one instant have an order, too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,11 +154,15 @@ impl Trial {
         let known = self.outcomes.iter().rev().find(|outcome| until.covers(outcome.taken_in));
         known.filter(|outcome| outcome.stage == Some(stage)).map(|outcome| outcome.ending)
     }
+}
 
-    /// When its failures were taken in.
-    pub(crate) fn failures(&self) -> &[Timestamp] {
-        &self.failures
+/// The gate deadline for devices that are still downloading. If the cluster serves the files, time in which the rollout stood still does
+/// not count, because the files may have been missing; `None` while it is frozen.
+fn download_deadline(catalog: &Catalog, release: &Release, deadline: Span) -> Option<Span> {
+    if catalog.bundles().get(&release.bundle).is_none_or(|bundle| required(&bundle.body).next().is_none()) {
+        return Some(deadline);
     }
+    release.rollout.frozen_since.is_none().then(|| deadline.plus(release.rollout.stage_paused))
 }
 
 #[cfg(test)]
@@ -185,7 +189,7 @@ mod tests {
         assert_eq!(trial.ending_in_as_of(0, Baseline::Arrival(0)), None);
         assert_eq!(trial.ending_in_as_of(0, Baseline::Time(at(20))), Some(Ending::Failed));
         assert_eq!(trial.ending_in_as_of(0, Baseline::Time(at(19))), None);
-        assert_eq!(trial.failures().len(), 2);
+        assert_eq!(trial.failures.len(), 2);
     }
 
     #[test]
@@ -198,6 +202,6 @@ mod tests {
         assert!(trial.began_in(0) && !trial.began_in(1));
         trial.forgive();
         assert_eq!((trial.ending_in(0), trial.ending_in(1)), (Some(Ending::Succeeded), None));
-        assert!(trial.failures().is_empty());
+        assert!(trial.failures.is_empty());
     }
 }

@@ -8,9 +8,10 @@ use tidegate_model::{
     ReleaseId, ReleaseSpec, RolloutState, Signature, Span, Spec, Timestamp, Urgency, Version, VersionScheme, VersionText,
 };
 
+use super::address;
 use super::feed::{self, Feed, File, Item};
+use super::target::Target;
 use super::xml::Report;
-use super::{Target, address};
 use crate::Source;
 use crate::error::ManifestError;
 use crate::limits;

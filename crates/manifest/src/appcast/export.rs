@@ -4,15 +4,15 @@
 mod expressible;
 mod write;
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_check::{Feed, FeedEntry, absolute_urls};
-use tidegate_eligibility::{Phasing, Reason, Snapshot, Stamp};
+use tidegate_eligibility::{Reason, Snapshot, Stamp};
 use tidegate_model::{
-    Artifact, Bundle, Catalog, CatalogChange, Cohort, CohortId, Object, Product, ProductId, Release, Timestamp, VersionText,
+    Artifact, Catalog, CatalogChange, Cohort, CohortId, Object, Product, ProductId, Release, Timestamp, VersionText,
 };
 
+use self::write::Item;
 use super::cohorts::is_older;
 
 /// An appcast.
@@ -22,18 +22,6 @@ pub struct Exported {
     pub xml: String,
     /// What is left out, and why.
     pub warnings: Vec<String>,
-}
-
-/// One item of an appcast.
-struct Item<'s> {
-    version: &'s VersionText,
-    channel: Option<&'s CohortId>,
-    release: &'s Release,
-    bundle: &'s Bundle,
-    artifacts: Cow<'s, [Artifact]>,
-    phasing: Option<Phasing>,
-    /// The base version of each delta, by the delta's name.
-    bases: BTreeMap<&'s str, &'s VersionText>,
 }
 
 /// Exports a cohort as it is at `now`. `with_followers` adds the cohorts that follow it, each as the channel of its name.

@@ -58,10 +58,7 @@ fn kind(context: &mut Context<'_>, node: &Node) -> Option<ObjectKind> {
         context.report(node, tidegate_model::Invalid::new("kind", value, rule));
         return None;
     };
-    let found = match &written.data {
-        Data::Scalar(scalar) => ObjectKind::parse(&scalar.text.to_ascii_lowercase()),
-        Data::List(_) | Data::Map(_) => None,
-    };
+    let found = ObjectKind::parse(&written.quote().to_ascii_lowercase());
     if found.is_none() {
         let names = ObjectKind::ALL.map(ObjectKind::as_str);
         let rule = match suggestion(written.quote(), &names) {

@@ -7,7 +7,7 @@ use tidegate_model::{DottedVersion, Invalid, Ppm, Span, Timestamp, VersionText};
 use super::context::Context;
 use super::fields::suggestion;
 use crate::scalar;
-use crate::tree::{Data, Look, Node};
+use crate::tree::{Data, Look, Node, Scalar};
 
 /// Text. A whole number is taken as written, with or without quotes; a fraction or a boolean must be quoted.
 pub fn text(context: &mut Context<'_>, node: &Node, path: &str) -> Option<String> {
@@ -21,42 +21,39 @@ pub fn text(context: &mut Context<'_>, node: &Node, path: &str) -> Option<String
 
 /// Text that no number may stand for: `15.04` and `15.040` are the same number but not the same version.
 fn quoted(context: &mut Context<'_>, node: &Node, path: &str) -> Option<String> {
-    match &node.data {
-        Data::Scalar(scalar) => match scalar.look() {
-            Look::Text => Some(scalar.text.clone()),
-            Look::Null => {
-                context.refuse(node, path, "must be text");
-                None
-            }
-            Look::Number => {
-                context.refuse(node, path, format!("is a number but must be text: write \"{}\" in quotes", scalar.text));
-                None
-            }
-            Look::Bool(_) => {
-                context.refuse(node, path, format!("is a boolean but must be text: write \"{}\" in quotes", scalar.text));
-                None
-            }
-        },
-        Data::List(_) | Data::Map(_) => {
-            context.refuse(node, path, "must be text");
-            None
-        }
+    let needs_quotes = |kind| format!("is a {kind} but must be text: write \"{}\" in quotes", node.quote());
+    let rule = match node.scalar().map(Scalar::look) {
+        Some(Look::Text) => return Some(node.quote().to_owned()),
+        Some(Look::Number) => needs_quotes("number"),
+        Some(Look::Bool(_)) => needs_quotes("boolean"),
+        Some(Look::Null) | None => "must be text".to_owned(),
+    };
+    context.refuse(node, path, rule);
+    None
+}
+
+/// Parses a scalar, quoted or not, and reports `rule` if that fails.
+pub fn parsed<T>(
+    context: &mut Context<'_>,
+    node: &Node,
+    path: &str,
+    rule: &str,
+    parse: impl FnOnce(&str) -> Option<T>,
+) -> Option<T> {
+    let value = node.scalar().and_then(|scalar| parse(&scalar.text));
+    if value.is_none() {
+        context.refuse(node, path, rule);
     }
+    value
 }
 
 /// Text that no number can be mistaken for, such as hexadecimal digits: taken as written, with or without quotes.
 pub fn digits(context: &mut Context<'_>, node: &Node, path: &str) -> Option<String> {
-    match &node.data {
-        Data::Scalar(scalar) => Some(scalar.text.clone()),
-        Data::List(_) | Data::Map(_) => {
-            context.refuse(node, path, "must be text");
-            None
-        }
-    }
+    parsed(context, node, path, "must be text", |text| Some(text.to_owned()))
 }
 
 /// Text with a rule of its own: an id, a salt.
-pub fn checked<T>(parse: impl FnOnce(&str) -> Result<T, Invalid>) -> impl FnOnce(&mut Context<'_>, &Node, &str) -> Option<T> {
+pub fn checked<T>(parse: impl Fn(&str) -> Result<T, Invalid>) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<T> {
     move |context, node, path| {
         if is_misquoted(context, node, path) {
             return None;
@@ -98,10 +95,7 @@ pub fn hash(context: &mut Context<'_>, node: &Node, path: &str) -> Option<String
 
 /// A number that `read` understands, with or without quotes: where a number must stand, they mean nothing else.
 fn plain<T>(context: &mut Context<'_>, node: &Node, path: &str, rule: &str, read: impl FnOnce(&str) -> Option<T>) -> Option<T> {
-    let value = match &node.data {
-        Data::Scalar(scalar) => read(&scalar.text),
-        Data::List(_) | Data::Map(_) => None,
-    };
+    let value = node.scalar().and_then(|scalar| read(&scalar.text));
     if value.is_none() {
         let has_comma = node.quote().contains(',');
         let hint = if has_comma { "; decimals follow a point, and nothing separates thousands" } else { "" };
@@ -112,15 +106,11 @@ fn plain<T>(context: &mut Context<'_>, node: &Node, path: &str, rule: &str, read
 
 /// `true` or `false`, also in quotes and as YAML 1.1 has them: `yes`, `no`, `on`, `off`.
 pub fn flag(context: &mut Context<'_>, node: &Node, path: &str) -> Option<bool> {
-    let flag = match node.quote().to_ascii_lowercase().as_str() {
+    parsed(context, node, path, "must be true or false", |text| match text.to_ascii_lowercase().as_str() {
         "true" | "yes" | "on" => Some(true),
         "false" | "no" | "off" => Some(false),
         _ => None,
-    };
-    if flag.is_none() {
-        context.refuse(node, path, "must be true or false");
-    }
-    flag
+    })
 }
 
 /// A whole number of 64 bits.
@@ -149,26 +139,12 @@ pub fn numeric<T>(
 
 /// A duration.
 pub fn span(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Span> {
-    let value = match &node.data {
-        Data::Scalar(scalar) => scalar::span(&scalar.text),
-        Data::List(_) | Data::Map(_) => None,
-    };
-    if value.is_none() {
-        context.refuse(node, path, "must be a duration such as 90s, 15m or 2d12h, at most 100 years");
-    }
-    value
+    parsed(context, node, path, "must be a duration such as 90s, 15m or 2d12h, at most 100 years", scalar::span)
 }
 
 /// An instant.
 pub fn instant(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Timestamp> {
-    let value = match &node.data {
-        Data::Scalar(scalar) => scalar::instant(&scalar.text),
-        Data::List(_) | Data::Map(_) => None,
-    };
-    if value.is_none() {
-        context.refuse(node, path, "must be an instant such as 2026-01-01T00:00:00Z");
-    }
-    value
+    parsed(context, node, path, "must be an instant such as 2026-01-01T00:00:00Z", scalar::instant)
 }
 
 /// One of some words.

@@ -9,7 +9,7 @@ use tidegate_model::{DottedVersion, Invalid, Ppm, Ramp, RampStep, Span, Timestam
 
 use crate::error::ManifestError;
 use crate::stream::{Entry, Habits, Order, Rollout, Stream};
-use crate::tree::{self, Data, Look, Node};
+use crate::tree::{self, Data, Look, Node, Scalar};
 use crate::{limits, scalar};
 
 /// Reads a document.
@@ -294,17 +294,10 @@ fn stricter(one: Entry, other: Entry) -> Entry {
     Entry { dead_end, barrier, rollout, ..one }
 }
 
-fn look(node: &Node) -> Option<Look> {
-    match &node.data {
-        Data::Scalar(scalar) => Some(scalar.look()),
-        Data::List(_) | Data::Map(_) => None,
-    }
-}
-
 fn is_text(node: &Node) -> bool {
-    look(node) == Some(Look::Text)
+    node.scalar().map(Scalar::look) == Some(Look::Text)
 }
 
 fn is_number(node: &Node) -> bool {
-    look(node) == Some(Look::Number)
+    node.scalar().map(Scalar::look) == Some(Look::Number)
 }

@@ -31,8 +31,8 @@ impl Manifest for Product {
         let allow_unregistered = fields.optional("allow_unregistered", flag).unwrap_or(false);
         let default_cohort = fields.optional("default_cohort", checked(CohortId::new));
         let max_staleness = fields.optional("max_staleness", span);
-        let attestation = |context: &mut Context<'_>, node: &Node, path: &str| checked(AttestationKind::new)(context, node, path);
-        let required_attestations = fields.optional("required_attestations", set(attestation)).unwrap_or_default();
+        let required_attestations =
+            fields.optional("required_attestations", set(checked(AttestationKind::new))).unwrap_or_default();
         let poll_interval = fields.optional("poll_interval", span);
         let trusted_keys = fields.optional("trusted_keys", texts).unwrap_or_default();
         let client_phased = fields.optional("client_phased", flag).unwrap_or(false);

@@ -35,9 +35,7 @@ impl Manifest for ReleaseSpec {
         let install_mode = fields.optional("install_mode", read_install_mode).unwrap_or(InstallMode::Auto);
         let published_at = fields.optional("published_at", instant);
         let notes = fields.optional("notes", text).unwrap_or_default();
-        let previous = fields
-            .optional("previous", set(|context, node, path| checked(ReleaseId::new)(context, node, path)))
-            .unwrap_or_default();
+        let previous = fields.optional("previous", set(checked(ReleaseId::new))).unwrap_or_default();
         let next = fields.optional("next", checked(ReleaseId::new));
         let adopt = fields.optional("adopt", word(&[("completed", ())])).is_some();
         let replace = fields.optional("replace", flag).unwrap_or(false);

@@ -82,5 +82,5 @@ fn refuse_nobody(fields: &mut Fields<'_, '_, '_>, name: &str) {
 
 /// A list of device keys.
 pub fn devices(context: &mut Context<'_>, node: &Node, path: &str) -> Option<BTreeSet<DeviceKey>> {
-    set(|context, node, path| checked(DeviceKey::new)(context, node, path))(context, node, path)
+    set(checked(DeviceKey::new))(context, node, path)
 }

@@ -279,18 +279,13 @@ impl<'a> Planner<'a> {
     fn settle_details(&mut self, release: &Release, item: &Details, spec: &mut ReleaseSpec, changes: &mut Vec<String>) {
         let bundle = self.known.bundles.get(&release.bundle);
         let details = merge::details(item, release, bundle);
-        if spec.urgency != details.urgency {
-            changes.push("urgency".to_owned());
-        }
-        if spec.install_mode != details.install_mode {
-            changes.push("install mode".to_owned());
-        }
-        if spec.requirement != details.requirement {
-            changes.push("requirement".to_owned());
-        }
-        if spec.version_requirement != details.version_requirement {
-            changes.push("version requirement".to_owned());
-        }
+        let fields = [
+            ("urgency", spec.urgency != details.urgency),
+            ("install mode", spec.install_mode != details.install_mode),
+            ("requirement", spec.requirement != details.requirement),
+            ("version requirement", spec.version_requirement != details.version_requirement),
+        ];
+        changes.extend(fields.into_iter().filter(|(_, differs)| *differs).map(|(name, _)| name.to_owned()));
         spec.version_requirement = details.version_requirement;
         if let Some(at) = details.published_at.filter(|at| spec.published_at != Some(*at)) {
             changes.push(format!("published at {}", print_instant(at)));

@@ -1,7 +1,7 @@
 //! What editors, chats and web pages put into YAML that looks like something else: the parser stumbles over it later, and
 //! then names what it met there. Looked for only where something is wrong already.
 
-use super::Mark;
+use super::mark::Mark;
 
 /// Lines above the one where the parser gave up in which the cause is looked for.
 const LINES_ABOVE: usize = 2;

@@ -5,11 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 
 /// A digest of so many bytes, in hexadecimal digits or in base64.
 pub(super) fn hex(text: &str, bytes: usize) -> Option<String> {
-    if text.len() == 2 * bytes && text.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        return Some(text.to_ascii_lowercase());
-    }
-    let decoded = STANDARD.decode(text).ok().filter(|decoded| decoded.len() == bytes)?;
-    Some(decoded.iter().map(|byte| format!("{byte:02x}")).collect())
+    let decoded = hex::decode(text).into_iter().chain(STANDARD.decode(text)).find(|decoded| decoded.len() == bytes)?;
+    Some(hex::encode(decoded))
 }
 
 #[cfg(test)]

@@ -2,7 +2,8 @@
 
 use tidegate_model::{Digests, Invalid};
 
-use super::{File, FoundVersion, Reader, digits, list, no_field, text};
+use super::digits;
+use super::reader::{File, Reader, list, no_field, text, whole_number};
 use crate::tree::Node;
 
 pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> {
@@ -32,7 +33,7 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> 
             continue;
         }
         let digests = Digests { sha512, ..Digests::default() };
-        let size = super::whole_number(file, "size");
+        let size = whole_number(file, "size");
         reader.file(
             file,
             &mut artifacts,
@@ -42,13 +43,6 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> 
     if let Some(share) = text(node, "stagingPercentage") {
         reader.warn(node, format_args!("stagingPercentage {share} is not taken over: say it with --stages, or in a policy"));
     }
-    let same = reader.found.versions.iter_mut().find(|known| known.version == version);
-    match same {
-        Some(known) => known.artifacts.extend(artifacts),
-        None => {
-            let notes = text(node, "releaseNotes").unwrap_or_default().to_owned();
-            reader.found.versions.push(FoundVersion { version: version.to_owned(), notes, artifacts });
-        }
-    }
+    reader.extend_version(version, text(node, "releaseNotes"), artifacts);
     Ok(())
 }

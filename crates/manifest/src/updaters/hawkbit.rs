@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use sha2::{Digest as _, Sha256};
 use tidegate_model::{DeviceKey, Digests, Invalid};
 
-use super::{File, FoundDevice, FoundVersion, Reader, digits, list, no_field, text};
+use super::digits;
+use super::found::{FoundDevice, FoundVersion};
+use super::reader::{File, Reader, list, no_field, text, whole_number};
 use crate::tree::{Data, Node};
 
 /// What stands in several pages.
@@ -44,7 +46,7 @@ fn device(reader: &mut Reader<'_>, item: &Node, id: &str) {
         Ok(key) => key,
         Err(invalid) => return reader.warn(item, format_args!("{}: the target is left out", invalid.at("controllerId"))),
     };
-    let hash = |token: &str| Sha256::digest(token.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect();
+    let hash = |token: &str| hex::encode(Sha256::digest(token));
     reader.found.devices.push(FoundDevice { key, token_sha256: text(item, "securityToken").map(hash) });
 }
 
@@ -61,7 +63,7 @@ impl Parts {
                     file.get("hashes").and_then(|all| text(all, name)).and_then(|hash| digits::hex(hash, bytes))
                 };
                 let digests = Digests { md5: hash("md5", 16), sha1: hash("sha1", 20), sha512: None };
-                let (url, size) = (text(file, "providedFilename").unwrap_or_default(), super::whole_number(file, "size"));
+                let (url, size) = (text(file, "providedFilename").unwrap_or_default(), whole_number(file, "size"));
                 reader.file(file, &mut artifacts, File { url, size, sha256: hash("sha256", 32), digests, ..File::default() });
             }
             if artifacts.is_empty() {

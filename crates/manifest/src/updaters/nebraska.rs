@@ -2,7 +2,8 @@
 
 use tidegate_model::{Digests, Invalid};
 
-use super::{File, FoundVersion, Reader, digits, list, no_field, text};
+use super::digits;
+use super::reader::{File, Reader, list, no_field, text, whole_number};
 use crate::tree::Node;
 
 pub(super) fn read(reader: &mut Reader<'_>, node: &Node, wanted: &str) -> Result<(), Invalid> {
@@ -35,15 +36,9 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node, wanted: &str) -> Result
             _ => None, // For all.
         };
         let mut artifacts = Vec::new();
-        let size = super::whole_number(package, "size");
+        let size = whole_number(package, "size");
         reader.file(package, &mut artifacts, File { url: &url, size, sha256, digests, platform, signature: None });
-        match reader.found.versions.iter_mut().find(|known| known.version == version) {
-            Some(known) => known.artifacts.extend(artifacts),
-            None => {
-                let notes = text(package, "description").unwrap_or_default().to_owned();
-                reader.found.versions.push(FoundVersion { version: version.to_owned(), notes, artifacts });
-            }
-        }
+        reader.extend_version(version, text(package, "description"), artifacts);
     }
     Ok(())
 }

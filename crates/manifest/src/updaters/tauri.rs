@@ -2,7 +2,8 @@
 
 use tidegate_model::Invalid;
 
-use super::{File, FoundVersion, Reader, no_field, text};
+use super::found::FoundVersion;
+use super::reader::{File, Reader, no_field, text};
 use crate::tree::{Data, Node};
 
 pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> {

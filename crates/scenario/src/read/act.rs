@@ -59,9 +59,7 @@ fn options(fields: &mut Fields<'_, '_, '_>, verb: &str, by: Option<Principal>, m
         "enable" => Verb::Enable,
         "clear" => Verb::Clear { device: fields.required("device", device)? },
         _ => {
-            let to = fields.required("to", |context: &mut Context<'_>, node: &Node, path: &str| {
-                values::checked(CohortId::new)(context, node, path)
-            });
+            let to = fields.required("to", values::checked(CohortId::new));
             let new_id = fields.optional("as", object::release);
             let keep_version = flag(fields, "keep_version");
             Verb::Promote { to: to?, new_id, keep_version }

@@ -3,7 +3,7 @@
 use tidegate_manifest::read::{Context, Fields, values};
 use tidegate_manifest::tree::{Data, Node};
 
-use super::Clock;
+use super::clock::Clock;
 use crate::limits;
 use crate::script::Series;
 

@@ -5,7 +5,7 @@ use tidegate_machine::rejection::Code;
 use tidegate_manifest::read::{Context, Fields, suggestion, values};
 use tidegate_manifest::tree::{Data, Node};
 
-use super::Clock;
+use super::clock::Clock;
 use crate::answer::{AnswerField, Expectation, Value};
 
 /// `expect: {...}` of a check, `others: {...}` of a fleet.
@@ -82,7 +82,11 @@ fn known_code(context: &mut Context<'_>, node: &Node, path: &str, known: &[&'sta
 fn codes(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Vec<String>> {
     match &node.data {
         Data::Scalar(_) => reason(context, node, path).map(|code| vec![code]),
-        Data::List(_) | Data::Map(_) => values::list(reason)(context, node, path),
+        Data::List(_) => values::list(reason)(context, node, path),
+        Data::Map(_) => {
+            context.refuse(node, path, "must be a reason code, or a list of them");
+            None
+        }
     }
 }
 

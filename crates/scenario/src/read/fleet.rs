@@ -3,7 +3,8 @@
 use tidegate_manifest::read::{Context, Fields, values};
 use tidegate_manifest::tree::Node;
 
-use super::{Clock, ask, expect};
+use super::clock::Clock;
+use super::{ask, expect};
 use crate::limits;
 use crate::script::{Fleet, FleetExpectation, Overlap};
 

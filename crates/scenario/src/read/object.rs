@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use tidegate_manifest::read::{Context, Fields, field_names, values};
-use tidegate_manifest::tree::{Data, Node};
+use tidegate_manifest::tree::Node;
 use tidegate_model::{ObjectKind, ReleaseId};
 
 use crate::script::{ExpectedValue, ObjectExpectation, ObjectName, RolloutExpectation, RolloutField};
@@ -140,11 +140,5 @@ pub(super) fn rollout(context: &mut Context<'_>, node: &Node, path: &str) -> Opt
 
 /// A list of domain values; their order does not matter.
 fn domains(context: &mut Context<'_>, node: &Node, path: &str) -> Option<BTreeSet<String>> {
-    match &node.data {
-        Data::List(_) => values::list(values::digits)(context, node, path).map(|values| values.into_iter().collect()),
-        Data::Scalar(_) | Data::Map(_) => {
-            context.refuse(node, path, "must be a list");
-            None
-        }
-    }
+    values::list(values::digits)(context, node, path).map(BTreeSet::from_iter)
 }

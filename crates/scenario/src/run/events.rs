@@ -3,7 +3,7 @@
 use tidegate_controller::{Event, EventKind};
 use tidegate_model::{BundleId, DeviceKey, ProductId, ReleaseId, Timestamp, limits as bounds};
 
-use super::judge_write;
+use super::verify::judge_write;
 use crate::limits;
 use crate::report::Mismatch;
 use crate::script::Series;

@@ -1,17 +1,20 @@
 //! Fleets: one check per device, all at one instant, and the counts and sets that come of it.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use serde_json::Value;
 use tidegate_check::CheckRequest;
 
-use super::Remembered;
 use super::asking::{self, Question};
 use crate::answer::trace_has;
 use crate::limits;
 use crate::report::Mismatch;
 use crate::script::{CheckFields, Fleet, FleetExpectation};
 use crate::world::World;
+
+/// Sets of device keys that fleets remember, by name.
+pub(super) type Remembered = BTreeMap<String, BTreeSet<String>>;
 
 /// Stands for the number of the device.
 const NUMBER: &str = "{i}";
@@ -98,26 +101,24 @@ impl CheckFields {
     /// True if the devices of a fleet differ in nothing but their keys.
     fn varies_in_device_alone(&self) -> bool {
         !self.fields.iter().any(|(name, value)| name != "device" && varies(value))
-            && self.fields.get("device").is_some_and(serde_json::Value::is_string)
+            && self.fields.get("device").is_some_and(Value::is_string)
     }
 }
 
-fn varies(value: &serde_json::Value) -> bool {
+fn varies(value: &Value) -> bool {
     match value {
-        serde_json::Value::String(text) => text.contains(NUMBER),
-        serde_json::Value::Array(items) => items.iter().any(varies),
-        serde_json::Value::Object(fields) => fields.iter().any(|(name, value)| name.contains(NUMBER) || varies(value)),
-        serde_json::Value::Null | serde_json::Value::Bool(_) | serde_json::Value::Number(_) => false,
+        Value::String(text) => text.contains(NUMBER),
+        Value::Array(items) => items.iter().any(varies),
+        Value::Object(fields) => fields.iter().any(|(name, value)| name.contains(NUMBER) || varies(value)),
+        Value::Null | Value::Bool(_) | Value::Number(_) => false,
     }
 }
 
-fn replaced(value: &serde_json::Value, number: u64) -> serde_json::Value {
+fn replaced(value: &Value, number: u64) -> Value {
     match value {
-        serde_json::Value::String(text) => serde_json::Value::String(numbered(text, number)),
-        serde_json::Value::Array(items) => items.iter().map(|item| replaced(item, number)).collect(),
-        serde_json::Value::Object(fields) => {
-            fields.iter().map(|(name, value)| (numbered(name, number), replaced(value, number))).collect()
-        }
+        Value::String(text) => Value::String(numbered(text, number)),
+        Value::Array(items) => items.iter().map(|item| replaced(item, number)).collect(),
+        Value::Object(fields) => fields.iter().map(|(name, value)| (numbered(name, number), replaced(value, number))).collect(),
         other => other.clone(), // Neither null nor a number nor a flag holds text.
     }
 }

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use tidegate_controller::RolloutView;
 use tidegate_machine::sub_status;
 use tidegate_manifest::compare;
 use tidegate_manifest::print::Value;
 use tidegate_manifest::tree::{Data, Node};
 use tidegate_model::{
-    CellState, CohortId, DeviceKey, Invalid, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, RolloutState,
+    CellState, CohortId, DeviceKey, Invalid, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, RolloutState, Stored,
 };
 
 use crate::report::Mismatch;
@@ -19,7 +20,7 @@ pub(super) fn rollout(world: &World, expected: &RolloutExpectation) -> Result<St
     let Some(stored) = world.catalog().releases().get(&expected.release) else {
         return Err(Mismatch::new(format!("release {}", expected.release), "there is none"));
     };
-    let value = |field: RolloutField| field_of(world, &stored.body, field);
+    let value = |field: RolloutField| field_of(world, stored, field);
     let told = |of: &dyn Fn(RolloutField, &ExpectedValue) -> String| {
         let fields: Vec<_> =
             expected.fields.iter().map(|(field, wish)| format!("{}: {}", field.name(), of(*field, wish))).collect();
@@ -35,8 +36,8 @@ pub(super) fn rollout(world: &World, expected: &RolloutExpectation) -> Result<St
     if expected.fields.iter().all(|(field, wish)| is_equal(*field, wish)) { Ok(all) } else { Err(Mismatch::new(wanted, all)) }
 }
 
-fn field_of(world: &World, release: &Release, field: RolloutField) -> ExpectedValue {
-    let rollout = &release.rollout;
+fn field_of(world: &World, stored: &Stored<Release>, field: RolloutField) -> ExpectedValue {
+    let (release, rollout) = (&stored.body, &stored.body.rollout);
     let text = |text: &str| if text.is_empty() { ExpectedValue::Nothing } else { ExpectedValue::Text(text.to_owned()) };
     let cells = |is_meant: &dyn Fn(CellState) -> bool| {
         let meant = rollout.cells.iter().filter(|(_, cell)| is_meant(cell.state)).map(|(domain, _)| domain.clone());
@@ -46,12 +47,7 @@ fn field_of(world: &World, release: &Release, field: RolloutField) -> ExpectedVa
         RolloutField::State => text(rollout.state.as_str()),
         RolloutField::Stage if rollout.state == RolloutState::Draft => ExpectedValue::Nothing,
         RolloutField::Stage => {
-            let index = usize::try_from(rollout.stage_index).unwrap_or(usize::MAX);
-            let policy = world.catalog().policies().get(&release.id);
-            match policy {
-                Some(policy) => policy.body.stages.get(index).map_or(ExpectedValue::Nothing, |stage| text(&stage.name)),
-                None => text(&tidegate_model::Policy::implicit(release.id.clone()).stages[0].name),
-            }
+            RolloutView::of(world.catalog(), stored).stage().map_or(ExpectedValue::Nothing, |stage| text(&stage.name))
         }
         RolloutField::SubStatus => {
             sub_status(release, world.now()).map_or(ExpectedValue::Nothing, |status| text(status.as_str()))

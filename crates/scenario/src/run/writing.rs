@@ -5,7 +5,8 @@ use tidegate_manifest::ManifestError;
 use tidegate_manifest::tree::Node;
 use tidegate_model::{Command, Delete, Verb};
 
-use super::{judge_write, objects, precedence};
+use super::verify::{at_rest, judge_write};
+use super::{objects, precedence};
 use crate::read;
 use crate::report::Mismatch;
 use crate::script::{Manifests, Scenario, Write, WriteKind};
@@ -24,7 +25,7 @@ pub(super) fn objects(world: &mut World, scenario: &Scenario) -> Result<String, 
             told(result.map_err(refused)?)
         }
     };
-    super::at_rest(world.settle())?;
+    at_rest(world.settle())?;
     Ok(came)
 }
 

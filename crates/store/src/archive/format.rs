@@ -11,12 +11,32 @@
 
 use std::path::Path;
 
+use bytes::Bytes;
+
 use crate::fault::{Damage, Fault};
 use crate::identity::ClusterId;
 use crate::log::frame::BodyReader;
 use crate::prelude::{self, PRELUDE_BYTES};
 
-use super::Block;
+/// Records that follow one another and have one time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Block<B = Bytes> {
+    /// Number of the first one.
+    pub first: u64,
+    /// How many.
+    pub count: u32,
+    /// Their time, in milliseconds since 1970.
+    pub at_ms: i64,
+    /// The records, opaque here.
+    pub body: B,
+}
+
+impl<B> Block<B> {
+    /// Number after the last record.
+    pub fn end(&self) -> u64 {
+        self.first.saturating_add(self.count.into())
+    }
+}
 
 const MAGIC: [u8; 8] = *b"TGARCHIV";
 /// The format that this build writes, and the highest that it reads.
@@ -31,18 +51,16 @@ pub(super) fn encode_header(cluster: &ClusterId, first: u64) -> Vec<u8> {
     prelude::put(&mut bytes, &MAGIC, FORMAT);
     bytes.extend_from_slice(&cluster.0);
     bytes.extend_from_slice(&first.to_le_bytes());
-    let crc = crc32c::crc32c(&bytes);
-    bytes.extend_from_slice(&crc.to_le_bytes());
-    bytes
+    prelude::with_checksum(bytes)
 }
 
 pub(super) fn check_header(path: &Path, bytes: &[u8], cluster: &ClusterId, first: u64) -> Result<(), Fault> {
     let damaged = || Fault::damaged(path, 0, Damage::Header);
     prelude::take(path, &mut BodyReader(bytes), &MAGIC, FORMAT..=FORMAT)?;
-    let (body, crc) = bytes.split_last_chunk::<4>().ok_or_else(damaged)?;
+    let body = prelude::verified(bytes).ok_or_else(damaged)?;
     let mut reader = BodyReader(body.get(PRELUDE_BYTES..).ok_or_else(damaged)?);
     let (found, found_first) = (reader.bytes(16).ok_or_else(damaged)?, reader.u64().ok_or_else(damaged)?);
-    if crc32c::crc32c(body) != u32::from_le_bytes(*crc) || found_first != first {
+    if found_first != first {
         return Err(damaged());
     }
     if found != cluster.0 {

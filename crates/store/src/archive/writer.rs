@@ -4,11 +4,13 @@ use std::sync::{Arc, Mutex};
 
 use tidegate_platform::VfsFile;
 
-use super::format::{HEADER, Name, encode_block, encode_header};
+use super::directory::Folder;
+use super::format::{Block, HEADER, Name, encode_block, encode_header};
 use super::index::{Index, Kept};
-use super::{Block, FREE, Folder};
 use crate::fault::Fault;
 use crate::limits::{ARCHIVE_FILE_SPAN_MS, ARCHIVE_WRITERS_MAX};
+
+pub(super) const FREE: &str = "no panic happens under this lock";
 
 /// The files that are written to, the one that was written to last at the end.
 #[derive(Debug, Default)]

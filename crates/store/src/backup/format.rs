@@ -59,8 +59,7 @@ pub(super) fn encode(header: &BackupHeader) -> Result<Vec<u8>, Fault> {
     }
     bytes.extend_from_slice(&u16::try_from(header.build.len()).expect("bounded above").to_le_bytes());
     bytes.extend_from_slice(header.build.as_bytes());
-    bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_le_bytes());
-    Ok(bytes)
+    Ok(prelude::with_checksum(bytes))
 }
 
 /// Bytes that follow the first [`FIXED`] ones of a header.
@@ -78,17 +77,14 @@ pub(super) fn rest(path: &Path, fixed: &[u8]) -> Result<usize, Fault> {
 /// Reads a whole header, whose length [`rest`] told.
 pub(super) fn decode(path: &Path, bytes: &[u8]) -> Result<BackupHeader, Fault> {
     let damaged = || Fault::damaged(path, 0, Damage::Header);
-    let (body, crc) = bytes.split_last_chunk::<4>().ok_or_else(damaged)?;
-    if crc32c::crc32c(body) != u32::from_le_bytes(*crc) {
-        return Err(damaged());
-    }
+    let body = prelude::verified(bytes).ok_or_else(damaged)?;
     let mut reader = BodyReader(body.get(FIXED..).ok_or_else(damaged)?);
     let fields = || {
         let group = reader.u64()?;
-        let cluster = ClusterId(reader.bytes(16)?.try_into().ok()?);
+        let cluster = ClusterId(reader.array()?);
         let (epoch, config_version, applied_index) = (reader.u64()?, reader.u64()?, reader.u64()?);
         let taken_at_ms = reader.u64()?;
-        let len = u16::from_le_bytes(reader.bytes(2)?.try_into().ok()?);
+        let len = u16::from_le_bytes(reader.array()?);
         let build = String::from_utf8(reader.bytes(usize::from(len))?.to_vec()).ok()?;
         reader.end(BackupHeader { group, cluster, epoch, config_version, applied_index, taken_at_ms, build })
     };

@@ -13,7 +13,6 @@ use sha2::{Digest, Sha256};
 use tidegate_platform::{OpenMode, Vfs};
 
 use crate::fault::Fault;
-use crate::limits::SNAPSHOT_RECORD_BYTES_MAX;
 use crate::records::{Records, Source};
 use crate::snapshot::format as records;
 
@@ -36,13 +35,7 @@ impl BackupEncoder {
 
     /// Adds a record. `TooLarge` beyond `limits::SNAPSHOT_RECORD_BYTES_MAX`.
     pub fn record(&mut self, payload: &[u8]) -> Result<(), Fault> {
-        let bytes = payload.len() as u64;
-        let len = u32::try_from(payload.len()).ok().filter(|len| *len <= SNAPSHOT_RECORD_BYTES_MAX);
-        let max = u64::from(SNAPSHOT_RECORD_BYTES_MAX);
-        let len = len.ok_or(Fault::TooLarge { what: "backup record", bytes, max })?;
-        self.ready.extend_from_slice(&len.to_le_bytes());
-        self.ready.extend_from_slice(&records::record_crc(len, payload).to_le_bytes());
-        self.ready.extend_from_slice(payload);
+        records::put_record(&mut self.ready, "backup record", payload)?;
         self.count += 1;
         Ok(())
     }

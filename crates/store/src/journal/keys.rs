@@ -141,9 +141,7 @@ struct KeyReader<'b>(&'b [u8]);
 
 impl KeyReader<'_> {
     fn tag(&mut self, tag: u8) -> Option<()> {
-        let (found, rest) = self.0.split_first()?;
-        self.0 = rest;
-        (*found == tag).then_some(())
+        (*self.0.split_off_first()? == tag).then_some(())
     }
 
     fn number(&mut self) -> Option<u64> {
@@ -157,12 +155,9 @@ impl KeyReader<'_> {
         self.tag(TAG_TEXT)?;
         let mut text = Vec::new();
         loop {
-            let (byte, rest) = self.0.split_first()?;
-            self.0 = rest;
+            let byte = self.0.split_off_first()?;
             if *byte == 0 {
-                let (escape, rest) = self.0.split_first()?;
-                self.0 = rest;
-                match *escape {
+                match *self.0.split_off_first()? {
                     0 => break,
                     0xff => {}
                     _ => return None,

@@ -118,10 +118,7 @@ impl Kept {
             self.oldest.push_back(Expiring { key, rows: begun });
             true
         })?;
-        match bad {
-            Some(key) => Err(damaged(&key)),
-            None => Ok(!self.oldest.is_empty()),
-        }
+        bad.map_or(Ok(!self.oldest.is_empty()), |key| Err(damaged(&key)))
     }
 }
 

@@ -82,10 +82,7 @@ pub(super) fn oldest_audit(table: &dyn Table, index: u64, limit: usize) -> Resul
         }
         bad.is_none()
     })?;
-    match bad {
-        Some(key) => Err(damaged(&key)),
-        None => Ok((changes, removed)),
-    }
+    bad.map_or(Ok((changes, removed)), |key| Err(damaged(&key)))
 }
 
 /// The keys of all values that may hold audit records of these entries: the last of them may lie in a pack with later ones.
@@ -186,8 +183,5 @@ pub(super) fn read(
         let key = row.key.encode(0);
         rows.push(row.finish().ok_or_else(|| damaged(&key))?);
     }
-    match bad {
-        Some(key) => Err(damaged(&key)),
-        None => Ok(rows),
-    }
+    bad.map_or(Ok(rows), |key| Err(damaged(&key)))
 }

@@ -181,22 +181,20 @@ pub(crate) fn was_durable(bytes: &[u8], seed: u32, offset: usize) -> bool {
 pub(crate) struct BodyReader<'b>(pub(crate) &'b [u8]);
 
 impl<'b> BodyReader<'b> {
+    pub(crate) fn array<const N: usize>(&mut self) -> Option<[u8; N]> {
+        self.bytes(N)?.try_into().ok()
+    }
+
     pub(crate) fn u64(&mut self) -> Option<u64> {
-        let (head, rest) = self.0.split_first_chunk::<8>()?;
-        self.0 = rest;
-        Some(u64::from_le_bytes(*head))
+        self.array().map(u64::from_le_bytes)
     }
 
     pub(crate) fn u32(&mut self) -> Option<u32> {
-        let (head, rest) = self.0.split_first_chunk::<4>()?;
-        self.0 = rest;
-        Some(u32::from_le_bytes(*head))
+        self.array().map(u32::from_le_bytes)
     }
 
     pub(crate) fn is_set(&mut self) -> Option<bool> {
-        let (head, rest) = self.0.split_first()?;
-        self.0 = rest;
-        match head {
+        match self.0.split_off_first()? {
             0 => Some(false),
             1 => Some(true),
             _ => None,
@@ -204,9 +202,7 @@ impl<'b> BodyReader<'b> {
     }
 
     pub(crate) fn bytes(&mut self, len: usize) -> Option<&'b [u8]> {
-        let (head, rest) = self.0.split_at_checked(len)?;
-        self.0 = rest;
-        Some(head)
+        self.0.split_off(..len)
     }
 
     /// Ends the reading; trailing bytes are as wrong as missing ones.

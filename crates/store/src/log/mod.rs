@@ -17,7 +17,7 @@ mod memory;
 mod op;
 mod pool;
 mod recovery;
-mod segment;
+pub(crate) mod segment;
 mod shared;
 mod view;
 mod writer;

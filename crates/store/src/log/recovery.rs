@@ -211,6 +211,7 @@ impl Replay {
         let damaged = |damage| Fault::damaged(&loaded.path, found.offset as u64, damage);
         let kind = frame::known(found.kind, record).map_err(damaged)?;
         let content = || damaged(Damage::Content { record });
+        let mut reader = BodyReader(found.body);
         match kind {
             Kind::State if record == 0 => Ok(()),
             Kind::State => Err(content()),
@@ -218,22 +219,18 @@ impl Replay {
             Kind::Entry => self.entry(loaded, found, record),
             Kind::Vote => self.take(&Op::SaveVote(Bytes::copy_from_slice(found.body))).ok_or_else(content),
             Kind::Committed => {
-                let mut reader = BodyReader(found.body);
                 let id = segment::get_id(&mut reader).and_then(|id| reader.end(id)).ok_or_else(content)?;
                 self.take(&Op::SaveCommitted(id)).ok_or_else(content)
             }
             Kind::Truncate => {
-                let mut reader = BodyReader(found.body);
                 let from = reader.u64().and_then(|from| reader.end(from)).ok_or_else(content)?;
                 self.take(&Op::Truncate { from }).ok_or_else(content)
             }
             Kind::Purge => {
-                let mut reader = BodyReader(found.body);
                 let upto = segment::get_id(&mut reader).and_then(|id| reader.end(id)).flatten().ok_or_else(content)?;
                 self.take(&Op::Purge { upto }).ok_or_else(content)
             }
             Kind::Opened => {
-                let mut reader = BodyReader(found.body);
                 // The next life counts one more: a record that says there can be none was not written by us.
                 let opens = reader.u64().and_then(|opens| reader.end(opens)).filter(|opens| *opens < u64::MAX);
                 self.opens = opens.ok_or_else(content)?;
@@ -249,10 +246,8 @@ impl Replay {
         if let Some((first, last)) = self.absent {
             let (first, last) = match op {
                 Op::Truncate { from: 0 } => {
-                    return {
-                        self.absent = None;
-                        Some(())
-                    };
+                    self.absent = None;
+                    return Some(());
                 }
                 Op::Truncate { from } => (first, last.min(from - 1)),
                 Op::Purge { upto } => (first.max(upto.index.saturating_add(1)), last),

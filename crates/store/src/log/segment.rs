@@ -77,9 +77,9 @@ impl Header {
     fn decode_fields(mut reader: BodyReader<'_>) -> Option<Self> {
         let segment_bytes = reader.u32()?;
         let group = reader.u64()?;
-        let cluster = ClusterId(reader.bytes(16)?.try_into().ok()?);
+        let cluster = ClusterId(reader.array()?);
         let node = reader.u64()?;
-        let store = StoreUuid(reader.bytes(16)?.try_into().ok()?);
+        let store = StoreUuid(reader.array()?);
         let sequence = reader.u64()?;
         reader.end(Self { identity: Identity { cluster, node, store }, group, segment_bytes, sequence })
     }

@@ -34,7 +34,7 @@ pub(crate) enum Hit {
 
 /// Invariants: `slots` holds the entries `first .. first + slots.len()` without a hole; `payloads` those of the last
 /// `payloads.len()` of them; an entry without a place is among these.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct View {
     purged: Option<LogId>,
     first: u64,
@@ -49,16 +49,7 @@ pub(crate) struct View {
 impl View {
     /// An empty log that keeps up to `payload_bytes_max` bytes of payloads in memory.
     pub(crate) fn new(payload_bytes_max: usize) -> Self {
-        Self {
-            purged: None,
-            first: 0,
-            slots: VecDeque::new(),
-            payloads: VecDeque::new(),
-            payload_bytes: 0,
-            payload_bytes_max,
-            vote: None,
-            committed: None,
-        }
+        Self { payload_bytes_max, ..Self::default() }
     }
 
     pub(crate) fn state(&self) -> LogState {

@@ -97,9 +97,7 @@ impl PieceList {
         bytes.extend_from_slice(&self.size.to_le_bytes());
         bytes.extend_from_slice(&self.piece_bytes.to_le_bytes());
         bytes.extend(self.ids());
-        let crc = crc32c::crc32c(&bytes);
-        bytes.extend_from_slice(&crc.to_le_bytes());
-        bytes
+        prelude::with_checksum(bytes)
     }
 
     /// Reads what [`encode`](Self::encode) wrote; `path` is named if it cannot be read.
@@ -109,10 +107,7 @@ impl PieceList {
     pub fn decode(path: &Path, bytes: &[u8]) -> Result<Self, Fault> {
         let damaged = || Fault::damaged(path, 0, Damage::Header);
         prelude::take(path, &mut BodyReader(bytes), &MAGIC, FORMAT..=FORMAT)?;
-        let (body, crc) = bytes.split_last_chunk::<4>().ok_or_else(damaged)?;
-        if crc32c::crc32c(body) != u32::from_le_bytes(*crc) {
-            return Err(damaged());
-        }
+        let body = prelude::verified(bytes).ok_or_else(damaged)?;
         let mut reader = BodyReader(body.get(PRELUDE_BYTES..).ok_or_else(damaged)?);
         let file = reader.bytes(32).ok_or_else(damaged)?;
         let (size, piece_bytes) = (reader.u64().ok_or_else(damaged)?, reader.u32().ok_or_else(damaged)?);

@@ -16,9 +16,10 @@ use bytes::Bytes;
 
 use crate::fault::{Damage, Fault};
 use crate::identity::ClusterId;
-use crate::limits::SNAPSHOT_MEMBERSHIP_BYTES_MAX;
+use crate::limits::{SNAPSHOT_MEMBERSHIP_BYTES_MAX, SNAPSHOT_RECORD_BYTES_MAX};
 use crate::log::LogId;
 use crate::log::frame::BodyReader;
+use crate::log::segment::{get_id, put_id};
 use crate::prelude::{self, PRELUDE_BYTES};
 
 const MAGIC: [u8; 8] = *b"TGSNAPSH";
@@ -56,16 +57,10 @@ pub(crate) fn encode_header(cluster: &ClusterId, group: u64, header: &SnapshotHe
     bytes.extend_from_slice(&group.to_le_bytes());
     bytes.extend_from_slice(&cluster.0);
     bytes.extend_from_slice(&header.epoch.to_le_bytes());
-    let id = header.last.unwrap_or(LogId { term: 0, node: 0, index: 0 });
-    bytes.push(u8::from(header.last.is_some()));
-    for number in [id.term, id.node, id.index] {
-        bytes.extend_from_slice(&number.to_le_bytes());
-    }
+    put_id(&mut bytes, header.last);
     bytes.extend_from_slice(&len.to_le_bytes());
     bytes.extend_from_slice(&header.membership);
-    let crc = crc32c::crc32c(&bytes);
-    bytes.extend_from_slice(&crc.to_le_bytes());
-    Ok(bytes)
+    Ok(prelude::with_checksum(bytes))
 }
 
 /// Bytes of membership and checksum that follow the first [`FIXED`] bytes of a header.
@@ -82,20 +77,16 @@ pub(crate) fn header_rest(path: &Path, fixed: &[u8]) -> Result<usize, Fault> {
 /// Reads a whole header, whose length [`header_rest`] told.
 pub(crate) fn decode_header(path: &Path, bytes: &[u8], cluster: &ClusterId, group: u64) -> Result<SnapshotHeader, Fault> {
     let damaged = || Fault::damaged(path, 0, Damage::Header);
-    let (body, crc) = bytes.split_last_chunk::<4>().ok_or_else(damaged)?;
-    if crc32c::crc32c(body) != u32::from_le_bytes(*crc) {
-        return Err(damaged());
-    }
+    let body = prelude::verified(bytes).ok_or_else(damaged)?;
     let mut reader = BodyReader(body.get(PRELUDE_BYTES..).ok_or_else(damaged)?);
     let mut fields = || {
         let group = reader.u64()?;
-        let cluster = ClusterId(reader.bytes(16)?.try_into().ok()?);
+        let cluster = ClusterId(reader.array()?);
         let epoch = reader.u64()?;
-        let is_set = reader.is_set()?;
-        let id = LogId { term: reader.u64()?, node: reader.u64()?, index: reader.u64()? };
+        let last = get_id(&mut reader)?;
         let len = usize::try_from(reader.u32()?).ok()?;
         let membership = Bytes::copy_from_slice(reader.bytes(len)?);
-        let header = SnapshotHeader { epoch, last: Some(id).filter(|_| is_set), membership };
+        let header = SnapshotHeader { epoch, last, membership };
         reader.0.is_empty().then_some((group, cluster, header))
     };
     let (found_group, found_cluster, header) = fields().ok_or_else(damaged)?;
@@ -109,6 +100,16 @@ pub(crate) fn decode_header(path: &Path, bytes: &[u8], cluster: &ClusterId, grou
     Ok(header)
 }
 
+/// Appends a framed record. `what` names it in `TooLarge`.
+pub(crate) fn put_record(out: &mut Vec<u8>, what: &'static str, payload: &[u8]) -> Result<(), Fault> {
+    let len = u32::try_from(payload.len()).ok().filter(|len| *len <= SNAPSHOT_RECORD_BYTES_MAX);
+    let len = len.ok_or(Fault::TooLarge { what, bytes: payload.len() as u64, max: SNAPSHOT_RECORD_BYTES_MAX.into() })?;
+    out.extend_from_slice(&len.to_le_bytes());
+    out.extend_from_slice(&record_crc(len, payload).to_le_bytes());
+    out.extend_from_slice(payload);
+    Ok(())
+}
+
 pub(crate) fn record_crc(len: u32, payload: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&len.to_le_bytes()), payload)
 }
@@ -118,9 +119,7 @@ pub(crate) fn encode_trailer(count: u64, hash: &[u8; 32]) -> Vec<u8> {
     bytes.extend_from_slice(&TRAILER.to_le_bytes());
     bytes.extend_from_slice(&count.to_le_bytes());
     bytes.extend_from_slice(hash);
-    let crc = crc32c::crc32c(&bytes);
-    bytes.extend_from_slice(&crc.to_le_bytes());
-    bytes
+    prelude::with_checksum(bytes)
 }
 
 /// Count and hash of the trailer whose body follows its mark; `None` if its checksum does not fit.
@@ -131,6 +130,6 @@ pub(crate) fn decode_trailer(body: &[u8]) -> Option<(u64, [u8; 32])> {
     }
     let mut reader = BodyReader(head);
     let count = reader.u64()?;
-    let hash = reader.bytes(32)?.try_into().ok()?;
+    let hash = reader.array()?;
     reader.end((count, hash))
 }

@@ -17,9 +17,8 @@ use std::sync::{Arc, Mutex};
 use tidegate_platform::{OpenMode, Vfs};
 
 use self::meta::name_of;
-use self::writer::Temporary;
 use crate::fault::Fault;
-use crate::files::Files;
+use crate::files::{Files, Temporary};
 use crate::identity::ClusterId;
 use crate::limits::SNAPSHOTS_KEPT;
 use crate::sabotage::Build;
@@ -162,16 +161,14 @@ impl Snapshots {
     fn temporary(&self, purpose: &str) -> Result<Temporary, Fault> {
         let attempt = self.inner.attempts.fetch_add(1, Ordering::Relaxed);
         let path = self.inner.dir.join(format!("{purpose}-{attempt}{TEMPORARY}"));
-        let file = self.inner.files.create_anew(&path)?;
-        Ok(Temporary { files: self.inner.files.clone(), path, file, is_kept: false })
+        Temporary::create(self.inner.files.clone(), path)
     }
 
     /// Makes a complete temporary file a snapshot: each step is durable before the one that relies on it.
     fn publish(&self, mut temporary: Temporary) -> Result<SnapshotMeta, Fault> {
         let files = &self.inner.files;
-        let sync = |temporary: &Temporary| temporary.file.sync_data().map_err(|e| Fault::io("syncing", &temporary.path, e));
         if !files.build.renames_before_sync() {
-            sync(&temporary)?;
+            temporary.sync()?;
         }
         let header = self.reader(&temporary.path)?.verify()?;
         let path = self.inner.dir.join(format!("{}{SUFFIX}", name_of(header.last)));
@@ -179,7 +176,7 @@ impl Snapshots {
         temporary.is_kept = true;
         files.sync_dir(&self.inner.dir)?;
         if files.build.renames_before_sync() {
-            sync(&temporary)?;
+            temporary.sync()?;
         }
         let meta = describe(files, &path, &self.inner.cluster, self.inner.group)?;
         let mut list = self.locked();

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use tidegate_platform::VfsFile;
 
-use super::writer::Temporary;
 use crate::fault::Fault;
+use crate::files::Temporary;
 use crate::limits::SNAPSHOT_INCOMING_BYTES_MAX;
 
 /// The bytes of a snapshot, to be sent. They stay readable while this lives, even if the snapshot is removed.
@@ -67,16 +67,14 @@ impl Incoming {
         if end > SNAPSHOT_INCOMING_BYTES_MAX {
             return Err(Fault::TooLarge { what: "snapshot", bytes: end, max: SNAPSHOT_INCOMING_BYTES_MAX });
         }
-        let Temporary { file, path, .. } = &self.temporary;
-        file.write_at(offset, bytes).map_err(|e| Fault::io("writing", path, e))?;
+        self.temporary.write_at(offset, bytes)?;
         self.received = end;
         Ok(())
     }
 
     /// Makes what came durable, so that a disk without room for it is known before anybody relies on it.
     pub fn sync(&self) -> Result<(), Fault> {
-        let Temporary { file, path, .. } = &self.temporary;
-        file.sync_data().map_err(|e| Fault::io("syncing", path, e))
+        self.temporary.sync()
     }
 
     pub(crate) fn end(self) -> Temporary {

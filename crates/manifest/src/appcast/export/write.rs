@@ -1,20 +1,35 @@
 //! The document, element by element, in the order in which Sparkle's own tool writes them.
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use tidegate_model::{Artifact, InstallMode, ProductId, Urgency};
+use tidegate_eligibility::Phasing;
+use tidegate_model::{Artifact, Bundle, CohortId, InstallMode, ProductId, Release, Urgency, VersionText};
 
 use super::super::cohorts::{SIGNATURE_KEY, stand_in};
 use super::super::date;
 use super::super::notes::{self, Notes, Part};
 use super::super::xml::{SPARKLE, TIDEGATE};
-use super::{Item, expressible};
+use super::expressible;
+
+/// One item of an appcast.
+pub(super) struct Item<'s> {
+    pub(super) version: &'s VersionText,
+    pub(super) channel: Option<&'s CohortId>,
+    pub(super) release: &'s Release,
+    pub(super) bundle: &'s Bundle,
+    pub(super) artifacts: Cow<'s, [Artifact]>,
+    pub(super) phasing: Option<Phasing>,
+    /// The base version of each delta, by the delta's name.
+    pub(super) bases: BTreeMap<&'s str, &'s VersionText>,
+}
 
 /// Characters of an Ed25519 signature.
 const ED25519_BASE64: usize = 88;
 
 /// Writes a feed.
-pub fn feed(product: &ProductId, items: &[Item<'_>]) -> String {
+pub(super) fn feed(product: &ProductId, items: &[Item<'_>]) -> String {
     let mut page = Page::default();
     page.text += "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n";
     page.open("rss", &[("version", "2.0"), ("xmlns:sparkle", SPARKLE), ("xmlns:tidegate", TIDEGATE)]);
@@ -46,7 +61,7 @@ fn item(page: &mut Page, item: &Item<'_>) {
         // Readers for other systems than Apple's look for nothing else.
         page.leaf("sparkle:shortVersionString", item.version.as_str());
     }
-    page.some("sparkle:channel", item.channel.map(tidegate_model::CohortId::as_str));
+    page.some("sparkle:channel", item.channel.map(CohortId::as_str));
     let (requirement, is_arm) = expressible::requirement(item.release, item.bundle);
     page.some("sparkle:minimumSystemVersion", requirement.os_min.map(|os| os.to_string()).as_deref());
     page.some("sparkle:maximumSystemVersion", requirement.os_max.map(|os| os.to_string()).as_deref());
@@ -102,7 +117,7 @@ fn install_mode(page: &mut Page, mode: &InstallMode, has_file: bool) {
         InstallMode::Info { versions, below } => {
             page.open("sparkle:informationalUpdate", &[]);
             versions.iter().for_each(|version| page.leaf("sparkle:version", version.as_str()));
-            page.some("sparkle:belowVersion", below.as_ref().map(tidegate_model::VersionText::as_str));
+            page.some("sparkle:belowVersion", below.as_ref().map(VersionText::as_str));
             page.close("sparkle:informationalUpdate");
         }
     }

@@ -1,0 +1,53 @@
+//! Versions and devices read from another updater.
+
+use tidegate_model::{Artifact, Device, DeviceKey, DeviceState, ProductId};
+
+/// A version with its files.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FoundVersion {
+    /// As it was written.
+    pub version: String,
+    /// For people.
+    pub notes: String,
+    /// What devices fetch.
+    pub artifacts: Vec<Artifact>,
+}
+
+/// What another updater knows of a device. It is no [`Device`], so that it cannot be written over a record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FoundDevice {
+    /// Its key.
+    pub key: DeviceKey,
+    /// SHA-256 of its token, if the source has one.
+    pub token_sha256: Option<String>,
+}
+
+impl FoundDevice {
+    /// The record after the import: `stored`, or a new record, with only the imported fields changed.
+    #[must_use]
+    pub fn merged(self, product: &ProductId, stored: Option<&Device>) -> Device {
+        let mut device = stored.cloned().unwrap_or_else(|| Device {
+            key: self.key,
+            product: product.clone(),
+            cohort: None,
+            attributes: Default::default(),
+            tags: Default::default(),
+            state: DeviceState::Active,
+            security_epoch: 0,
+            token_sha256: None,
+        });
+        device.token_sha256 = self.token_sha256.or(device.token_sha256);
+        device
+    }
+}
+
+/// Everything that was understood.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Found {
+    /// In the order of the files.
+    pub versions: Vec<FoundVersion>,
+    /// In the order of the files; overlapping pages repeat a device.
+    pub devices: Vec<FoundDevice>,
+    /// What was left out, and why.
+    pub warnings: Vec<String>,
+}

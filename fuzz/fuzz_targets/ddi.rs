@@ -1,4 +1,4 @@
-//! Any bytes as what a device says to hawkBit's DDI or to FleetLock: no panic, and an action never gets out of order.
+//! Any bytes as a DDI or FleetLock request: no panic, and action ids stay in order.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

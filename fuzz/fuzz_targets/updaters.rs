@@ -1,4 +1,4 @@
-//! Any text as a file of another updater: no panic, and every file that is taken over has an address.
+//! Any text as a file of another updater: no panic, and every imported artifact has a URL.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

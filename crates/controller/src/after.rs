@@ -1,4 +1,4 @@
-//! Triggers that wait for another release, and what completes or follows by itself.
+//! `after` triggers, automatic completion, and promotion to following cohorts.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use tidegate_model::{Catalog, CohortId, Product, Release, ReleaseId, RolloutStat
 
 use crate::rollout_view::RolloutView;
 
-/// Releases that have come to an end while drafts wait for them. A draft that was flagged has had its chance.
+/// Finished releases that drafts are waiting for. A flagged draft is not retried.
 pub(crate) fn awaited(catalog: &Catalog) -> BTreeSet<ReleaseId> {
     let waiting = catalog
         .releases()
@@ -24,7 +24,7 @@ pub(crate) fn awaited(catalog: &Catalog) -> BTreeSet<ReleaseId> {
     awaited.filter(has_ended).collect()
 }
 
-/// True if the rollout completes by itself now: its policy says so, its last stage has passed, and that is for everybody.
+/// True if `auto_complete` applies: the last stage has passed and covers all devices.
 pub(crate) fn completes(view: &RolloutView<'_>, now: Timestamp) -> bool {
     let (release, policy) = (view.release(), &*view.policy);
     policy.auto_complete
@@ -33,7 +33,7 @@ pub(crate) fn completes(view: &RolloutView<'_>, now: Timestamp) -> bool {
         && stages::last_stage_is_for_everybody(release, policy, now)
 }
 
-/// When the last stage counts as passed, and the rollout may complete, by time alone.
+/// When a last stage without a gate ends its exposure, so that the rollout can complete.
 pub(crate) fn completes_at(view: &RolloutView<'_>) -> Option<Timestamp> {
     let waits = view.policy.auto_complete && view.is_in_last_stage() && view.stage()?.gate.is_none();
     view.exposure_ends_at().filter(|_| waits)
@@ -54,7 +54,7 @@ pub(crate) fn followers(catalog: &Catalog, release: &Release) -> Vec<StepAction>
         .collect()
 }
 
-/// True if the release belongs above the follower's latest, and is not there in any form.
+/// True if the release is newer than the follower's latest and has no copy there yet.
 fn lacks(catalog: &Catalog, product: &Product, follower: &CohortId, release: &Release) -> bool {
     let Ok(copy) = ReleaseId::new(&format!("{}@{follower}", release.id)) else { return false };
     if catalog.releases().contains_key(&copy) {

@@ -1,8 +1,7 @@
-//! Counting: what the evidence comes to for one stage, or for each of its cells.
+//! Counts the evidence for a stage and its cells.
 //!
-//! Two countings side by side. Towards *fail* every event counts that was taken in while the stage was open, whoever sent
-//! it, so that a late failure stops what runs now. Towards *settling and pass* only devices that match the stage and
-//! whose first event for this release came since it opened.
+//! Every event ingested while the stage is open counts towards *failing*, so a late failure stops the current stage. Only devices
+//! that match the stage and first reported in it count towards *settling and passing*.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -39,7 +38,7 @@ pub(crate) fn current(
     counting.counted
 }
 
-/// A counting under way.
+/// The state of one counting pass.
 struct Counting<'a> {
     catalog: &'a Catalog,
     health: &'a Health,
@@ -53,13 +52,13 @@ struct Counting<'a> {
     /// Values that are held from the release.
     isolated: Vec<(String, String)>,
     /// Failures of a site within an hour.
-    of_sites: BTreeMap<(String, u64), u32>,
+    site_failures: BTreeMap<(String, u64), u32>,
     counted: StageCounts,
 }
 
-/// What became of an attempt in the current stage.
+/// The result of an attempt in the current stage.
 #[derive(Clone, Copy)]
-struct Told {
+struct AttemptResult {
     ending: Option<Ending>,
     is_overdue: bool,
 }
@@ -77,7 +76,7 @@ impl<'a> Counting<'a> {
             baseline: release.rollout.acknowledged_at.map(|at| health.baseline(&release.id, at)),
             tested: crate::late::tests(view).map(|(index, _)| index).collect(),
             isolated: isolation::held(catalog, &release.id),
-            of_sites: BTreeMap::new(),
+            site_failures: BTreeMap::new(),
             counted: StageCounts::default(),
         }
     }
@@ -86,8 +85,7 @@ impl<'a> Counting<'a> {
         self.release.rollout.stage_index
     }
 
-    /// True if it matters who a device is.
-    fn tells_devices_apart(&self) -> bool {
+    fn needs_device_facts(&self) -> bool {
         let by_gate = self.gate.is_some_and(|gate| !gate.isolate.is_empty() || gate.site.is_some());
         by_gate || !self.isolated.is_empty() || self.stage.domains.is_some() || !self.stage.selector.is_everybody()
     }
@@ -106,20 +104,19 @@ impl<'a> Counting<'a> {
         self.isolated.iter().any(|(name, value)| known.attribute(name) == Some(value))
     }
 
-    fn told(&self, trial: &Trial) -> Told {
+    fn reported(&self, trial: &Trial) -> AttemptResult {
         let ending = trial.ending_in(self.index());
         let deadline = self.gate.and_then(|gate| gate.deadline);
         let overdue_at = deadline.and_then(|deadline| trial.overdue_at(self.catalog, self.release, deadline));
         let is_overdue = overdue_at.is_some_and(|at| at <= self.now);
-        Told { ending: if is_overdue { Some(Ending::Failed) } else { ending }, is_overdue }
+        AttemptResult { ending: if is_overdue { Some(Ending::Failed) } else { ending }, is_overdue }
     }
 
-    /// What devices have told of the release.
     fn attempts(&mut self) {
-        let tells_apart = self.tells_devices_apart();
+        let needs_facts = self.needs_device_facts();
         for (key, trial) in self.health.trials(&self.release.id).into_iter().flat_map(|trials| &trials.devices) {
-            // Looked up only where it matters who the device is.
-            let known = tells_apart.then(|| self.known(key));
+            // Skip the lookup unless attributes or tags matter.
+            let known = needs_facts.then(|| self.known(key));
             if known.as_ref().is_some_and(|known| self.is_isolated(known)) {
                 continue;
             }
@@ -134,29 +131,31 @@ impl<'a> Counting<'a> {
 
     fn attempt(&mut self, known: Option<Known<'a>>, trial: &Trial) {
         let index = self.index();
-        let told = self.told(trial);
-        if told.ending.is_some_and(Ending::is_failure) && known.as_ref().is_some_and(|known| self.is_one_too_many(known, trial)) {
+        let reported = self.reported(trial);
+        if reported.ending.is_some_and(Ending::is_failure)
+            && known.as_ref().is_some_and(|known| self.exceeds_site_cap(known, trial))
+        {
             return;
         }
         if let Some(known) = &known {
             for attribute in self.gate.iter().flat_map(|gate| &gate.isolate) {
                 let Some(value) = known.attribute(attribute) else { continue };
-                self.counted.values.entry((attribute.clone(), value.to_owned())).or_default().add(told.ending);
+                self.counted.values.entry((attribute.clone(), value.to_owned())).or_default().add(reported.ending);
             }
         }
         let is_own = trial.began_in(index) && known.as_ref().is_none_or(|known| self.stage.selector.matches(known));
         let cell = known.as_ref().and_then(|known| self.cell_of(known));
-        // Who was given up then counts as having failed then.
+        // A device that was overdue at the acknowledgement had failed by then.
         let had_failed = match self.baseline.and_then(|until| trial.ending_in_as_of(index, until)) {
             Some(ending) => ending.is_failure(),
             None => self.was_overdue(trial),
         };
         self.counted.each(cell, |counts| {
-            count(&mut counts.all, told.ending);
+            count(&mut counts.all, reported.ending);
             if is_own {
-                count(&mut counts.own, told.ending);
+                count(&mut counts.own, reported.ending);
             }
-            counts.overdue += u64::from(told.is_overdue);
+            counts.overdue += u64::from(reported.is_overdue);
             counts.failed_at_acknowledgement += u64::from(had_failed);
         });
     }
@@ -166,12 +165,12 @@ impl<'a> Counting<'a> {
         overdue_at.zip(self.release.rollout.acknowledged_at).is_some_and(|(overdue, acknowledged)| overdue <= acknowledged)
     }
 
-    /// True if its site has had as many failures within this hour as count.
-    fn is_one_too_many(&mut self, known: &Known<'_>, trial: &Trial) -> bool {
+    /// Counts a failure for the device's site; true if that exceeds the hourly cap.
+    fn exceeds_site_cap(&mut self, known: &Known<'_>, trial: &Trial) -> bool {
         let site = self.gate.and_then(|gate| gate.site.as_deref()).and_then(|name| known.attribute(name));
         let Some((site, at)) = site.zip(trial.heard_at) else { return false };
         let hour = at.since(Timestamp::from_millis(0)).as_millis() / 3_600_000;
-        let failures = self.of_sites.entry((site.to_owned(), hour)).or_default();
+        let failures = self.site_failures.entry((site.to_owned(), hour)).or_default();
         *failures += 1;
         *failures > SITE_FAILURES_MAX
     }
@@ -181,14 +180,16 @@ impl<'a> Counting<'a> {
         if !self.gate.is_some_and(|gate| gate.fail_on_new_problem) {
             return;
         }
-        for (_, told) in self.health.new_codes(&self.release.id).filter(|(_, told)| !told.is_acknowledged(self.baseline)) {
-            let reporters = told.reporters_in(self.index()).map(|key| self.known(key));
+        for (_, reported) in
+            self.health.new_codes(&self.release.id).filter(|(_, reported)| !reported.is_acknowledged(self.baseline))
+        {
+            let reporters = reported.reporters_in(self.index()).map(|key| self.known(key));
             let counting: Vec<_> = reporters.filter(|known| !self.is_isolated(known)).map(|known| self.cell_of(&known)).collect();
-            self.counted.note_problem(counting.into_iter());
+            self.counted.record_problem(counting.into_iter());
         }
     }
 
-    /// Whom the stage is for, and who of them is waited for.
+    /// Counts the known and the awaited devices.
     fn fleet(&mut self, devices: &[Known<'a>]) {
         let (index, rollout) = (self.index(), &self.release.rollout);
         let trials = self.health.trials(&self.release.id);
@@ -203,7 +204,7 @@ impl<'a> Counting<'a> {
             let trial = trials.and_then(|trials| trials.devices.get(known.key));
             let is_admitted = admits_at_end(self.stage, rollout, known);
             let began_earlier = trial.is_some_and(|trial| !trial.began_in(index));
-            let has_outcome = trial.is_some_and(|trial| self.told(trial).ending.is_some());
+            let has_outcome = trial.is_some_and(|trial| self.reported(trial).ending.is_some());
             let has_tried = trial.is_some_and(|trial| trial.attempted(index));
             let cell = self.cell_of(known);
             self.counted.each(cell, |counts| {

@@ -1,4 +1,4 @@
-//! What became of the devices that were offered a release: by stage, by an attribute, and by the release that they ran before.
+//! Install outcomes of a release, grouped by stage, attribute and previous release.
 
 use std::collections::BTreeMap;
 
@@ -13,14 +13,14 @@ use crate::known_devices::value_of;
 use crate::rollout_view::RolloutView;
 use crate::silence::silent_after;
 
-/// Devices that are alike, each counted once.
+/// Outcomes of one group. Each device counts once.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OutcomeCounts {
-    /// The stage that was open when they told something first; none: no stage was, or they have told nothing.
+    /// The stage that was open at their first report, if any.
     pub stage: Option<String>,
     /// Value of the attribute; empty: they have none.
     pub value: String,
-    /// The release that they ran before, as far as they had said.
+    /// The previous release, if reported.
     pub before: Option<ReleaseId>,
     /// Devices that were offered the release, and have not begun.
     pub offered: u64,
@@ -32,18 +32,18 @@ pub struct OutcomeCounts {
     pub succeeded: u64,
     /// Devices that could not install it.
     pub failed: u64,
-    /// Devices that went back by themselves.
+    /// Devices that rolled back locally.
     pub rolled_back: u64,
-    /// Devices that have told no outcome, and are heard of no more.
+    /// Devices that went silent without reporting an outcome.
     pub silent: u64,
 }
 
-/// What became of the devices of a release.
+/// Install outcomes of a release.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeviceOutcomes {
-    /// In the order of stages, values and releases.
+    /// Sorted by stage, value and previous release.
     pub counts: Vec<OutcomeCounts>,
-    /// Codes of failures, with how often each was told, and whether it is a new problem.
+    /// Failure code, number of reports, and whether it is a new problem.
     pub codes: Vec<(String, u64, bool)>,
 }
 
@@ -64,17 +64,17 @@ pub fn count_outcomes(
     let trials = health.trials(release).map(|trials| &trials.devices);
     for (key, trial) in trials.into_iter().flatten() {
         let known = Known::find(catalog, health, &product.id, key);
-        let alike = (trial.first_in, value_of(&membership, &known, attribute), trial.before.as_ref());
-        *place(counts.entry(alike).or_default(), Some(trial), is_silent(known.seen)) += 1;
+        let group = (trial.first_in, value_of(&membership, &known, attribute), trial.before.as_ref());
+        *counter(counts.entry(group).or_default(), Some(trial), is_silent(known.seen)) += 1;
     }
     for (key, seen) in health.seen(&product.id).into_iter().flatten() {
-        let has_told = || trials.is_some_and(|trials| trials.contains_key(key)) || seen.runs.as_ref() == Some(release);
-        if seen.offered.as_ref() != Some(release) || has_told() {
+        let has_reported = || trials.is_some_and(|trials| trials.contains_key(key)) || seen.runs.as_ref() == Some(release);
+        if seen.offered.as_ref() != Some(release) || has_reported() {
             continue;
         }
         let known = Known::find(catalog, health, &product.id, key);
-        let alike = (None, value_of(&membership, &known, attribute), seen.runs.as_ref());
-        *place(counts.entry(alike).or_default(), None, is_silent(Some(seen))) += 1;
+        let group = (None, value_of(&membership, &known, attribute), seen.runs.as_ref());
+        *counter(counts.entry(group).or_default(), None, is_silent(Some(seen))) += 1;
     }
     let stage = |index: u32| Some(view.policy.stages.get(usize::try_from(index).ok()?)?.name.clone());
     let named = counts.into_iter().map(|((index, value, before), counted)| OutcomeCounts {
@@ -86,8 +86,7 @@ pub fn count_outcomes(
     Some(DeviceOutcomes { counts: named.collect(), codes: health.all_codes(release) })
 }
 
-/// Where a device counts.
-fn place<'c>(counts: &'c mut OutcomeCounts, trial: Option<&Trial>, is_silent: bool) -> &'c mut u64 {
+fn counter<'c>(counts: &'c mut OutcomeCounts, trial: Option<&Trial>, is_silent: bool) -> &'c mut u64 {
     match trial.and_then(|trial| trial.outcomes.last()).map(|outcome| outcome.ending) {
         Some(Ending::Succeeded) => &mut counts.succeeded,
         Some(Ending::Failed) => &mut counts.failed,

@@ -1,4 +1,4 @@
-//! What the controller hears of devices: a seam, so that it steers a cluster by its evidence and a simulation by its fleet.
+//! The controller's source of device reports: a cluster's evidence, or a simulated fleet.
 
 use tidegate_model::{Catalog, Exposure, StepAction, Timestamp};
 
@@ -9,15 +9,15 @@ use crate::rollout_view::RolloutView;
 use crate::silence::Silence;
 use crate::{counting, proven, roster};
 
-/// Devices as one look at them finds them.
+/// Device reports at one instant.
 pub trait DeviceReports {
-    /// What is counted for the current stage of a rollout.
+    /// The counts for the current stage.
     fn counted(&self, rollout: &RolloutView<'_>) -> StageCounts;
 
     /// Devices that join its roster now, if there are any.
     fn joining(&self, rollout: &RolloutView<'_>) -> Option<StepAction>;
 
-    /// The next instant at which either changes though nobody tells anything.
+    /// When counts or roster next change without a new report.
     fn next_at(&self, rollout: &RolloutView<'_>) -> Option<Timestamp>;
 }
 

@@ -1,4 +1,4 @@
-//! Which cells open next, and which tokens stand in the way.
+//! Chooses the cells to open. An open domain holds a token, which exclusions check.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,8 +19,8 @@ impl Tokens {
         let mut tokens = Self::default();
         for stored in catalog.releases().values() {
             let release: &Release = &stored.body;
-            let is_out = matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused);
-            if !is_out || release.rollout.cells.is_empty() {
+            let is_live = matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused);
+            if !is_live || release.rollout.cells.is_empty() {
                 continue;
             }
             let view = RolloutView::of(catalog, stored);
@@ -32,13 +32,12 @@ impl Tokens {
         tokens
     }
 
-    /// Notes that a value opens.
     pub(crate) fn take(&mut self, product: &ProductId, key: &str, value: &str) {
         self.taken.insert((product.clone(), key.to_owned(), value.to_owned()));
     }
 
     /// True if no other value of its group is open. Several rollouts may be open in one value.
-    pub(crate) fn let_open(&self, catalog: &Catalog, product: &ProductId, key: &str, value: &str) -> bool {
+    pub(crate) fn may_open(&self, catalog: &Catalog, product: &ProductId, key: &str, value: &str) -> bool {
         let about = catalog.exclusions().values().map(|stored| &stored.body).filter(|exclusion| exclusion.key == key);
         !about.into_iter().any(|exclusion: &Exclusion| {
             let others = exclusion.groups.iter().filter(|group| group.contains(value)).flatten().filter(|other| *other != value);
@@ -54,8 +53,7 @@ impl Tokens {
     }
 }
 
-/// The cells that open now, in their order; each of them takes its token. One that its exclusion keeps closed does not
-/// hold up the ones after it: its turn comes when the token is free.
+/// The cells to open now; each takes its token. A cell blocked by an exclusion does not block later ones.
 pub(crate) fn to_open(
     catalog: &Catalog,
     tokens: &mut Tokens,
@@ -67,16 +65,16 @@ pub(crate) fn to_open(
     let cells = &view.rollout().cells;
     let product = &view.release().product;
     let open = cells.values().filter(|cell| cell.holds_token()).count();
-    let mut room = usize::try_from(domains.parallel).unwrap_or(usize::MAX).saturating_sub(open);
+    let mut free_slots = usize::try_from(domains.parallel).unwrap_or(usize::MAX).saturating_sub(open);
     for value in in_order(view, domains, devices) {
-        if room == 0 {
+        if free_slots == 0 {
             break;
         }
         let is_closed = cells.get(value).is_none_or(|cell| cell.state == CellState::Closed);
-        if is_closed && tokens.let_open(catalog, product, &domains.key, value) {
+        if is_closed && tokens.may_open(catalog, product, &domains.key, value) {
             tokens.take(product, &domains.key, value);
             opening.insert(value.clone());
-            room -= 1;
+            free_slots -= 1;
         }
     }
     opening
@@ -86,7 +84,7 @@ fn in_order<'d>(view: &RolloutView<'_>, domains: &'d Domains, devices: &BTreeMap
     let mut values: Vec<_> = domains.values.iter().collect();
     match domains.order {
         DomainOrder::Listed => {}
-        // Of equally many, the one that is listed first: the sort keeps their order.
+        // The sort is stable, so ties keep the listed order.
         DomainOrder::SmallestFirst => values.sort_by_key(|value| devices.get(*value).copied().unwrap_or(0)),
         DomainOrder::ByPosition => values.sort_by_key(|value| view.rollout().salt.map(|salt| salt.position(value))),
     }

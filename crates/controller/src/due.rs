@@ -1,4 +1,4 @@
-//! Everything that is due, in order.
+//! Computes the commands that are due.
 
 use std::collections::BTreeMap;
 
@@ -15,45 +15,44 @@ use crate::gate_counts::StageCounts;
 use crate::health::Health;
 use crate::judge::GATE_FAILED;
 use crate::rollout_view::RolloutView;
-use crate::{after, domains, isolation, judge, late, limits, memory};
+use crate::{after, backoff_holds, domains, isolation, judge, late, limits};
 
-/// Everything that is due at `now`: one command per log entry, in order, at most one for each release. Empty when nothing is
-/// left to do. Apply them and ask again: each answer is computed from the state that it is given, and after a bounded
-/// number of rounds nothing is left. What the machine refuses with `CONFLICT` somebody else was faster with; ask again.
+/// The commands due at `now`, in order: one per log entry, at most one per release. Apply them and call again until the result is
+/// empty, which takes a bounded number of rounds. A `CONFLICT` means a concurrent write: call again.
 #[must_use]
 pub fn due(state: &State, health: &Health, now: Timestamp) -> Vec<Command> {
-    let mut commands = memory::due(state.catalog(), health, now);
+    let mut commands = backoff_holds::due(state.catalog(), health, now);
     commands.extend(due_by(state, &ClusterReports::new(state.catalog(), health, now), now));
     commands.truncate(limits::COMMANDS_MAX);
     commands
 }
 
-/// What is due in the rollouts, by what is heard of devices.
+/// The rollout commands of [`due`], for any source of reports.
 #[must_use]
 pub fn due_by(state: &State, reports: &dyn DeviceReports, now: Timestamp) -> Vec<Command> {
     let catalog = state.catalog();
-    let look = Round::new(state, reports, now);
+    let round = Round::new(state, reports, now);
     let mut tokens = Tokens::of(catalog);
     let mut commands = Vec::new();
     for stored in catalog.releases().values() {
-        commands.extend(look.step(&RolloutView::of(catalog, stored), &mut tokens));
+        commands.extend(round.step(&RolloutView::of(catalog, stored), &mut tokens));
     }
     for release in after::awaited(catalog) {
         let stored = catalog.releases().get(&release).map(|stored| RolloutView::of(catalog, stored));
-        commands.extend(stored.map(|view| view.steer(StepAction::Fire)));
+        commands.extend(stored.map(|view| view.command(StepAction::Fire)));
     }
     commands.extend(follow(catalog));
     commands.truncate(limits::COMMANDS_MAX);
     commands
 }
 
-/// The next instant after `now` at which something may fall due by time alone; none: never, unless something happens.
+/// The next time after `now` at which a command may become due without new input.
 #[must_use]
 pub fn next_due(state: &State, health: &Health, now: Timestamp) -> Option<Timestamp> {
     next_due_by(state, &ClusterReports::new(state.catalog(), health, now), now)
 }
 
-/// The same by what is heard of devices.
+/// Like [`next_due`], for any source of reports.
 #[must_use]
 pub fn next_due_by(state: &State, reports: &dyn DeviceReports, now: Timestamp) -> Option<Timestamp> {
     let catalog = state.catalog();
@@ -65,21 +64,21 @@ pub fn next_due_by(state: &State, reports: &dyn DeviceReports, now: Timestamp) -
         instants.extend(view.rollout().stage_opened_at.filter(|_| !view.is_running(now)));
         instants.extend(reports.next_at(&view).filter(|_| view.is_stage_open()));
         if view.rollout().frozen_since.is_none() {
-            instants.extend(judge::units(&view).iter().flat_map(|target| target.edges(&view)));
+            instants.extend(judge::targets(&view).iter().flat_map(|target| target.edges(&view)));
             instants.extend(after::completes_at(&view));
         }
     }
     instants.into_iter().filter(|at| *at > now).min()
 }
 
-/// What one round looks at.
+/// The inputs of one controller round.
 pub(crate) struct Round<'a> {
     pub(crate) catalog: &'a Catalog,
     reports: &'a dyn DeviceReports,
     pub(crate) now: Timestamp,
     pub(crate) freezes: Freezes<'a>,
-    /// Whether all members of the cluster know evidence.
-    keeps_evidence: bool,
+    /// Whether the cluster version supports evidence in verdicts.
+    stores_evidence: bool,
 }
 
 impl<'a> Round<'a> {
@@ -89,18 +88,17 @@ impl<'a> Round<'a> {
             reports,
             now,
             freezes: Freezes::of(state.catalog(), state.log_time()),
-            keeps_evidence: state.settings().cluster_version >= KEPT_EVIDENCE,
+            stores_evidence: state.settings().cluster_version >= KEPT_EVIDENCE,
         }
     }
 
-    /// The one thing to do for a rollout that comes first: freezes are noted before anything is judged, failures come before the
-    /// stage widens, and it completes when nothing else is left.
+    /// The next command for a rollout. Priority: freezes, failures, widening the stage, other verdicts, completion.
     fn step(&self, view: &RolloutView<'_>, tokens: &mut Tokens) -> Option<Command> {
         if !view.is_running(self.now) {
             return None;
         }
         if let Some(step) = self.freezes.step(view, self.now) {
-            return Some(view.steer(step));
+            return Some(view.command(step));
         }
         let is_frozen = self.freezes.stop(view.release(), self.now);
         let counted = self.open_counts(view);
@@ -112,20 +110,20 @@ impl<'a> Round<'a> {
             return Some(hold);
         }
         let has_failed = |step: &Option<StepAction>| matches!(step, Some(StepAction::Fail { .. }));
-        let judged = if has_failed(&judged) { judged } else { late::trouble(view, &counted).or(judged) };
+        let judged = if has_failed(&judged) { judged } else { late::failure(view, &counted).or(judged) };
         let judged = judged.map(|step| self.with_evidence(step, &counted));
         let step = if is_frozen || has_failed(&judged) {
             judged
         } else {
             self.admit(view).or_else(|| self.open(view, &counted, tokens)).or(judged).or_else(|| self.complete(view))
         };
-        step.map(|step| view.steer(step))
+        step.map(|step| view.command(step))
     }
 
-    /// A verdict with what it rests on, if all members can keep that.
+    /// Attaches the evidence to a verdict, if the cluster version supports it.
     fn with_evidence(&self, mut step: StepAction, counted: &StageCounts) -> StepAction {
         if let StepAction::Fail { evidence, .. } | StepAction::Pass { evidence, .. } = &mut step
-            && self.keeps_evidence
+            && self.stores_evidence
             && evidence.is_empty()
         {
             *evidence = counted.evidence();
@@ -133,18 +131,18 @@ impl<'a> Round<'a> {
         step
     }
 
-    /// What was counted for the current stage; nothing if nobody will judge by it.
+    /// The counts for the current stage; empty if no gate still evaluates them.
     pub(crate) fn open_counts(&self, view: &RolloutView<'_>) -> StageCounts {
         let is_judged = view.is_stage_open() || late::tests(view).next().is_some();
         if is_judged { self.counted(view) } else { StageCounts::default() }
     }
 
-    /// The same whether or not the stage is still judged.
+    /// The counts for the current stage, even after its verdict.
     pub(crate) fn counted(&self, view: &RolloutView<'_>) -> StageCounts {
         let has_gate = view.stage().is_some_and(|stage| stage.gate.is_some() || stage.domains.is_some());
-        let is_asked_for = has_gate || late::tests(view).next().is_some();
+        let is_needed = has_gate || late::tests(view).next().is_some();
         let has_begun = view.rollout().stage_state != StageState::Pending;
-        if is_asked_for && has_begun { self.reports.counted(view) } else { StageCounts::default() }
+        if is_needed && has_begun { self.reports.counted(view) } else { StageCounts::default() }
     }
 
     fn admit(&self, view: &RolloutView<'_>) -> Option<StepAction> {
@@ -181,5 +179,5 @@ fn follow(catalog: &Catalog) -> Vec<Command> {
             }
         }
     }
-    lowest.into_values().map(|(_, stored, step)| RolloutView::of(catalog, stored).steer(step)).collect()
+    lowest.into_values().map(|(_, stored, step)| RolloutView::of(catalog, stored).command(step)).collect()
 }

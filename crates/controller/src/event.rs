@@ -1,21 +1,21 @@
-//! What devices send: that they were there, and what became of an installation.
+//! Device input: sightings and install events.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{BundleId, DeviceKey, ProductId, ReleaseId, Timestamp};
 
-/// A device was seen, by a check: what it said of itself.
+/// What a device reported about itself in a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sighting {
-    /// The product that it asked for.
+    /// The product of the check.
     pub product: ProductId,
-    /// Its key; a device without one is not known to anybody.
+    /// Checks without a device key produce no sighting.
     pub device: DeviceKey,
     /// Attributes that it reported.
     pub attributes: BTreeMap<String, String>,
-    /// Tags that it reported; heard if it is not registered.
+    /// Reported tags; ignored for a registered device.
     pub tags: BTreeSet<String>,
-    /// The release that it runs, if it said so.
+    /// The installed release, if reported.
     pub runs: Option<ReleaseId>,
     /// The release that it was offered, if it was.
     pub offered: Option<ReleaseId>,
@@ -24,11 +24,11 @@ pub struct Sighting {
 /// One install event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// Chosen by the device; the same one is the same event.
+    /// Idempotency key, chosen by the device.
     pub event_id: String,
     /// Product.
     pub product: ProductId,
-    /// Who sends it.
+    /// The sender.
     pub device: DeviceKey,
     /// The release that it is about.
     pub release: Option<ReleaseId>,
@@ -42,16 +42,16 @@ pub struct Event {
     pub at: Timestamp,
     /// Code of a failure.
     pub code: String,
-    /// For humans.
+    /// Free-form description.
     pub message: String,
-    /// For how long it has run the release since it said so last, in minutes.
+    /// Minutes of uptime on the release since the previous report.
     pub run_minutes: u32,
 }
 
 /// What happened on a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum EventKind {
-    /// It was told of the release.
+    /// It received an offer.
     Offered,
     /// It fetches the bundle.
     Downloading,
@@ -63,15 +63,15 @@ pub enum EventKind {
     Succeeded,
     /// It could not install it.
     Failed,
-    /// It ran it and went back by itself.
+    /// It installed the release and then rolled back.
     RolledBackLocally,
-    /// It put the installation off.
+    /// It postponed the installation.
     Deferred,
-    /// It says what it runs.
+    /// It reports its installed release.
     Running,
     /// Software on it has crashed.
     Crashed,
-    /// It has restarted though nobody had asked it to.
+    /// It restarted unexpectedly.
     Restarted,
 }
 
@@ -82,7 +82,7 @@ pub enum Ending {
     Succeeded,
     /// It could not install it.
     Failed,
-    /// It went back by itself. Counts as failed, too.
+    /// It rolled back locally. Also counts as failed.
     RolledBack,
 }
 
@@ -102,7 +102,7 @@ impl EventKind {
         Self::Restarted,
     ];
 
-    /// The kind as events write it.
+    /// The wire name.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -120,13 +120,13 @@ impl EventKind {
         }
     }
 
-    /// Reads a kind as events write it.
+    /// Parses the wire name.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.as_str() == text)
     }
 
-    /// True if the device that sends this attempts the installation.
+    /// True for events of an installation attempt.
     #[must_use]
     pub const fn is_attempt(self) -> bool {
         match self {
@@ -137,13 +137,13 @@ impl EventKind {
         }
     }
 
-    /// True if it speaks of the daily life with a release, not of an installation.
+    /// True for stability events, which are not part of an installation.
     #[must_use]
-    pub const fn is_trouble(self) -> bool {
+    pub const fn is_crash_or_restart(self) -> bool {
         matches!(self, Self::Crashed | Self::Restarted)
     }
 
-    /// How the attempt ended, if this says so.
+    /// The result of the attempt, for terminal events.
     #[must_use]
     pub const fn ending(self) -> Option<Ending> {
         match self {
@@ -173,13 +173,14 @@ impl Ending {
     }
 }
 
-/// What became of an event that was taken in.
+/// The result of ingesting an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: IngestResult
 pub enum Intake {
     /// It counts for the stage that is open.
     Counted,
-    /// It was taken in before.
+    /// It was already ingested.
     Duplicate,
-    /// No stage is open that it could count for. What it says of the device (a local roll-back, a failure) is kept.
+    /// No stage is open. A local rollback or failure is still recorded for the device.
     NotAttributed,
 }

@@ -1,4 +1,4 @@
-//! Progress of one rollout for humans: what was counted, what its gate says, who waits for what.
+//! Rollout status for display: counts, gate verdicts and what the rollout waits for. These texts are not stored.
 
 use std::fmt;
 
@@ -16,7 +16,7 @@ use crate::judge::{self, MORE_CRASHES, MORE_SILENT, NEW_PROBLEM};
 use crate::rollout_view::RolloutView;
 use crate::sequential::{Weights, excluded_percent};
 
-/// How a rollout is getting on.
+/// The progress of a rollout.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Progress {
     /// Lifecycle state.
@@ -25,9 +25,9 @@ pub struct Progress {
     pub sub_status: Option<SubStatus>,
     /// Name of the stage that it is in.
     pub stage: Option<String>,
-    /// What was counted for the whole stage.
+    /// Counts for the entire stage.
     pub counts: Counts,
-    /// What the gate of the stage says; absent if it judges cells, or there is none.
+    /// The gate's verdict; `None` without a gate, or if it evaluates each cell.
     pub verdict: Option<Verdict>,
     /// The cells of the stage, as they are listed.
     pub cells: Vec<CellProgress>,
@@ -35,54 +35,54 @@ pub struct Progress {
     pub known: u64,
     /// Size of the roster.
     pub admitted: usize,
-    /// Codes of failures that were told of this release before any other one of the product, with how often they came:
-    /// problems that are new, or false positives.
+    /// Failure codes first reported for this release, with their counts. Includes acknowledged ones.
     pub new_codes: Vec<(String, u64)>,
-    /// When something may happen by itself, if that is known.
+    /// The next time-driven change, if known.
     pub next_at: Option<Timestamp>,
-    /// Who waits for what, one sentence each.
+    /// What the rollout waits for, one line each.
     pub waits: Vec<String>,
-    /// What became of the devices that began in each stage, as they are now.
+    /// Current outcomes, by the stage in which each device started.
     pub stages: Vec<StageProgress>,
-    /// How devices fare with the release, as far as they say.
+    /// Reported crashes, restarts and uptime.
+    // RENAME: crash_stats
     pub troubles: Troubles,
 }
 
-/// How the devices of a stage are getting on.
+/// The outcomes of a stage.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StageProgress {
     /// Its name.
     pub name: String,
-    /// What became of them.
+    /// Outcomes of the devices that started in it.
     pub outcomes: Counts,
-    /// The lowest failure rate, in percent, that they exclude at 95 %; absent if one failed, or none has told an outcome.
+    /// Upper bound of the failure rate in percent, at 95% confidence; `None` after a failure or without outcomes.
     pub excluded_percent: Option<f64>,
 }
 
-/// How a cell is getting on.
+/// The progress of a cell.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CellProgress {
     /// Domain value.
     pub domain: String,
     /// Its state.
     pub state: CellState,
-    /// What was counted.
+    /// Device counts.
     pub counts: Counts,
-    /// What its gate says, while it is open.
+    /// The gate's verdict, while the cell is open.
     pub verdict: Option<Verdict>,
 }
 
-/// How the rollout of a release is getting on at `now`; `None` if there is no such release.
+/// The progress of a rollout at `now`; `None` if there is no such release.
 #[must_use]
 pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timestamp) -> Option<Progress> {
     let catalog = state.catalog();
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let reports = ClusterReports::new(catalog, health, now);
-    let look = Round::new(state, &reports, now);
-    let counted = counted(&look, &reports, &view);
-    let units = judge::units(&view);
+    let round = Round::new(state, &reports, now);
+    let counted = counted(&round, &reports, &view);
+    let targets = judge::targets(&view);
     let verdict_of = |domain: Option<&str>| {
-        let target = units.iter().find(|target| target.domain == domain)?;
+        let target = targets.iter().find(|target| target.domain == domain)?;
         Some(target.verdict(&view, &counted.of(domain), now))
     };
     let cells = cells(&view, &counted, &verdict_of);
@@ -102,22 +102,22 @@ pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timesta
         stages: stages(health, &view),
         troubles: health.troubles(release).cloned().unwrap_or_default(),
     };
-    progress.waits = waits(&look, health, &view, &progress, &counted.stage);
+    progress.waits = waits(&round, health, &view, &progress, &counted.stage);
     progress.waits.extend(
         isolation::held(catalog, release)
             .into_iter()
-            .map(|(name, value)| format!("devices with {name} {value} are held: they failed alone")),
+            .map(|(name, value)| format!("devices with {name} {value} are held: failures are confined to them")),
     );
     Some(progress)
 }
 
-/// What the last verdict rests on, if it was kept; else what this node has counted, also of a stage that is judged no more.
-fn counted(look: &Round<'_>, reports: &ClusterReports<'_>, view: &RolloutView<'_>) -> StageCounts {
+/// The evidence stored with the last verdict, or else this node's current counts.
+fn counted(round: &Round<'_>, reports: &ClusterReports<'_>, view: &RolloutView<'_>) -> StageCounts {
     let evidence = &view.rollout().evidence;
     // The controller does not count a stage without a gate, but the operator who advances it needs the numbers.
     let is_under_way = matches!(view.rollout().state, RolloutState::Active | RolloutState::Paused)
         && view.rollout().stage_state != StageState::Pending;
-    let mut counted = if is_under_way { reports.counted(view) } else { look.counted(view) };
+    let mut counted = if is_under_way { reports.counted(view) } else { round.counted(view) };
     if !evidence.is_empty() {
         counted.stage.all = evidence.of(None);
         let cells = view.rollout().cells.keys();
@@ -153,10 +153,10 @@ fn stages(health: &Health, view: &RolloutView<'_>) -> Vec<StageProgress> {
 }
 
 fn new_codes(health: &Health, view: &RolloutView<'_>) -> Vec<(String, u64)> {
-    health.new_codes(&view.release().id).map(|(code, told)| (code.to_owned(), told.count)).collect()
+    health.new_codes(&view.release().id).map(|(code, reported)| (code.to_owned(), reported.count)).collect()
 }
 
-/// What a failed gate waits for; new problems are named, the false positives of earlier acknowledgements left out.
+/// Why a gate paused the rollout. Lists the new problems that are not acknowledged.
 fn pause_cause(health: &Health, view: &RolloutView<'_>) -> String {
     let (rollout, id) = (view.rollout(), &view.release().id);
     match rollout.reason.as_str() {
@@ -174,7 +174,7 @@ fn pause_cause(health: &Health, view: &RolloutView<'_>) -> String {
     }
 }
 
-fn waits(look: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &Progress, counts: &GateCounts) -> Vec<String> {
+fn waits(round: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &Progress, counts: &GateCounts) -> Vec<String> {
     let rollout = view.rollout();
     match rollout.state {
         RolloutState::Draft => return vec!["a draft: it waits to be published".to_owned()],
@@ -188,37 +188,37 @@ fn waits(look: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &P
         RolloutState::RolledBack | RolloutState::Completed => return Vec::new(),
         RolloutState::Active => {}
     }
-    if let Some(opens) = rollout.stage_opened_at.filter(|opens| *opens > look.now) {
+    if let Some(opens) = rollout.stage_opened_at.filter(|opens| *opens > round.now) {
         return vec![format!("its trigger fires at {opens}")];
     }
     let mut waits = Vec::new();
-    if tidegate_model::missing_files::is_held(look.catalog, &view.release().bundle) {
+    if tidegate_model::missing_files::is_held(round.catalog, &view.release().bundle) {
         waits.push("a missing file of its bundle: see `tidegate explain files-missing`".to_owned());
-    } else if look.freezes.stop(view.release(), look.now) {
-        waits.push("a freeze of its product or cohort: ramps and bakes stand still".to_owned());
+    } else if round.freezes.stop(view.release(), round.now) {
+        waits.push("a freeze of its product or cohort: ramps and bakes are suspended".to_owned());
     }
     let Some(stage) = view.stage() else { return waits };
     if !view.is_stage_open() {
         waits.push("its last stage has passed: it waits for complete".to_owned());
         return waits;
     }
-    if let Some(ends_at) = view.exposure_ends_at().filter(|ends_at| *ends_at > look.now) {
+    if let Some(ends_at) = view.exposure_ends_at().filter(|ends_at| *ends_at > round.now) {
         waits.push(format!("the ramp of stage {} ends at {ends_at}", stage.name));
     }
     if stage.gate.is_none() {
         waits.push(format!("stage {} has no gate: it waits for advance", stage.name));
     }
-    let targets = judge::units(view);
+    let targets = judge::targets(view);
     // During a freeze the end of a bake is unknown.
     let until = |domain: Option<&str>, verdict| {
         let end = targets.iter().find(|target| target.domain == domain).and_then(judge::GateTarget::bake_ends_at);
-        let end = end.filter(|_| verdict == Verdict::Baking && !look.freezes.stop(view.release(), look.now));
+        let end = end.filter(|_| verdict == Verdict::Baking && !round.freezes.stop(view.release(), round.now));
         end.map(|end| format!(" until {end}")).unwrap_or_default()
     };
     waits.extend(
-        progress.verdict.map(|verdict| format!("stage {}: {}{}", stage.name, words(verdict, counts), until(None, verdict))),
+        progress.verdict.map(|verdict| format!("stage {}: {}{}", stage.name, describe(verdict, counts), until(None, verdict))),
     );
-    waits.extend(stage.gate.as_ref().and_then(|gate| what_is_shown(gate, &counts.all)));
+    waits.extend(stage.gate.as_ref().and_then(|gate| test_summary(gate, &counts.all)));
     for cell in &progress.cells {
         waits.push(match cell.verdict {
             Some(verdict) => format!("domain {}: {verdict}{}", cell.domain, until(Some(&cell.domain), verdict)),
@@ -228,15 +228,15 @@ fn waits(look: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &P
     waits
 }
 
-/// What the test of a gate has come to, in devices.
-fn what_is_shown(gate: &Gate, counts: &Counts) -> Option<String> {
+/// How many more devices the sequential test needs for a decision.
+fn test_summary(gate: &Gate, counts: &Counts) -> Option<String> {
     let Counts { succeeded, failed, .. } = *counts;
     let (to_stop, to_pass) = Weights::of(gate.sequential_test?).distances(failed, succeeded);
     let stops = if to_stop == 1 { "one more failure stops it".to_owned() } else { format!("{to_stop} more failures stop it") };
     let passes = match to_pass {
         0 => "enough are healthy to pass".to_owned(),
-        1 => "one more healthy one lets it pass".to_owned(),
-        more => format!("{more} more healthy ones let it pass"),
+        1 => "one more healthy device passes it".to_owned(),
+        more => format!("{more} more healthy devices pass it"),
     };
     let excluded = match (failed, succeeded) {
         (0, 1..) => format!("; failure rate below {:.1}% (95% confidence)", excluded_percent(succeeded)),
@@ -245,10 +245,10 @@ fn what_is_shown(gate: &Gate, counts: &Counts) -> Option<String> {
     Some(format!("{failed} of {} devices failed: {stops}, {passes}{excluded}", succeeded + failed))
 }
 
-fn words(verdict: Verdict, counts: &GateCounts) -> String {
+fn describe(verdict: Verdict, counts: &GateCounts) -> String {
     match verdict {
-        Verdict::Unsettled if counts.is_growing => "grows as devices prove it".to_owned(),
-        Verdict::Unsettled if counts.known == 0 => "no known device is in it".to_owned(),
+        Verdict::Unsettled if counts.is_growing => "grows as devices stay healthy".to_owned(),
+        Verdict::Unsettled if counts.known == 0 => "no known devices".to_owned(),
         Verdict::Unsettled => format!("waits for the outcome of {} of {} known devices", counts.awaited, counts.known),
         Verdict::Fail(_) | Verdict::Baking | Verdict::Lacks(_) | Verdict::Pass => verdict.to_string(),
     }
@@ -256,7 +256,7 @@ fn words(verdict: Verdict, counts: &GateCounts) -> String {
 
 fn state_of_cell(state: CellState) -> &'static str {
     match state {
-        CellState::Closed => "closed, until its turn has come and no other domain of its exclusion is open",
+        CellState::Closed => "closed: waits for its turn, and for the other domains of its exclusion",
         CellState::Open | CellState::Settled => "open",
         CellState::Passed => "passed",
         CellState::Failed => "failed",
@@ -266,26 +266,25 @@ fn state_of_cell(state: CellState) -> &'static str {
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Fail(Failure::NewProblem) => "a problem that no other release of the product has shown",
-            Self::Fail(Failure::Share) => "more failures than its gate bears",
-            Self::Fail(Failure::Number) => "as many failures as its gate bears at most",
-            Self::Fail(Failure::Neighbours) => "more crashes and restarts than neighbours with other releases have",
-            Self::Fail(Failure::Silence) => "more devices that are heard of no more than among neighbours with other releases",
-            Self::Fail(Failure::Test) => "failures that a release at the tolerated rate would hardly show",
-            Self::Unsettled => "has not settled: too few outcomes",
-            Self::Baking => "settled, and bakes",
+            Self::Fail(Failure::NewProblem) => "a failure code that is new to the product",
+            Self::Fail(Failure::Share) => "failure rate above max_failure_percent",
+            Self::Fail(Failure::Number) => "max_failures reached",
+            Self::Fail(Failure::Crashes) => "more crashes and restarts than similar devices on other releases",
+            Self::Fail(Failure::Silence) => "more silent devices than among similar devices on other releases",
+            Self::Fail(Failure::Test) => "failure rate significantly above tolerate_percent",
+            Self::Unsettled => "waiting for more outcomes",
+            Self::Baking => "baking",
             Self::Lacks(Lack::Sample) => "too few devices have tried",
             Self::Lacks(Lack::Success) => "too few devices have succeeded",
             Self::Lacks(Lack::Approvals) => "waits for approvals",
-            Self::Lacks(Lack::Devices) => "no known device is in it",
+            Self::Lacks(Lack::Devices) => "no known devices",
             Self::Pass => "passes",
         })
     }
 }
 
 impl Health {
-    /// What the gate of the current stage sees, of the whole stage or of one cell: every event that was taken in while it
-    /// was open.
+    /// The gate's counts for the current stage or one cell: all events ingested while it was open.
     #[must_use]
     pub fn counts(&self, catalog: &Catalog, release: &ReleaseId, domain: Option<&str>, now: Timestamp) -> Counts {
         let Some(stored) = catalog.releases().get(release) else { return Counts::default() };

@@ -1,5 +1,5 @@
-//! The known devices: registered ones, and those that were seen. Who they are and which cohort they are in follows from
-//! the catalog of the moment, so that it makes no difference whether a device was seen before or after a rule was written.
+//! Known devices: registered or seen. Cohort membership is computed from the current catalog, so it does not depend on whether a
+//! sighting came before or after a rule.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ use tidegate_model::{Catalog, CohortId, Device, DeviceFacts, DeviceKey, DeviceSt
 
 use crate::health::{Health, Seen};
 
-/// One known device with everything that is known of it.
+/// A device with its record and its last sighting.
 #[derive(Clone, Copy)]
 pub(crate) struct Known<'a> {
     pub(crate) key: &'a DeviceKey,
@@ -20,29 +20,29 @@ pub(crate) struct Known<'a> {
 }
 
 impl<'a> Known<'a> {
-    /// What is known of a device, whether it is known or not.
+    /// Looks up a device; record and sighting may both be absent.
     pub(crate) fn find(catalog: &'a Catalog, health: &'a Health, product: &ProductId, key: &'a DeviceKey) -> Self {
         let record = catalog.devices().get(&(product.clone(), key.clone())).map(|stored| &stored.body);
         let seen = health.seen(product).and_then(|devices| devices.get(key));
         Self { key, record, seen }
     }
 
-    fn told(&self, name: &str) -> Option<&'a str> {
+    fn reported(&self, name: &str) -> Option<&'a str> {
         let attributes = &self.seen?.facts.attributes;
         attributes.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
     }
 
-    /// An attribute as decisions see it: of a registered device the record alone speaks for authoritative attributes and tags.
-    pub(crate) fn found(&self, name: &str) -> Option<&'a str> {
-        let Some(record) = self.record else { return self.told(name) };
+    /// An attribute as decisions see it: authoritative attributes of a registered device come only from its record.
+    pub(crate) fn resolved_attribute(&self, name: &str) -> Option<&'a str> {
+        let Some(record) = self.record else { return self.reported(name) };
         let recorded = || record.attributes.get(name);
         if name == "cohort" {
             return record.cohort.as_ref().map(CohortId::as_str).or_else(recorded);
         }
-        if AUTHORITATIVE_ATTRIBUTES.contains(&name) { recorded() } else { self.told(name).or_else(recorded) }
+        if AUTHORITATIVE_ATTRIBUTES.contains(&name) { recorded() } else { self.reported(name).or_else(recorded) }
     }
 
-    /// True if it was seen within `window` before `now`. A registered device of which nothing is known counts as seen.
+    /// True if it was seen within `window`, or is registered and has no sighting.
     pub(crate) fn is_current(&self, now: Timestamp, window: Span) -> bool {
         self.seen.is_none_or(|seen| now.since(seen.at) <= window)
     }
@@ -54,7 +54,7 @@ impl DeviceFacts for Known<'_> {
     }
 
     fn attribute(&self, name: &str) -> Option<&str> {
-        self.found(name)
+        self.resolved_attribute(name)
     }
 
     fn has_tag(&self, tag: &str) -> bool {
@@ -70,11 +70,11 @@ impl DeviceFacts for Known<'_> {
 pub(crate) struct Fleet<'a> {
     /// Devices that are in service.
     pub(crate) devices: Vec<Known<'a>>,
-    /// Whether the cohort has registered devices, in service or not: then no other one enters a roster.
+    /// Whether the cohort has registered devices, active or not. If so, only they can join a roster.
     pub(crate) has_registered: bool,
 }
 
-/// The fleets of a cluster, put together as they are asked for.
+/// The fleets of a cluster, built lazily.
 pub(crate) struct Fleets<'a> {
     catalog: &'a Catalog,
     health: &'a Health,
@@ -118,12 +118,12 @@ fn gather<'a>(catalog: &'a Catalog, health: &'a Health, product: &ProductId) -> 
 
 pub(crate) type Row<'a> = (&'a (ProductId, DeviceKey), &'a std::sync::Arc<tidegate_model::Stored<Device>>);
 
-/// The key that no other one is less than: the shortest printable one.
-pub(crate) fn least_key() -> DeviceKey {
+/// The smallest valid key.
+pub(crate) fn min_key() -> DeviceKey {
     DeviceKey::new(" ").expect("a space is printable")
 }
 
-/// Records of a product, in the order of their keys, from this one on.
+/// A product's device records in key order, starting at `first`.
 pub(crate) fn registered_from<'a>(
     catalog: &'a Catalog,
     product: &ProductId,
@@ -134,7 +134,7 @@ pub(crate) fn registered_from<'a>(
 }
 
 fn registered<'a>(catalog: &'a Catalog, product: &ProductId) -> impl Iterator<Item = Row<'a>> + use<'a> {
-    registered_from(catalog, product, least_key())
+    registered_from(catalog, product, min_key())
 }
 
 /// Devices without a record, if the product serves them.

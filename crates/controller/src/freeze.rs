@@ -1,4 +1,4 @@
-//! Unlimited freezes of a product or cohort: while one is in force, ramps and bakes of its rollouts stand still.
+//! Freezes of an entire product or cohort, which suspend its ramps and bakes.
 
 use tidegate_model::{Catalog, Hold, HoldKind, HoldScope, Release, StepAction, Timestamp, missing_files};
 
@@ -34,10 +34,10 @@ impl<'a> Freezes<'a> {
         self.concerning(release).any(|hold| hold.is_in_force(now))
     }
 
-    /// What is to be noted: that a freeze has begun for a running rollout, or that it is over.
+    /// The step that records the start or end of a freeze.
     ///
-    /// The instant is that of the hold. It is never earlier than the last entry, though: a hold that was written for a time
-    /// in the past, or that was there before the rollout resumed, stopped nothing then.
+    /// It uses the hold's time, but never one before the last log entry: a backdated hold, or one that predates a resume,
+    /// suspended nothing back then.
     pub(crate) fn step(&self, view: &RolloutView<'_>, now: Timestamp) -> Option<StepAction> {
         let (release, rollout) = (view.release(), view.rollout());
         let is_frozen = self.stop(release, now);

@@ -1,4 +1,4 @@
-//! The judgement of a gate: a function of the gate, what was counted, and whether the bake is over.
+//! Gate evaluation: a function of the gate, the counts and the bake state.
 
 use tidegate_model::{Gate, Lack};
 
@@ -6,70 +6,70 @@ use crate::gate_counts::{Counts, GateCounts};
 use crate::limits::FALSE_ALARMS;
 use crate::sequential::Weights;
 
-/// What a gate says of a stage or cell.
+/// A gate's result for a stage or cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     /// It failed, for this reason.
     Fail(Failure),
     /// Nothing failed, and it has not settled.
     Unsettled,
-    /// It has settled, and its bake goes on.
+    /// Settled, and still baking.
     Baking,
-    /// The bake is over, nothing failed, and this lacks.
+    /// Baked without failing, but this condition is unmet.
     Lacks(Lack),
-    /// Everything that was asked for is there.
+    /// All conditions are met.
     Pass,
 }
 
-/// Which limit was broken.
+/// Which limit was exceeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failure {
     /// A problem that no other release of the product has shown.
     NewProblem,
-    /// More failures than the share that is borne.
+    /// The failure rate exceeds `max_failure_percent`.
     Share,
-    /// As many failures as are borne at most.
+    /// The failures reached `max_failures`.
     Number,
-    /// Failures that a release at the tolerated rate would hardly show.
+    /// The sequential test rejected the tolerated failure rate.
     Test,
-    /// More crashes and restarts than neighbours with other releases have.
-    Neighbours,
-    /// More devices that are heard of no more than among neighbours with other releases.
+    /// More crashes and restarts than similar devices on other releases.
+    Crashes,
+    /// More silent devices than among similar devices on other releases.
     Silence,
 }
 
-/// How far a stage or cell is on its way to its verdict.
+/// The bake state of a stage or cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progressed {
+pub enum BakeState {
     /// Not settled.
     Open,
-    /// Settled; the bake goes on.
+    /// Settled, and still baking.
     Baking,
     /// Settled, and the bake is over.
     Baked,
 }
 
-/// Judges. Fail comes before pass.
+/// Evaluates a gate. Failure takes precedence.
 #[must_use]
-pub fn verdict(gate: &Gate, counts: &GateCounts, progressed: Progressed, approvals: u64) -> Verdict {
+pub fn verdict(gate: &Gate, counts: &GateCounts, bake_state: BakeState, approvals: u64) -> Verdict {
     if let Some(failure) = failure(gate, counts) {
         return Verdict::Fail(failure);
     }
-    match progressed {
-        Progressed::Open => Verdict::Unsettled,
-        Progressed::Baking => Verdict::Baking,
-        Progressed::Baked => lack(gate, counts, approvals).map_or(Verdict::Pass, Verdict::Lacks),
+    match bake_state {
+        BakeState::Open => Verdict::Unsettled,
+        BakeState::Baking => Verdict::Baking,
+        BakeState::Baked => lack(gate, counts, approvals).map_or(Verdict::Pass, Verdict::Lacks),
     }
 }
 
-/// The limit that is broken, if any. After an acknowledgement, only by more failures than there were then, or by another
-/// new problem. A new problem needs no sample, and is named before the limits: it says more than a number.
+/// The exceeded limit, if any. After an acknowledgement only additional failures or another new problem count. A new problem
+/// needs no sample and comes first, as the most specific cause.
 fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
     if gate.fail_on_new_problem && counts.new_problems > 0 {
         return Some(Failure::NewProblem);
     }
     if gate.sequential_test.is_some() && counts.is_worse {
-        return Some(Failure::Neighbours);
+        return Some(Failure::Crashes);
     }
     if gate.sequential_test.is_some() && counts.is_silent {
         return Some(Failure::Silence);
@@ -88,11 +88,11 @@ fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
     gate.sequential_test.is_some_and(|test| Weights::of(test).stop(failed, succeeded, FALSE_ALARMS)).then_some(Failure::Test)
 }
 
-/// What lacks for a pass once the bake is over. Approvals come last: they are named only if nothing else lacks.
+/// The first unmet condition after the bake. Approvals come last.
 fn lack(gate: &Gate, counts: &GateCounts, approvals: u64) -> Option<Lack> {
     let Counts { attempted, succeeded, failed, .. } = counts.own;
     let is_vacuous = counts.known == 0 && gate.allow_empty;
-    if counts.known == 0 && !gate.allow_empty && asks_for_devices(gate) {
+    if counts.known == 0 && !gate.allow_empty && requires_devices(gate) {
         return Some(Lack::Devices);
     }
     if !is_vacuous && attempted < u64::from(gate.min_sample) {
@@ -101,7 +101,7 @@ fn lack(gate: &Gate, counts: &GateCounts, approvals: u64) -> Option<Lack> {
     if !is_vacuous && gate.sequential_test.is_some_and(|test| !Weights::of(test).pass(failed, succeeded)) {
         return Some(Lack::Sample);
     }
-    // A share of nobody is no success.
+    // Zero attempts satisfy no success rate.
     let reaches = |share| attempted > 0 && parts(succeeded) >= at_most(share, attempted);
     if !is_vacuous && gate.min_success_share.is_some_and(|share| !reaches(share)) {
         return Some(Lack::Success);
@@ -109,20 +109,18 @@ fn lack(gate: &Gate, counts: &GateCounts, approvals: u64) -> Option<Lack> {
     (approvals < u64::from(gate.approvals)).then_some(Lack::Approvals)
 }
 
-/// True if the gate names a limit or a sample: then a stage without any device cannot satisfy it. To watch for new problems
-/// is neither: where nobody is, nothing new is told.
-pub(crate) fn asks_for_devices(gate: &Gate) -> bool {
+/// True if the gate has a limit or a sample, which an empty stage cannot satisfy. `fail_on_new_problem` is neither.
+pub(crate) fn requires_devices(gate: &Gate) -> bool {
     let has_limit = gate.max_failure_share.is_some() || gate.max_failures.is_some() || gate.min_success_share.is_some();
     has_limit || gate.min_sample > 0 || gate.sequential_test.is_some()
 }
 
-/// True once enough is told. Without a sample: at once; else when that many devices have told an outcome, or all that are
-/// to tell one have. A stage or cell without any known device does not settle by having nobody to wait for: its bake
-/// would be over before the first device has been seen. One that grows by proof settles when it has grown.
+/// True once `min_sample` devices, or all awaited ones, have reported an outcome. An empty stage must not settle for lack of
+/// awaited devices, or its bake could end before the first device is seen. A `proven` exposure must also finish growing.
 #[must_use]
 pub fn is_settled(gate: &Gate, counts: &GateCounts) -> bool {
-    let told = counts.own.succeeded + counts.own.failed;
-    !counts.is_growing && (told >= u64::from(gate.min_sample) || (counts.known > 0 && counts.awaited == 0))
+    let reported = counts.own.succeeded + counts.own.failed;
+    !counts.is_growing && (reported >= u64::from(gate.min_sample) || (counts.known > 0 && counts.awaited == 0))
 }
 
 fn parts(devices: u64) -> u128 {
@@ -151,18 +149,18 @@ mod tests {
     }
 
     fn baked(gate: &Gate, counts: &GateCounts) -> Verdict {
-        verdict(gate, counts, Progressed::Baked, 0)
+        verdict(gate, counts, BakeState::Baked, 0)
     }
 
     #[test]
     fn g_66_more_failures_than_the_limit_fail() {
         let gate = Gate { min_sample: 10, max_failure_share: share(20), ..Gate::default() };
-        assert_eq!(verdict(&gate, &counted(10, 0, 2), Progressed::Open, 0), Verdict::Unsettled);
-        assert_eq!(verdict(&gate, &counted(10, 0, 3), Progressed::Open, 0), Verdict::Fail(Failure::Share));
-        assert_eq!(verdict(&gate, &counted(9, 0, 3), Progressed::Open, 0), Verdict::Unsettled, "below the sample");
+        assert_eq!(verdict(&gate, &counted(10, 0, 2), BakeState::Open, 0), Verdict::Unsettled);
+        assert_eq!(verdict(&gate, &counted(10, 0, 3), BakeState::Open, 0), Verdict::Fail(Failure::Share));
+        assert_eq!(verdict(&gate, &counted(9, 0, 3), BakeState::Open, 0), Verdict::Unsettled, "below the sample");
         let cap = Gate { min_sample: 10, max_failures: Some(3), ..Gate::default() };
-        assert_eq!(verdict(&cap, &counted(2, 0, 2), Progressed::Open, 0), Verdict::Unsettled);
-        assert_eq!(verdict(&cap, &counted(3, 0, 3), Progressed::Open, 0), Verdict::Fail(Failure::Number), "reached");
+        assert_eq!(verdict(&cap, &counted(2, 0, 2), BakeState::Open, 0), Verdict::Unsettled);
+        assert_eq!(verdict(&cap, &counted(3, 0, 3), BakeState::Open, 0), Verdict::Fail(Failure::Number), "reached");
     }
 
     #[test]
@@ -193,14 +191,14 @@ mod tests {
     fn g_75_a_new_problem_fails_at_once_and_before_any_limit() {
         let gate = Gate { min_sample: 10, max_failures: Some(1), fail_on_new_problem: true, ..Gate::default() };
         let counts = |new_problems| GateCounts { new_problems, ..counted(1, 0, 1) };
-        assert_eq!(verdict(&gate, &counts(1), Progressed::Open, 0), Verdict::Fail(Failure::NewProblem));
-        assert_eq!(verdict(&gate, &counts(0), Progressed::Open, 0), Verdict::Fail(Failure::Number));
+        assert_eq!(verdict(&gate, &counts(1), BakeState::Open, 0), Verdict::Fail(Failure::NewProblem));
+        assert_eq!(verdict(&gate, &counts(0), BakeState::Open, 0), Verdict::Fail(Failure::Number));
         let blind = Gate { fail_on_new_problem: false, max_failures: None, ..gate.clone() };
-        assert_eq!(verdict(&blind, &counts(1), Progressed::Open, 0), Verdict::Unsettled, "it was not asked to");
+        assert_eq!(verdict(&blind, &counts(1), BakeState::Open, 0), Verdict::Unsettled, "it was not asked to");
         // What was acknowledged is counted by the limits alone; a further problem fails again with no more failed devices.
         let acknowledged = |new_problems| GateCounts { failed_at_acknowledgement: 1, ..counts(new_problems) };
-        assert_eq!(verdict(&gate, &acknowledged(0), Progressed::Open, 0), Verdict::Unsettled);
-        assert_eq!(verdict(&gate, &acknowledged(1), Progressed::Open, 0), Verdict::Fail(Failure::NewProblem));
+        assert_eq!(verdict(&gate, &acknowledged(0), BakeState::Open, 0), Verdict::Unsettled);
+        assert_eq!(verdict(&gate, &acknowledged(1), BakeState::Open, 0), Verdict::Fail(Failure::NewProblem));
     }
 
     #[test]
@@ -211,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_no_evidence() {
+    fn an_empty_stage_is_not_evidence() {
         let asks = Gate { min_sample: 1, ..Gate::default() };
         assert_eq!(baked(&asks, &GateCounts::default()), Verdict::Lacks(Lack::Devices));
         assert_eq!(baked(&Gate { allow_empty: true, ..asks }, &GateCounts::default()), Verdict::Pass);
@@ -221,8 +219,8 @@ mod tests {
         );
         assert_eq!(baked(&Gate::default(), &GateCounts::default()), Verdict::Pass, "it asks for nothing");
         let approved = Gate { approvals: 2, bake: Span::from_secs(1), ..Gate::default() };
-        assert_eq!(verdict(&approved, &GateCounts::default(), Progressed::Baked, 1), Verdict::Lacks(Lack::Approvals));
-        assert_eq!(verdict(&approved, &GateCounts::default(), Progressed::Baked, 2), Verdict::Pass);
+        assert_eq!(verdict(&approved, &GateCounts::default(), BakeState::Baked, 1), Verdict::Lacks(Lack::Approvals));
+        assert_eq!(verdict(&approved, &GateCounts::default(), BakeState::Baked, 2), Verdict::Pass);
         let silent = GateCounts { known: 3, ..GateCounts::default() };
         let floor = Gate { min_success_share: share(50), ..Gate::default() };
         assert_eq!(baked(&floor, &silent), Verdict::Lacks(Lack::Success), "a share of nobody");
@@ -231,7 +229,7 @@ mod tests {
     #[test]
     fn a_cell_settles_by_its_sample_or_by_all_that_are_awaited() {
         let gate = Gate { min_sample: 2, ..Gate::default() };
-        let counts = |told, awaited, known| GateCounts { awaited, known, ..counted(told, told, 0) };
+        let counts = |reported, awaited, known| GateCounts { awaited, known, ..counted(reported, reported, 0) };
         assert!(is_settled(&Gate::default(), &GateCounts::default()), "no sample: at its opening");
         assert!(is_settled(&gate, &GateCounts { known: 9, ..counts(2, 7, 9) }));
         assert!(!is_settled(&gate, &GateCounts { known: 9, ..counts(1, 8, 9) }));
@@ -245,7 +243,7 @@ mod tests {
         let test = tidegate_model::SequentialTest { tolerate: share(10_000), stop: share(50_000) };
         let gate = Gate { sequential_test: Some(test), ..Gate::default() };
         assert_eq!(baked(&gate, &counted(4, 0, 4)), Verdict::Lacks(Lack::Sample), "too little is known");
-        assert_eq!(verdict(&gate, &counted(5, 0, 5), Progressed::Open, 0), Verdict::Fail(Failure::Test));
+        assert_eq!(verdict(&gate, &counted(5, 0, 5), BakeState::Open, 0), Verdict::Fail(Failure::Test));
         assert_eq!(baked(&gate, &counted(72, 72, 0)), Verdict::Lacks(Lack::Sample));
         assert_eq!(baked(&gate, &counted(73, 73, 0)), Verdict::Pass);
         assert_eq!(baked(&gate, &GateCounts::default()), Verdict::Lacks(Lack::Devices));
@@ -292,7 +290,7 @@ mod tests {
             let succeeded = b % (attempted - failed);
             let judge = |succeeded, failed| {
                 let counts = GateCounts { failed_at_acknowledgement: acknowledged, new_problems, ..counted(attempted, succeeded, failed) };
-                verdict(&gate, &counts, Progressed::Baked, approvals)
+                verdict(&gate, &counts, BakeState::Baked, approvals)
             };
             if let Verdict::Fail(_) = judge(succeeded, failed) {
                 // Running devices fail, then succeeded ones do.

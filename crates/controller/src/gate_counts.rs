@@ -6,36 +6,35 @@ use tidegate_model::{Evidence, Outcomes};
 
 use crate::event::Ending;
 
-/// What a gate sees.
+/// Outcome counts.
 pub type Counts = Outcomes;
 
-/// Everything that is counted of one stage or cell.
+/// The gate inputs for a stage or cell.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GateCounts {
-    /// Towards fail: all that was taken in while the stage was open.
+    /// Towards failing: all events ingested while the stage was open.
     pub all: Counts,
     /// Towards settling and pass: devices of the stage that began in it.
     pub own: Counts,
-    /// Of those that failed, devices that were given up because they told nothing.
+    /// Failures that are due to a missed deadline.
     pub overdue: u64,
     /// Failures at the moment at which a failed gate was last acknowledged.
     pub failed_at_acknowledgement: u64,
-    /// New problems that were told while the stage was open and that no acknowledgement covers; counted only if the gate
-    /// fails on them.
+    /// Unacknowledged new problems reported in this stage; counted only with `fail_on_new_problem`.
     pub new_problems: u64,
     /// Known devices of the cohort that match.
     pub known: u64,
-    /// Of the admitted ones that are to report here, those that have told no outcome.
+    /// Admitted devices that still have to report an outcome in this stage.
     pub awaited: u64,
-    /// Whether devices with the release crash and restart more than their neighbours.
+    /// Whether devices on the release crash and restart more than similar devices.
     pub is_worse: bool,
-    /// Whether more devices that were offered the release are heard of no more than of their neighbours.
+    /// Whether devices that were offered the release go silent more often than similar devices.
     pub is_silent: bool,
-    /// Whether its exposure grows by proof and has not come to its end.
+    /// Whether a `proven` exposure is still growing.
     pub is_growing: bool,
 }
 
-/// Devices of one kind, each as it is now.
+/// The current state of a group of devices.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
     /// Devices that are known.
@@ -70,7 +69,6 @@ pub struct StageCounts {
 }
 
 impl StageCounts {
-    /// That of the stage, or of one cell.
     pub(crate) fn of(&self, domain: Option<&str>) -> GateCounts {
         match domain {
             None => self.stage,
@@ -78,14 +76,14 @@ impl StageCounts {
         }
     }
 
-    /// What is kept of it with a verdict.
+    /// The evidence to store with a verdict.
     pub(crate) fn evidence(&self) -> Evidence {
         let cells = self.cells.iter().map(|(domain, counts)| (domain.clone(), counts.all));
         Evidence { stage: self.stage.all, cells: cells.filter(|(_, counted)| *counted != Counts::default()).collect() }
     }
 
-    /// A new problem that was told in these cells, by devices of which each is in one or in none.
-    pub(crate) fn note_problem<'a>(&mut self, cells: impl Iterator<Item = Option<&'a str>>) {
+    /// Counts a new problem once for the stage and once per reporting cell.
+    pub(crate) fn record_problem<'a>(&mut self, cells: impl Iterator<Item = Option<&'a str>>) {
         let cells: BTreeSet<Option<&str>> = cells.collect();
         self.stage.new_problems += u64::from(!cells.is_empty());
         for cell in cells.into_iter().flatten() {

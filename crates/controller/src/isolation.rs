@@ -1,5 +1,4 @@
-//! Failures of one kind of device: if the devices with one value of an attribute fail, and few have it, they are held, and the
-//! others go on.
+//! Isolates failures confined to a rare attribute value: those devices are held and the rollout continues.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -9,16 +8,16 @@ use tidegate_model::{
     Timestamp,
 };
 
-use crate::gate::{self, Progressed, Verdict};
+use crate::gate::{self, BakeState, Verdict};
 use crate::gate_counts::{Counts, GateCounts, StageCounts, Tally};
 use crate::limits::{ISOLATED_KNOWN_PART, ISOLATED_VALUES_MAX};
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
 
-/// What the ids of these holds begin with.
+/// Id prefix of isolation holds.
 const PREFIX: &str = "isolated-";
 
-/// Values that are held from a release because they failed alone: attribute and value.
+/// The attribute values that are isolated from a release.
 #[must_use]
 pub fn held(catalog: &Catalog, release: &ReleaseId) -> Vec<(String, String)> {
     let first = HoldId::new(PREFIX).expect("letters and a dash");
@@ -32,7 +31,7 @@ pub fn held(catalog: &Catalog, release: &ReleaseId) -> Vec<(String, String)> {
     values.flat_map(|(name, values)| values.iter().map(|value| (name.clone(), value.clone()))).collect()
 }
 
-/// The hold that is to be set in place of failing the gate, if that helps.
+/// A hold that avoids failing the gate, if there is one.
 pub(crate) fn due(catalog: &Catalog, view: &RolloutView<'_>, counted: &StageCounts, now: Timestamp) -> Option<Command> {
     let gate = view.stage()?.gate.as_ref()?;
     if gate.isolate.is_empty() || held(catalog, &view.release().id).len() >= ISOLATED_VALUES_MAX {
@@ -46,7 +45,7 @@ pub(crate) fn due(catalog: &Catalog, view: &RolloutView<'_>, counted: &StageCoun
     (tally.failed > 0 && is_fine_without(gate, counted, *tally)).then(|| hold(view.release(), attribute, value, *tally, now))
 }
 
-/// True if the others would neither fail the gate nor speak against the release.
+/// True if the remaining devices look healthy and would not fail the gate.
 fn is_fine_without(gate: &Gate, counted: &StageCounts, tally: Tally) -> bool {
     let without = |counts: Counts| Counts {
         attempted: counts.attempted.saturating_sub(tally.healthy + tally.failed),
@@ -56,14 +55,14 @@ fn is_fine_without(gate: &Gate, counted: &StageCounts, tally: Tally) -> bool {
     };
     let others = GateCounts { all: without(counted.stage.all), new_problems: 0, ..counted.stage };
     let Counts { failed, succeeded, .. } = others.all;
-    let speak_for_it = gate.sequential_test.map_or(failed == 0, |test| Weights::of(test).sum(failed, succeeded) <= 0.0);
-    speak_for_it && !matches!(gate::verdict(gate, &others, Progressed::Open, 0), Verdict::Fail(_))
+    let are_healthy = gate.sequential_test.map_or(failed == 0, |test| Weights::of(test).sum(failed, succeeded) <= 0.0);
+    are_healthy && !matches!(gate::verdict(gate, &others, BakeState::Open, 0), Verdict::Fail(_))
 }
 
 fn hold(release: &Release, attribute: &str, value: &str, tally: Tally, now: Timestamp) -> Command {
     let mut name = String::new();
     for part in [release.id.as_str(), attribute, value] {
-        write!(name, "{}:{part}", part.len()).expect("a text has room");
+        write!(name, "{}:{part}", part.len()).expect("writing to a string cannot fail");
     }
     let id = HoldId::new(&format!("{PREFIX}{}", Digest::of("isolated", name.as_bytes()))).expect("letters, digits and a dash");
     let attributes = BTreeMap::from([(attribute.to_owned(), BTreeSet::from([value.to_owned()]))]);

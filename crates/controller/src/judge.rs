@@ -1,8 +1,8 @@
-//! From evidence to steps: which cell or stage of one rollout fails, settles, is doubted or passes now.
+//! Turns gate verdicts into controller steps.
 
 use tidegate_model::{CellState, Domains, Evidence, Gate, Lack, Stage, StageState, StepAction, Timestamp};
 
-use crate::gate::{self, Failure, Progressed, Verdict};
+use crate::gate::{self, BakeState, Failure, Verdict};
 use crate::gate_counts::{GateCounts, StageCounts};
 use crate::rollout_view::RolloutView;
 
@@ -12,32 +12,31 @@ pub const GATE_FAILED: &str = "GATE_FAILED";
 pub const NEW_PROBLEM: &str = "NEW_PROBLEM";
 /// Reason of a rollout whose devices crash or restart more than others like them.
 pub const MORE_CRASHES: &str = "MORE_CRASHES";
-/// Reason of a rollout whose devices are heard of no more, more often than others like them.
+/// Reason of a rollout whose devices go silent more often than similar devices.
 pub const MORE_SILENT: &str = "MORE_SILENT";
 /// Reason of a rollout whose stage has no known device.
 pub const EMPTY_STAGE: &str = "EMPTY_STAGE";
 
-/// What a gate judges: a stage, or one cell of it.
+/// The stage or cell that a gate evaluates.
 pub(crate) struct GateTarget<'a> {
     pub(crate) domain: Option<&'a str>,
     pub(crate) gate: Gate,
-    /// What it settles by.
+    /// The gate whose sample decides when it settles.
     settles_by: Gate,
     opened_at: Timestamp,
     settled_at: Option<Timestamp>,
-    /// What it was last found to lack, as far as that is written down.
-    doubted: Option<Doubted>,
+    shortfall: Option<Shortfall>,
 }
 
-/// What is written down of a doubt.
+/// The unmet condition recorded in the rollout.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Doubted {
+enum Shortfall {
     Approvals,
     Devices,
     Evidence,
 }
 
-impl From<Lack> for Doubted {
+impl From<Lack> for Shortfall {
     fn from(lack: Lack) -> Self {
         match lack {
             Lack::Approvals => Self::Approvals,
@@ -47,24 +46,24 @@ impl From<Lack> for Doubted {
     }
 }
 
-/// The units of the current stage that its gate judges now, in the order of the domains.
-pub(crate) fn units<'a>(view: &'a RolloutView<'_>) -> Vec<GateTarget<'a>> {
+/// The targets to evaluate now, in domain order.
+pub(crate) fn targets<'a>(view: &'a RolloutView<'_>) -> Vec<GateTarget<'a>> {
     let Some(stage) = view.stage() else { return Vec::new() };
     let Some(gate) = stage.gate.as_ref().filter(|_| view.is_stage_open()) else { return Vec::new() };
-    let Some(domains) = &stage.domains else { return whole(view, gate) };
+    let Some(domains) = &stage.domains else { return stage_target(view, gate) };
     if view.rollout().all_cells_passed() {
-        return if domains.gate_each { Vec::new() } else { whole(view, gate) };
+        return if domains.gate_each { Vec::new() } else { stage_target(view, gate) };
     }
     domains.values.iter().filter_map(|value| cell(view, domains, gate, value)).collect()
 }
 
-fn whole<'a>(view: &RolloutView<'_>, gate: &Gate) -> Vec<GateTarget<'a>> {
+fn stage_target<'a>(view: &RolloutView<'_>, gate: &Gate) -> Vec<GateTarget<'a>> {
     let rollout = view.rollout();
     let Some(opened_at) = rollout.stage_opened_at else { return Vec::new() };
-    let doubted = match rollout.stage_state {
-        StageState::AwaitingApproval => Some(Doubted::Approvals),
-        StageState::Inconclusive if rollout.reason == EMPTY_STAGE => Some(Doubted::Devices),
-        StageState::Inconclusive => Some(Doubted::Evidence),
+    let shortfall = match rollout.stage_state {
+        StageState::AwaitingApproval => Some(Shortfall::Approvals),
+        StageState::Inconclusive if rollout.reason == EMPTY_STAGE => Some(Shortfall::Devices),
+        StageState::Inconclusive => Some(Shortfall::Evidence),
         StageState::Pending | StageState::Open | StageState::Baking | StageState::Passed | StageState::Failed => None,
     };
     vec![GateTarget {
@@ -73,7 +72,7 @@ fn whole<'a>(view: &RolloutView<'_>, gate: &Gate) -> Vec<GateTarget<'a>> {
         settles_by: gate.clone(),
         opened_at: opened_at.plus(rollout.stage_paused),
         settled_at: rollout.stage_settled_at,
-        doubted,
+        shortfall,
     }]
 }
 
@@ -83,32 +82,31 @@ fn cell<'a>(view: &RolloutView<'_>, domains: &Domains, gate: &Gate, value: &'a s
         CellState::Open | CellState::Settled => {}
         CellState::Closed | CellState::Passed | CellState::Failed => return None,
     }
-    // If the gate judges the stage as a whole, a cell is only waited for: it passes when it has settled.
+    // Without `gate_each`, a cell passes as soon as it settles.
     let settles_by = gate.clone();
     let gate = if domains.gate_each { gate.clone() } else { Gate { allow_empty: gate.allow_empty, ..Gate::default() } };
-    let doubted = cell.lack.map(Doubted::from);
-    Some(GateTarget { domain: Some(value), gate, settles_by, opened_at: cell.opened_at?, settled_at: cell.settled_at, doubted })
+    let shortfall = cell.lack.map(Shortfall::from);
+    Some(GateTarget { domain: Some(value), gate, settles_by, opened_at: cell.opened_at?, settled_at: cell.settled_at, shortfall })
 }
 
 impl GateTarget<'_> {
-    /// What its gate says.
     pub(crate) fn verdict(&self, view: &RolloutView<'_>, counts: &GateCounts, now: Timestamp) -> Verdict {
-        let progressed = match self.bake_ends_at() {
-            None => Progressed::Open,
-            Some(ends_at) if now < ends_at => Progressed::Baking,
-            Some(_) => Progressed::Baked,
+        let bake_state = match self.bake_ends_at() {
+            None => BakeState::Open,
+            Some(ends_at) if now < ends_at => BakeState::Baking,
+            Some(_) => BakeState::Baked,
         };
-        gate::verdict(&self.gate, counts, progressed, view.rollout().approvals.len() as u64)
+        gate::verdict(&self.gate, counts, bake_state, view.rollout().approvals.len() as u64)
     }
 
-    /// The instants at which its verdict may change by time alone: the end of the exposure, that of the bake.
+    /// When time alone can change the verdict: at the end of the exposure and of the bake.
     pub(crate) fn edges(&self, view: &RolloutView<'_>) -> impl Iterator<Item = Timestamp> {
         let begins = self.begins_at(view);
         let bake_ends_at = self.settled_at.or(begins).map(|at| at.plus(self.gate.bake));
         [begins, bake_ends_at].into_iter().flatten()
     }
 
-    /// From when on it may settle: its opening, and not before the exposure has reached its end.
+    /// The earliest time to settle: after it opens and the exposure ends.
     fn begins_at(&self, view: &RolloutView<'_>) -> Option<Timestamp> {
         view.exposure_ends_at().map(|ends_at| ends_at.max(self.opened_at))
     }
@@ -122,7 +120,6 @@ impl GateTarget<'_> {
         self.domain.map(str::to_owned)
     }
 
-    /// The step that is due for it, if any.
     fn step(&self, view: &RolloutView<'_>, counts: &GateCounts, now: Timestamp) -> Option<StepAction> {
         let domain = self.domain();
         match self.verdict(view, counts, now) {
@@ -144,16 +141,16 @@ impl GateTarget<'_> {
             return Some(StepAction::Settle { domain: self.domain() });
         }
         let is_over = now >= begins_at.plus(self.gate.bake);
-        match self.doubted {
+        match self.shortfall {
             _ if counts.known == 0 && is_over => self.doubt(Lack::Devices),
-            // It is empty no longer, and has nothing to show yet.
-            Some(Doubted::Devices) => self.doubt(Lack::Sample),
-            Some(Doubted::Approvals | Doubted::Evidence) | None => None,
+            // It has devices now, but no outcomes yet.
+            Some(Shortfall::Devices) => self.doubt(Lack::Sample),
+            Some(Shortfall::Approvals | Shortfall::Evidence) | None => None,
         }
     }
 
     fn doubt(&self, lack: Lack) -> Option<StepAction> {
-        let is_known = self.doubted == Some(Doubted::from(lack));
+        let is_known = self.shortfall == Some(Shortfall::from(lack));
         (!is_known).then(|| StepAction::Doubt { domain: self.domain(), lack })
     }
 }
@@ -161,33 +158,33 @@ impl GateTarget<'_> {
 fn fail(domain: Option<String>, failure: Failure) -> StepAction {
     let reason = match failure {
         Failure::NewProblem => NEW_PROBLEM,
-        Failure::Neighbours => MORE_CRASHES,
+        Failure::Crashes => MORE_CRASHES,
         Failure::Silence => MORE_SILENT,
         Failure::Share | Failure::Number | Failure::Test => GATE_FAILED,
     };
     StepAction::Fail { domain, reason: reason.to_owned(), evidence: Evidence::default() }
 }
 
-/// The step that is due for the current stage of a rollout, if any; a failure first, whatever else is due.
+/// The step due for the current stage. Failures take precedence.
 pub(crate) fn step(view: &RolloutView<'_>, counted: &StageCounts, now: Timestamp, is_frozen: bool) -> Option<StepAction> {
-    let units = units(view);
-    let steps = || units.iter().filter_map(|target| target.step(view, &counted.of(target.domain), now));
+    let targets = targets(view);
+    let steps = || targets.iter().filter_map(|target| target.step(view, &counted.of(target.domain), now));
     if let Some(failed) = steps().find(|step| matches!(step, StepAction::Fail { .. })) {
         return Some(failed);
     }
-    if let Some(failed) = view.stage().and_then(|stage| failed_behind(view, stage, counted)) {
+    if let Some(failed) = view.stage().and_then(|stage| untargeted_failure(view, stage, counted)) {
         return Some(failed);
     }
     // Nothing advances while a freeze lasts.
     if is_frozen { None } else { steps().next() }
 }
 
-/// A failure of what no unit stands for: of the whole stage while its cells are waited for, of a cell that has passed and
-/// fails late, or a new problem that was told in no cell that is judged.
-fn failed_behind(view: &RolloutView<'_>, stage: &Stage, counted: &StageCounts) -> Option<StepAction> {
+/// A failure outside the current targets: of the stage while cells are pending, of a passed cell, or a new problem reported
+/// outside all evaluated cells.
+fn untargeted_failure(view: &RolloutView<'_>, stage: &Stage, counted: &StageCounts) -> Option<StepAction> {
     let gate = stage.gate.as_ref().filter(|_| view.is_stage_open())?;
     let domains = stage.domains.as_ref()?;
-    let failure = |domain: Option<&str>| match gate::verdict(gate, &counted.of(domain), Progressed::Open, 0) {
+    let failure = |domain: Option<&str>| match gate::verdict(gate, &counted.of(domain), BakeState::Open, 0) {
         Verdict::Fail(failure) => Some(failure),
         Verdict::Unsettled | Verdict::Baking | Verdict::Lacks(_) | Verdict::Pass => None,
     };
@@ -196,8 +193,8 @@ fn failed_behind(view: &RolloutView<'_>, stage: &Stage, counted: &StageCounts) -
         let cells = &view.rollout().cells;
         let has_passed = |value: &&String| cells.get(*value).is_some_and(|cell| cell.state == CellState::Passed);
         let of_cells = domains.values.iter().filter(has_passed).find_map(|value| failure(Some(value)));
-        // What no cell can be blamed for.
-        of_cells.or(of_stage.filter(|failure| matches!(failure, Failure::NewProblem | Failure::Neighbours | Failure::Silence)))
+        // These failures cannot be attributed to a cell.
+        of_cells.or(of_stage.filter(|failure| matches!(failure, Failure::NewProblem | Failure::Crashes | Failure::Silence)))
     } else {
         of_stage
     };

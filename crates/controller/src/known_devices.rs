@@ -1,4 +1,4 @@
-//! The known devices as people look at them: who they are, what they run, and when they were seen.
+//! Device inventory queries.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_eligibility::Membership;
 use tidegate_model::{Catalog, CohortId, DeviceFacts as _, DeviceKey, Product, ReleaseId, Timestamp};
 
-use crate::fleet::{Known, least_key, registered_from};
+use crate::fleet::{Known, min_key, registered_from};
 use crate::health::Health;
 
 /// A registered device, or one that was seen.
@@ -18,7 +18,7 @@ pub struct KnownDevice {
     pub is_registered: bool,
     /// The cohort that it is in.
     pub cohort: Option<CohortId>,
-    /// The release that it runs, as far as it has said.
+    /// The installed release, if reported.
     pub runs: Option<ReleaseId>,
     /// When it was seen last.
     pub seen_at: Option<Timestamp>,
@@ -28,7 +28,7 @@ pub struct KnownDevice {
     pub tags: BTreeSet<String>,
 }
 
-/// What a device has to have, all of it.
+/// Conditions that a device must all match.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeviceFilter {
     /// Attributes with these values; `cohort` is the cohort that it is in.
@@ -52,7 +52,7 @@ impl DeviceFilter {
     }
 }
 
-/// A known device that was looked at.
+/// A device visited by a scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scanned<'a> {
     /// Its key.
@@ -70,21 +70,21 @@ pub fn known_devices<'a>(
     filter: &'a DeviceFilter,
 ) -> impl Iterator<Item = Scanned<'a>> + 'a {
     let membership = Membership::of(catalog, product);
-    both(catalog, health, product, last).map(move |known| {
+    merged(catalog, health, product, last).map(move |known| {
         let cohort = membership.cohort(known.record, &known);
-        Scanned { key: known.key, device: filter.admits(&known, cohort).then(|| shown(&known, cohort)) }
+        Scanned { key: known.key, device: filter.admits(&known, cohort).then(|| to_known_device(&known, cohort)) }
     })
 }
 
-/// One of them; `None` if nothing is known of it.
+/// Looks up one device; `None` if it is neither registered nor seen.
 #[must_use]
 pub fn known_device(catalog: &Catalog, health: &Health, product: &Product, key: &DeviceKey) -> Option<KnownDevice> {
     let known = Known::find(catalog, health, &product.id, key);
     let is_known = known.record.is_some() || known.seen.is_some();
-    is_known.then(|| shown(&known, Membership::of(catalog, product).cohort(known.record, &known)))
+    is_known.then(|| to_known_device(&known, Membership::of(catalog, product).cohort(known.record, &known)))
 }
 
-/// How many known devices run each release, by the value of an attribute; none: of those that have never said so.
+/// Counts known devices by release (`None` if unreported) and attribute value.
 #[must_use]
 pub fn count_versions(
     catalog: &Catalog,
@@ -95,7 +95,7 @@ pub fn count_versions(
     let membership = Membership::of(catalog, product);
     // Names are cloned once for each count, not for each device.
     let mut counts: BTreeMap<(Option<&ReleaseId>, &str), u64> = BTreeMap::new();
-    for known in both(catalog, health, product, None) {
+    for known in merged(catalog, health, product, None) {
         let runs = known.seen.and_then(|seen| seen.runs.as_ref());
         *counts.entry((runs, value_of(&membership, &known, attribute))).or_default() += 1;
     }
@@ -107,24 +107,24 @@ pub(crate) fn value_of<'a>(membership: &Membership<'a>, known: &Known<'a>, attri
     let value = match attribute {
         None => None,
         Some("cohort") => membership.cohort(known.record, known).map(CohortId::as_str),
-        Some(name) => known.found(name),
+        Some(name) => known.resolved_attribute(name),
     };
     value.unwrap_or_default()
 }
 
-/// Registered devices and seen ones, each once.
-fn both<'a>(
+/// Merges registered and seen devices in key order.
+fn merged<'a>(
     catalog: &'a Catalog,
     health: &'a Health,
     product: &'a Product,
     last: Option<&'a DeviceKey>,
 ) -> impl Iterator<Item = Known<'a>> {
-    let first = last.cloned().unwrap_or_else(least_key);
+    let first = last.cloned().unwrap_or_else(min_key);
     let mut records = registered_from(catalog, &product.id, first.clone()).peekable();
     let seen = health.seen(&product.id).into_iter();
     let mut seen = seen.flat_map(move |devices| devices.range(first.clone()..)).peekable();
     let last = last.cloned();
-    let both = std::iter::from_fn(move || {
+    let merged = std::iter::from_fn(move || {
         let order = match (records.peek(), seen.peek()) {
             (Some(((_, recorded), _)), Some((seen, _))) => recorded.cmp(seen),
             (Some(_), None) => Ordering::Less,
@@ -136,13 +136,13 @@ fn both<'a>(
         let key = record.map(|((_, key), _)| key).or(seen.map(|(key, _)| key))?;
         Some(Known { key, record: record.map(|(_, device)| &device.body), seen: seen.map(|(_, seen)| seen) })
     });
-    both.skip_while(move |known| last.as_ref() == Some(known.key))
+    merged.skip_while(move |known| last.as_ref() == Some(known.key))
 }
 
-fn shown(known: &Known<'_>, cohort: Option<&CohortId>) -> KnownDevice {
+fn to_known_device(known: &Known<'_>, cohort: Option<&CohortId>) -> KnownDevice {
     let recorded = known.record.iter().flat_map(|record| record.attributes.iter().map(|(name, _)| name));
-    let told = known.seen.iter().flat_map(|seen| seen.facts.attributes.iter().map(|(name, _)| name.as_str()));
-    let names: BTreeSet<&str> = recorded.chain(told).collect();
+    let reported = known.seen.iter().flat_map(|seen| seen.facts.attributes.iter().map(|(name, _)| name.as_str()));
+    let names: BTreeSet<&str> = recorded.chain(reported).collect();
     let attribute = |name: &str| Some((name.to_owned(), known.attribute(name)?.to_owned()));
     KnownDevice {
         key: known.key.clone(),

@@ -1,5 +1,4 @@
-//! Late trouble: devices of stages that have passed go on being judged, by the test that their stage had. What fails on the first ones
-//! after days stops the last stage.
+//! Late failures: the sequential test of a passed stage keeps running, so canaries that fail days later stop the rollout.
 
 use tidegate_model::{Evidence, LATE_TROUBLE, Outcomes, SequentialTest, StageState, StepAction};
 
@@ -16,9 +15,8 @@ pub(crate) fn tests<'a>(view: &'a RolloutView<'_>) -> impl Iterator<Item = (u32,
     stages.filter_map(|(index, stage)| Some((index, stage.gate.as_ref()?.sequential_test?)))
 }
 
-/// The failure that is due because of them, if any. The more devices there are, the more often somebody looks at chance: so the
-/// bound rises with their number.
-pub(crate) fn trouble(view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
+/// The failure step due to passed stages, if any. The threshold rises with the number of devices, to correct for repeated tests.
+pub(crate) fn failure(view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
     let devices: u64 = counted.earlier.values().map(|tally| tally.healthy + tally.failed).sum();
     let false_alarms = LATE_FALSE_ALARMS / devices.max(1) as f64;
     let (_, tally) = tests(view)

@@ -1,15 +1,14 @@
-//! The controller: what is due in the rollouts, as commands. Triggers fire, stages and cells open, settle, pass or fail,
-//! rosters grow, freezes are accounted for, releases are brought to the cohorts that follow; all of it decided from the
-//! replicated state and from [`Health`], the evidence that devices send.
+//! The rollout controller. From the replicated state and the device evidence ([`Health`]) it computes the commands that fire
+//! triggers, advance or fail stages, grow rosters, record freezes and promote releases to following cohorts.
 //!
-//! Pure: it runs nothing, reads no clock, draws nothing and writes nothing. The server runs it on the leader, rollout tests
-//! on a virtual clock; both propose what [`due`] returns and ask again until nothing is left. A command that has become
-//! wrong on its way is refused by the machine (compare-and-set), never carried out.
+//! It is pure: no I/O, clock or randomness. The leader and rollout tests propose what [`due`] returns until nothing is left. The
+//! state machine rejects stale commands by compare-and-set.
 //!
-//! This crate must not decide what a device hears (`tidegate-eligibility`) nor what a command does (`tidegate-machine`).
-//! Start with [`due()`], which names every duty in order; [`health`] is the evidence, `gate` the judgement on it.
+//! It must not decide what a device is offered (`tidegate-eligibility`) or what a command does (`tidegate-machine`). Start with
+//! [`due()`]; [`health`] is the evidence and [`gate`] evaluates it.
 
 mod after;
+mod backoff_holds;
 mod counting;
 mod device_outcomes;
 mod device_reports;
@@ -27,7 +26,6 @@ mod judge;
 mod known_devices;
 mod late;
 pub mod limits;
-mod memory;
 mod missing_files;
 mod proven;
 mod rollout_view;

@@ -1,35 +1,30 @@
 //! Every bound of the controller, and what happens at it.
 
-/// Days after which an event that is repeated counts again.
+/// Deduplication window for event ids, in days.
 pub const EVENT_ID_DAYS: u16 = 30;
-/// Ids that are looked at for their age with each event that is taken in; more than one, so that fewer are left in the end.
+/// Ids scanned for expiry per ingested event. More than one, so that expiry outpaces ingestion.
 pub const EVENT_IDS_SWEPT: usize = 4;
-/// The same while no event is taken in.
+/// Ids scanned per idle sweep.
 pub const EVENT_IDS_SWEPT_AT_ONCE: usize = 4_096;
-/// Devices of all products that are remembered as seen. At the bound, a device that is not known yet stays unknown: it
-/// enters no roster until others are forgotten.
+/// Seen devices over all products. At the limit, new devices are not recorded and cannot join a roster.
 pub const SIGHTINGS_MAX: usize = 4_000_000;
-/// Different descriptions of devices that are kept once for all that have them.
+/// Distinct sets of device facts that are interned.
 pub const SHARED_FACTS_MAX: usize = 10_000;
-/// Attributes and tags that are remembered of a device that was seen; more are not heard.
+/// Attributes, and tags, stored per sighting; the rest is ignored.
 pub const SIGHTED_FACTS_MAX: usize = 64;
-/// Attempts (device and release) that are remembered. At the bound, those of releases that are neither active nor paused
-/// are forgotten; if that frees nothing, an event of another device counts for nothing.
+/// Stored attempts. At the limit, those of finished releases are evicted; if there are none, new attempts are not counted.
 pub const TRIALS_MAX: usize = 6_000_000;
-/// How far a device's clock may be ahead. What it tells of a later instant is taken to have happened when it came in.
+/// Maximum skew of a device clock. Later timestamps are replaced by the ingestion time.
 pub const CLOCK_AHEAD_SECS_MAX: u64 = 24 * 60 * 60;
-/// Outcomes of one attempt that are remembered, newest first: what a device told before that is not needed any more.
+/// Outcomes retained per attempt; the oldest is dropped.
 pub const OUTCOMES_MAX: usize = 16;
-/// Failed attempts of one device and release that are remembered; the oldest is forgotten first, which can only shorten
-/// the count towards a back-off above this limit.
+/// Failures retained per device and release. The oldest is dropped, which only affects retry limits above this value.
 pub const FAILURES_MAX: usize = 1_024;
-/// Devices of which a local roll-back is remembered. At the bound the next one is not: its hold is never written.
+/// Stored local rollbacks. Further ones get no hold.
 pub const ROLL_BACKS_MAX: usize = 1_000_000;
-/// Codes of failures that are remembered per release. Further ones are not told and fail no gate; when the next release
-/// shows one of them, it is taken to be new.
+/// Failure codes stored per release. Further ones fail no gate, and count as new for the next release.
 pub const CODES_MAX: usize = 256;
-/// Devices per code and stage that are remembered to have told it. A new problem that only others told in a cell is not
-/// laid to that cell: the rollout is stopped because of those that are remembered.
+/// Reporting devices stored per code and stage. Only their cells are blamed for a new problem.
 pub const REPORTERS_MAX: usize = 64;
 /// Keys that one entry adds to a roster; the rest follows in the next entries.
 pub const ADMIT_KEYS_MAX: usize = 10_000;
@@ -39,30 +34,29 @@ pub const ROSTER_KEYS_MAX: usize = tidegate_model::limits::DEVICE_KEYS_MAX;
 pub const HOLDS_MAX: usize = 1_000;
 /// Commands of one round; what else is due follows in the next round.
 pub const COMMANDS_MAX: usize = 1_024;
-/// How late a check may be told of. One that still names the former release within this time after a success says nothing.
+/// Maximum delay of a sighting. Within this time after a success, a check from the previous release implies no rollback.
 pub const SIGHTING_DELAY_MAX: tidegate_model::Span = tidegate_model::Span::from_secs(10 * 60);
-/// Releases on the way to a newer one that are looked at, to find out that a device went back.
+/// Successor releases searched to detect a local rollback.
 pub const STEPS_BACK_MAX: usize = 1_000;
-/// Attributes by which devices are alike when their crashes are compared.
-pub const NEIGHBOUR_ATTRIBUTES: [&str; 2] = ["model", "region"];
-/// Longest time after which a device that is heard of no more counts as silent; the `active_window` of its product if that is shorter.
+/// Attributes that define the control group for crashes and silence.
+pub const COMPARISON_ATTRIBUTES: [&str; 2] = ["model", "region"];
+/// Time without contact after which a device is silent, unless its product's `active_window` is shorter.
 pub const SILENT_AFTER_MAX: tidegate_model::Span = tidegate_model::Span::from_secs(24 * 60 * 60);
-/// The chance that a release is stopped for crashes though its devices crash no more than their neighbours.
-pub const NEIGHBOUR_FALSE_ALARMS: f64 = 0.01;
-/// Hours in which devices of a release crashed or restarted that are remembered; the oldest go first.
-pub const TROUBLE_HOURS_MAX: usize = 720;
-/// Days for which it is known how many devices ran each release.
+/// False-positive rate of the crash and silence comparisons.
+pub const COMPARISON_FALSE_ALARMS: f64 = 0.01;
+/// Hours with crashes or restarts retained per release; the oldest is dropped.
+pub const CRASH_HOURS_MAX: usize = 720;
+/// Retention of the device counts per release, in days.
 pub const VERSION_DAYS: u32 = 90;
-/// The chance that the test of a gate stops a release that fails at the tolerated rate.
+/// Probability that a sequential test stops a release that fails at the tolerated rate.
 pub const FALSE_ALARMS: f64 = 0.001;
-/// The chance that it lets a release pass that fails at the rate at which it is to be stopped.
+/// Probability that it passes a release that fails at the stop rate.
 pub const MISSED_FAILURES: f64 = 0.05;
-/// The chance that a stage that has passed stops such a release later, shared among the devices of the rollout.
+/// False-positive budget for late failures, divided among the devices of the rollout.
 pub const LATE_FALSE_ALARMS: f64 = 0.1;
-/// Failures of one site within an hour that count, where a gate names the attribute that tells sites apart: one power cut is no
-/// epidemic.
+/// Failures counted per `site` and hour, so that one power cut does not fail a gate.
 pub const SITE_FAILURES_MAX: u32 = 3;
-/// Values of attributes that one release may be held from by itself; then its gate fails.
+/// Attribute values isolated per release; after that its gate fails.
 pub const ISOLATED_VALUES_MAX: usize = 3;
-/// A value may be held if at most one in so many known devices has it.
+/// A value can be isolated if at most one in this many known devices has it.
 pub const ISOLATED_KNOWN_PART: u64 = 4;

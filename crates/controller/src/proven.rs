@@ -1,4 +1,4 @@
-//! Pace by proof: how many devices a roster has room for, by how many have been healthy for the soak.
+//! The `proven` exposure: the roster grows with the number of devices that stayed healthy for the soak time.
 
 use tidegate_model::{Proven, Release, Timestamp, limits};
 
@@ -16,12 +16,12 @@ pub(crate) fn healthy(health: &Health, release: &Release, proven: Proven, now: T
     healthy_since(health, release).filter(|since| since.plus(proven.soak) <= now).count() as u64
 }
 
-/// When the next device will have been.
+/// When the next device completes its soak.
 pub(crate) fn next_at(health: &Health, release: &Release, proven: Proven, now: Timestamp) -> Option<Timestamp> {
     healthy_since(health, release).map(|since| since.plus(proven.soak)).filter(|at| *at > now).min()
 }
 
-/// True while there are devices to win: the first ones have not proved themselves, or more are known than have been let in.
+/// True until the first devices have soaked and all known devices have a slot.
 #[must_use]
 pub fn is_growing(proven: Proven, known: u64, healthy: u64) -> bool {
     let most = limits::DEVICE_KEYS_MAX as u64;

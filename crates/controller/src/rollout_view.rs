@@ -1,4 +1,4 @@
-//! One rollout as the controller looks at it: the release, its policy, the stage that it is in.
+//! The controller's view of a rollout.
 
 use std::borrow::Cow;
 
@@ -6,7 +6,7 @@ use tidegate_model::{
     Catalog, Command, ControllerStep, Policy, Release, Rollout, RolloutState, Stage, StageState, StepAction, Stored, Timestamp,
 };
 
-/// A rollout with what belongs to it.
+/// A release with its effective policy.
 pub struct RolloutView<'a> {
     stored: &'a Stored<Release>,
     /// The policy that applies.
@@ -73,8 +73,8 @@ impl<'a> RolloutView<'a> {
         Some(self.stage()?.exposure.ends_at(origin, self.rollout().stage_opened_at?))
     }
 
-    /// A step of this rollout.
-    pub(crate) fn steer(&self, step: StepAction) -> Command {
+    /// Wraps a step in a command that expects the release's current revision.
+    pub(crate) fn command(&self, step: StepAction) -> Command {
         Command::ControllerStep(ControllerStep {
             release: self.release().id.clone(),
             expected_version: self.stored.version,

@@ -1,5 +1,4 @@
-//! Who joins a roster: the devices of the lowest positions among the known ones that match the stage, until there are as
-//! many as the exposure asks for. A slot is never used again, and nobody who is on the roster is put off it.
+//! Fills a roster with the matching known devices of the lowest positions. It never reuses a slot or removes a device.
 
 use std::collections::BTreeSet;
 
@@ -34,11 +33,11 @@ pub(crate) fn growth(
         Exposure::Proven(proven) => proven.places(proven::healthy(health, view.release(), proven, now)),
         _ => wanted(&stage.exposure, members.len())?, // The others depend on nothing that is told.
     };
-    let on_it = rollout.admitted.len();
-    let room = count(wanted).saturating_sub(on_it);
-    // Slots of devices that were put off by a smaller count stay theirs.
-    let room_for_new = count(wanted.max(rollout.admitted_max)).saturating_sub(on_it + rollout.dismissed.len());
-    if room == 0 {
+    let admitted_count = rollout.admitted.len();
+    let free_slots = count(wanted).saturating_sub(admitted_count);
+    // Devices dismissed by a lowered count keep their slots.
+    let free_for_new = count(wanted.max(rollout.admitted_max)).saturating_sub(admitted_count + rollout.dismissed.len());
+    if free_slots == 0 {
         return None;
     }
     let mut candidates: Vec<_> = members
@@ -50,9 +49,9 @@ pub(crate) fn growth(
     let mut new = 0;
     let joining = candidates.into_iter().filter(|(is_new, _, _)| {
         new += usize::from(*is_new);
-        !is_new || new <= room_for_new
+        !is_new || new <= free_for_new
     });
-    let devices: BTreeSet<_> = joining.take(room.min(limits::ADMIT_KEYS_MAX)).map(|(_, _, key)| key.clone()).collect();
+    let devices: BTreeSet<_> = joining.take(free_slots.min(limits::ADMIT_KEYS_MAX)).map(|(_, _, key)| key.clone()).collect();
     (!devices.is_empty()).then_some(StepAction::Admit { devices, size: wanted })
 }
 
@@ -60,11 +59,11 @@ fn count(devices: u32) -> usize {
     usize::try_from(devices).unwrap_or(usize::MAX)
 }
 
-/// How many devices the exposure asks for, of so many, as far as a roster goes; `None` if it is not about a list.
+/// The target roster size for this many members; `None` if no roster is needed.
 fn wanted(exposure: &Exposure, members: usize) -> Option<u32> {
     match exposure {
         Exposure::Count(count) => Some(*count),
-        // Everybody needs no list.
+        // 100% needs no roster.
         Exposure::Percent { share: Ppm::EVERYBODY, basis: Basis::Roster } => None,
         Exposure::Percent { share, basis: Basis::Roster } => {
             let part = (u128::from(share.get()) * members as u128).div_ceil(1_000_000);

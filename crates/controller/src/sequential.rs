@@ -1,14 +1,13 @@
-//! The sequential probability ratio test of a gate (Wald, 1945), between a failure rate that is borne and one that is not.
+//! Wald's sequential probability ratio test (1945), between a gate's tolerated failure rate and its stop rate.
 //!
-//! Each device that fails speaks for the higher rate, each healthy one for the lower. What they say is summed up as the logarithm of
-//! how much likelier the reports are at the higher rate. Of a release at the tolerated rate, this ratio passes a bound B at any time
-//! with a chance of at most 1/B, however often somebody looks: so the test needs no sample that is fixed beforehand.
+//! Each outcome adds to the log-likelihood ratio. At the tolerated rate, the ratio ever exceeds a bound B with probability at
+//! most 1/B, however often it is evaluated, so the sample size need not be fixed.
 
 use tidegate_model::SequentialTest;
 
 use crate::limits::{FALSE_ALARMS, MISSED_FAILURES};
 
-/// How much a device adds.
+/// The log-likelihood ratio of one outcome.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Weights {
     failed: f64,
@@ -22,17 +21,15 @@ impl Weights {
         Self { failed: (stop / tolerate).ln(), healthy: ((1.0 - stop) / (1.0 - tolerate)).ln() }
     }
 
-    /// What so many devices come to.
     pub(crate) fn sum(self, failed: u64, healthy: u64) -> f64 {
         failed as f64 * self.failed + healthy as f64 * self.healthy
     }
 
-    /// True if the reports stop a release, with a chance of `false_alarms` that one at the tolerated rate is stopped.
+    /// True if the outcomes stop the release, at the false-positive rate `false_alarms`.
     pub(crate) fn stop(self, failed: u64, healthy: u64, false_alarms: f64) -> bool {
         self.sum(failed, healthy) >= -false_alarms.ln()
     }
 
-    /// True if they let it pass.
     pub(crate) fn pass(self, failed: u64, healthy: u64) -> bool {
         self.sum(failed, healthy) <= MISSED_FAILURES.ln()
     }
@@ -45,7 +42,7 @@ impl Weights {
     }
 }
 
-/// The lowest failure rate, in percent, that so many devices without a failure exclude at 95 %.
+/// Upper bound of the failure rate in percent, at 95% confidence, after `healthy` successes and no failure.
 pub(crate) fn excluded_percent(healthy: u64) -> f64 {
     100.0 * (1.0 - 0.05_f64.powf(1.0 / healthy.max(1) as f64))
 }
@@ -73,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sample_excludes_what_it_would_have_shown() {
+    fn a_healthy_sample_bounds_the_failure_rate() {
         assert!((excluded_percent(59) - 4.95).abs() < 0.01, "{}", excluded_percent(59));
         assert!((excluded_percent(1) - 95.0).abs() < 0.01);
     }

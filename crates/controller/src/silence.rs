@@ -1,10 +1,7 @@
-//! Devices that are heard of no more after they were offered a release, beside their neighbours: devices of the same model and region
-//! that were not offered it.
+//! Compares how often devices go silent after an offer with a control group: same model and region, but no offer.
 //!
-//! If the release does no harm, a device that falls silent was offered it with the chance w, the share of such devices among the
-//! neighbours. If it does, with the chance 2w/(1+w). So a silent device that was offered it speaks against the release by the factor
-//! 2/(1+w), another one for it by 1/(1+w). As with crashes (`health::neighbours`) the expected factor is 1 where both sides are equally
-//! ill. Nights, holidays and outages silence both sides, and cancel out.
+//! The test is that of `health::crashes`, with w the share of the group that was offered the release. Nights, holidays and
+//! outages silence both sides and cancel out.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +9,7 @@ use tidegate_model::{Catalog, Exposure, Product, Release, Span, Stage, Timestamp
 
 use crate::fleet::Known;
 use crate::health::{Health, Seen};
-use crate::limits::{NEIGHBOUR_ATTRIBUTES, NEIGHBOUR_FALSE_ALARMS, SILENT_AFTER_MAX};
+use crate::limits::{COMPARISON_ATTRIBUTES, COMPARISON_FALSE_ALARMS, SILENT_AFTER_MAX};
 use crate::rollout_view::RolloutView;
 
 /// After how long a device of a product counts as silent.
@@ -20,13 +17,13 @@ pub(crate) fn silent_after(product: &Product) -> Span {
     product.active_window.min(SILENT_AFTER_MAX)
 }
 
-/// What to look for.
+/// The silence test for one release.
 pub(crate) struct Silence<'a> {
     release: &'a Release,
     after: Span,
 }
 
-/// Devices that are alike.
+/// A comparison group.
 #[derive(Clone, Copy, Default)]
 struct Kind {
     /// All, and those that were offered the release.
@@ -36,7 +33,7 @@ struct Kind {
 }
 
 impl Kind {
-    /// The logarithm of the factors of its silent devices.
+    /// The group's log-likelihood ratio.
     fn weight(self) -> f64 {
         let [all, offered] = self.devices;
         if offered == all {
@@ -49,15 +46,14 @@ impl Kind {
 }
 
 impl<'a> Silence<'a> {
-    /// Nothing if the gate of the current stage has no test, or if not chance alone has decided whom the release was offered: machines of
-    /// testers, or those of one fault domain, are switched off together.
+    /// `None` without a sequential test, or if admission was not random: testers or a fault domain may go offline together.
     pub(crate) fn of(catalog: &Catalog, view: &'a RolloutView<'_>) -> Option<Self> {
         let is_tested = view.stage()?.gate.as_ref()?.sequential_test.is_some();
-        let is_by_chance = |stage: &Stage| {
+        let is_randomized = |stage: &Stage| {
             stage.selector.is_everybody() && stage.domains.is_none() && !matches!(stage.exposure, Exposure::Tags(_))
         };
         let reached = usize::try_from(view.rollout().stage_index).ok()?.saturating_add(1);
-        let is_comparable = view.policy.stages.iter().take(reached).all(is_by_chance);
+        let is_comparable = view.policy.stages.iter().take(reached).all(is_randomized);
         let product = &catalog.products().get(&view.release().product)?.body;
         (is_tested && is_comparable).then(|| Self { release: view.release(), after: silent_after(product) })
     }
@@ -66,10 +62,10 @@ impl<'a> Silence<'a> {
         [&seen.offered, &seen.runs].into_iter().any(|release| release.as_ref() == Some(&self.release.id))
     }
 
-    /// True if the device was heard of since the rollout began. Who fell silent before the last acknowledgement speaks no more.
+    /// True if the device was seen during the rollout and did not go silent before the last acknowledgement.
     fn counts(&self, seen: &Seen) -> bool {
-        let is_heard = self.release.rollout.activated_at.is_some_and(|activated| seen.at >= activated);
-        is_heard && self.release.rollout.acknowledged_at.is_none_or(|acknowledged| self.silent_at(seen) > acknowledged)
+        let was_seen = self.release.rollout.activated_at.is_some_and(|activated| seen.at >= activated);
+        was_seen && self.release.rollout.acknowledged_at.is_none_or(|acknowledged| self.silent_at(seen) > acknowledged)
     }
 
     fn silent_at(&self, seen: &Seen) -> Timestamp {
@@ -79,23 +75,23 @@ impl<'a> Silence<'a> {
     /// True if clearly more devices fell silent with the release than without it.
     pub(crate) fn is_worse(&self, devices: &[Known<'_>], now: Timestamp) -> bool {
         let counting = || devices.iter().filter_map(|known| Some((known, known.seen.filter(|seen| self.counts(seen))?)));
-        // Most releases silence nobody: that is found out without telling the devices apart.
+        // Fast path: most releases have no silent device.
         if !counting().any(|(_, seen)| self.silent_at(seen) <= now && self.was_offered(seen)) {
             return false;
         }
         let mut kinds: BTreeMap<[Option<&str>; 2], Kind> = BTreeMap::new();
         for (known, seen) in counting() {
-            let kind = kinds.entry(NEIGHBOUR_ATTRIBUTES.map(|name| known.found(name))).or_default();
+            let kind = kinds.entry(COMPARISON_ATTRIBUTES.map(|name| known.resolved_attribute(name))).or_default();
             let (is_silent, was_offered) = (u64::from(self.silent_at(seen) <= now), u64::from(self.was_offered(seen)));
             for (counted, is_one) in [(&mut kind.devices, 1), (&mut kind.silent, is_silent)] {
                 counted[0] += is_one;
                 counted[1] += is_one * was_offered;
             }
         }
-        kinds.into_values().map(Kind::weight).sum::<f64>() >= -libm::log(NEIGHBOUR_FALSE_ALARMS)
+        kinds.into_values().map(Kind::weight).sum::<f64>() >= -libm::log(COMPARISON_FALSE_ALARMS)
     }
 
-    /// When the next device that was offered the release counts as silent, unless it is heard of.
+    /// When the next device that was offered the release becomes silent, barring new contact.
     pub(crate) fn next_at(&self, health: &Health, now: Timestamp) -> Option<Timestamp> {
         let seen = health.seen(&self.release.product).into_iter().flat_map(|devices| devices.values());
         let counting = seen.filter(|seen| self.was_offered(seen) && self.counts(seen));
@@ -109,8 +105,8 @@ mod tests {
 
     use super::*;
 
-    /// Looks every hour for ten days at 1,000 devices of which every tenth was offered the release; each falls silent in an hour with the
-    /// chance of one in 500, those with the release `times` as often. The hour in which the release is found to be worse, if it is.
+    /// Simulates 1,000 devices for ten days. Each goes silent with probability 1/500 per hour; the 100 with an offer `times` as
+    /// often. Returns the hour of detection.
     fn play(seed: u64, times: f64) -> Option<u64> {
         let salt = Salt(u128::from(seed).to_be_bytes());
         let mut kind = Kind { devices: [1_000, 100], silent: [0, 0] };
@@ -125,12 +121,12 @@ mod tests {
                     kind.silent[1] += u64::from(was_offered);
                 }
             }
-            kind.weight() >= -libm::log(NEIGHBOUR_FALSE_ALARMS)
+            kind.weight() >= -libm::log(COMPARISON_FALSE_ALARMS)
         })
     }
 
     #[test]
-    fn who_falls_silent_on_both_sides_stops_nothing_and_more_on_one_is_found() {
+    fn equal_silence_passes_and_excess_silence_is_detected() {
         let found = |times| (0..200).filter_map(|seed| play(seed, times)).collect::<Vec<u64>>();
         let alarms = found(1.0).len();
         assert!(alarms <= 4, "{alarms} of 200 harmless releases were stopped");

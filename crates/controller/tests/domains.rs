@@ -18,14 +18,14 @@ const FD: [[(&str, &str); 1]; 3] = [[("fd", "fd0")], [("fd", "fd1")], [("fd", "f
 fn g_78_one_domain_after_the_other() {
     let mut runner = Runner::with(over("r1", domains(&["fd0", "fd1"], 1)));
     assert_eq!(runner.cells("r1"), "fd0:Settled fd1:Closed");
-    assert_eq!(runner.hears("d", &FD[0]), "OFFER_LATEST r1");
-    assert_eq!(runner.hears("d", &FD[1]), "DOMAIN_CLOSED");
+    assert_eq!(runner.decision("d", &FD[0]), "OFFER_LATEST r1");
+    assert_eq!(runner.decision("d", &FD[1]), "DOMAIN_CLOSED");
     runner.at(HOUR);
     assert_eq!(runner.cells("r1"), "fd0:Passed fd1:Settled");
-    assert_eq!(runner.hears("d", &FD[1]), "OFFER_LATEST r1");
-    assert_eq!(runner.hears("d", &[]), "DOMAIN_CLOSED", "no value: until the stage has passed");
+    assert_eq!(runner.decision("d", &FD[1]), "OFFER_LATEST r1");
+    assert_eq!(runner.decision("d", &[]), "DOMAIN_CLOSED", "no value: until the stage has passed");
     runner.at(2 * HOUR).expect("r1", "Active all RUNNING");
-    assert_eq!(runner.hears("d", &[]), "OFFER_LATEST r1");
+    assert_eq!(runner.decision("d", &[]), "OFFER_LATEST r1");
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn g_70_two_cells_that_fail_at_once_are_one_transition() {
     runner.settle();
     runner.expect("r1", "Paused domains - GATE_FAILED");
     assert_eq!(runner.version("r1"), version + 1);
-    // Both failures are acknowledged at once; what failed bakes anew.
+    // One acknowledgement covers both failures, and the bake restarts.
     runner.at(60).act_because("r1", Verb::Resume { acknowledge: true }, "known").at(HOUR + 60).expect("r1", "Active all RUNNING");
 }
 
@@ -109,7 +109,7 @@ fn a_cell_that_has_passed_and_fails_late_stops_the_rest() {
     let mut runner = Runner::with(policy);
     runner.sees(0..2, &FD[0]).sees(2..4, &FD[1]).at(HOUR);
     assert_eq!(runner.cells("r1"), "fd0:Passed fd1:Settled");
-    runner.told(0..1, "r1", Failed).expect("r1", "Paused domains - GATE_FAILED");
+    runner.reported(0..1, "r1", Failed).expect("r1", "Paused domains - GATE_FAILED");
     assert_eq!(runner.cells("r1"), "fd0:Passed fd1:Settled");
 }
 
@@ -123,9 +123,9 @@ fn a_gate_may_judge_the_stage_as_a_whole() {
     runner.sees(0..2, &FD[0]).sees(2..4, &FD[1]);
     assert_eq!(runner.cells("r1"), "fd0:Open fd1:Closed");
     // Its cells are waited for one after the other; only then the stage settles and bakes.
-    runner.at(60).told(0..2, "r1", Succeeded);
+    runner.at(60).reported(0..2, "r1", Succeeded);
     assert_eq!(runner.cells("r1"), "fd0:Passed fd1:Open");
-    runner.at(120).told(2..4, "r1", Succeeded).expect("r1", "Active domains BAKING");
+    runner.at(120).reported(2..4, "r1", Succeeded).expect("r1", "Active domains BAKING");
     runner.at(HOUR + 120).expect("r1", "Active all RUNNING");
 }
 

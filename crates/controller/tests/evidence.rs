@@ -1,4 +1,4 @@
-//! Evidence taken apart and put together again: whoever goes on from it comes to the same.
+//! Evidence: serialization round trips, implied events and version counts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,9 +38,9 @@ fn say(runner: &Runner, health: &mut Health, (id, device, release, kind, code, a
         };
         return health.sight(&sighting, at);
     }
-    let told = event(&format!("e{id}"), &device, &format!("r{release}"), EventKind::ALL[kind], at);
-    let told = Event { code: ["", "wifi", "modem"][code].to_owned(), ..told };
-    health.take_in(runner.state.catalog(), &told, at);
+    let reported = event(&format!("e{id}"), &device, &format!("r{release}"), EventKind::ALL[kind], at);
+    let reported = Event { code: ["", "wifi", "modem"][code].to_owned(), ..reported };
+    health.take_in(runner.state.catalog(), &reported, at);
 }
 
 proptest! {
@@ -63,13 +63,13 @@ proptest! {
             }
         }
         prop_assert_eq!(rows(&other), rows(&health));
-        let troubled = |health: &Health| tidegate_controller::due(&runner.state, health, after(100));
-        prop_assert_eq!(troubled(&other), troubled(&health));
+        let failed_trials = |health: &Health| tidegate_controller::due(&runner.state, health, after(100));
+        prop_assert_eq!(failed_trials(&other), failed_trials(&health));
     }
 }
 
 #[test]
-fn what_an_event_is_about_is_found_once_and_holds_whatever_the_catalog_says_later() {
+fn attribution_is_fixed_at_ingestion() {
     let gate = Gate { bake: Span::from_secs(60), ..Gate::default() };
     let mut runner = Runner::with(canary("r1", gate));
     let failed = event("e", "d1", "r1", EventKind::Failed, runner.now);
@@ -89,7 +89,7 @@ fn a_row_about_a_release_that_has_none_is_refused() {
     let orphans = rows(&health).into_iter().filter(|row| matches!(row, HealthRow::Trial(..) | HealthRow::Code(..)));
     for row in orphans {
         let refused = Health::new().restore(row).unwrap_err();
-        assert_eq!(refused, "a row is about release r1, which has none before it");
+        assert_eq!(refused, "a row refers to release r1 before its release row");
     }
 }
 
@@ -102,9 +102,9 @@ fn owes(runner: &Runner, runs: &str) -> Option<tidegate_controller::Event> {
 }
 
 #[test]
-fn a_device_that_asks_again_with_the_former_release_fell_back() {
+fn a_check_from_the_previous_release_implies_a_rollback() {
     let mut runner = Runner::with(canary("r1", Gate::default()));
-    runner.sees(0..3, &[]).told(1..2, "r1", EventKind::Succeeded);
+    runner.sees(0..3, &[]).reported(1..2, "r1", EventKind::Succeeded);
     assert_eq!(owes(&runner, "r0"), None, "the check may have come before the success");
     runner.at(600);
     assert_eq!(owes(&runner, "r1"), None);
@@ -116,7 +116,7 @@ fn a_device_that_asks_again_with_the_former_release_fell_back() {
 }
 
 #[test]
-fn a_device_that_goes_on_asking_with_the_release_has_installed_it() {
+fn repeated_checks_from_a_release_imply_success() {
     let mut runner = Runner::with(canary("r1", Gate::default()));
     let runs = |release| Sighting {
         product: os(),
@@ -135,7 +135,7 @@ fn a_device_that_goes_on_asking_with_the_release_has_installed_it() {
     assert_eq!(runner.take_in(&event), Intake::Counted);
     assert_eq!(owes(&runner, "r1"), None, "it is known");
     assert_eq!(owes(&runner, "r0"), None, "a check may be told of late");
-    runner.at(1_200).tells(1, "r1", EventKind::Failed, "");
+    runner.at(1_200).reports(1, "r1", EventKind::Failed, "");
     assert_eq!(owes(&runner, "r1"), None, "the failure may be the newer word");
     runner.at(1_800);
     assert_eq!(owes(&runner, "r1").map(|event| event.kind), Some(EventKind::Succeeded), "it has succeeded after all");
@@ -145,24 +145,24 @@ fn a_device_that_goes_on_asking_with_the_release_has_installed_it() {
 }
 
 #[test]
-fn what_ran_in_the_past_is_told_by_the_hour() {
+fn version_history_is_hourly() {
     let mut runner = Runner::with(canary("r1", Gate::default()));
     let began = runner.now;
     runner.sees(0..4, &[]);
-    runner.at(2 * 3_600).told(0..3, "r1", EventKind::Succeeded);
-    let told = |since: Timestamp| -> Vec<(Option<ReleaseId>, u64)> {
+    runner.at(2 * 3_600).reported(0..3, "r1", EventKind::Succeeded);
+    let reported = |since: Timestamp| -> Vec<(Option<ReleaseId>, u64)> {
         let past = runner.health.past_versions(&os(), since);
         past.into_iter().map(|change| (change.runs, change.devices)).collect()
     };
-    assert_eq!(told(began), [(None, 4), (None, 1), (Some(release_id("r1")), 3)]);
-    assert_eq!(told(runner.now.plus(Span::from_secs(3_600))), [(None, 1), (Some(release_id("r1")), 3)]);
+    assert_eq!(reported(began), [(None, 4), (None, 1), (Some(release_id("r1")), 3)]);
+    assert_eq!(reported(runner.now.plus(Span::from_secs(3_600))), [(None, 1), (Some(release_id("r1")), 3)]);
     assert_eq!(tidegate_controller::Health::new().past_versions(&os(), began), []);
 }
 
 #[test]
-fn what_runs_where_is_what_devices_said_last() {
+fn version_counts_follow_the_latest_reports() {
     let mut runner = Runner::with(canary("r1", Gate::default()));
-    runner.sees(0..4, &[("region", "eu")]).sees(4..6, &[("region", "us")]).told(0..3, "r1", EventKind::Succeeded);
+    runner.sees(0..4, &[("region", "eu")]).sees(4..6, &[("region", "us")]).reported(0..3, "r1", EventKind::Succeeded);
     runner.apply(vec![Spec::Device(device("new", None, &[("region", "us")]))]);
     let counted = |attribute| count_versions(runner.state.catalog(), &runner.health, &product(), attribute);
     let by_region = counted(Some("region"));
@@ -175,7 +175,7 @@ fn what_runs_where_is_what_devices_said_last() {
 #[test]
 fn known_devices_are_listed_in_order_and_from_any_one_on() {
     let mut runner = Runner::with(canary("r1", Gate::default()));
-    runner.sees(0..4, &[("region", "eu")]).told(1..2, "r1", EventKind::Succeeded);
+    runner.sees(0..4, &[("region", "eu")]).reported(1..2, "r1", EventKind::Succeeded);
     runner.apply(vec![Spec::Device(device("d2", None, &[("region", "us")])), Spec::Device(device("a", None, &[]))]);
     let product = product();
     let listed = |last: Option<&str>, filter: &DeviceFilter| -> Vec<String> {
@@ -194,10 +194,10 @@ fn known_devices_are_listed_in_order_and_from_any_one_on() {
 }
 
 #[test]
-fn what_attempts_came_to_is_kept_when_they_are_forgotten() {
+fn totals_survive_the_eviction_of_attempts() {
     let mut runner = Runner::with(canary("r1", Gate::default()));
-    runner.sees(0..9, &[]).told(0..5, "r1", EventKind::Succeeded).told(3..4, "r1", EventKind::RolledBackLocally);
-    runner.told(5..6, "r1", EventKind::Installing).told(6..7, "r1", EventKind::Offered);
+    runner.sees(0..9, &[]).reported(0..5, "r1", EventKind::Succeeded).reported(3..4, "r1", EventKind::RolledBackLocally);
+    runner.reported(5..6, "r1", EventKind::Installing).reported(6..7, "r1", EventKind::Offered);
     let outcomes = runner.health.outcomes(&release_id("r1"));
     let sum = |of: fn(&Outcomes) -> u64| outcomes.values().map(of).sum::<u64>();
     assert_eq!((sum(|of| of.attempted), sum(|of| of.succeeded), sum(|of| of.running)), (6, 4, 1));
@@ -210,7 +210,7 @@ fn what_attempts_came_to_is_kept_when_they_are_forgotten() {
 }
 
 #[test]
-fn what_a_device_says_that_it_runs_is_found_by_release_bundle_or_version() {
+fn a_reported_release_resolves_by_id_bundle_or_version() {
     let runner = Runner::with(canary("r1", Gate::default()));
     let found = |release, bundle, version| ToldRelease { release, bundle, version }.find(runner.state.catalog(), &os());
     assert_eq!(found("r0", "", ""), Some(release_id("r0")));

@@ -143,7 +143,7 @@ proptest! {
                     runner.sees(device..device + 1, &[("fd", value)]);
                 }
                 Act::Event(device, release, kind) => {
-                    runner.tells(device, RELEASES[release], EventKind::ALL[kind], ["", "", "c1", "c2"][device % 4]);
+                    runner.reports(device, RELEASES[release], EventKind::ALL[kind], ["", "", "c1", "c2"][device % 4]);
                 }
                 Act::Freeze(lasts) => {
                     let mut freeze = hold(&format!("f{number}"), HoldKind::Freeze, HoldScope::Product);
@@ -161,8 +161,8 @@ proptest! {
             }
             let is_open = |value: &str| runner.state.catalog().releases().values().any(|stored| {
                 let rollout = &stored.body.rollout;
-                let is_out = matches!(rollout.state, tidegate_model::RolloutState::Active | tidegate_model::RolloutState::Paused);
-                is_out && rollout.cells.get(value).is_some_and(tidegate_model::Cell::holds_token)
+                let is_live = matches!(rollout.state, tidegate_model::RolloutState::Active | tidegate_model::RolloutState::Paused);
+                is_live && rollout.cells.get(value).is_some_and(tidegate_model::Cell::holds_token)
             });
             prop_assert!(!(is_open("fd0") && is_open("fd1")));
             for (release, reached) in RELEASES.iter().zip(&mut reached) {

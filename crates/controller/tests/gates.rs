@@ -21,28 +21,32 @@ fn sample(min_sample: u32) -> Gate {
 fn g_66_more_failures_than_the_limit_pause_the_rollout() {
     let gate = Gate { max_failure_share: Some(share(20)), bake: minutes(60), ..sample(10) };
     let mut runner = Runner::with(canary("r1", gate));
-    runner.sees(0..20, &[]).told(0..8, "r1", Succeeded).told(8..10, "r1", Failed);
+    runner.sees(0..20, &[]).reported(0..8, "r1", Succeeded).reported(8..10, "r1", Failed);
     runner.expect("r1", "Active canary BAKING");
     // An eleventh device fails: 3 of 11 is more than a fifth.
-    runner.told(10..11, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
-    assert_eq!(runner.hears("d15", &[]), "PAUSED");
+    runner.reported(10..11, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
+    assert_eq!(runner.decision("d15", &[]), "PAUSED");
     assert_eq!(runner.try_act("r1", Verb::Resume { acknowledge: false }, None), Err(tidegate_machine::Code::GateNotAcknowledged));
 }
 
-/// Devices tried, succeeded and failed, as far as the progress of `r1` tells.
+/// The attempted, succeeded and failed counts of `r1`.
 fn counted(runner: &Runner) -> (u64, u64, u64) {
     let counts = runner.explain("r1").counts;
     (counts.attempted, counts.succeeded, counts.failed)
 }
 
 #[test]
-fn what_a_gate_failed_on_stays_with_the_rollout_until_it_goes_on() {
+fn evidence_of_a_failed_gate_is_stored_until_resume() {
     let gate = Gate { max_failure_share: Some(share(20)), bake: minutes(60), ..sample(10) };
     let mut runner = Runner::with(canary("r1", gate));
-    runner.sees(0..20, &[]).told(0..8, "r1", Succeeded).told(8..11, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
+    runner
+        .sees(0..20, &[])
+        .reported(0..8, "r1", Succeeded)
+        .reported(8..11, "r1", Failed)
+        .expect("r1", "Paused canary - GATE_FAILED");
     assert_eq!(counted(&runner), (11, 8, 3));
     // What comes later is no part of it, and another leader knows it too.
-    runner.told(11..14, "r1", Failed);
+    runner.reported(11..14, "r1", Failed);
     assert_eq!(counted(&runner), (11, 8, 3));
     runner.health = tidegate_controller::Health::new();
     assert_eq!(counted(&runner), (11, 8, 3));
@@ -51,22 +55,22 @@ fn what_a_gate_failed_on_stays_with_the_rollout_until_it_goes_on() {
 }
 
 #[test]
-fn what_the_last_stage_passed_on_stays_with_the_rollout() {
+fn evidence_of_the_last_stage_is_stored() {
     let stages = vec![stage("all", Exposure::All, Some(sample(2)))];
     let mut runner = Runner::with(staged("r1", stages));
-    runner.sees(0..4, &[]).told(0..2, "r1", Succeeded).expect("r1", "Active all RUNNING");
+    runner.sees(0..4, &[]).reported(0..2, "r1", Succeeded).expect("r1", "Active all RUNNING");
     assert_eq!(runner.release("r1").rollout.stage_state, StageState::Passed);
     runner.health = tidegate_controller::Health::new();
     assert_eq!(counted(&runner), (2, 2, 0));
 }
 
 #[test]
-fn while_a_member_could_not_keep_it_the_evidence_is_what_the_leader_has_counted() {
+fn older_cluster_versions_use_the_leaders_counts() {
     let mut runner = Runner::new();
     runner.state = runner.state.at_cluster_version(1);
     let gate = Gate { max_failures: Some(2), ..sample(1) };
     runner.apply(vec![Spec::Policy(canary("r1", gate))]).act("r1", crate::support::PUBLISH);
-    runner.sees(0..4, &[]).told(0..2, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
+    runner.sees(0..4, &[]).reported(0..2, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
     assert!(runner.release("r1").rollout.evidence.is_empty());
     assert_eq!(counted(&runner), (2, 0, 2));
 }
@@ -75,23 +79,23 @@ fn while_a_member_could_not_keep_it_the_evidence_is_what_the_leader_has_counted(
 fn g_67_a_stage_passes_when_the_floor_is_reached() {
     let gate = Gate { min_success_share: Some(share(50)), bake: minutes(60), ..sample(10) };
     let mut runner = Runner::with(canary("r1", gate.clone()));
-    runner.sees(0..10, &[]).told(0..5, "r1", Succeeded).told(5..10, "r1", Failed).expect("r1", "Active canary BAKING");
+    runner.sees(0..10, &[]).reported(0..5, "r1", Succeeded).reported(5..10, "r1", Failed).expect("r1", "Active canary BAKING");
     runner.at(HOUR - 1).expect("r1", "Active canary BAKING");
     runner.at(HOUR).expect("r1", "Active all RUNNING");
 
     let mut runner = Runner::with(canary("r1", gate));
-    runner.sees(0..10, &[]).told(0..4, "r1", Succeeded).told(4..10, "r1", Failed);
+    runner.sees(0..10, &[]).reported(0..4, "r1", Succeeded).reported(4..10, "r1", Failed);
     runner.at(HOUR).expect("r1", "Active canary INCONCLUSIVE");
     // More data: one of those that failed tries again and succeeds.
-    runner.told(4..5, "r1", Succeeded).expect("r1", "Active all RUNNING");
+    runner.reported(4..5, "r1", Succeeded).expect("r1", "Active all RUNNING");
 }
 
 #[test]
 fn g_68_a_failed_gate_does_not_pass() {
     let gate = Gate { min_success_share: Some(share(50)), max_failure_share: Some(share(20)), ..sample(10) };
     let mut runner = Runner::with(canary("r1", gate));
-    runner.sees(0..10, &[]).told(0..5, "r1", Succeeded).told(8..10, "r1", Downloading);
-    runner.told(5..8, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
+    runner.sees(0..10, &[]).reported(0..5, "r1", Succeeded).reported(8..10, "r1", Downloading);
+    runner.reported(5..8, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
 }
 
 #[test]
@@ -100,14 +104,14 @@ fn g_72_the_bake_begins_when_the_stage_has_settled() {
     let mut runner = Runner::new();
     runner.at(9 * HOUR).apply(vec![Spec::Policy(canary("r1", gate))]).act("r1", crate::support::PUBLISH);
     runner.sees(0..5, &[]).expect("r1", "Active canary RUNNING");
-    runner.at(10 * HOUR).told(0..2, "r1", Succeeded).expect("r1", "Active canary BAKING");
+    runner.at(10 * HOUR).reported(0..2, "r1", Succeeded).expect("r1", "Active canary BAKING");
     runner.at(12 * HOUR + 899).expect("r1", "Active canary BAKING");
     runner.at(12 * HOUR + 900).expect("r1", "Active all RUNNING");
     assert_eq!(runner.release("r1").rollout.stage_opened_at, Some(after(12 * HOUR + 900)));
 }
 
 #[test]
-fn g_75_a_new_problem_is_told_and_an_acknowledged_failure_resumes_at_the_same_share() {
+fn g_75_a_new_problem_is_reported_and_an_acknowledged_failure_resumes_at_the_same_share() {
     let gate = Gate { max_failures: Some(1), bake: minutes(60), ..Gate::default() };
     let stages = vec![stage("some", percent(50, Basis::Hash), Some(gate)), stage("all", Exposure::All, None)];
     let mut runner = Runner::with(staged("r1", stages));
@@ -129,12 +133,12 @@ fn g_75_a_new_problem_is_told_and_an_acknowledged_failure_resumes_at_the_same_sh
 fn what_was_acknowledged_fails_no_more_and_one_more_failure_does() {
     let gate = Gate { max_failures: Some(2), ..sample(100) };
     let mut runner = Runner::with(canary("r1", gate));
-    runner.sees(0..200, &[]).at(60).told(0..2, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
+    runner.sees(0..200, &[]).at(60).reported(0..2, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
     // Failures that come while it is paused, before the acknowledgement, are of its baseline.
-    runner.at(120).told(2..3, "r1", Failed).at(180).act_because("r1", RESUME, "known");
+    runner.at(120).reported(2..3, "r1", Failed).at(180).act_because("r1", RESUME, "known");
     assert_eq!(runner.release("r1").rollout.state, tidegate_model::RolloutState::Active);
     // One more at the very instant of the acknowledgement comes after it.
-    runner.told(3..4, "r1", RolledBackLocally).expect("r1", "Paused canary - GATE_FAILED");
+    runner.reported(3..4, "r1", RolledBackLocally).expect("r1", "Paused canary - GATE_FAILED");
     let counts = runner.health.counts(runner.state.catalog(), &crate::support::release_id("r1"), None, runner.now);
     assert_eq!((counts.failed, counts.rolled_back, counts.attempted), (4, 1, 4));
 }
@@ -144,12 +148,12 @@ fn a_late_failure_stops_what_runs_now() {
     let gate = || Some(Gate { max_failures: Some(1), ..sample(2) });
     let stages = vec![stage("one", Exposure::All, gate()), stage("two", Exposure::All, gate())];
     let mut runner = Runner::with(staged("r1", stages));
-    runner.sees(0..4, &[]).told(0..2, "r1", Succeeded);
-    // The others have told nothing yet; the second stage waits for them alone.
+    runner.sees(0..4, &[]).reported(0..2, "r1", Succeeded);
+    // The second stage waits only for the devices that have not reported.
     runner.expect("r1", "Active two RUNNING");
     assert_eq!(runner.explain("r1").counts.silent, 2);
-    runner.told(0..1, "r1", Succeeded).expect("r1", "Active two RUNNING");
-    runner.told(1..2, "r1", Failed).expect("r1", "Paused two - GATE_FAILED");
+    runner.reported(0..1, "r1", Succeeded).expect("r1", "Active two RUNNING");
+    runner.reported(1..2, "r1", Failed).expect("r1", "Paused two - GATE_FAILED");
 }
 
 #[test]
@@ -160,11 +164,11 @@ fn devices_that_began_earlier_are_not_waited_for() {
         stage("all", Exposure::All, None),
     ];
     let mut runner = Runner::with(staged("r1", stages));
-    runner.sees(0..4, &[]).told(0..2, "r1", Succeeded).expect("r1", "Active two RUNNING");
-    // Both that are left have told: it settles, with too small a sample.
-    runner.at(60).told(2..4, "r1", Succeeded).expect("r1", "Active two INCONCLUSIVE");
-    runner.sees(4..20, &[]).told(4..10, "r1", Succeeded).expect("r1", "Active two INCONCLUSIVE");
-    runner.told(10..11, "r1", Downloading).expect("r1", "Active all RUNNING");
+    runner.sees(0..4, &[]).reported(0..2, "r1", Succeeded).expect("r1", "Active two RUNNING");
+    // The last two have reported: it settles with too small a sample.
+    runner.at(60).reported(2..4, "r1", Succeeded).expect("r1", "Active two INCONCLUSIVE");
+    runner.sees(4..20, &[]).reported(4..10, "r1", Succeeded).expect("r1", "Active two INCONCLUSIVE");
+    runner.reported(10..11, "r1", Downloading).expect("r1", "Active all RUNNING");
 }
 
 #[test]
@@ -184,9 +188,10 @@ fn a_stage_without_devices_is_inconclusive_unless_it_may_be_empty() {
     let gate = Gate { bake: minutes(60), ..sample(1) };
     let mut runner = Runner::with(canary("r1", gate.clone()));
     runner.at(HOUR - 1).expect("r1", "Active canary RUNNING").at(HOUR).expect("r1", "Active canary INCONCLUSIVE EMPTY_STAGE");
-    // A device comes and tells: the stage settles then, and bakes.
+    // The first report settles the stage and starts the bake.
     runner.at(2 * HOUR).sees(0..1, &[]).expect("r1", "Active canary RUNNING");
-    runner.at(3 * HOUR).told(0..1, "r1", Succeeded).expect("r1", "Active canary BAKING");
+    runner.at(3 * HOUR).reported(0..1, "r1", Succeeded).expect("r1", "Active canary BAKING");
+    assert_eq!(runner.explain("r1").waits, [format!("stage canary: baking until {}", crate::support::after(4 * HOUR))]);
     runner.at(4 * HOUR).expect("r1", "Active all RUNNING");
 
     let mut runner = Runner::with(canary("r1", Gate { allow_empty: true, ..gate.clone() }));
@@ -222,7 +227,7 @@ fn a_failed_gate_withdraws_if_the_policy_says_so() {
     let mut policy = canary("r1", Gate { max_failures: Some(1), bake: minutes(1), ..Gate::default() });
     policy.on_gate_fail = OnGateFail::Withdraw;
     let mut runner = Runner::with(policy);
-    runner.told(0..1, "r1", Failed).expect("r1", "RolledBack canary - GATE_FAILED");
+    runner.reported(0..1, "r1", Failed).expect("r1", "RolledBack canary - GATE_FAILED");
 }
 
 #[test]
@@ -248,15 +253,15 @@ fn g_95_a_repeated_event_counts_once() {
 fn a_clock_that_was_years_ahead_does_not_silence_its_device_for_ever() {
     let gate = Gate { min_sample: 9, bake: minutes(1), ..Gate::default() };
     let mut runner = Runner::with(canary("r1", gate));
-    let mut tells = |id: &str, kind, at| {
-        let told = event(id, "d1", "r1", kind, at);
-        runner.take_in(&told);
+    let mut reports = |id: &str, kind, at| {
+        let reported = event(id, "d1", "r1", kind, at);
+        runner.take_in(&reported);
         let counts = runner.explain("r1").counts;
         (counts.succeeded, counts.failed)
     };
-    assert_eq!(tells("e1", Succeeded, after(99 * 365 * 24 * HOUR)), (1, 0));
-    assert_eq!(tells("e2", Failed, after(5)), (0, 1), "the clock is right again");
-    assert_eq!(tells("e3", Succeeded, after(1)), (0, 1), "what happened earlier may come later");
+    assert_eq!(reports("e1", Succeeded, after(99 * 365 * 24 * HOUR)), (1, 0));
+    assert_eq!(reports("e2", Failed, after(5)), (0, 1), "the clock is right again");
+    assert_eq!(reports("e3", Succeeded, after(1)), (0, 1), "what happened earlier may come later");
 }
 
 #[test]
@@ -308,10 +313,10 @@ proptest! {
         prop_assert_eq!(runner.at(passes).release("r1").rollout.stage_index, 1);
     }
 
-    /// P-45: neither the order of distinct events nor their repetition changes what a gate sees and says.
+    /// P-45: counts and verdicts do not depend on the order or repetition of events.
     #[test]
     fn p_45_the_verdict_is_that_of_the_set_of_events(
-        told in proptest::collection::vec((0..6usize, 0..9usize, 0..1_000u64), 1..30), seed: u64, min_sample in 0..5u32,
+        reported in proptest::collection::vec((0..6usize, 0..9usize, 0..1_000u64), 1..30), seed: u64, min_sample in 0..5u32,
         fail_on_new_problem: bool,
     ) {
         let gate = Gate { max_failure_share: Some(share(40)), max_failures: Some(3), min_success_share: Some(share(50)),
@@ -321,7 +326,7 @@ proptest! {
         let mut base = Runner::with(policy);
         base.sees(0..3, &[("fd", "a")]).sees(3..6, &[("fd", "b")]);
         // Distinct instants on the device's clock: of two at one instant the later to arrive wins.
-        let events: Vec<_> = told.iter().enumerate().map(|(i, (device, kind, at))| {
+        let events: Vec<_> = reported.iter().enumerate().map(|(i, (device, kind, at))| {
             let at = tidegate_model::Timestamp::from_millis(after(*at).as_millis() + i as i64);
             let code = ["", "c1", "c2"][i % 3].to_owned();
             tidegate_controller::Event { code, ..event(&format!("e{i}"), &format!("d{device}"), "r1", EventKind::ALL[*kind], at) }
@@ -352,7 +357,7 @@ proptest! {
 fn a_stage_that_is_judged_is_open_again_after_an_acknowledgement() {
     let gate = Gate { max_failures: Some(1), bake: minutes(60), ..Gate::default() };
     let mut runner = Runner::with(canary("r1", gate));
-    runner.told(0..1, "r1", Failed);
+    runner.reported(0..1, "r1", Failed);
     assert_eq!(runner.release("r1").rollout.stage_state, StageState::Failed);
     runner.at(60).act_because("r1", RESUME, "known");
     assert_eq!(runner.release("r1").rollout.stage_settled_at, Some(after(60)));

@@ -15,32 +15,32 @@ fn tested() -> Gate {
 #[test]
 fn a_release_that_breaks_every_device_is_stopped_after_five() {
     let mut runner = Runner::with(canary("r1", tested()));
-    runner.sees(0..200, &[]).told(0..4, "r1", FAILED).expect("r1", "Active canary INCONCLUSIVE");
+    runner.sees(0..200, &[]).reported(0..4, "r1", FAILED).expect("r1", "Active canary INCONCLUSIVE");
     let waits = runner.explain("r1").waits.join("; ");
-    assert!(waits.contains("of 4 devices 4 failed: one more failure stops it, 229 more healthy ones let it pass"), "{waits}");
-    runner.told(4..5, "r1", FAILED).expect("r1", "Paused canary - GATE_FAILED");
+    assert!(waits.contains("4 of 4 devices failed: one more failure stops it, 229 more healthy devices pass it"), "{waits}");
+    runner.reported(4..5, "r1", FAILED).expect("r1", "Paused canary - GATE_FAILED");
 }
 
 #[test]
 fn a_healthy_release_passes_after_seventy_three_devices_and_its_bake() {
     let gate = Gate { bake: Span::from_secs(HOUR), ..tested() };
     let mut runner = Runner::with(canary("r1", gate));
-    runner.sees(0..200, &[]).told(0..72, "r1", Succeeded).at(HOUR).expect("r1", "Active canary INCONCLUSIVE");
+    runner.sees(0..200, &[]).reported(0..72, "r1", Succeeded).at(HOUR).expect("r1", "Active canary INCONCLUSIVE");
     let waits = runner.explain("r1").waits.join("; ");
-    assert!(waits.contains("one more healthy one lets it pass; a failure rate above 4.1 % is excluded"), "{waits}");
-    runner.told(72..73, "r1", Succeeded).expect("r1", "Active all RUNNING");
+    assert!(waits.contains("one more healthy device passes it; failure rate below 4.1% (95% confidence)"), "{waits}");
+    runner.reported(72..73, "r1", Succeeded).expect("r1", "Active all RUNNING");
 }
 
 #[test]
 fn devices_that_fall_silent_count_as_failed_at_their_deadline() {
     let gate = Gate { deadline: Some(Span::from_secs(HOUR)), max_failures: Some(3), min_sample: 10, ..Gate::default() };
     let mut runner = Runner::with(canary("r1", gate));
-    runner.sees(0..20, &[]).told(0..3, "r1", Installing).at(HOUR / 2).told(2..3, "r1", EventKind::Rebooting);
+    runner.sees(0..20, &[]).reported(0..3, "r1", Installing).at(HOUR / 2).reported(2..3, "r1", EventKind::Rebooting);
     runner.at(HOUR).expect("r1", "Active canary RUNNING");
     assert_eq!(runner.explain("r1").counts.failed, 2, "the third has told something since");
     runner.at(HOUR + HOUR / 2).expect("r1", "Paused canary - GATE_FAILED");
-    // They were slow: what they tell at last counts.
-    runner.act_because("r1", Verb::Resume { acknowledge: true }, "slow flash").told(0..3, "r1", Succeeded);
+    // A late outcome replaces the timeout.
+    runner.act_because("r1", Verb::Resume { acknowledge: true }, "slow flash").reported(0..3, "r1", Succeeded);
     assert_eq!(runner.explain("r1").counts.failed, 0);
 }
 
@@ -49,13 +49,13 @@ fn a_model_that_fails_alone_is_held_and_the_others_go_on() {
     let gate = Gate { isolate: vec!["model".to_owned()], ..tested() };
     let mut runner = Runner::with(canary("r1", gate));
     runner.sees(0..80, &[("model", "akita")]).sees(80..100, &[("model", "husky")]);
-    runner.told(0..10, "r1", Succeeded).told(80..86, "r1", FAILED).expect("r1", "Active canary INCONCLUSIVE");
+    runner.reported(0..10, "r1", Succeeded).reported(80..86, "r1", FAILED).expect("r1", "Active canary INCONCLUSIVE");
     let hold = runner.state.catalog().holds().values().next().expect("husky is held").body.clone();
     assert_eq!((hold.kind, hold.release.as_ref().map(ToString::to_string)), (HoldKind::Safeguard, Some("r1".to_owned())));
     assert!(hold.reason.starts_with("6 of 6 devices with model husky failed"), "{}", hold.reason);
     assert!(runner.explain("r1").waits.iter().any(|line| line.contains("model husky are held")));
-    // What the model that is held goes on telling stops nothing; what the others tell does.
-    runner.told(86..100, "r1", FAILED).told(10..73, "r1", Succeeded).expect("r1", "Active all RUNNING");
+    // Further failures of the isolated model are ignored; those of other models count.
+    runner.reported(86..100, "r1", FAILED).reported(10..73, "r1", Succeeded).expect("r1", "Active all RUNNING");
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn a_model_that_most_devices_have_is_not_held() {
     let gate = Gate { isolate: vec!["model".to_owned()], ..tested() };
     let mut runner = Runner::with(canary("r1", gate));
     runner.sees(0..60, &[("model", "akita")]).sees(60..100, &[("model", "husky")]);
-    runner.told(0..10, "r1", Succeeded).told(60..66, "r1", FAILED).expect("r1", "Paused canary - GATE_FAILED");
+    runner.reported(0..10, "r1", Succeeded).reported(60..66, "r1", FAILED).expect("r1", "Paused canary - GATE_FAILED");
     assert!(runner.state.catalog().holds().is_empty());
 }
 
@@ -72,29 +72,29 @@ fn a_power_cut_at_one_site_counts_as_three_failures() {
     let gate = Gate { site: Some("region".to_owned()), max_failures: Some(4), min_sample: 20, ..Gate::default() };
     let mut runner = Runner::with(canary("r1", gate));
     runner.sees(0..30, &[("region", "eu")]).sees(30..60, &[("region", "us")]);
-    runner.told(0..20, "r1", FAILED).expect("r1", "Active canary RUNNING");
+    runner.reported(0..20, "r1", FAILED).expect("r1", "Active canary RUNNING");
     assert_eq!(runner.explain("r1").counts.failed, 3);
-    runner.told(30..31, "r1", FAILED).expect("r1", "Paused canary - GATE_FAILED");
+    runner.reported(30..31, "r1", FAILED).expect("r1", "Paused canary - GATE_FAILED");
 }
 
 #[test]
 fn trouble_of_the_first_stage_stops_the_last_one_days_later() {
     let mut runner = Runner::with(canary("r1", tested()));
-    runner.sees(0..400, &[]).told(0..80, "r1", Succeeded).expect("r1", "Active all RUNNING");
+    runner.sees(0..400, &[]).reported(0..80, "r1", Succeeded).expect("r1", "Active all RUNNING");
     // Far more healthy devices in the last stage hide nothing.
     runner
-        .told(100..400, "r1", Succeeded)
+        .reported(100..400, "r1", Succeeded)
         .at(5 * 24 * HOUR)
-        .told(0..5, "r1", RolledBackLocally)
+        .reported(0..5, "r1", RolledBackLocally)
         .expect("r1", "Active all RUNNING");
-    runner.told(5..10, "r1", RolledBackLocally).expect("r1", "Paused all - LATE_TROUBLE");
+    runner.reported(5..10, "r1", RolledBackLocally).expect("r1", "Paused all - LATE_TROUBLE");
     let evidence = runner.release("r1").rollout.evidence.stage;
     assert!(evidence.attempted == 80 && (7..=10).contains(&evidence.failed), "{evidence:?}");
     assert_eq!(runner.release("r1").rollout.stage_state, StageState::Open, "the last stage has not failed");
     // What was accepted stops it no more; what comes on top does.
     runner.act_because("r1", Verb::Resume { acknowledge: true }, "known").expect("r1", "Active all RUNNING known");
-    runner.told(20..22, "r1", RolledBackLocally).expect("r1", "Active all RUNNING known");
-    runner.told(22..36, "r1", RolledBackLocally).expect("r1", "Paused all - LATE_TROUBLE");
+    runner.reported(20..22, "r1", RolledBackLocally).expect("r1", "Active all RUNNING known");
+    runner.reported(22..36, "r1", RolledBackLocally).expect("r1", "Paused all - LATE_TROUBLE");
 }
 
 fn by_proof(gate: Gate) -> Vec<tidegate_model::Stage> {
@@ -111,10 +111,10 @@ fn devices_let_in_others_once_they_have_been_healthy_for_the_soak() {
     let (healthy, failing): (Vec<usize>, Vec<usize>) =
         (first.iter().copied().take(8).collect(), first.iter().copied().skip(8).collect());
     for device in healthy {
-        runner.told(device..device + 1, "r1", Succeeded);
+        runner.reported(device..device + 1, "r1", Succeeded);
     }
     for device in failing {
-        runner.told(device..device + 1, "r1", FAILED);
+        runner.reported(device..device + 1, "r1", FAILED);
     }
     runner.at(HOUR - 1);
     assert_eq!(runner.offered(400, "r1").len(), 10);
@@ -130,22 +130,22 @@ fn what_is_proved_is_so_for_everybody() {
     let mut healthy = std::collections::BTreeSet::new();
     for hour in 1..=5 {
         for device in runner.offered(400, "r1").difference(&healthy) {
-            runner.told(*device..device + 1, "r1", Succeeded);
+            runner.reported(*device..device + 1, "r1", Succeeded);
         }
         healthy = runner.offered(400, "r1");
         runner.at(hour * HOUR);
     }
     assert_eq!(runner.release("r1").rollout.stage_state, StageState::Passed, "{:?}", runner.explain("r1"));
-    assert_eq!(runner.hears("new", &[]), "OFFER_LATEST r1", "also for devices that nobody knew");
+    assert_eq!(runner.decision("new", &[]), "OFFER_LATEST r1", "also for devices that nobody knew");
     assert_eq!(runner.explain("r1").verdict, None::<Verdict>);
 }
 
 #[test]
-fn a_new_release_has_to_prove_itself_anew() {
+fn a_new_release_needs_its_own_evidence() {
     let mut runner = Runner::with(staged("r1", by_proof(tested())));
     runner.sees(0..400, &[]);
     for device in runner.offered(400, "r1") {
-        runner.told(device..device + 1, "r1", Succeeded);
+        runner.reported(device..device + 1, "r1", Succeeded);
     }
     runner.at(HOUR);
     assert_eq!(runner.offered(400, "r1").len(), 40);
@@ -157,7 +157,7 @@ fn a_new_release_has_to_prove_itself_anew() {
 fn devices_that_crash_more_than_their_neighbours_stop_the_release() {
     let gate = Gate { bake: Span::from_secs(86_400), ..tested() };
     let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, Some(gate))]));
-    runner.sees(0..100, &[("model", "a")]).told(0..20, "r1", Succeeded).told(20..100, "r0", EventKind::Running);
+    runner.sees(0..100, &[("model", "a")]).reported(0..20, "r1", Succeeded).reported(20..100, "r0", EventKind::Running);
     // An outage that hits both sides cancels out.
     for hour in 1..5 {
         for device in 0..100 {
@@ -166,7 +166,7 @@ fn devices_that_crash_more_than_their_neighbours_stop_the_release() {
         runner.at(hour * HOUR);
     }
     runner.expect("r1", "Active all BAKING");
-    runner.told(0..20, "r1", EventKind::Restarted).told(0..10, "r1", EventKind::Restarted);
+    runner.reported(0..20, "r1", EventKind::Restarted).reported(0..10, "r1", EventKind::Restarted);
     runner.expect("r1", "Paused all - MORE_CRASHES");
 }
 
@@ -175,18 +175,18 @@ fn crashes_stop_a_stage_that_goes_domain_by_domain() {
     let gate = Gate { bake: Span::from_secs(86_400), ..tested() };
     let stage = Stage { domains: domains(&["fd0"], 1), ..stage("all", Exposure::All, Some(gate)) };
     let mut runner = Runner::with(staged("r1", vec![stage]));
-    runner.sees(0..100, &[("fd", "fd0")]).told(0..20, "r1", Succeeded).told(20..100, "r0", EventKind::Running);
+    runner.sees(0..100, &[("fd", "fd0")]).reported(0..20, "r1", Succeeded).reported(20..100, "r0", EventKind::Running);
     runner.expect("r1", "Active all BAKING");
-    runner.told(0..20, "r1", EventKind::Crashed).expect("r1", "Paused all - MORE_CRASHES");
+    runner.reported(0..20, "r1", EventKind::Crashed).expect("r1", "Paused all - MORE_CRASHES");
 }
 
-/// 100 devices, of which 20 were offered the release; `heard` go on asking.
-fn silenced(heard: std::ops::Range<usize>, selector: Selector) -> String {
+/// 100 devices, of which 20 were offered the release; `received` go on asking.
+fn silenced(received: std::ops::Range<usize>, selector: Selector) -> String {
     let gate = Gate { bake: Span::from_secs(7 * 86_400), ..tested() };
     let mut runner = Runner::with(staged("r1", vec![Stage { selector, ..stage("all", Exposure::All, Some(gate)) }]));
     runner.sees(0..100, &[("model", "a")]).offers(0..20, &[("model", "a")], Some("r1"));
     for sixth_hour in 1..6 {
-        runner.at(sixth_hour * 6 * HOUR).sees(heard.clone(), &[("model", "a")]);
+        runner.at(sixth_hour * 6 * HOUR).sees(received.clone(), &[("model", "a")]);
     }
     runner.shows("r1")
 }

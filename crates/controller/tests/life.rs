@@ -84,7 +84,7 @@ fn g_37_completed_releases_come_to_the_cohorts_that_follow() {
 }
 
 #[test]
-fn a_follower_of_nothing_gets_the_whole_row_in_the_order_of_versions() {
+fn an_empty_follower_gets_all_releases_in_version_order() {
     let mut runner = Runner::new();
     runner.act("r1", PUBLISH).act("r1", Verb::Complete).act("r2", PUBLISH).act("r2", Verb::Complete);
     runner.apply(vec![following("beta", "stable")]);
@@ -136,7 +136,7 @@ fn a_freeze_stands_between_a_ramp_and_its_end() {
     runner.apply(vec![Spec::Hold(freeze)]);
     runner.at(5 * HOUR);
     assert_eq!(runner.release("r1").rollout.frozen_since, Some(after(4 * HOUR)));
-    assert_eq!(runner.hears("d0", &[]), "HOLD_FREEZE");
+    assert_eq!(runner.decision("d0", &[]), "HOLD_FREEZE");
     runner.at(12 * HOUR - 1);
     assert_eq!(state(&runner, "r1"), RolloutState::Active);
     runner.at(12 * HOUR);
@@ -157,7 +157,7 @@ fn freezes_of_one_bundle_or_of_some_devices_stop_no_bake() {
 }
 
 #[test]
-fn g_71_of_operator_and_controller_one_advances_and_the_other_hears_conflict() {
+fn g_71_concurrent_advances_by_operator_and_controller_conflict() {
     let gate = Gate { bake: Span::from_secs(HOUR), ..Gate::default() };
     let third = stage("three", Exposure::All, Some(gate.clone()));
     let runner =
@@ -184,52 +184,55 @@ fn g_71_of_operator_and_controller_one_advances_and_the_other_hears_conflict() {
 #[test]
 fn g_83_what_a_device_rolled_back_is_not_offered_until_an_operator_clears_it() {
     let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
-    runner.told(1..2, "r1", RolledBackLocally);
-    assert_eq!((runner.hears("d1", &[]), runner.hears("d2", &[])), ("HOLD_BACKOFF".to_owned(), "OFFER_LATEST r1".to_owned()));
-    // Whatever it tells later, and whoever leads.
-    runner.at(400 * 24 * HOUR).told(1..2, "r1", Succeeded);
+    runner.reported(1..2, "r1", RolledBackLocally);
+    assert_eq!(
+        (runner.decision("d1", &[]), runner.decision("d2", &[])),
+        ("HOLD_BACKOFF".to_owned(), "OFFER_LATEST r1".to_owned())
+    );
+    // The hold survives later reports and a leader change.
+    runner.at(400 * 24 * HOUR).reported(1..2, "r1", Succeeded);
     runner.health = tidegate_controller::Health::new();
-    assert_eq!(runner.hears("d1", &[]), "HOLD_BACKOFF");
+    assert_eq!(runner.decision("d1", &[]), "HOLD_BACKOFF");
     runner.act("r1", Verb::Clear { device: crate::support::key("d1") });
-    assert_eq!(runner.hears("d1", &[]), "OFFER_LATEST r1");
+    assert_eq!(runner.decision("d1", &[]), "OFFER_LATEST r1");
     // And again.
-    runner.told(1..2, "r1", RolledBackLocally).act("r1", Verb::Clear { device: crate::support::key("d1") });
-    assert_eq!(runner.hears("d1", &[]), "OFFER_LATEST r1");
+    runner.reported(1..2, "r1", RolledBackLocally).act("r1", Verb::Clear { device: crate::support::key("d1") });
+    assert_eq!(runner.decision("d1", &[]), "OFFER_LATEST r1");
 }
 
 #[test]
 fn too_many_failed_attempts_give_a_device_a_rest() {
     let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
     runner.apply(vec![Spec::Product(retrying(3, 24))]);
-    runner.told(1..2, "r1", Failed).told(1..2, "r1", Failed);
-    assert_eq!(runner.hears("d1", &[]), "OFFER_LATEST r1");
-    runner.at(HOUR).told(1..2, "r1", Failed);
-    assert_eq!(runner.hears("d1", &[]), "HOLD_BACKOFF");
+    runner.reported(1..2, "r1", Failed).reported(1..2, "r1", Failed);
+    assert_eq!(runner.decision("d1", &[]), "OFFER_LATEST r1");
+    runner.at(HOUR).reported(1..2, "r1", Failed);
+    assert_eq!(runner.decision("d1", &[]), "HOLD_BACKOFF");
     runner.at(25 * HOUR - 1);
-    assert_eq!(runner.hears("d1", &[]), "HOLD_BACKOFF");
+    assert_eq!(runner.decision("d1", &[]), "HOLD_BACKOFF");
     runner.at(25 * HOUR);
-    assert_eq!(runner.hears("d1", &[]), "OFFER_LATEST r1");
+    assert_eq!(runner.decision("d1", &[]), "OFFER_LATEST r1");
     // The next rest comes after as many failures again, and an operator may end it.
-    runner.told(1..2, "r1", Failed).told(1..2, "r1", Failed);
-    assert_eq!(runner.hears("d1", &[]), "OFFER_LATEST r1");
-    runner.told(1..2, "r1", Failed);
-    assert_eq!(runner.hears("d1", &[]), "HOLD_BACKOFF");
+    runner.reported(1..2, "r1", Failed).reported(1..2, "r1", Failed);
+    assert_eq!(runner.decision("d1", &[]), "OFFER_LATEST r1");
+    runner.reported(1..2, "r1", Failed);
+    assert_eq!(runner.decision("d1", &[]), "HOLD_BACKOFF");
     runner.act("r1", Verb::Clear { device: crate::support::key("d1") });
-    assert_eq!(runner.hears("d1", &[]), "OFFER_LATEST r1");
+    assert_eq!(runner.decision("d1", &[]), "OFFER_LATEST r1");
     // Without a limit, never.
     let mut patient = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
     for _ in 0..20 {
-        patient.told(1..2, "r1", Failed);
+        patient.reported(1..2, "r1", Failed);
     }
-    assert_eq!(patient.hears("d1", &[]), "OFFER_LATEST r1");
+    assert_eq!(patient.decision("d1", &[]), "OFFER_LATEST r1");
 }
 
 #[test]
 fn a_local_roll_back_outweighs_a_rest() {
     let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
-    runner.apply(vec![Spec::Product(retrying(1, 24))]).told(1..2, "r1", Failed).told(1..2, "r1", RolledBackLocally);
+    runner.apply(vec![Spec::Product(retrying(1, 24))]).reported(1..2, "r1", Failed).reported(1..2, "r1", RolledBackLocally);
     runner.at(999 * HOUR);
-    assert_eq!(runner.hears("d1", &[]), "HOLD_BACKOFF");
+    assert_eq!(runner.decision("d1", &[]), "HOLD_BACKOFF");
     let id: HoldId = tidegate_model::memory_id(&crate::support::os(), &crate::support::key("d1"), &runner.release("r1").bundle);
     assert!(runner.state.catalog().get(&ObjectRef::Hold(id)).is_some());
 }

@@ -51,9 +51,9 @@ fn only_a_definite_result_changes_what_is_offered() {
 fn failed_and_overdue_downloads_do_not_count_but_failed_installations_do() {
     let gate = Gate { deadline: Some(Span::from_secs(HOUR)), max_failures: Some(2), min_sample: 10, ..Gate::default() };
     let mut runner = rollout(gate);
-    runner.sees(0..20, &[]).told(0..3, "r3", Downloading).told(3..4, "r3", Installing);
+    runner.sees(0..20, &[]).reported(0..3, "r3", Downloading).reported(3..4, "r3", Installing);
     image_is(&mut runner, Some(Missing));
-    runner.told(0..6, "r3", Failed).at(10 * HOUR);
+    runner.reported(0..6, "r3", Failed).at(10 * HOUR);
     image_is(&mut runner, Some(Present));
     runner.at(11 * HOUR - 1).expect("r3", "Active canary RUNNING");
     assert_eq!(runner.explain("r3").counts.failed, 1);

@@ -10,14 +10,14 @@ use crate::support::{HOUR, PUBLISH, Runner, canary, release_id};
 fn each_device_counts_once_by_what_it_is_and_ran_before() {
     let mut runner = Runner::with(canary("r1", Gate { approvals: 1, ..Gate::default() }));
     let (a, b) = ([("model", "a")], [("model", "b")]);
-    runner.sees(0..8, &a).told(0..7, "r0", Running).offers(0..8, &a, Some("r1")).offers(8..9, &b, Some("r1"));
-    runner.told(0..2, "r1", Succeeded).told(2..3, "r1", Downloading).told(3..4, "r1", Installing);
-    runner.tells(4, "r1", Failed, "E5").tells(5, "r1", RolledBackLocally, "E5");
+    runner.sees(0..8, &a).reported(0..7, "r0", Running).offers(0..8, &a, Some("r1")).offers(8..9, &b, Some("r1"));
+    runner.reported(0..2, "r1", Succeeded).reported(2..3, "r1", Downloading).reported(3..4, "r1", Installing);
+    runner.reports(4, "r1", Failed, "E5").reports(5, "r1", RolledBackLocally, "E5");
     let shown = |runner: &Runner, by| {
         let counted = count_outcomes(runner.state.catalog(), &runner.health, &release_id("r1"), by, runner.now).unwrap();
         (counted.counts, counted.codes)
     };
-    let (told, untold) = (Some("canary".to_owned()), None);
+    let (reported, untold) = (Some("canary".to_owned()), None);
     let row = |stage: &Option<String>, value: &str, before: Option<&str>| OutcomeCounts {
         stage: stage.clone(),
         value: value.to_owned(),
@@ -25,16 +25,22 @@ fn each_device_counts_once_by_what_it_is_and_ran_before() {
         ..OutcomeCounts::default()
     };
     let (counts, codes) = shown(&runner, Some("model"));
-    let tried =
-        OutcomeCounts { succeeded: 2, downloading: 1, installing: 1, failed: 1, rolled_back: 1, ..row(&told, "a", Some("r0")) };
+    let tried = OutcomeCounts {
+        succeeded: 2,
+        downloading: 1,
+        installing: 1,
+        failed: 1,
+        rolled_back: 1,
+        ..row(&reported, "a", Some("r0"))
+    };
     let waiting = |value: &str, before| OutcomeCounts { offered: 1, ..row(&untold, value, before) };
     assert_eq!(counts, [waiting("a", None), waiting("a", Some("r0")), waiting("b", None), tried]);
     assert_eq!(codes, [("E5".to_owned(), 2, true)]);
-    // After a day without a word, whoever has told no outcome is silent.
+    // After a day without contact, devices without an outcome are silent.
     runner.at(24 * HOUR);
     let (counts, _) = shown(&runner, None);
     let silent = |before, silent| OutcomeCounts { silent, ..row(&untold, "", before) };
-    let tried = OutcomeCounts { succeeded: 2, silent: 2, failed: 1, rolled_back: 1, ..row(&told, "", Some("r0")) };
+    let tried = OutcomeCounts { succeeded: 2, silent: 2, failed: 1, rolled_back: 1, ..row(&reported, "", Some("r0")) };
     assert_eq!(counts, [silent(None, 2), silent(Some("r0"), 1), tried]);
 }
 
@@ -42,7 +48,7 @@ fn each_device_counts_once_by_what_it_is_and_ran_before() {
 fn the_status_counts_the_devices_of_a_stage_without_a_gate() {
     let mut runner = Runner::new();
     runner.act("r1", PUBLISH);
-    runner.sees(0..5, &[]).told(0..3, "r1", Failed);
+    runner.sees(0..5, &[]).reported(0..3, "r1", Failed);
     let progress = runner.explain("r1");
     assert_eq!((progress.known, progress.counts.attempted, progress.counts.failed), (5, 3, 3));
 }

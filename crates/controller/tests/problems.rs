@@ -28,7 +28,7 @@ fn g_75_a_new_problem_pauses_and_a_false_positive_resumes_at_the_same_share() {
     runner.notes(1, "r0", Failed, "wifi");
     runner.notes(42, "r1", RolledBackLocally, "wifi");
     runner.notes(3, "r1", Failed, "");
-    runner.tells(4, "r1", Succeeded, "fine").expect("r1", "Active some RUNNING");
+    runner.reports(4, "r1", Succeeded, "fine").expect("r1", "Active some RUNNING");
     assert!(new_codes(&runner, "r1").is_empty());
     // One device is enough, whatever the sample.
     runner.notes(45, "r1", RolledBackLocally, "modem");
@@ -38,15 +38,15 @@ fn g_75_a_new_problem_pauses_and_a_false_positive_resumes_at_the_same_share() {
     assert_eq!(new_codes(&runner, "r1"), ["modem"]);
     let waits = runner.explain("r1").waits.join("");
     assert!(waits.contains("new problem (modem)"), "{waits}");
-    // What is told until the acknowledgement belongs to it, also at its instant.
+    // An acknowledgement covers all earlier reports, even those of the same instant.
     runner.at(60);
     runner.notes(6, "r1", Failed, "camera");
     runner.act_because("r1", RESUME, "false positive").expect("r1", "Active some RUNNING false positive");
     assert_eq!(runner.offered(40, "r1"), before);
     runner.notes(7, "r1", Failed, "modem");
-    runner.tells(8, "r1", Failed, "camera").expect("r1", "Active some RUNNING false positive");
+    runner.reports(8, "r1", Failed, "camera").expect("r1", "Active some RUNNING false positive");
     // A further one, at the very instant of the acknowledgement, comes after it.
-    runner.tells(9, "r1", Failed, "audio").expect("r1", "Paused some - NEW_PROBLEM");
+    runner.reports(9, "r1", Failed, "audio").expect("r1", "Paused some - NEW_PROBLEM");
     let waits = runner.explain("r1").waits.join("");
     assert!(waits.contains("new problem (audio)"), "{waits}");
     assert_eq!(new_codes(&runner, "r1"), ["audio", "camera", "modem"], "false positives are told, too");
@@ -56,17 +56,17 @@ fn g_75_a_new_problem_pauses_and_a_false_positive_resumes_at_the_same_share() {
 fn g_75_the_next_release_inherits_what_is_known_and_the_one_before_does_not_excuse_it() {
     let mut runner = Runner::with(canary("r1", Gate { fail_on_new_problem: false, ..watching() }));
     runner.apply(vec![Spec::Policy(canary("r2", watching()))]);
-    runner.tells(1, "r1", Failed, "modem").expect("r1", "Active canary BAKING").act("r2", SUPERSEDE);
-    runner.tells(1, "r2", Failed, "modem").expect("r2", "Active canary BAKING");
+    runner.reports(1, "r1", Failed, "modem").expect("r1", "Active canary BAKING").act("r2", SUPERSEDE);
+    runner.reports(1, "r2", Failed, "modem").expect("r2", "Active canary BAKING");
     // Both releases show the same problem before anybody judges: it is new in the one that showed it first.
     runner.notes(2, "r2", Failed, "audio");
-    runner.tells(3, "r1", Failed, "audio").expect("r2", "Paused canary - NEW_PROBLEM");
+    runner.reports(3, "r1", Failed, "audio").expect("r2", "Paused canary - NEW_PROBLEM");
     assert_eq!(new_codes(&runner, "r2"), ["audio"]);
     assert_eq!(new_codes(&runner, "r1"), ["modem"]);
 }
 
 #[test]
-fn g_75_a_problem_belongs_to_the_stages_in_which_it_is_told() {
+fn g_75_a_problem_belongs_to_the_stages_that_report_it() {
     let blind = Gate { fail_on_new_problem: false, ..watching() };
     let stages = vec![
         stage("blind", Exposure::All, Some(blind)),
@@ -76,7 +76,7 @@ fn g_75_a_problem_belongs_to_the_stages_in_which_it_is_told() {
     let mut runner = Runner::with(staged("r1", stages));
     runner.notes(1, "r1", Failed, "modem");
     runner.at(HOUR).expect("r1", "Active watching BAKING");
-    runner.tells(1, "r1", Failed, "modem").expect("r1", "Paused watching - NEW_PROBLEM");
+    runner.reports(1, "r1", Failed, "modem").expect("r1", "Paused watching - NEW_PROBLEM");
 }
 
 #[test]
@@ -93,11 +93,11 @@ fn g_75_a_new_problem_fails_its_cell_or_the_stage_if_it_is_in_none() {
         assert_eq!(runner.cells("r1"), cells);
         runner.at(60).act_because("r1", RESUME, "known").at(HOUR + 60).expect("r1", "Active all RUNNING");
     }
-    // Judged as a whole, and told in a cell that has passed.
+    // The gate evaluates the entire stage, and the report comes from a passed cell.
     policy.stages[0].domains.as_mut().unwrap().gate_each = false;
     let mut runner = Runner::with(policy);
     runner.sees(0..2, &[("fd", "a")]);
-    runner.tells(0, "r1", Failed, "modem").expect("r1", "Paused canary - NEW_PROBLEM");
+    runner.reports(0, "r1", Failed, "modem").expect("r1", "Paused canary - NEW_PROBLEM");
 }
 
 #[test]
@@ -105,11 +105,11 @@ fn g_75_the_policy_may_withdraw() {
     let mut policy = canary("r1", watching());
     policy.on_gate_fail = OnGateFail::Withdraw;
     let mut runner = Runner::with(policy);
-    runner.tells(1, "r1", Failed, "modem").expect("r1", "RolledBack canary - NEW_PROBLEM");
+    runner.reports(1, "r1", Failed, "modem").expect("r1", "RolledBack canary - NEW_PROBLEM");
 }
 
 #[test]
-fn g_75_nobody_has_no_problem() {
+fn g_75_an_empty_stage_has_no_new_problem() {
     let mut policy = canary("r1", watching());
     policy.stages[0].selector = crate::support::of_env("int");
     let mut runner = Runner::with(policy);
@@ -121,17 +121,17 @@ fn g_75_nobody_has_no_problem() {
     runner.expect("r1", "Active all RUNNING");
 }
 
-/// Whoever keeps evidence anew goes by instants: what is told after the acknowledgement is new to it.
+/// Rebuilt evidence compares timestamps: only reports after the acknowledgement are new.
 #[test]
 fn g_75_new_evidence_begins_with_nothing_known() {
     let mut runner = Runner::with(canary("r1", watching()));
-    runner.tells(1, "r1", Failed, "modem").at(60).act_because("r1", RESUME, "known");
+    runner.reports(1, "r1", Failed, "modem").at(60).act_because("r1", RESUME, "known");
     let known = runner.health.clone();
     runner.health = Health::new();
-    runner.tells(2, "r1", Failed, "modem").expect("r1", "Active canary BAKING known");
+    runner.reports(2, "r1", Failed, "modem").expect("r1", "Active canary BAKING known");
     runner.at(120);
-    runner.tells(2, "r1", Failed, "audio").expect("r1", "Paused canary - NEW_PROBLEM");
+    runner.reports(2, "r1", Failed, "audio").expect("r1", "Paused canary - NEW_PROBLEM");
     assert_eq!(runner.release("r1").rollout.paused_at, Some(after(120)));
     runner.health = known;
-    assert!(runner.explain("r1").waits.join("").contains("told before this node kept evidence"));
+    assert!(runner.explain("r1").waits.join("").contains("reported before this node stored evidence"));
 }

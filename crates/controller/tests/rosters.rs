@@ -124,11 +124,11 @@ proptest! {
         runner.apply(vec![Spec::Policy(policy("r1", 5))]).act("r1", PUBLISH);
         let (mut current, mut n, mut greatest, mut hours) = ("r1", 5, 5, 0);
         let mut ever: BTreeSet<String> = BTreeSet::new();
-        let on_it = |runner: &Runner, release: &str| -> BTreeSet<String> {
+        let admitted_count = |runner: &Runner, release: &str| -> BTreeSet<String> {
             runner.release(release).rollout.admitted.iter().map(ToString::to_string).collect()
         };
         for act in acts {
-            let before = on_it(&runner, current);
+            let before = admitted_count(&runner, current);
             match act.clone() {
                 Act::Join(i) => drop(runner.sees(i..i + 1, &[])),
                 Act::Register(i) => {
@@ -161,7 +161,7 @@ proptest! {
                     runner.at(hours * HOUR);
                 }
             }
-            let after = on_it(&runner, current);
+            let after = admitted_count(&runner, current);
             greatest = greatest.max(n);
             ever.extend(after.iter().cloned());
             let bound = if by_count { greatest as usize } else { runner.release(current).rollout.admitted_max as usize };

@@ -1,7 +1,6 @@
 //! Imports a Sparkle feed ("appcast", RSS with Sparkle's elements) into the cohorts of a product, and writes a cohort as one.
 //!
-//! [`import`] compares the feed with what the product holds and plans the difference, as commands for one log entry; the
-//! same feed again plans nothing. [`export`] is the way back. How Sparkle's words are said here:
+//! [`import`] plans the commands that make the product match the feed, and is idempotent. [`export`] is the inverse. The mapping:
 //!
 //! | In the feed | Here |
 //! |---|---|
@@ -18,11 +17,10 @@
 //! | `sparkle:edSignature` | signatures of the bundle, one for each file |
 //! | title, short version, links, description, each in all languages, `sparkle:installationType` | `notes` |
 //!
-//! A user's own request passes the ramp: what is imported means what it meant. An item that is not understood costs that item
-//! and a warning with its line; nothing goes to more devices because something could not be read.
+//! As in Sparkle, interactive checks bypass the ramp. An invalid item is skipped with a warning; a parse error never widens a
+//! rollout.
 //!
-//! `xml` bounds and reads it, `feed` the items with their `date`s, `interval`s and `address`es,
-//! `cohorts` makes streams of them, `export` writes.
+//! `xml` and `feed` parse, `cohorts` converts the items to streams, `export` writes.
 
 pub(crate) mod address;
 pub(crate) mod cohorts;
@@ -46,11 +44,10 @@ use crate::Source;
 use crate::error::ManifestError;
 use crate::stream::Plan;
 
-/// Plans what brings the product's cohorts to what the feed says at `now`. `objects` are all products, cohorts, bundles,
-/// releases and policies of the cluster.
+/// Plans the import at `now`. `objects` are all products, cohorts, bundles, releases and policies of the cluster.
 ///
 /// # Errors
-/// All that is wrong with the feed, with line, field, value and rule; or what stands in the way in a cohort.
+/// All errors in the feed, or a conflict with the state of a cohort.
 pub fn import(source: &Source, target: &Target, objects: &[Object], now: Timestamp) -> Result<Plan, Vec<ManifestError>> {
     cohorts::plan(source, target, objects, now)
 }

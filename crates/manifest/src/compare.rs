@@ -1,7 +1,7 @@
-//! Whether a stored object is what a field of a manifest says.
+//! Compares a stored object with a manifest field.
 //!
-//! Texts are not compared: the field is put into the object's own manifest, which is read again, and the wanted objects are
-//! compared. So `90m` equals `1h30m`, the order of a set does not matter, and a field that is left out has its default.
+//! The field is inserted into the object's manifest, which is parsed again, and the specs are compared. So `90m` equals `1h30m`,
+//! sets are unordered and defaults apply.
 
 use tidegate_model::{Object, Spec};
 
@@ -13,7 +13,7 @@ use crate::tree::{Data, Field, Node};
 /// True if `object` has the value `wanted` in the field `name` of its manifest; `null` stands for the default.
 ///
 /// # Errors
-/// Every rule that a manifest with this value in this field breaks; then no object can have it.
+/// The value is invalid for this field.
 pub fn has(object: &Object, source_name: &str, name: &str, wanted: &Node) -> Result<bool, Vec<ManifestError>> {
     let mut manifest = Node::from(&print::manifest(object));
     if let Data::Map(fields) = &mut manifest.data {
@@ -27,7 +27,7 @@ pub fn has(object: &Object, source_name: &str, name: &str, wanted: &Node) -> Res
     Ok(as_wanted == [plain(object.wanted())])
 }
 
-/// The value of a field as a manifest would say it; `None` if it is at its default.
+/// A field's manifest value; `None` if it is the default.
 #[must_use]
 pub fn value(object: &Object, name: &str) -> Option<Value> {
     match print::manifest(object) {
@@ -36,8 +36,7 @@ pub fn value(object: &Object, name: &str) -> Option<Value> {
     }
 }
 
-/// A release that does not say whether it is disabled keeps its value; compared, it is not. Likewise a product that does not say
-/// whether a version identifies a release; compared, it does.
+/// Fills in the fields whose omission means "keep the stored value", so that specs are comparable.
 fn plain(spec: Spec) -> Spec {
     match spec {
         Spec::Product(mut product) => {

@@ -1,8 +1,7 @@
-//! Trees to wanted objects: every kind and field of a manifest, with all errors of all documents.
+//! Decodes trees to object specs, collecting the errors of all documents.
 //!
-//! A document with an error is left out but does not stop the next one from being read. Field rules (bounds, ramps that
-//! go down) are those of `tidegate_model`'s `validate`; they are asked here so that errors bear a line, and once more by
-//! the state machine. Start with [`document`]; the readers of single values are in [`values`], maps in [`fields`].
+//! The model's validation runs here so that errors have line numbers, and again in the state machine. Start with [`document`];
+//! [`values`] decodes single values and [`fields`] maps.
 
 pub mod context;
 pub mod document;
@@ -71,7 +70,7 @@ fn decode_into(source_name: &str, node: &Node, documents: &mut Vec<Located<Docum
     };
     for item in items {
         if documents.len() >= limits::DOCUMENTS_MAX {
-            let rule = format!("is one document too many: at most {} in one call", limits::DOCUMENTS_MAX);
+            let rule = format!("exceeds the document limit: at most {} in one call", limits::DOCUMENTS_MAX);
             errors.push(ManifestError::at(source_name, item.mark, tidegate_model::Invalid::new("", "", rule)));
             return;
         }

@@ -7,10 +7,10 @@ use tidegate_model::Invalid;
 
 use crate::tree::Mark;
 
-/// How the rule begins that an unknown field breaks.
-pub(crate) const UNKNOWN_FIELD: &str = "is no field";
+/// Message prefix for unknown fields.
+pub(crate) const UNKNOWN_FIELD: &str = "is not a field";
 
-/// One broken rule, with the place where it is broken. Prints as one line:
+/// A validation error with its location. Prints as one line:
 /// `rollout.yaml:12:5: release r5: urgency: "urgent" must be one of normal, critical, {critical_below: VERSION}`.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub struct ManifestError {
@@ -20,7 +20,7 @@ pub struct ManifestError {
     pub line: usize,
     /// Column in characters, from 1; 0 if the source has no lines.
     pub column: usize,
-    /// The document that it belongs to, such as `release r5`; empty if that cannot be told.
+    /// The document, such as `release r5`; empty if unknown.
     pub document: String,
     /// Path of the field within its document, such as `stages[1].exposure.percent`; empty for the document as a whole.
     pub field: String,
@@ -31,13 +31,13 @@ pub struct ManifestError {
 }
 
 impl ManifestError {
-    /// The broken rule without its place, for callers whose own errors have none.
+    /// The error without its location.
     #[must_use]
     pub fn invalid(&self) -> Invalid {
         Invalid::new(self.field.clone(), &self.value, self.rule.clone())
     }
 
-    /// True if a field has a name that nothing is called: a slip of the author, not a value that could be refused.
+    /// True for an unknown field name, as opposed to an invalid value.
     #[must_use]
     pub fn is_unknown_field(&self) -> bool {
         self.rule.starts_with(UNKNOWN_FIELD)

@@ -29,10 +29,10 @@ use crate::error::ManifestError;
 use crate::stream;
 use crate::tree::Mark;
 
-/// Plans what brings `cohort` of `product` to what the document says. A product or cohort that does not exist is created.
+/// Plans the import into `cohort`. Creates the product and the cohort if missing.
 ///
 /// # Errors
-/// All that is wrong with the document, with line and column; or what stands in the way in the cohort.
+/// All errors in the document, or a conflict with the state of the cohort.
 pub fn import(
     source_name: &str,
     text: &str,

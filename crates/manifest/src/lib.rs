@@ -1,12 +1,10 @@
-//! Documents in and out: manifests (YAML or JSON) and foreign update streams.
+//! Parses and prints manifests (YAML or JSON), and imports foreign update feeds.
 //!
-//! [`parse`] turns manifests into the documents of an apply, or into every error they hold, each with
-//! file, line, column, field, value and rule; [`mod@print`] is the way back. [`fcos`] turns the update stream of an operating system, [`appcast`] a Sparkle feed, into the commands that bring
-//! cohorts there; [`updaters`] reads what other updaters have. Before them comes [`mod@text`], which makes text of whatever bytes a file has.
+//! [`parse`] returns the documents of an apply, or all errors with their locations; [`mod@print`] is the inverse. [`fcos`],
+//! [`appcast`] and [`updaters`] are the importers. [`mod@text`] decodes file encodings.
 //!
-//! Pure: this crate opens no file, reads no clock and draws nothing. It must not know the wire or the disk, nor judge
-//! what only the whole state can judge (references, versions, the graph): that is for `tidegate-machine`. Every bound is
-//! in [`limits`].
+//! It is pure: no I/O, clock or randomness. It must not know wire or disk formats, or validate what needs the entire state
+//! (references, revisions, the graph), which `tidegate-machine` does. All bounds are in [`limits`].
 
 pub mod appcast;
 pub mod compare;
@@ -28,7 +26,7 @@ pub use decode::{decode, from_value, parse};
 pub use error::ManifestError;
 pub use scalar::{instant, percent, span};
 
-/// A text to read, with the name that its errors bear.
+/// An input text, with its name for error messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Source {
     /// File name, `-` or `body`.
@@ -37,7 +35,7 @@ pub struct Source {
     pub text: String,
 }
 
-/// A value with the place that it was read from.
+/// A value with its source location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Located<T> {
     /// The value.

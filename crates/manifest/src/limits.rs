@@ -3,7 +3,7 @@
 
 /// Most bytes of manifest text in one call, all sources together. Beyond it: one error, nothing is read.
 pub const MANIFEST_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Bytes at the beginning of a file that are looked at to tell what it is. What shows only later is not seen.
+/// Leading bytes of a file that are inspected to detect its type and encoding.
 pub const HEAD_BYTES_MAX: usize = 64 * 1024;
 /// Most documents in one call. Beyond it: an error at the first document too many.
 pub const DOCUMENTS_MAX: usize = 100_000;

@@ -1,7 +1,7 @@
-//! Objects as manifests: the way back from `decode`. Reading what is printed gives the same wanted object.
+//! Prints objects as manifests. Parsing the output yields the same spec.
 //!
-//! [`manifest`] prints what an author could have written, [`view`] adds what the cluster knows under `status`, [`export`]
-//! prints manifests that recreate a whole set of objects elsewhere. Fields at their default are left out.
+//! [`manifest`] prints the spec, [`view`] adds `status`, and [`export`] prints manifests for another cluster. Defaults are
+//! omitted.
 
 mod export;
 pub(crate) mod map;
@@ -18,13 +18,13 @@ pub use value::Value;
 
 use crate::kinds;
 
-/// The wanted part of an object as a manifest.
+/// An object's spec as a manifest.
 #[must_use]
 pub fn manifest(object: &Object) -> Value {
     kinds::print(&object.wanted()).into_value()
 }
 
-/// A wanted object as a manifest, with its `expected_version` if it has one.
+/// A spec as a manifest, with its `expected_version` if any.
 #[must_use]
 pub fn document(document: &Document) -> Value {
     let Document { spec, expected_version } = document;

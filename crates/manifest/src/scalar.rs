@@ -5,15 +5,15 @@ use tidegate_check::json_writer::write_instant;
 use tidegate_model::limits::SPAN_MS_MAX;
 use tidegate_model::{Ppm, Span, Timestamp};
 
-/// A whole number of at most 64 bits, digits only.
+/// An unsigned integer, digits only.
 #[must_use]
 pub fn number(text: &str) -> Option<u64> {
     if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) { None } else { text.parse().ok() }
 }
 
-/// The same, but that a program may have written it as a fraction: `3.0`.
+/// Like [`number`], but also accepts `3.0`.
 #[must_use]
-pub fn whole(text: &str) -> Option<u64> {
+pub fn integer(text: &str) -> Option<u64> {
     number(text).or_else(|| decimal(text, 0))
 }
 

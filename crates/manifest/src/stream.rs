@@ -1,4 +1,4 @@
-//! Brings a cohort to what a foreign update stream says: the part that all imports share.
+//! The import planner, shared by all feed formats.
 //!
 //! A [`Stream`] lists versions, each with who gets it. [`plan`] compares it with what the cohort holds ([`Known`]) and
 //! plans the difference, as commands for one log entry. It must not know any foreign format: the readers are in
@@ -12,8 +12,7 @@
 //! - Every release asks for `version_requirement: <VERSION`: a device that reports nothing but its version finds its place
 //!   by it.
 //!
-//! `entry` has the types, `known` says what must be known of the cohort, `graph` finds out which releases must be linked
-//! and where, `plan` writes the commands, `entries` cuts them into log entries if they are too many for one.
+//! `graph` determines which releases to link, `plan` builds the commands, and `entries` splits a large plan into log entries.
 
 mod entries;
 mod entry;
@@ -25,21 +24,20 @@ pub(crate) mod steps;
 use tidegate_model::Command;
 
 pub use entries::{Bounds, entries};
-pub use entry::{Details, Entry, Habits, Order, Rollout, Stream};
+pub use entry::{Defaults, Details, Entry, Order, Rollout, Stream};
 pub use known::Known;
-pub use plan::{is_stopped_by_import, plan};
+pub use plan::{is_disabled_by_import, plan};
 
-/// What an import does.
+/// The planned changes of an import.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Plan {
-    /// In order, for one [`Command::Batch`]; empty if the cohort is as the document says.
+    /// Commands for one [`Command::Batch`]; empty if the cohort already matches.
     pub commands: Vec<Command>,
     /// One line for each change, for humans.
     pub summary: Vec<String>,
-    /// What the document says that cannot be said here, always resolved in the safe direction unless the format itself
-    /// asks otherwise, and what is left as it is because somebody stopped it by hand.
+    /// Input that cannot be represented (resolved conservatively unless the format requires otherwise), and manually stopped
+    /// releases that stay stopped.
     pub warnings: Vec<String>,
-    /// True if the document holds nothing for the cohort, so that every release there would be stopped: only to be carried
-    /// out if that is meant.
+    /// True if the document has no items for the cohort. Applying the plan then disables every release, so it needs confirmation.
     pub has_no_items: bool,
 }

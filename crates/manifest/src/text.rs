@@ -1,8 +1,7 @@
-//! The bytes of a file as text: the one place that knows byte-order marks, encodings and line ends.
+//! Decodes files to text: byte-order marks, encodings and line endings.
 //!
-//! A file is what it says of itself: by its byte-order mark, by the nulls of UTF-16, or by the encoding that its first lines
-//! declare where it is not UTF-8. Nothing is guessed: a legacy code page that nobody declares is refused, because the same
-//! byte is another letter in the next one.
+//! The encoding comes from a BOM, the NUL pattern of UTF-16, or a declaration in the first lines. An undeclared legacy code page
+//! is ambiguous and rejected.
 
 use std::borrow::Cow;
 
@@ -12,13 +11,13 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use crate::limits::HEAD_BYTES_MAX;
 
-/// Why bytes are no text.
+/// Why a file cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum NotText {
     /// A file of another kind.
     #[error("is {0}, and must be text in UTF-8")]
     Foreign(&'static str),
-    /// A letter of a code page that the file does not declare.
+    /// Invalid UTF-8 without an encoding declaration.
     #[error("byte 0x{byte:02X} is not UTF-8: save the file as UTF-8")]
     Undeclared {
         /// The line, from 1.
@@ -27,9 +26,9 @@ pub enum NotText {
         byte: u8,
     },
     /// The file is not in the encoding that it claims.
-    #[error("is marked as {0} and holds bytes that are not: save the file as UTF-8")]
+    #[error("is marked as {0} but contains invalid bytes: save the file as UTF-8")]
     Malformed(&'static str),
-    /// No text has one.
+    /// The file contains a NUL byte.
     #[error("holds a NUL byte: the file is damaged, or UTF-16 without a byte-order mark; save it as UTF-8")]
     Nul {
         /// The line, from 1.
@@ -38,7 +37,7 @@ pub enum NotText {
 }
 
 impl NotText {
-    /// The line that it is about, from 1; `None` if it is about the file.
+    /// The line of the error, from 1; `None` if it concerns the entire file.
     #[must_use]
     pub fn line(&self) -> Option<usize> {
         match self {
@@ -48,11 +47,10 @@ impl NotText {
     }
 }
 
-/// The text of a whole file: lines end in `\n`, and byte-order marks are gone. Accents stay as they came, since the bytes of a device
-/// key decide who is admitted.
+/// Decodes a file, normalizes line endings and strips BOMs. Unicode is not normalized: a device key's bytes decide its admission.
 ///
 /// # Errors
-/// Why it is no text.
+/// The file is not valid text.
 pub fn read(bytes: &[u8]) -> Result<String, NotText> {
     let text = match (encoding(bytes)?, std::str::from_utf8(bytes)) {
         (Some(encoding), _) if encoding != UTF_8 => decode(encoding, bytes)?,
@@ -71,10 +69,10 @@ pub fn read(bytes: &[u8]) -> Result<String, NotText> {
     Ok(lines(&text).into_owned())
 }
 
-/// What the first bytes of a file say of its encoding: a byte-order mark, or UTF-16 that shows without one.
+/// Detects an encoding from a BOM or the NUL pattern of UTF-16.
 ///
 /// # Errors
-/// They begin no text.
+/// The file has a known binary or unsupported format.
 pub fn encoding(head: &[u8]) -> Result<Option<&'static Encoding>, NotText> {
     if let Some(what) = foreign(head) {
         return Err(NotText::Foreign(what));
@@ -82,8 +80,9 @@ pub fn encoding(head: &[u8]) -> Result<Option<&'static Encoding>, NotText> {
     Ok(Encoding::for_bom(head).map(|(encoding, _)| encoding).or_else(|| unmarked_utf16(head)))
 }
 
-/// The text with letters of other widths and styles as plain ones (Unicode NFKC): for comparing, not for keeping.
+/// Unicode NFKC, for comparison only.
 #[must_use]
+// RENAME: normalize_nfkc
 pub fn plain_letters(text: &str) -> String {
     text.nfkc().collect()
 }
@@ -93,7 +92,7 @@ fn decode<'b>(encoding: &'static Encoding, bytes: &'b [u8]) -> Result<Cow<'b, st
     if is_malformed { Err(NotText::Malformed(encoding.name())) } else { Ok(text) }
 }
 
-/// Every line end as `\n`, and no byte-order marks: files that were joined have some in the middle.
+/// Normalizes line endings and strips BOMs, including those inside concatenated files.
 fn lines(text: &str) -> Cow<'_, str> {
     let text = text.trim_start_matches('\u{feff}');
     if !text.contains(['\r', '\u{feff}']) {
@@ -108,7 +107,7 @@ fn line_after(text: &[u8]) -> usize {
     1 + (0..text.len()).filter(|at| ends(*at)).count()
 }
 
-/// Kinds of files that people take for text, by their first bytes.
+/// Detects formats that are commonly mistaken for text, by magic number.
 fn foreign(head: &[u8]) -> Option<&'static str> {
     const KINDS: [(&[u8], &str); 7] = [
         (b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1", "an old Office file such as .xls"),
@@ -137,7 +136,7 @@ fn foreign(head: &[u8]) -> Option<&'static str> {
     ARCHIVES.iter().find(|(name, _)| holds(name)).map(|(_, what)| *what)
 }
 
-/// UTF-16 that begins with a letter of ASCII, as every format here does, and has one in most places.
+/// Detects UTF-16 without a BOM: it starts with ASCII, as all supported formats do, and is mostly ASCII.
 fn unmarked_utf16(head: &[u8]) -> Option<&'static Encoding> {
     let head = &head[..head.len().min(HEAD_BYTES_MAX)];
     let (pairs, _) = head.as_chunks::<2>();
@@ -167,7 +166,7 @@ fn declared(bytes: &[u8]) -> Option<&'static Encoding> {
     named(&label).filter(|encoding| *encoding != UTF_8 && encoding.is_ascii_compatible())
 }
 
-/// An encoding by any name that people give it: `windows-1252`, `cp1252`, `latin1`, `Latin-1`.
+/// Looks up an encoding label: `windows-1252`, `cp1252`, `latin1`, `Latin-1`.
 #[must_use]
 pub fn named(label: &str) -> Option<&'static Encoding> {
     Encoding::for_label(label.as_bytes()).or_else(|| Encoding::for_label(label.replace(['-', '_'], "").as_bytes()))
@@ -216,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_is_named() {
+    fn binary_formats_are_identified() {
         let named = |bytes: &[u8]| read(bytes).unwrap_err().to_string();
         assert!(named(b"PK\x03\x04....[Content_Types].xml").starts_with("is an Excel workbook (.xlsx), and must be text"));
         assert!(named(b"PK\x03\x04..mimetypeapplication/vnd.oasis.opendocument.spreadsheet").contains(".ods"));

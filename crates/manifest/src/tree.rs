@@ -1,5 +1,4 @@
-//! A YAML or JSON text as a tree whose every node knows its line and column, and whose scalars keep the text that their
-//! author wrote: `15.04` and `0.1` are read by whoever knows what they mean, never as floats.
+//! A YAML or JSON syntax tree with source positions. Scalars keep their text, so `15.04` is never rounded through a float.
 //!
 //! This module knows nothing of kinds or fields. [`read`] is bounded in nodes, depth and documents, also when aliases
 //! are expanded.
@@ -7,8 +6,8 @@
 mod json;
 mod mark;
 mod reader;
-pub(crate) mod slips;
 mod surrogates;
+pub(crate) mod typos;
 
 use tidegate_model::Invalid;
 
@@ -21,11 +20,11 @@ pub use reader::{Budget, read};
 pub struct Node {
     /// Where it begins.
     pub mark: Mark,
-    /// What it is.
+    /// Its content.
     pub data: Data,
 }
 
-/// What a node is.
+/// The content of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Data {
     /// A text, number, boolean or null.
@@ -56,9 +55,9 @@ pub struct Field {
     pub value: Node,
 }
 
-/// What a plain scalar looks like under YAML's core schema.
+/// A scalar's type under YAML's core schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Look {
+pub enum ScalarType {
     /// `null`, `~` or nothing.
     Null,
     /// `true`, `false`.
@@ -70,18 +69,18 @@ pub enum Look {
 }
 
 impl Scalar {
-    /// What it is: quoted scalars are text, plain ones what they look like.
+    /// The inferred type. Quoted scalars are always text.
     #[must_use]
-    pub fn look(&self) -> Look {
+    pub fn scalar_type(&self) -> ScalarType {
         if self.quoted {
-            return Look::Text;
+            return ScalarType::Text;
         }
         match self.text.as_str() {
-            "" | "~" | "null" | "Null" | "NULL" => Look::Null,
-            "true" | "True" | "TRUE" => Look::Bool(true),
-            "false" | "False" | "FALSE" => Look::Bool(false),
-            text if is_number(text) => Look::Number,
-            _ => Look::Text,
+            "" | "~" | "null" | "Null" | "NULL" => ScalarType::Null,
+            "true" | "True" | "TRUE" => ScalarType::Bool(true),
+            "false" | "False" | "FALSE" => ScalarType::Bool(false),
+            text if is_number(text) => ScalarType::Number,
+            _ => ScalarType::Text,
         }
     }
 }
@@ -112,7 +111,7 @@ fn is_number(text: &str) -> bool {
 }
 
 impl Node {
-    /// A node that came from no text.
+    /// A node without a source position.
     #[must_use]
     pub fn unmarked(data: Data) -> Self {
         Self { mark: Mark::default(), data }
@@ -136,7 +135,7 @@ impl Node {
     /// True for a plain `null`, `~` or nothing at all: the same as a field that is left out.
     #[must_use]
     pub fn is_null(&self) -> bool {
-        matches!(&self.data, Data::Scalar(scalar) if scalar.look() == Look::Null)
+        matches!(&self.data, Data::Scalar(scalar) if scalar.scalar_type() == ScalarType::Null)
     }
 
     /// The node at a path such as `stages[1].exposure`, or the deepest one on the way that exists.
@@ -159,7 +158,7 @@ impl Node {
     /// The text within typographic quotes, if they are what its author meant as quotes.
     #[must_use]
     pub fn in_typographic_quotes(&self) -> Option<&str> {
-        slips::unquoted(&self.scalar().filter(|scalar| !scalar.quoted)?.text)
+        typos::unquoted(&self.scalar().filter(|scalar| !scalar.quoted)?.text)
     }
 
     /// The node as error messages quote it: the text of a scalar; lists and maps by their kind.
@@ -185,15 +184,15 @@ mod tests {
 
     #[test]
     fn plain_scalars_are_what_they_look_like() {
-        let look = |text: &str| Scalar { text: text.to_owned(), quoted: false }.look();
+        let scalar_type = |text: &str| Scalar { text: text.to_owned(), quoted: false }.scalar_type();
         for number in ["0", "12", "-1", "+1", "15.04", "1.", ".5", "1e3", "1.5E-7", "0x1F", "0o17", ".inf", "-.INF", ".nan"] {
-            assert_eq!(look(number), Look::Number, "{number}");
+            assert_eq!(scalar_type(number), ScalarType::Number, "{number}");
         }
         for text in ["1.0.0", "1_000", "on", "no", ".", "-", "e3", "1e", "0x", "nan", "inf", "--1", "31.20200108.3.0", "1h"] {
-            assert_eq!(look(text), Look::Text, "{text}");
+            assert_eq!(scalar_type(text), ScalarType::Text, "{text}");
         }
-        assert_eq!([look(""), look("~"), look("null")], [Look::Null; 3]);
-        assert_eq!(look("true"), Look::Bool(true));
-        assert_eq!(Scalar { text: "1".to_owned(), quoted: true }.look(), Look::Text);
+        assert_eq!([scalar_type(""), scalar_type("~"), scalar_type("null")], [ScalarType::Null; 3]);
+        assert_eq!(scalar_type("true"), ScalarType::Bool(true));
+        assert_eq!(Scalar { text: "1".to_owned(), quoted: true }.scalar_type(), ScalarType::Text);
     }
 }

@@ -1,8 +1,6 @@
-//! What people have who come from other updaters: static files of electron-updater and Tauri, and what Nebraska and hawkBit say over
-//! their APIs. It becomes versions with their files, and devices; what is made of them is for the caller.
+//! Imports versions and devices from electron-updater and Tauri files, and from Nebraska and hawkBit API responses.
 //!
-//! These files say little, and every reader takes what it understands: what it does not is named with its line, and costs the file or
-//! device that it is about. Nothing is ever guessed that a device would install.
+//! An invalid artifact or device is skipped with a warning. Nothing that a device would install is guessed.
 
 mod digits;
 mod electron;
@@ -22,7 +20,7 @@ use crate::error::ManifestError;
 use crate::tree::{self, Node};
 use crate::{Source, limits};
 
-/// Whose data it is.
+/// The source format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Updater {
     /// `latest.yml`, `latest-linux.yml` and so on.
@@ -38,10 +36,10 @@ pub enum Updater {
     Hawkbit,
 }
 
-/// Reads the files of one updater. Relative addresses are joined to `base_url`.
+/// Parses the files of one updater. Relative URLs are resolved against `base_url`.
 ///
 /// # Errors
-/// A file is not one of this updater, or nothing in it is understood.
+/// A file is malformed or has another format.
 pub fn read(updater: &Updater, sources: &[Source], base_url: Option<&str>) -> Result<Found, Vec<ManifestError>> {
     let mut reader = Reader { name: "", base_url, found: Found::default() };
     let mut hawkbit = hawkbit::Parts::default();

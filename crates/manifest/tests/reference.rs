@@ -12,7 +12,7 @@ use tidegate_model::ObjectKind;
 const PAGE: &str = include_str!("../../../docs/reference/manifests.md");
 /// The section with what every manifest may have.
 const EVERY_KIND: &str = "fields-of-every-kind";
-/// Too long to be a slip for any field, so that the decoder names all of them.
+/// Too long for a suggestion, so that the decoder lists all fields.
 const UNKNOWN: &str = "a_name_that_is_far_too_long_to_be_a_slip_for_any_of_the_fields_there_are";
 
 #[test]

@@ -1,18 +1,14 @@
-//! Rollout tests: files in which users write what a rollout is to do, run on a virtual clock without a cluster.
+//! Rollout tests: user-written scenarios that run on a virtual clock, without a cluster.
 //!
-//! [`load`] reads a file into a [`Scenario`], or says with line and column what in it is no test; [`run()`] plays it and
-//! returns a [`Report`]. What runs is the product itself: the state machine takes the entries, the compiler and the
-//! decision procedure answer the checks, the controller acts at each instant at which something falls due. This crate
-//! adds the clock, the proposer's randomness (from the file's `seed`) and the comparing; it must not decide anything
-//! about rollouts.
+//! [`load`] parses a [`Scenario`]; [`run()`] executes it with the real state machine, decision code and controller, and returns a
+//! [`Report`]. This crate adds only the clock, seeded randomness and assertions; it must not decide anything about rollouts.
 //!
-//! Pure, like all that it runs: reading files and printing is for the caller. Start with the `script` module, the steps as they
-//! were read, and the `world` module, in which they happen. Every bound is in [`limits`].
+//! It is pure: the caller reads files and prints. Start with `script` (the parsed steps) and `world` (the state they act on).
 
-mod answer;
 pub mod limits;
 mod read;
 mod report;
+mod response;
 mod run;
 mod script;
 #[cfg(test)]

@@ -1,17 +1,15 @@
-//! From a file to a test. Everything that is no test is an error with its line: an unknown key, verb or field is never
-//! passed over, or a slip would make a test that tests nothing.
+//! Parses a test file. Unknown keys, verbs and fields are errors, so that a typo cannot disable an assertion.
 //!
-//! What a *device* or an *operator* may get wrong (a value in a check, in an event, in a manifest that a step applies) is
-//! not judged here: the step runs, and the product's own refusal is what the test compares.
+//! Values in checks, events and applied manifests are validated when the step runs, so that a test can expect their rejection.
 
 mod act;
-mod ask;
 mod clock;
 mod events;
 mod expect;
 mod fleet;
 mod manifests;
 pub(crate) mod object;
+mod request;
 
 use tidegate_manifest::read::{Context, Errors, Fields, values};
 use tidegate_manifest::tree::{Budget, Data, Node, read};
@@ -20,22 +18,23 @@ use tidegate_model::{Document, Invalid};
 
 use self::clock::Clock;
 pub use self::manifests::ReadFile;
-use self::manifests::{manifests, nothing_beside};
+use self::manifests::{manifests, no_directory};
 use crate::limits;
 use crate::script::{Action, Expected, Manifests, Scenario, Step};
 
 /// Reads one file.
 ///
 /// # Errors
-/// Everything in it that is no test, each with file, line, column, step, field, value and rule.
+/// All errors, each with file, line, column, step, field, value and rule.
 pub fn load(source: &Source) -> Result<Scenario, Vec<ManifestError>> {
-    load_beside(source, &nothing_beside)
+    load_beside(source, &no_directory)
 }
 
 /// Reads one file, and the files with manifests that it names.
 ///
 /// # Errors
 /// As [`load`]; also what is wrong with those files.
+// RENAME: load_with_files
 pub fn load_beside(source: &Source, files: &ReadFile<'_>) -> Result<Scenario, Vec<ManifestError>> {
     let mut errors = Errors::default();
     let scenario = file(source, files, &mut errors);
@@ -91,7 +90,7 @@ fn scenario(source: &Source, files: &ReadFile<'_>, context: &mut Context<'_>, no
     })
 }
 
-/// The manifests of `objects`, all errors with their places.
+/// Decodes the manifests of `objects`.
 fn documents(context: &mut Context<'_>, source_name: &str, manifests: &Manifests) -> Vec<Document> {
     manifests.documents(source_name).unwrap_or_else(|errors| {
         errors.into_iter().for_each(|error| context.push(error));
@@ -139,7 +138,7 @@ fn step(context: &mut Context<'_>, node: &Node, clock: Clock, files: &ReadFile<'
         let which = fields.exactly_one(&ACTIONS);
         let action = which.and_then(|which| action(&mut fields, which, clock, files));
         if which.is_none() {
-            // The rest cannot be judged without knowing what it belongs to.
+            // Expectations cannot be validated without a valid action.
             for name in ["expect", "expect_error"] {
                 fields.optional(name, |_, _, _| Some(()));
             }
@@ -153,8 +152,8 @@ fn step(context: &mut Context<'_>, node: &Node, clock: Clock, files: &ReadFile<'
 fn action(fields: &mut Fields<'_, '_, '_>, which: &str, clock: Clock, files: &ReadFile<'_>) -> Option<Action> {
     match which {
         "check" => {
-            let ask = fields.required("check", ask::check);
-            let expected = fields.optional("expect", expect::answer(clock));
+            let request = fields.required("check", request::check);
+            let expected = fields.optional("expect", expect::response(clock));
             let error = refusal(fields);
             if let (Some(_), Some(_)) = (&expected, &error) {
                 let node = fields.node;
@@ -162,10 +161,10 @@ fn action(fields: &mut Fields<'_, '_, '_>, which: &str, clock: Clock, files: &Re
             }
             let expected = match (expected, error) {
                 (_, Some(code)) => Expected::Error(code),
-                (Some(expected), None) => Expected::Answer(expected),
+                (Some(expected), None) => Expected::Response(expected),
                 (None, None) => Expected::Nothing,
             };
-            Some(Action::Check { ask: ask?, expected })
+            Some(Action::Check { request: request?, expected })
         }
         "fleet" => {
             let fleet = fields.required("fleet", fleet::fleet);

@@ -1,10 +1,10 @@
-//! What came of a test, for whoever prints it.
+//! Test results.
 
 use std::fmt;
 
 use tidegate_model::Timestamp;
 
-/// What came of one file.
+/// The result of one file.
 #[derive(Clone, Debug)]
 pub struct Report {
     /// The test's own name.
@@ -26,17 +26,20 @@ pub struct StepReport {
     pub line: usize,
     /// The virtual time at which it ran.
     pub at: Timestamp,
-    /// What was done or asked.
+    /// A description of the step.
     pub title: String,
-    /// What came of it.
+    /// Its result.
+    // RENAME: actual
     pub came: String,
-    /// What the controller did on the way there, one line each.
+    /// Controller actions while the clock advanced to the step.
+    // RENAME: actions_before
     pub acts_before: Vec<String>,
-    /// What it did because of the step.
+    /// Controller actions caused by the step.
+    // RENAME: actions_after
     pub acts_after: Vec<String>,
 }
 
-/// A step that did not come out as expected.
+/// A failed step.
 #[derive(Clone, Debug)]
 pub struct Failure {
     /// The file.
@@ -45,18 +48,19 @@ pub struct Failure {
     pub step: usize,
     /// Line in the file.
     pub line: usize,
-    /// What was done or asked.
+    /// A description of the step.
     pub title: String,
     /// What was expected.
     pub expected: String,
-    /// What came instead.
+    /// The actual result.
+    // RENAME: actual
     pub came: String,
-    /// What led to the answer, one line each; empty if the step has no answer.
+    /// The decision trace; empty unless the step is a check.
     pub trace: Vec<String>,
 }
 
 impl Report {
-    /// True if every step came out as expected.
+    /// True if no step failed.
     #[must_use]
     pub fn passed(&self) -> bool {
         self.failure.is_none()
@@ -67,7 +71,7 @@ impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}:{}: step {}: {}", self.source_name, self.line, self.step, self.title)?;
         writeln!(f, "  expected: {}", self.expected)?;
-        write!(f, "  came:     {}", self.came)?;
+        write!(f, "  actual:   {}", self.came)?;
         if !self.trace.is_empty() {
             write!(f, "\n  trace:")?;
             for line in &self.trace {
@@ -78,16 +82,16 @@ impl fmt::Display for Failure {
     }
 }
 
-/// Why a step failed, before it is known which one it is.
+/// A failed assertion, without its location.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Mismatch {
     pub expected: String,
-    pub came: String,
+    pub actual: String,
     pub trace: Vec<String>,
 }
 
 impl Mismatch {
-    pub(crate) fn new(expected: impl Into<String>, came: impl Into<String>) -> Self {
-        Self { expected: expected.into(), came: came.into(), trace: Vec::new() }
+    pub(crate) fn new(expected: impl Into<String>, actual: impl Into<String>) -> Self {
+        Self { expected: expected.into(), actual: actual.into(), trace: Vec::new() }
     }
 }

@@ -1,6 +1,6 @@
-//! Plays a test: step by step, until one does not come out as expected.
+//! Executes a test up to its first failure.
 
-mod asking;
+mod check;
 mod events;
 mod fleet;
 mod objects;
@@ -9,7 +9,7 @@ mod verify;
 mod writing;
 
 use self::fleet::Remembered;
-use self::verify::at_rest;
+use self::verify::converged;
 use crate::report::{Failure, Mismatch, Report, StepReport};
 use crate::script::{Action, Scenario, Step};
 use crate::world::World;
@@ -30,8 +30,8 @@ pub fn run(scenario: &Scenario) -> Report {
         return report;
     }
     for step in &scenario.steps {
-        let moved = step.at.map_or(Ok(()), |at| at_rest(world.advance_to(at)));
-        let acts_before = world.take_acts();
+        let moved = step.at.map_or(Ok(()), |at| converged(world.advance_to(at)));
+        let acts_before = world.take_actions();
         let outcome = moved.and_then(|()| play(&mut world, &mut remembered, scenario, step));
         let place = StepId { number: step.number, line: step.line, title: title(&step.action) };
         if !note(&mut report, &mut world, place, acts_before, outcome) {
@@ -41,14 +41,13 @@ pub fn run(scenario: &Scenario) -> Report {
     report
 }
 
-/// Which step it is.
 struct StepId {
     number: usize,
     line: usize,
     title: String,
 }
 
-/// Writes down what came of a step; false if it failed.
+/// Records a step's result; false if it failed.
 fn note(
     report: &mut Report,
     world: &mut World,
@@ -58,22 +57,31 @@ fn note(
 ) -> bool {
     let StepId { number, line, title } = place;
     let source_name = report.source_name.clone();
-    let (came, failure) = match outcome {
-        Ok(came) => (came, None),
-        Err(Mismatch { expected, came, trace }) => {
-            (came.clone(), Some(Failure { source_name, step: number, line, title: title.clone(), expected, came, trace }))
-        }
+    let (actual, failure) = match outcome {
+        Ok(actual) => (actual, None),
+        Err(Mismatch { expected, actual, trace }) => (
+            actual.clone(),
+            Some(Failure { source_name, step: number, line, title: title.clone(), expected, came: actual, trace }),
+        ),
     };
-    report.steps.push(StepReport { number, line, at: world.now(), title, came, acts_before, acts_after: world.take_acts() });
+    report.steps.push(StepReport {
+        number,
+        line,
+        at: world.now(),
+        title,
+        came: actual,
+        acts_before,
+        acts_after: world.take_actions(),
+    });
     report.failure = failure;
     report.failure.is_none()
 }
 
-/// What is asked or done, then the controller until it rests.
+/// Executes a step, then runs the controller until it converges.
 fn play(world: &mut World, remembered: &mut Remembered, scenario: &Scenario, step: &Step) -> Result<String, Mismatch> {
-    let came = match &step.action {
+    let actual = match &step.action {
         Action::Wait => Ok(String::new()),
-        Action::Check { ask, expected } => asking::check(world, ask, expected),
+        Action::Check { request, expected } => check::check(world, request, expected),
         Action::Fleet(fleet) => fleet::fleet(world, remembered, fleet),
         Action::Do { act, refused_with } => writing::act(world, act, refused_with.as_deref()),
         Action::Apply { manifests, refused_with } => {
@@ -83,16 +91,15 @@ fn play(world: &mut World, remembered: &mut Remembered, scenario: &Scenario, ste
         Action::ExpectRollout(expected) => objects::rollout(world, expected),
         Action::ExpectObject(expected) => objects::object(world, &scenario.source_name, expected),
     }?;
-    at_rest(world.settle())?;
-    Ok(came)
+    converged(world.settle())?;
+    Ok(actual)
 }
 
-/// What a step does, for humans.
 fn title(action: &Action) -> String {
     match action {
         Action::Wait => "at".to_owned(),
-        Action::Check { ask, .. } => format!("check {}", ask.named()),
-        Action::Fleet(fleet) => format!("fleet of {} {}", fleet.count, fleet.ask.named()),
+        Action::Check { request, .. } => format!("check {}", request.named()),
+        Action::Fleet(fleet) => format!("fleet of {} {}", fleet.count, fleet.request.named()),
         Action::Do { act, .. } => format!("do {}", writing::title(act)),
         Action::Apply { .. } => "apply".to_owned(),
         Action::Events { .. } => "events".to_owned(),

@@ -1,4 +1,4 @@
-//! A rollout test as it was read: what happens when, and what is expected of it.
+//! A parsed rollout test.
 
 use std::collections::BTreeSet;
 
@@ -6,19 +6,19 @@ use tidegate_manifest::ManifestError;
 use tidegate_manifest::tree::Node;
 use tidegate_model::{Document, ObjectKind, Principal, ReleaseId, RequestId, Timestamp, Transition};
 
-use crate::answer::Expectation;
+use crate::response::Expectation;
 
 /// A whole file.
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    /// What it says of itself.
+    /// The test's name.
     pub name: String,
     /// The file that it was read from.
     pub source_name: String,
     pub(crate) start: Timestamp,
     pub(crate) seed: String,
     pub(crate) objects: Vec<Document>,
-    /// `objects` as they are written, for the places of what is refused.
+    /// The source of `objects`, for error locations.
     pub(crate) manifests: Manifests,
     pub(crate) steps: Vec<Step>,
 }
@@ -42,7 +42,7 @@ impl Scenario {
 pub(crate) struct Manifests(pub Vec<(Option<String>, Node)>);
 
 impl Manifests {
-    /// What they want, in their order.
+    /// Decodes them in order.
     pub(crate) fn documents(&self, source_name: &str) -> Result<Vec<Document>, Vec<ManifestError>> {
         let (mut documents, mut errors) = (Vec::new(), Vec::new());
         for (file, manifest) in &self.0 {
@@ -67,13 +67,12 @@ pub(crate) struct Step {
     pub action: Action,
 }
 
-/// What a step does or asks.
 #[derive(Clone, Debug)]
 pub(crate) enum Action {
     /// Only the clock moves.
     Wait,
     Check {
-        ask: CheckFields,
+        request: CheckFields,
         expected: Expected,
     },
     Fleet(Box<Fleet>),
@@ -94,17 +93,17 @@ pub(crate) enum Action {
     ExpectObject(ObjectExpectation),
 }
 
-/// What a check is to hear.
+/// The expected result of a check.
 #[derive(Clone, Debug)]
 pub(crate) enum Expected {
-    /// Any answer; errors are none.
+    /// Any response except an error.
     Nothing,
-    Answer(Expectation),
+    Response(Expectation),
     /// An error of this code.
     Error(String),
 }
 
-/// The fields of a check request as written. They are judged like the request of a device: when the step runs.
+/// The raw fields of a check request, validated when the step runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CheckFields {
     /// As the JSON of a request, without `product` if it was left out.
@@ -117,7 +116,7 @@ pub(crate) struct Fleet {
     pub count: u64,
     pub first: u64,
     /// `{i}` in its texts stands for the number of the device.
-    pub ask: CheckFields,
+    pub request: CheckFields,
     pub remember: Option<String>,
     pub expected: FleetExpectation,
 }
@@ -148,11 +147,11 @@ pub(crate) struct Overlap {
 /// A write.
 #[derive(Clone, Debug)]
 pub(crate) struct Write {
-    /// Who does it; left out: the operator.
+    /// The caller; defaults to the operator.
     pub by: Option<Principal>,
     pub request_id: Option<RequestId>,
     pub what: WriteKind,
-    /// Why the value of an option is none, if one is not; what is written then is not what was asked for.
+    /// The error of an invalid option. If set, `what` must not be applied.
     pub malformed: Option<String>,
 }
 
@@ -178,7 +177,7 @@ pub(crate) struct Series {
     pub first: u64,
     /// Names and texts of the fields as written; `at` in milliseconds since the Unix epoch.
     pub fields: Vec<(&'static str, String)>,
-    /// Why a field is none, if one is not.
+    /// The error of an invalid field.
     pub malformed: Option<String>,
 }
 

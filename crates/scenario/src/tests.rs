@@ -4,7 +4,7 @@ use std::path::Path;
 
 use tidegate_manifest::Source;
 
-use crate::answer::{AnswerField, Expectation, Value};
+use crate::response::{Expectation, ResponseField, Value};
 use crate::script::{Action, Expected, ExpectedValue, Scenario};
 use crate::{load_beside, run};
 
@@ -22,13 +22,13 @@ fn scenarios() -> Vec<Scenario> {
 
 /// The same action expecting something that cannot come with what it expects now; `None` if it expects nothing.
 fn opposite(action: &Action) -> Option<Action> {
-    let impossible = || Expectation { fields: vec![(AnswerField::Node, Value::Nothing)], trace_has: Vec::new() };
+    let impossible = || Expectation { fields: vec![(ResponseField::Node, Value::Nothing)], trace_has: Vec::new() };
     let mut action = action.clone();
     match &mut action {
         Action::Check { expected, .. } => match expected {
             Expected::Nothing => return None,
-            Expected::Answer(expectation) => expectation.fields.push((AnswerField::Node, Value::Nothing)),
-            Expected::Error(_) => *expected = Expected::Answer(impossible()),
+            Expected::Response(expectation) => expectation.fields.push((ResponseField::Node, Value::Nothing)),
+            Expected::Error(_) => *expected = Expected::Response(impossible()),
         },
         Action::Fleet(fleet) => fleet.expected.offered = Some(u64::MAX),
         Action::Do { refused_with, .. } | Action::Apply { refused_with, .. } | Action::Events { refused_with, .. } => {
@@ -38,8 +38,8 @@ fn opposite(action: &Action) -> Option<Action> {
             }
         }
         Action::ExpectRollout(expected) => {
-            for (_, wish) in &mut expected.fields {
-                *wish = ExpectedValue::Text("something else".to_owned());
+            for (_, expectation) in &mut expected.fields {
+                *expectation = ExpectedValue::Text("something else".to_owned());
             }
         }
         Action::ExpectObject(expected) => expected.exists = !expected.exists,

@@ -1,8 +1,7 @@
-//! Where a test happens: the replicated state, its snapshot, the controller and the clock.
+//! The test environment: replicated state, snapshot, controller and clock.
 //!
-//! Entries go in as a leader would propose them: with the time, a principal, a request id and randomness, all of it from
-//! the file. The controller acts at every instant at which something falls due, each at its own, and after each step until
-//! nothing is left to do.
+//! Entries are built as on a leader, with time and randomness from the test file. The controller runs until it converges after
+//! each step and at every instant at which a command is due.
 
 use thiserror::Error;
 use tidegate_controller::{Event, Health, Sighting, due, next_due};
@@ -14,15 +13,15 @@ use tidegate_model::{Catalog, Command, Digest, Entry, Principal, RequestId, Seed
 
 use crate::limits;
 
-/// Who acts when a step does not say.
+/// The default caller.
 const OPERATOR: &str = "operator";
 
-/// The controller does not come to rest.
+/// The controller does not converge.
 #[derive(Clone, Debug, Error)]
-pub(crate) enum NeverAtRest {
-    #[error("the controller wrote {count} entries at {at} and wants more, the last one {last}")]
+pub(crate) enum NoConvergence {
+    #[error("the controller wrote {count} entries at {at} without converging, the last one {last}")]
     Entries { at: Timestamp, count: usize, last: String },
-    #[error("the controller is refused everything that it wants at {at}: {refusal}")]
+    #[error("all controller commands were rejected at {at}: {refusal}")]
     Refused { at: Timestamp, refusal: String },
     #[error("the controller had to act at {count} instants and it is only {at}")]
     Instants { at: Timestamp, count: usize },
@@ -35,12 +34,12 @@ pub(crate) struct World {
     seed: String,
     /// Entries proposed so far.
     entries: u64,
-    /// Event ids made up so far.
+    /// Event ids generated so far.
     event_ids: u64,
     health: Health,
-    /// What the controller did since they were last taken.
-    acts: Vec<String>,
-    acts_left_out: usize,
+    /// Controller actions since the last `take_actions`.
+    actions: Vec<String>,
+    actions_omitted: usize,
 }
 
 impl World {
@@ -54,8 +53,8 @@ impl World {
             entries: 0,
             event_ids: 0,
             health: Health::default(),
-            acts: Vec::new(),
-            acts_left_out: 0,
+            actions: Vec::new(),
+            actions_omitted: 0,
         }
     }
 
@@ -71,23 +70,22 @@ impl World {
         &self.snapshot
     }
 
-    /// A device was seen.
     pub(crate) fn sight(&mut self, sighting: &Sighting) {
         self.health.sight(sighting, self.now);
     }
 
-    /// An install event came.
-    pub(crate) fn take_in(&mut self, event: &Event) {
+    /// Duplicate and unattributed events are not test failures.
+    pub(crate) fn ingest(&mut self, event: &Event) {
         self.health.take_in(self.state.catalog(), event, self.now);
     }
 
-    /// An id for an event that has none: no other event of the test has it.
+    /// Generates an id for an event without one.
     pub(crate) fn fresh_event_id(&mut self) -> String {
         self.event_ids += 1;
         format!("event-{}", self.event_ids)
     }
 
-    /// Proposes a command for somebody; returns what the log answers.
+    /// Proposes and applies a command.
     pub(crate) fn write(
         &mut self,
         by: Option<&Principal>,
@@ -132,11 +130,11 @@ impl World {
 
     /// Moves the clock to `at`: the controller acts at every instant on the way at which something falls due, and at `at`
     /// itself.
-    pub(crate) fn advance_to(&mut self, at: Timestamp) -> Result<(), NeverAtRest> {
+    pub(crate) fn advance_to(&mut self, at: Timestamp) -> Result<(), NoConvergence> {
         let mut instants = 0;
         while let Some(next) = next_due(&self.state, &self.health, self.now).filter(|next| *next <= at) {
             if instants >= limits::INSTANTS_PER_STEP_MAX || next <= self.now {
-                return Err(NeverAtRest::Instants { at: self.now, count: instants });
+                return Err(NoConvergence::Instants { at: self.now, count: instants });
             }
             instants += 1;
             self.now = next;
@@ -147,7 +145,7 @@ impl World {
     }
 
     /// Lets the controller act until nothing is left to do at this instant.
-    pub(crate) fn settle(&mut self) -> Result<(), NeverAtRest> {
+    pub(crate) fn settle(&mut self) -> Result<(), NoConvergence> {
         let mut entries = 0;
         loop {
             let due = due(&self.state, &self.health, self.now);
@@ -158,7 +156,7 @@ impl World {
             for command in due {
                 let named = name(&command);
                 if entries >= limits::ENTRIES_PER_INSTANT_MAX {
-                    return Err(NeverAtRest::Entries { at: self.now, count: entries, last: named });
+                    return Err(NoConvergence::Entries { at: self.now, count: entries, last: named });
                 }
                 entries += 1;
                 let controller = Principal::new(CONTROLLER).expect("a plain word is an id");
@@ -167,33 +165,32 @@ impl World {
                         is_any_accepted = true;
                         self.note(format!("{} controller: {named}", self.now));
                     }
-                    // An earlier command of this round has changed what it was about: the next round looks again.
+                    // An earlier command of this round changed the object; the next round retries.
                     Err(rejection) if rejection.code == Code::Conflict && is_any_accepted => {}
                     Err(rejection) => refusal = format!("{named}: {rejection}"),
                 }
             }
             if !is_any_accepted {
-                return Err(NeverAtRest::Refused { at: self.now, refusal });
+                return Err(NoConvergence::Refused { at: self.now, refusal });
             }
         }
     }
 
     fn note(&mut self, act: String) {
-        if self.acts.len() < limits::ACTS_KEPT_MAX { self.acts.push(act) } else { self.acts_left_out += 1 }
+        if self.actions.len() < limits::ACTIONS_LISTED_MAX { self.actions.push(act) } else { self.actions_omitted += 1 }
     }
 
-    /// What the controller did since this was last asked, one line each.
-    pub(crate) fn take_acts(&mut self) -> Vec<String> {
-        let mut acts = std::mem::take(&mut self.acts);
-        let left_out = std::mem::take(&mut self.acts_left_out);
+    /// Drains the controller's actions, one line each.
+    pub(crate) fn take_actions(&mut self) -> Vec<String> {
+        let mut actions = std::mem::take(&mut self.actions);
+        let left_out = std::mem::take(&mut self.actions_omitted);
         if left_out > 0 {
-            acts.push(format!("and {left_out} more"));
+            actions.push(format!("and {left_out} more"));
         }
-        acts
+        actions
     }
 }
 
-/// A command of the controller, for humans.
 fn name(command: &Command) -> String {
     match command {
         Command::ControllerStep(steer) => format!("{:?} of {}", steer.step, steer.release),

@@ -40,14 +40,14 @@ fn passes(steps: &str) {
     }
 }
 
-/// The last of these steps fails, and the failure says `came`.
+/// The last of these steps fails, and the failure says `actual`.
 #[track_caller]
-fn fails(steps: &str, came: &str) {
+fn fails(steps: &str, actual: &str) {
     let own = steps.lines().filter(|line| line.starts_with("  - ")).count();
     let failure = play(steps).unwrap_or_else(|| panic!("this must not pass:\n{steps}"));
     assert_eq!(failure.step, OWN + own - 1, "{failure}");
     let text = failure.to_string();
-    assert!(text.contains(came), "{came:?} is not in:\n{text}");
+    assert!(text.contains(actual), "{actual:?} is not in:\n{text}");
     assert!(text.starts_with(&format!("small.yaml:{}: step {}:", failure.line, failure.step)), "{text}");
 }
 
@@ -120,7 +120,7 @@ fn errors_of_a_request_are_no_answers() {
 #[test]
 fn writes_are_carried_out_or_refused_as_expected() {
     fails("  - do: {publish: r1}\n", "ILLEGAL_TRANSITION");
-    fails("  - do: {pause: r1}\n    expect_error: ILLEGAL_TRANSITION\n", "carried out");
+    fails("  - do: {pause: r1}\n    expect_error: ILLEGAL_TRANSITION\n", "applied");
     fails("  - do: {publish: r1}\n    expect_error: CONFLICT\n", "ILLEGAL_TRANSITION");
     fails("  - do: {pause: r1, expected_version: 9}\n", "has version 3, expected was 9");
     fails(
@@ -136,10 +136,10 @@ fn writes_are_carried_out_or_refused_as_expected() {
     passes(
         "  - apply: [{kind: hold, id: h, product: os, hold: repair, scope: {device: \"\"}}]\n    expect_error: INVALID_OBJECT\n",
     );
-    // A slip in a manifest is no refusal that a test may count on.
+    // A typo in a manifest does not satisfy `expect_error`.
     fails("  - apply: [{kind: policy, relaese: r1}]\n    expect_error: INVALID_OBJECT\n", "did you mean release");
     fails("  - events: [{device: d1, kind: exploded}]\n", "INVALID_REQUEST");
-    fails("  - events: [{device: d1, release: r1, kind: failed}]\n    expect_error: INVALID_REQUEST\n", "carried out");
+    fails("  - events: [{device: d1, release: r1, kind: failed}]\n    expect_error: INVALID_REQUEST\n", "applied");
     fails("  - events: [{kind: failed}]\n    expect_error: UNKNOWN_PRODUCT\n", "INVALID_REQUEST");
     passes(
         "  - events: [{device: \"d{i}\", kind: failed, count: 2}, {device: [d1], kind: failed}]\n    expect_error: INVALID_REQUEST\n",
@@ -159,12 +159,12 @@ fn fleets_are_counted_and_compared() {
     ));
     passes(&fleet(", tags: [\"t{i}\"]", "offered: 10, offered_min: 10, offered_max: 10"));
     passes("  - fleet: {count: 0, device: \"d{i}\"}\n    expect: {offered: 0}\n");
-    for (expect, came) in [
+    for (expect, actual) in [
         ("offered: 9", "10 of 10 counted"),
         ("offered_min: 11", "10 of 10 counted"),
         ("offered_max: 9", "10 of 10 counted"),
         ("offered: 10, target_release: r0", "0 of 10 counted"),
-        ("target_release: r0, others: {reason: UP_TO_DATE}", "d0 hears reason: OFFER_LATEST"),
+        ("target_release: r0, others: {reason: UP_TO_DATE}", "d0 receives reason: OFFER_LATEST"),
         ("target_release: r0, others: {trace_has: PAUSED}", "10 such devices"),
         ("same_as: unheard-of", "there are [five, ten]"),
         ("same_as: five", "5 devices were counted that are not in it, such as d0"),
@@ -172,7 +172,7 @@ fn fleets_are_counted_and_compared() {
         ("overlap: {with: five, max: 4}", "5 devices are in both"),
         ("overlap: {with: five, min: 6}", "5 devices are in both"),
     ] {
-        fails(&format!("{ten}{five}{}", fleet("", expect)), came);
+        fails(&format!("{ten}{five}{}", fleet("", expect)), actual);
     }
     let other = "  - fleet: {count: 10, first: 5, device: \"d{i}\", release: r0}\n    expect: {contains: ten}\n";
     fails(&format!("{ten}{other}"), "5 devices of it were not counted");
@@ -204,7 +204,7 @@ fn rollouts_and_objects_are_compared() {
         "  - expect_object: {kind: policy, id: r1, version: 1, auto_complete: false, stages: [{name: half, exposure: {percent: 50.0}}, {name: all}]}\n",
     );
     passes("  - expect_object: {kind: release, id: r9, exists: false}\n");
-    for (fields, came) in [
+    for (fields, actual) in [
         ("kind: release, id: r1, version: 2", "version: 3"),
         ("kind: release, id: r1, software_version: 1.1.1", "software_version: 1.1.0"),
         ("kind: release, id: r1, software_version: null", "software_version: 1.1.0"),
@@ -215,27 +215,27 @@ fn rollouts_and_objects_are_compared() {
         ("kind: release, id: r9", "there is no release r9"),
         ("kind: policy, id: r1, stages: [{name: half}]", "50"),
         ("kind: cohort, id: stable, follows: stable", "follows"),
-        ("kind: product, id: os, poll_interval: never", "no manifest can say that"),
+        ("kind: product, id: os, poll_interval: never", "not a valid manifest value"),
     ] {
-        fails(&format!("  - expect_object: {{{fields}}}\n"), came);
+        fails(&format!("  - expect_object: {{{fields}}}\n"), actual);
     }
 }
 
 #[test]
-fn what_is_no_test_is_refused_with_its_place() {
+fn invalid_tests_are_rejected_with_a_location() {
     for (steps, error) in [
         ("  - chek: {device: d1}\n", "small.yaml:14:5: step 3: must have one of check"),
-        ("  - chek: {device: d1}\n", "small.yaml:14:5: step 3: chek: \"chek\" is no field; did you mean check?"),
+        ("  - chek: {device: d1}\n", "small.yaml:14:5: step 3: chek: \"chek\" is not a field; did you mean check?"),
         (
             "  - check: {devcie: d1}\n",
-            "small.yaml:14:13: step 3: check.devcie: \"devcie\" is no field of check; did you mean device?",
+            "small.yaml:14:13: step 3: check.devcie: \"devcie\" is not a field of check; did you mean device?",
         ),
         ("  - check: {device: d1}\n    expect: {eligble: true}\n", "expect.eligble"),
-        ("  - check: {device: d1}\n    expect: {reason: UPTODATE}\n", "is no reason; did you mean UP_TO_DATE?"),
+        ("  - check: {device: d1}\n    expect: {reason: UPTODATE}\n", "is not a known reason; did you mean UP_TO_DATE?"),
         ("  - check: {device: d1}\n    expect: {eligible: maybe}\n", "must be true or false"),
         ("  - check: {device: d1}\n    expect: {trace: []}\n", "expect.trace"),
         ("  - check: {device: d1}\n    expect: {artifacts: [{nam: x}]}\n", "expect.artifacts[0].nam"),
-        ("  - check: {device: d1}\n    expect_error: NOPE\n", "is no error code"),
+        ("  - check: {device: d1}\n    expect_error: NOPE\n", "is not a known error code"),
         ("  - check: {device: d1}\n    expect: {}\n    expect_error: UNKNOWN_PRODUCT\n", "must not be combined with expect"),
         ("  - check: {device: d1}\n    do: {pause: r1}\n", "must not be combined with check"),
         ("  - do: {unpublish: r1}\n", "must have one of publish"),
@@ -254,7 +254,7 @@ fn what_is_no_test_is_refused_with_its_place() {
         ("  - expect_rollout: {release: r1, state: RUNNING}\n", "must be one of DRAFT"),
         ("  - expect_rollout: {release: r1, sub_state: RUNNING}\n", "did you mean sub_status?"),
         ("  - expect_object: {kind: release, id: r1, colour: red}\n", "expect_object.colour"),
-        ("  - expect_object: {kind: release, id: r1, exists: false, version: 1}\n", "must not expect anything"),
+        ("  - expect_object: {kind: release, id: r1, exists: false, version: 1}\n", "must not expect field values"),
         ("  - at: yesterday\n", "must be a duration since start"),
         ("  - at: 2h\n  - at: 1h\n", "small.yaml:15:9: step 4: at: \"1h\" must not go back"),
         ("  - {}\n", "must have one of check"),
@@ -269,7 +269,7 @@ fn what_is_no_test_is_refused_with_its_place() {
         ("name: x\nstart: \"2026-01-01T00:00:00Z\"\nsteps: []\n", "must have 1 to 10000 steps"),
         ("name: x\nsteps: [{at: 1h}]\n", "start: must be given"),
         ("start: \"2026-01-01T00:00:00Z\"\nsteps: [{at: 1h}]\n", "name: must be given"),
-        ("name: x\nstart: today\nsteps: [{at: 1h}]\n", "must be an instant"),
+        ("name: x\nstart: today\nsteps: [{at: 1h}]\n", "must be a timestamp"),
         ("name: x\nstart: \"2026-01-01T00:00:00Z\"\nsteps: [{at: 1h}]\nstep: []\n", "did you mean steps?"),
         (
             "name: x\nstart: \"2026-01-01T00:00:00Z\"\nobjects: [{kind: product, idd: os}]\nsteps: [{at: 1h}]\n",

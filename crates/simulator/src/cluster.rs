@@ -1,4 +1,4 @@
-//! The cluster of a simulation: a state machine with one release to let out, steered by the controller.
+//! The simulated cluster: a state machine with one release to roll out, driven by the controller.
 
 use thiserror::Error;
 use tidegate_controller::RolloutView;
@@ -16,18 +16,18 @@ pub(crate) const PRODUCT: &str = "fleet";
 /// Commands that the controller may write at one instant; more is an error, not a loop.
 const COMMANDS_MAX: usize = 10_000;
 
-/// Why a policy cannot be played.
+/// Why a policy cannot be simulated.
 #[derive(Debug, Error)]
 pub enum SimulationError {
-    /// The world could not be written down.
+    /// The built-in catalog is invalid.
     #[error("the simulated catalog cannot be read: {0:?}")]
     Catalog(Vec<ManifestError>),
     /// The state machine refuses the policy, or a step.
     #[error(transparent)]
     Refused(#[from] Box<Rejection>),
-    /// The controller does not come to rest.
-    #[error("the controller does not come to rest at {0}")]
-    NeverAtRest(Timestamp),
+    /// The controller keeps producing commands.
+    #[error("the controller does not converge at {0}")]
+    NoConvergence(Timestamp),
 }
 
 pub(crate) struct Cluster {
@@ -49,7 +49,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Somebody does something with the rollout.
+    /// Applies an operator's verb.
     pub(crate) fn act(&mut self, by: &str, verb: Verb, reason: Option<&str>, now: Timestamp) -> Result<(), SimulationError> {
         let reason = reason.map(str::to_owned);
         let transition = Transition { release: self.release.clone(), expected_version: None, reason, verb };
@@ -70,16 +70,15 @@ impl Cluster {
         apply(&mut self.state, index, &entry).result.map(|_| ()).map_err(Box::new)
     }
 
-    /// The controller acts until nothing is left to do.
-    pub(crate) fn steer(&mut self, devices: &[crate::devices::Devices], now: Timestamp) -> Result<(), SimulationError> {
-        self.carry_out(now, |state| {
+    pub(crate) fn run_controller(&mut self, devices: &[crate::devices::Devices], now: Timestamp) -> Result<(), SimulationError> {
+        self.apply_due(now, |state| {
             let reports = FleetReports { catalog: state.catalog(), devices, now };
             tidegate_controller::due_by(state, &reports, now)
         })
     }
 
-    /// Writes what is due until nothing is.
-    pub(crate) fn carry_out(&mut self, now: Timestamp, due: impl Fn(&State) -> Vec<Command>) -> Result<(), SimulationError> {
+    /// Applies due commands until none is left.
+    pub(crate) fn apply_due(&mut self, now: Timestamp, due: impl Fn(&State) -> Vec<Command>) -> Result<(), SimulationError> {
         let mut written = 0;
         loop {
             let due = due(&self.state);
@@ -94,7 +93,7 @@ impl Cluster {
                 }
             }
             if written > COMMANDS_MAX {
-                return Err(SimulationError::NeverAtRest(now));
+                return Err(SimulationError::NoConvergence(now));
             }
         }
     }
@@ -105,14 +104,13 @@ impl Cluster {
         tidegate_controller::next_due_by(&self.state, &reports, now)
     }
 
-    /// The rollout as it is.
     pub(crate) fn rollout(&self) -> RolloutView<'_> {
         let catalog = self.state.catalog();
         RolloutView::of(catalog, &catalog.releases()[&self.release])
     }
 }
 
-/// A release that the fleet runs, and the one that is to come.
+/// The installed release, and the one to roll out.
 fn catalog(release: &ReleaseId) -> Result<Vec<Document>, SimulationError> {
     let text = format!(
         "{{kind: product, id: fleet, default_cohort: all, allow_unregistered: true}}\n---\n\

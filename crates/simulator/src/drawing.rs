@@ -1,4 +1,4 @@
-//! Rollouts drawn for a terminal: how far they came, and whom they harmed.
+//! Terminal charts of devices reached and harmed.
 
 use tidegate_model::Span;
 
@@ -6,10 +6,10 @@ use crate::run::{Ending, Point, Report};
 
 /// Widest bar, in characters.
 const BAR: usize = 28;
-/// Rows of a drawing, about.
+/// Target number of rows.
 const ROWS_MAX: usize = 24;
 
-/// The first run as a drawing, and all of them in numbers.
+/// A chart of the first run, and statistics over all runs.
 #[must_use]
 pub fn drawing(reports: &[Report], devices: u64) -> String {
     let Some(first) = reports.first() else { return String::new() };
@@ -31,7 +31,7 @@ pub fn drawing(reports: &[Report], devices: u64) -> String {
     out.push_str(&format!("{}\n", sentence(first, devices)));
     first.by_hand.iter().for_each(|act| out.push_str(&format!("by hand: {act}\n")));
     for (name, value) in &first.held {
-        out.push_str(&format!("held: devices with {name} {value}, because they failed alone\n"));
+        out.push_str(&format!("held: devices with {name} {value}, because failures are confined to them\n"));
     }
     if reports.len() > 1 {
         out.push_str(&summary(reports));
@@ -67,17 +67,17 @@ fn summary(reports: &[Report]) -> String {
     )
 }
 
-/// The points at which much has changed, and the last one.
+/// Downsamples to significant changes, plus the last point.
 fn rows(points: &[Point]) -> Vec<&Point> {
     let mut factor = 1.3;
     loop {
         let mut rows: Vec<&Point> = Vec::new();
         for point in points {
-            let is_news = rows.last().is_none_or(|last| {
+            let is_significant = rows.last().is_none_or(|last| {
                 let grew = |before: u64, now: u64| now as f64 > (before as f64 * factor).max(before as f64 + 1.0);
                 last.stage != point.stage || grew(last.reached, point.reached) || grew(last.harmed, point.harmed)
             });
-            if is_news {
+            if is_significant {
                 rows.push(point);
             }
         }
@@ -89,7 +89,7 @@ fn rows(points: &[Point]) -> Vec<&Point> {
     }
 }
 
-/// A bar that grows by the same length for each tenfold.
+/// A bar on a logarithmic scale.
 fn bar(mark: char, count: u64, devices: u64) -> String {
     if count == 0 {
         return String::new();

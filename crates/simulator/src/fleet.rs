@@ -1,15 +1,16 @@
-//! The fleet that a policy is played against.
+//! The description of a simulated fleet.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{DeviceFacts, Ppm, Span};
 
-/// A fleet, as groups of devices that are alike.
+/// A fleet, as groups of identical devices.
 #[derive(Clone, Debug)]
 pub struct Fleet {
     /// Its devices.
     pub groups: Vec<Group>,
-    /// Each device asks for updates once in this time.
+    /// The interval between a device's update checks.
+    // RENAME: check_interval
     pub ask_every: Span,
     /// From the offer to the first report.
     pub install_in: Span,
@@ -17,7 +18,7 @@ pub struct Fleet {
     pub failure: Failure,
 }
 
-/// Devices that are alike.
+/// Identical devices.
 #[derive(Clone, Debug, Default)]
 pub struct Group {
     /// Their attributes.
@@ -35,9 +36,9 @@ pub struct Group {
 pub enum Failure {
     /// It reports that the installation failed.
     Reported,
-    /// It tells nothing any more.
+    /// It stops reporting.
     Silent,
-    /// It reports success, and goes back by itself after this time.
+    /// It reports success, and rolls back after this time.
     After(Span),
 }
 

@@ -1,10 +1,9 @@
-//! Plays the policy of a rollout against a simulated fleet, in virtual time.
+//! Runs a rollout policy against a simulated fleet, in virtual time.
 //!
-//! The rollout is real: commands go through the state machine, and the controller steers it with the gates that a cluster has. The
-//! fleet is numbers: devices that are alike are counted, not kept one by one, so that three million cost no more than three hundred.
-//! All chance comes from a seed.
+//! It uses the real state machine and controller. Identical devices are only counted, so the cost does not depend on the fleet
+//! size. All randomness comes from a seed.
 //!
-//! [`replay`] judges the reports of a rollout that has been by another policy. Start with [`play`]. [`Fleet`] says who there is, [`Report`] what became of them.
+//! Start with [`play`], which runs a [`Fleet`] and returns a [`Report`]. [`replay`] evaluates past events under another policy.
 
 mod cluster;
 mod devices;

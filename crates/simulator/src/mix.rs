@@ -1,4 +1,4 @@
-//! Which devices there are, by the shares that attributes and tags have; what nobody says is taken from the policy.
+//! Builds device groups from the shares of attribute values and tags.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,23 +8,23 @@ use crate::fleet::Group;
 
 /// Groups of one fleet; more is refused.
 const GROUPS_MAX: usize = 10_000;
-/// The value of whoever has none of those that are named.
+/// The attribute value of all remaining devices.
 const OTHER: &str = "other";
-/// Millionths of the devices that bear a tag unless somebody says another share.
+/// Default share of a tag, in parts per million.
 const TAGGED: u32 = 1_000;
 
-/// Shares of values and tags; each is as frequent among the devices with any other one.
+/// Shares of attribute values and tags, treated as independent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Mix {
-    /// By attribute: its values with their shares. Whoever is left has the value `other`.
+    /// The share of each value, by attribute. The remainder gets the value `other`.
     pub attributes: BTreeMap<String, BTreeMap<String, Ppm>>,
     /// Tags with their shares.
     pub tags: BTreeMap<String, Ppm>,
 }
 
 impl Mix {
-    /// Adds what the policy names and nobody has given a share: values are equally frequent, tags are rare. The domains of a stage are
-    /// all that there are; beside the values of a selector there are others.
+    /// Adds defaults for what the policy mentions: equal shares for values, a small share for tags. A stage's domains cover the
+    /// entire fleet; a selector's values leave a remainder.
     #[must_use]
     pub fn completed(mut self, policy: &Policy) -> Self {
         let mut values: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
@@ -57,18 +57,18 @@ impl Mix {
         self
     }
 
-    /// A fleet of so many devices.
+    /// Splits `devices` into groups.
     ///
     /// # Errors
-    /// The shares of one attribute come to more than everybody, or there would be too many groups.
+    /// The shares of an attribute exceed 100%, or there would be too many groups.
     pub fn groups(&self, devices: u64) -> Result<Vec<Group>, Invalid> {
         let mut groups = vec![Group { devices, ..Group::default() }];
         for (name, values) in &self.attributes {
             let named: u64 = values.values().map(|share| u64::from(share.get())).sum();
-            // Equal shares that were rounded down leave nobody over.
+            // A rounding remainder does not form a group.
             let rest = 1_000_000_u64
                 .checked_sub(named)
-                .ok_or_else(|| Invalid::new(name.clone(), format!("{} %", named / 10_000), "must come to at most 100 %"))?;
+                .ok_or_else(|| Invalid::new(name.clone(), format!("{} %", named / 10_000), "must add up to at most 100 %"))?;
             let is_all = rest < values.len() as u64;
             let shares: Vec<(&str, u64)> = values
                 .iter()
@@ -95,14 +95,14 @@ fn split(groups: &[Group], shares: &[(&str, u64)], name: impl Fn(&mut Group, &st
         let value = (groups.len() * shares.len()).to_string();
         return Err(Invalid::new("groups", value, format!("must be at most {GROUPS_MAX}: name fewer values and tags")));
     }
-    let whole: u64 = shares.iter().map(|(_, share)| share).sum();
+    let total: u64 = shares.iter().map(|(_, share)| share).sum();
     let mut parts = Vec::new();
     for group in groups {
         let (mut passed, mut given) = (0, 0);
         for (value, share) in shares {
             passed += share;
             let until =
-                u64::try_from(u128::from(group.devices) * u128::from(passed) / u128::from(whole.max(1))).unwrap_or(u64::MAX);
+                u64::try_from(u128::from(group.devices) * u128::from(passed) / u128::from(total.max(1))).unwrap_or(u64::MAX);
             let mut part = Group { devices: until - given, ..group.clone() };
             given = until;
             name(&mut part, value);
@@ -143,6 +143,6 @@ mod tests {
     fn shares_come_to_at_most_everybody() {
         let models = BTreeMap::from([("akita".to_owned(), share(60)), ("husky".to_owned(), share(41))]);
         let error = Mix { attributes: BTreeMap::from([("model".to_owned(), models)]), ..Mix::default() }.groups(10).unwrap_err();
-        assert_eq!(error.to_string(), "model: \"101 %\" must come to at most 100 %");
+        assert_eq!(error.to_string(), "model: \"101 %\" must add up to at most 100 %");
     }
 }

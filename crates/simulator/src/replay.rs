@@ -1,11 +1,11 @@
-//! What a policy would have made of a rollout that has been: its devices report again as they did, and the gates of the policy judge them.
+//! Replays the events of a past rollout under another policy.
 
 use tidegate_controller::{Event, Health, Sighting, due, next_due};
 use tidegate_model::{Policy, ProductId, RolloutState, Timestamp, Verb};
 
 use crate::cluster::{Cluster, PRODUCT, SimulationError};
 
-/// Where a replayed rollout stood at an instant.
+/// The point at which a replayed rollout stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stop {
     /// When.
@@ -20,7 +20,7 @@ pub struct Stop {
     pub failed: u64,
 }
 
-/// What became of a replayed rollout.
+/// The result of a replay.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replay {
     /// Where the policy stops it, if it does.
@@ -31,8 +31,7 @@ pub struct Replay {
     pub failed: u64,
 }
 
-/// Plays the reports of a release again, in the order in which they were taken in. Sightings say what kind of device each one is. Stages
-/// without a gate are for people to advance: the rollout stays in them.
+/// Replays events in ingestion order; `devices` supplies attributes and tags. Stages without a gate are never advanced.
 ///
 /// # Errors
 /// The policy cannot be applied.
@@ -56,14 +55,14 @@ pub fn replay(
         while let Some(next) = next_due(&cluster.state, &health, now).filter(|next| *next > now && *next <= at && stop.is_none())
         {
             now = next;
-            steer(&mut cluster, &health, now)?;
+            run_controller(&mut cluster, &health, now)?;
             stop = stop_of(&cluster, &health, now);
         }
         now = at;
         let own = Event { product: product.clone(), release: Some(policy.release.clone()), bundle: None, ..event.clone() };
         health.take_in(cluster.state.catalog(), &own, now);
         if stop.is_none() {
-            steer(&mut cluster, &health, now)?;
+            run_controller(&mut cluster, &health, now)?;
             stop = stop_of(&cluster, &health, now);
         }
     }
@@ -71,8 +70,8 @@ pub fn replay(
     Ok(Replay { stop, attempted, failed })
 }
 
-fn steer(cluster: &mut Cluster, health: &Health, now: Timestamp) -> Result<(), SimulationError> {
-    cluster.carry_out(now, |state| due(state, health, now))
+fn run_controller(cluster: &mut Cluster, health: &Health, now: Timestamp) -> Result<(), SimulationError> {
+    cluster.apply_due(now, |state| due(state, health, now))
 }
 
 fn stop_of(cluster: &Cluster, health: &Health, now: Timestamp) -> Option<Stop> {

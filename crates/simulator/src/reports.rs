@@ -1,11 +1,11 @@
-//! What the controller hears of the fleet.
+//! Presents the simulated fleet to the controller.
 
 use std::collections::BTreeMap;
 
 use tidegate_controller::{Counts, DeviceReports, GateCounts, RolloutView, StageCounts, Tally, held_values, is_growing};
 use tidegate_model::{Catalog, Exposure, Stage, StageState, StepAction, Timestamp};
 
-use crate::devices::{Devices, Told};
+use crate::devices::{Devices, ReportedState};
 
 /// The fleet as it is at one instant.
 pub(crate) struct FleetReports<'a> {
@@ -15,19 +15,18 @@ pub(crate) struct FleetReports<'a> {
 }
 
 impl FleetReports<'_> {
-    /// Groups whom the stage selects, but for those with a value that is held.
+    /// The groups that the stage selects, except isolated ones.
     fn selected(&self, rollout: &RolloutView<'_>, stage: &Stage) -> Vec<&Devices> {
         let held = held_values(self.catalog, &rollout.release().id);
         let is_held = |devices: &Devices| held.iter().any(|(name, value)| devices.group.attributes.get(name) == Some(value));
         self.devices.iter().filter(|devices| stage.selector.matches(&devices.group) && !is_held(devices)).collect()
     }
 
-    /// What a group comes to in this stage.
     fn count(&self, devices: &Devices, index: u32, stage: &Stage) -> GateCounts {
         let mut counts = GateCounts { known: devices.group.devices, ..GateCounts::default() };
         let mut began_earlier = 0;
-        for (told, count) in &devices.told {
-            let Told { began_in, ended_in, has_failed } = *told;
+        for (reported, count) in &devices.reported {
+            let ReportedState { began_in, ended_in, has_failed } = *reported;
             began_earlier += if began_in < index { *count } else { 0 };
             if ended_in == Some(index) {
                 add(&mut counts.all, has_failed, *count);
@@ -47,8 +46,8 @@ impl FleetReports<'_> {
             counted.attempted += running;
             counted.running = running;
         }
-        let told = counts.own.succeeded + counts.own.failed;
-        counts.awaited = devices.let_in.saturating_sub(began_earlier + told);
+        let reported = counts.own.succeeded + counts.own.failed;
+        counts.awaited = devices.admitted.saturating_sub(began_earlier + reported);
         counts
     }
 }
@@ -103,7 +102,7 @@ impl DeviceReports for FleetReports<'_> {
         counted
     }
 
-    // Whom the fleet lets in, it says itself: nobody needs a list of devices that have no names.
+    // Simulated devices have no keys, so the simulation admits them without a roster.
     fn joining(&self, _rollout: &RolloutView<'_>) -> Option<StepAction> {
         None
     }
@@ -113,10 +112,12 @@ impl DeviceReports for FleetReports<'_> {
     }
 }
 
-/// How the devices are now that began in a stage that has passed.
+/// Tallies the devices that started in a passed stage.
 fn earlier(tallies: &mut BTreeMap<u32, Tally>, devices: &Devices, passed: u32) {
-    for (told, count) in devices.told.iter().filter(|(told, _)| told.began_in < passed && told.ended_in.is_some()) {
-        let tally = tallies.entry(told.began_in).or_default();
-        if told.has_failed { tally.failed += count } else { tally.healthy += count }
+    for (reported, count) in
+        devices.reported.iter().filter(|(reported, _)| reported.began_in < passed && reported.ended_in.is_some())
+    {
+        let tally = tallies.entry(reported.began_in).or_default();
+        if reported.has_failed { tally.failed += count } else { tally.healthy += count }
     }
 }

@@ -6,17 +6,17 @@ use tidegate_machine::stages;
 use tidegate_model::{Basis, CellState, Exposure, Policy, Ppm, Rollout, RolloutState, Span, Stage, StageState, Timestamp, Verb};
 
 use crate::cluster::{Cluster, SimulationError};
-use crate::devices::{Devices, some_of};
+use crate::devices::{Devices, sample_binomial};
 use crate::fleet::{Fleet, Group};
 
-/// Looks at the fleet within the time in which each device asks once.
-const LOOKS_PER_ROUND: u64 = 60;
-/// The virtual time after which a rollout that goes on counts as waiting.
+/// Simulation ticks per check interval.
+const TICKS_PER_INTERVAL: u64 = 60;
+/// Virtual time after which an unfinished rollout counts as waiting.
 const DAYS_MAX: u64 = 366;
 /// When every simulation begins.
 const START: Timestamp = Timestamp::from_secs(1_767_225_600);
 
-/// What is played.
+/// The inputs of a simulation.
 #[derive(Clone, Debug)]
 pub struct Run {
     /// The policy. Its trigger does not matter: the release is published at once.
@@ -24,15 +24,16 @@ pub struct Run {
     /// The fleet.
     pub fleet: Fleet,
     /// Share of installations that fail for other reasons than the release.
+    // RENAME: background_failures
     pub unlucky: Ppm,
-    /// Where all chance comes from.
+    /// The random seed.
     pub seed: u64,
 }
 
 /// How a rollout ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ending {
-    /// Everybody whom the policy means has it.
+    /// It reached all targeted devices.
     Everybody,
     /// It was stopped, for this reason.
     Stopped(String),
@@ -47,7 +48,8 @@ pub struct Point {
     pub after: Span,
     /// Name of the stage.
     pub stage: String,
-    /// Devices that are let in.
+    /// Admitted devices.
+    // RENAME: admitted
     pub let_in: u64,
     /// Devices that were offered the release.
     pub reached: u64,
@@ -55,16 +57,17 @@ pub struct Point {
     pub harmed: u64,
 }
 
-/// What became of a rollout.
+/// The result of a simulation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
     /// How it ended.
     pub ending: Ending,
-    /// Its course: a point for each change.
+    /// The timeline, with a point per change.
     pub points: Vec<Point>,
     /// Values of attributes that the release was held from.
     pub held: Vec<(String, String)>,
     /// What an operator had to do.
+    // RENAME: manual_actions
     pub by_hand: Vec<String>,
 }
 
@@ -76,8 +79,7 @@ impl Report {
     }
 }
 
-/// Plays a rollout to its end. Stages without a gate are advanced when everybody whom they let in has told how it went, and approvals
-/// are given at once.
+/// Simulates a rollout to its end. Approvals are automatic, and a stage without a gate advances once its devices have reported.
 ///
 /// # Errors
 /// The policy cannot be applied.
@@ -86,45 +88,45 @@ pub fn play(run: &Run) -> Result<Report, SimulationError> {
     Ok(reports.remove(0))
 }
 
-/// Plays several rollouts at a time on the same devices: what one of them has broken fails in the others, too.
+/// Simulates concurrent rollouts on one fleet: devices broken by one also fail in the others.
 ///
 /// # Errors
 /// A policy cannot be applied.
 pub fn play_together(runs: &[Run]) -> Result<Vec<Report>, SimulationError> {
-    let mut plays: Vec<(Play, Option<Ending>)> = Vec::new();
+    let mut plays: Vec<(Simulation, Option<Ending>)> = Vec::new();
     for run in runs {
-        plays.push((Play::begin(run)?, None));
+        plays.push((Simulation::begin(run)?, None));
     }
-    // The one that is furthest behind goes on.
+    // Advance the run with the earliest clock.
     while let Some((place, _)) =
         plays.iter().enumerate().filter(|(_, (_, ending))| ending.is_none()).min_by_key(|(_, (play, _))| play.now)
     {
         let others = plays.iter().enumerate().filter(|(other, _)| *other != place);
         let broken: f64 = others.map(|(_, (play, _))| play.broken_share()).sum();
         let (play, ending) = &mut plays[place];
-        *ending = play.go_on(&runs[place], broken)?;
+        *ending = play.step(&runs[place], broken)?;
     }
     Ok(plays.into_iter().filter_map(|(play, ending)| Some(play.report(ending?))).collect())
 }
 
-struct Play {
+struct Simulation {
     cluster: Cluster,
     devices: Vec<Devices>,
-    dice: ChaCha8Rng,
+    rng: ChaCha8Rng,
     now: Timestamp,
     points: Vec<Point>,
     by_hand: Vec<String>,
 }
 
-impl Play {
+impl Simulation {
     fn begin(run: &Run) -> Result<Self, SimulationError> {
         let mut cluster = Cluster::new(&run.policy, run.seed, START)?;
         cluster.act("operator", Verb::Publish { supersede: false, insert_unphased: false }, None, START)?;
         let devices = run.fleet.groups.iter().cloned().map(Devices::new).collect();
-        let dice = ChaCha8Rng::seed_from_u64(run.seed);
-        let mut play = Self { cluster, devices, dice, now: START, points: Vec::new(), by_hand: Vec::new() };
+        let rng = ChaCha8Rng::seed_from_u64(run.seed);
+        let mut play = Self { cluster, devices, rng, now: START, points: Vec::new(), by_hand: Vec::new() };
         play.admit(run);
-        play.note();
+        play.record_point();
         Ok(play)
     }
 
@@ -134,11 +136,11 @@ impl Play {
         sum(|devices| devices.harmed) / sum(|devices| devices.group.devices).max(1.0)
     }
 
-    /// One step in time, while so many devices are broken by others; how it ended, if it has.
-    fn go_on(&mut self, run: &Run, broken: f64) -> Result<Option<Ending>, SimulationError> {
-        self.cluster.steer(&self.devices, self.now)?;
+    /// Advances one tick and returns the ending, if any. `broken` is the share of devices broken by other rollouts.
+    fn step(&mut self, run: &Run, broken: f64) -> Result<Option<Ending>, SimulationError> {
+        self.cluster.run_controller(&self.devices, self.now)?;
         self.admit(run);
-        self.note();
+        self.record_point();
         let rollout = self.cluster.rollout().rollout().clone();
         if rollout.state != RolloutState::Active {
             return Ok(Some(match rollout.state {
@@ -146,27 +148,27 @@ impl Play {
                 _ => Ending::Stopped(rollout.reason), // Paused or withdrawn: by its gate, as nobody else does it here.
             }));
         }
-        let Some(next) = self.next_instant(run) else { return self.act_by_hand(&rollout) };
+        let Some(next) = self.next_instant(run) else { return self.act_as_operator(&rollout) };
         if next.since(START) > Span::from_days(DAYS_MAX) {
-            return Ok(Some(Ending::Waits(format!("it goes on after {DAYS_MAX} days"))));
+            return Ok(Some(Ending::Waits(format!("still running after {DAYS_MAX} days"))));
         }
         let held = tidegate_controller::held_values(self.cluster.state.catalog(), &self.cluster.release);
         let unlucky = f64::from(run.unlucky.get()) / 1e6 + broken;
         for devices in &mut self.devices {
             let is_held = held.iter().any(|(name, value)| devices.group.attributes.get(name) == Some(value));
             let offers = (!is_held).then_some(unlucky);
-            devices.live((self.now, next), rollout.stage_index, offers, &run.fleet, &mut self.dice);
+            devices.advance((self.now, next), rollout.stage_index, offers, &run.fleet, &mut self.rng);
         }
         self.now = next;
         Ok(None)
     }
 
-    /// The next look; none if nothing changes any more by itself.
+    /// The next tick; `None` if nothing is pending.
     fn next_instant(&self, run: &Run) -> Option<Timestamp> {
         let due = self.cluster.next_due(&self.devices, self.now);
         if self.devices.iter().any(Devices::is_busy) {
-            let look = Span::from_millis((run.fleet.ask_every.as_millis() / LOOKS_PER_ROUND).clamp(1_000, 600_000));
-            return Some(due.map_or(self.now.plus(look), |due| due.min(self.now.plus(look))));
+            let tick = Span::from_millis((run.fleet.ask_every.as_millis() / TICKS_PER_INTERVAL).clamp(1_000, 600_000));
+            return Some(due.map_or(self.now.plus(tick), |due| due.min(self.now.plus(tick))));
         }
         let rollout = self.cluster.rollout();
         let stage = rollout.stage()?;
@@ -183,8 +185,8 @@ impl Play {
         due.into_iter().chain(soaked).chain(overdue).min()
     }
 
-    /// Nothing happens any more by itself: an operator approves or advances, if that is what it waits for.
-    fn act_by_hand(&mut self, rollout: &Rollout) -> Result<Option<Ending>, SimulationError> {
+    /// Approves or advances an idle rollout, or ends the run.
+    fn act_as_operator(&mut self, rollout: &Rollout) -> Result<Option<Ending>, SimulationError> {
         let view = self.cluster.rollout();
         let (release, policy) = (view.release(), &view.policy);
         let name = view.stage().map(|stage| stage.name.clone()).unwrap_or_default();
@@ -205,11 +207,11 @@ impl Play {
         let domain = rollout.cells.iter().find(|(_, cell)| cell.state != CellState::Passed).map(|(value, _)| value.clone());
         self.by_hand
             .push(domain.as_ref().map_or(format!("advance of stage {name}"), |domain| format!("advance of domain {domain}")));
-        self.cluster.act("operator", Verb::Advance { domain }, Some("all have told"), self.now)?;
+        self.cluster.act("operator", Verb::Advance { domain }, Some("all devices have reported"), self.now)?;
         Ok(None)
     }
 
-    /// Lets in whom the stages that were reached admit now.
+    /// Admits devices for all stages reached so far.
     fn admit(&mut self, run: &Run) {
         let view = self.cluster.rollout();
         let (release, rollout, now) = (view.release().clone(), view.rollout().clone(), self.now);
@@ -220,8 +222,9 @@ impl Play {
         for (index, stage) in run.policy.stages.iter().enumerate().take(reached) {
             let passed = rollout.passed.get(index);
             let exposure = passed.map_or(&stage.exposure, |passed| &passed.exposure);
-            let is_meant = |group: &Group| stage.selector.matches(group) && (passed.is_some() || is_open(stage, &rollout, group));
-            let mut members: Vec<&mut Devices> = self.devices.iter_mut().filter(|devices| is_meant(&devices.group)).collect();
+            let is_selected =
+                |group: &Group| stage.selector.matches(group) && (passed.is_some() || is_open(stage, &rollout, group));
+            let mut members: Vec<&mut Devices> = self.devices.iter_mut().filter(|devices| is_selected(&devices.group)).collect();
             let known: u64 = members.iter().map(|devices| devices.group.devices).sum();
             let places = match exposure {
                 Exposure::Tags(tags) => {
@@ -237,26 +240,26 @@ impl Play {
                 Exposure::All | Exposure::Percent { basis: Basis::Hash, .. } | Exposure::Ramp(_) => None,
             };
             match places {
-                Some(places) => fill(&mut members, places, now, run.fleet.ask_every, &mut self.dice),
+                Some(places) => fill(&mut members, places, now, run.fleet.ask_every, &mut self.rng),
                 None => {
                     let share = release.share(exposure, now).unwrap_or(Ppm::EVERYBODY);
-                    members.iter_mut().for_each(|devices| devices.admit_share(share, now, run.fleet.ask_every, &mut self.dice));
+                    members.iter_mut().for_each(|devices| devices.admit_share(share, now, run.fleet.ask_every, &mut self.rng));
                 }
             }
         }
     }
 
-    fn note(&mut self) {
+    fn record_point(&mut self) {
         let sum = |count: fn(&Devices) -> u64| self.devices.iter().map(count).sum();
         let point = Point {
             after: self.now.since(START),
             stage: self.cluster.rollout().stage().map(|stage| stage.name.clone()).unwrap_or_default(),
-            let_in: sum(|devices| devices.let_in),
+            let_in: sum(|devices| devices.admitted),
             reached: sum(|devices| devices.reached),
             harmed: sum(|devices| devices.harmed),
         };
-        let says_nothing_new = |last: &Point| Point { after: last.after, ..point.clone() } == *last;
-        if !self.points.last().is_some_and(says_nothing_new) {
+        let is_unchanged = |last: &Point| Point { after: last.after, ..point.clone() } == *last;
+        if !self.points.last().is_some_and(is_unchanged) {
             self.points.push(point);
         }
     }
@@ -278,14 +281,14 @@ fn is_open(stage: &Stage, rollout: &Rollout, group: &Group) -> bool {
         || cell.is_some_and(|cell| matches!(cell.state, CellState::Open | CellState::Settled | CellState::Passed))
 }
 
-/// Fills a list up to so many places, with devices as they come.
-fn fill(members: &mut [&mut Devices], places: u64, now: Timestamp, ask_every: Span, dice: &mut ChaCha8Rng) {
-    let mut new = places.saturating_sub(members.iter().map(|devices| devices.let_in).sum());
-    let mut left: u64 = members.iter().map(|devices| devices.group.devices - devices.let_in).sum();
+/// Fills a roster up to `places`, sampling across the groups.
+fn fill(members: &mut [&mut Devices], places: u64, now: Timestamp, ask_every: Span, rng: &mut ChaCha8Rng) {
+    let mut new = places.saturating_sub(members.iter().map(|devices| devices.admitted).sum());
+    let mut left: u64 = members.iter().map(|devices| devices.group.devices - devices.admitted).sum();
     for devices in members {
-        let own = devices.group.devices - devices.let_in;
-        // The last one with devices left takes all that there are.
-        let joining = if left == 0 { 0 } else { some_of(dice, new, own as f64 / left as f64) }.min(own);
+        let own = devices.group.devices - devices.admitted;
+        // The last non-empty group takes the remainder.
+        let joining = if left == 0 { 0 } else { sample_binomial(rng, new, own as f64 / left as f64) }.min(own);
         devices.admit(joining, now, ask_every);
         new -= joining;
         left -= own;

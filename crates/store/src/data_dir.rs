@@ -1,19 +1,17 @@
-//! The folder of one node: its lock, its identity, and where the rest lies.
+//! A node's data directory: lock, identity and layout.
 //!
 //! ```text
-//! lock                          held while a process has the folder open
-//! identity                      cluster id, node id, store uuid, epoch; written last, so that a folder with one is complete
+//! lock                          held while a process has the directory open
+//! identity                      cluster id, node id, store uuid, epoch; written last, so that a directory with one is complete
 //! group-0/log/                  the write-ahead log of Raft group 0
 //! group-0/snapshots/            its snapshots
 //! journal/                      history and audit, rebuildable
-//! events/                       the folder of the event log: all of the above for Raft group 1, with a lock and an identity of its own
+//! events/                       the directory of the event log: all of the above for Raft group 1, with a lock and an identity of its own
 //! events/archive/               install events of the past
 //! ```
 //!
-//! The store uuid is drawn once per folder. The cluster records it with the member, so that a node whose folder was
-//! wiped cannot come back under its old id with nothing of what it promised. The epoch is that of the cluster for which
-//! the folder was made and never changes: what was kept in one epoch must not speak in the next, whatever the
-//! configuration says.
+//! The store UUID is generated once per directory and recorded in the membership, so a wiped node cannot rejoin under its old id.
+//! The epoch never changes: data of one epoch must not be used in the next, whatever the configuration.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -26,13 +24,13 @@ use crate::identity::Identity;
 use crate::log::{self, Log, LogOptions, LogWriter};
 use crate::snapshot::Snapshots;
 
-/// Whether something in a node's folder was put there by a node.
+/// Whether a node created this directory entry.
 fn is_ours(name: &str) -> bool {
     matches!(name, "lock" | "server.lock" | "identity" | "identity.tmp" | "events" | "archive")
         || ["group-", "journal"].iter().any(|part| name.starts_with(part))
 }
 
-/// The folder of one node, locked.
+/// The directory of one node, locked.
 #[derive(Debug)]
 pub struct DataDir {
     files: Files,
@@ -69,28 +67,27 @@ impl DataDir {
         }
     }
 
-    /// Who the folder belongs to; `None` before [`DataDir::initialize`].
+    /// Who the directory belongs to; `None` before [`DataDir::initialize`].
     #[must_use]
     pub fn identity(&self) -> Option<&Identity> {
         self.identity.as_ref().map(|(identity, _)| identity)
     }
 
-    /// The epoch of the cluster for which the folder was made; `None` before [`DataDir::initialize`].
+    /// The epoch of the cluster for which the directory was made; `None` before [`DataDir::initialize`].
     #[must_use]
     pub fn epoch(&self) -> Option<u64> {
         self.identity.as_ref().map(|(_, epoch)| *epoch)
     }
 
-    /// Makes the folder that of `identity` in `epoch`, with an empty log for `group`. A crash in between leaves a folder
+    /// Makes the directory that of `identity` in `epoch`, with an empty log for `group`. A crash in between leaves a directory
     /// without identity, where this starts over. `Initialized` if it has one.
     pub fn initialize(&mut self, identity: Identity, epoch: u64, group: u64, options: &LogOptions) -> Result<(), Fault> {
         self.prepare(&identity, group, options)?;
-        self.give_identity(identity, epoch)
+        self.write_identity(identity, epoch)
     }
 
-    /// The same with something in it: `fill` puts snapshots and log operations in before the folder gets its identity,
-    /// so that a crash leaves a folder with all of it, or one without identity. `fill` drives the log itself, and ends
-    /// with an operation that is synced.
+    /// Like `initialize`, but `fill` adds snapshots and log operations before the identity is written, so a crash leaves all of
+    /// them or no identity. `fill` must drive the log and end with a synced operation.
     pub fn initialize_with<E: From<Fault>>(
         &mut self,
         identity: Identity,
@@ -104,10 +101,10 @@ impl DataDir {
         let snapshots = Snapshots::open(vfs(), &self.snapshot_dir(group), identity.cluster, group)?;
         let (log, mut writer) = log::open(vfs(), &self.log_dir(group), &identity, group, options)?;
         fill(&snapshots, &log, &mut writer)?;
-        Ok(self.give_identity(identity, epoch)?)
+        Ok(self.write_identity(identity, epoch)?)
     }
 
-    /// Makes everything but the identity.
+    /// Creates everything except the identity.
     fn prepare(&self, identity: &Identity, group: u64, options: &LogOptions) -> Result<(), Fault> {
         if self.identity.is_some() {
             return Err(Fault::Initialized { path: self.dir.clone(), is_initialized: true });
@@ -123,7 +120,7 @@ impl DataDir {
         log::create(Arc::clone(&self.files.vfs), &log_dir, identity, group, options)
     }
 
-    fn give_identity(&mut self, identity: Identity, epoch: u64) -> Result<(), Fault> {
+    fn write_identity(&mut self, identity: Identity, epoch: u64) -> Result<(), Fault> {
         self.files.replace(&self.dir.join("identity"), &identity.encode(epoch))?;
         self.identity = Some((identity, epoch));
         Ok(())

@@ -1,40 +1,39 @@
-//! What can be wrong with this node's disk. A [`Fault`] is never part of a replicated result: it stops the node, or, for
-//! [`Fault::Full`] on a snapshot, only the attempt.
+//! Local storage errors. A [`Fault`] is never replicated. It stops the node, except [`Fault::Full`] during a snapshot.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// This node's disk is unwell. Cloned to every operation that it hit.
+/// A storage failure, cloned to every affected operation.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Fault {
     /// The operating system failed an operation. Never retried: after a failed sync nothing is known about the bytes.
     #[error("{operation} {} failed: {source}", path.display())]
     Io {
-        /// What was tried.
+        /// The failed operation.
         operation: &'static str,
-        /// On which file or folder.
+        /// On which file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The OS error.
         #[source]
         source: Arc<io::Error>,
     },
-    /// No space is left. Not an I/O error: what was there before is whole.
-    #[error("no room for {}: {reason}", path.display())]
+    /// The disk is full. Existing data is intact.
+    #[error("no disk space for {}: {reason}", path.display())]
     Full {
-        /// The file that could not grow, or the folder in which none could be made.
+        /// The file that could not grow, or the directory in which none could be made.
         path: PathBuf,
-        /// What the system said.
+        /// The OS error.
         reason: String,
     },
-    /// Bytes that were promised to be durable are not what was written.
+    /// Durable data is corrupt.
     #[error("{} is damaged at offset {offset}: {damage}", path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
         /// Byte offset of the first bad record.
         offset: u64,
-        /// What is wrong there.
+        /// The kind of corruption.
         damage: Damage,
     },
     /// The file was written by a build whose format this one does not read.
@@ -54,27 +53,27 @@ pub enum Fault {
         path: PathBuf,
         /// Which part of the identity differs.
         field: &'static str,
-        /// What the file says.
+        /// The value in the file.
         found: String,
-        /// What this node is.
+        /// This node's value.
         expected: String,
     },
-    /// Another process holds the folder.
+    /// Another process holds the directory.
     #[error("{} is locked by another process", path.display())]
     Locked {
         /// The lock file.
         path: PathBuf,
     },
-    /// The folder holds no store yet, or one already.
+    /// The directory holds no store yet, or one already.
     #[error("{} holds {}", path.display(), if *is_initialized { "a store already" } else { "no store" })]
     Initialized {
-        /// The folder.
+        /// The directory.
         path: PathBuf,
         /// Whether it holds one.
         is_initialized: bool,
     },
     /// A file is there already and must not be overwritten.
-    #[error("{} exists already", path.display())]
+    #[error("{} already exists", path.display())]
     Exists {
         /// The file.
         path: PathBuf,
@@ -82,7 +81,7 @@ pub enum Fault {
     /// A value is larger than its bound.
     #[error("{what} of {bytes} bytes exceeds {max}")]
     TooLarge {
-        /// What it is.
+        /// The kind of value.
         what: &'static str,
         /// Its size.
         bytes: u64,
@@ -102,13 +101,13 @@ pub enum Fault {
     Closed,
 }
 
-/// What is wrong with stored bytes.
+/// A kind of corruption.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Damage {
-    /// The file does not begin as it must.
+    /// The header is invalid.
     #[error("bad header")]
     Header,
-    /// A record's checksum does not fit, although a later record proves that it was durable.
+    /// A checksum mismatch in a record that a later record proves was durable.
     #[error("record {record} fails its checksum although it was durable")]
     Record {
         /// Number of the record in its file, from 0.
@@ -120,7 +119,7 @@ pub enum Damage {
         /// Its index.
         index: u64,
     },
-    /// A record's checksum fits and its content cannot be read.
+    /// The checksum matches, but the content cannot be decoded.
     #[error("record {record} cannot be read")]
     Content {
         /// Number of the record in its file, from 0.
@@ -139,9 +138,9 @@ pub enum Damage {
     Order {
         /// Number of the record in its file, from 0.
         record: u64,
-        /// Index that had to come.
+        /// The expected index.
         expected: u64,
-        /// Index that came.
+        /// The actual index.
         found: u64,
     },
     /// A file of the sequence is not there.
@@ -162,21 +161,20 @@ pub enum Damage {
     #[error("the file ends early")]
     Short,
     /// The trailer's count is not the number of records.
-    #[error("trailer counts {expected} records, {found} are there")]
+    #[error("trailer counts {expected} records, found {found}")]
     Count {
-        /// What the trailer says.
+        /// The count in the trailer.
         expected: u64,
-        /// What is there.
+        /// The actual count.
         found: u64,
     },
     /// The trailer's hash is not the hash of the file.
-    #[error("the hash of the whole file does not fit")]
+    #[error("file hash mismatch")]
     Hash,
 }
 
 impl Fault {
-    /// Turns what the system said into a fault; "no space" is kept apart, and so is a limit on the size of files, which is
-    /// the same to whoever has to write: what was there before is whole.
+    /// Classifies an I/O error. Quota and file-size limits count as a full disk: they also leave existing data intact.
     pub(crate) fn io(operation: &'static str, path: &Path, source: io::Error) -> Self {
         use io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
         if matches!(source.kind(), StorageFull | QuotaExceeded | FileTooLarge) {
@@ -189,13 +187,13 @@ impl Fault {
         Self::Damaged { path: path.to_owned(), offset, damage }
     }
 
-    /// Whether this says that stored bytes are not what was written.
+    /// Whether stored data is corrupt.
     #[must_use]
     pub fn is_damage(&self) -> bool {
         matches!(self, Self::Damaged { .. })
     }
 
-    /// Whether this says that the disk is full.
+    /// Whether the disk is full.
     #[must_use]
     pub fn is_full(&self) -> bool {
         matches!(self, Self::Full { .. })

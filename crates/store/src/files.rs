@@ -1,4 +1,4 @@
-//! The few file habits that every part of the store shares, each with its sync, over the seam.
+//! Durable file operations on top of [`Vfs`].
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use crate::fault::Fault;
 use crate::limits::READ_BLOCK_BYTES;
 use crate::sabotage::Build;
 
-/// The seam together with the names of what failed.
+/// A [`Vfs`] whose errors include the operation and path.
 #[derive(Clone, Debug)]
 pub(crate) struct Files {
     pub(crate) vfs: Arc<dyn Vfs>,
@@ -21,24 +21,24 @@ impl Files {
         Self { vfs, build }
     }
 
-    /// Creates `path` and its missing ancestors, each durably. The name of a folder that is there already is synced too:
+    /// Creates `path` and its missing ancestors, each durably. The name of a directory that is there already is synced too:
     /// a process that was killed between creating and syncing leaves one that looks durable and is not.
     pub(crate) fn ensure_dir(&self, path: &Path) -> Result<(), Fault> {
         let mut missing = Vec::new();
         let mut at = Some(path);
-        while let Some(folder) = at {
-            if folder.as_os_str().is_empty() || self.exists(folder)? {
+        while let Some(directory) = at {
+            if directory.as_os_str().is_empty() || self.exists(directory)? {
                 break;
             }
-            missing.push(folder);
-            at = folder.parent();
+            missing.push(directory);
+            at = directory.parent();
         }
         if missing.is_empty() {
             missing.push(path);
         }
-        for folder in missing.into_iter().rev() {
-            self.vfs.create_dir_all(folder).map_err(|e| Fault::io("creating", folder, e))?;
-            if let Some(above) = folder.parent().filter(|above| !above.as_os_str().is_empty()) {
+        for directory in missing.into_iter().rev() {
+            self.vfs.create_dir_all(directory).map_err(|e| Fault::io("creating", directory, e))?;
+            if let Some(above) = directory.parent().filter(|above| !above.as_os_str().is_empty()) {
                 self.sync_dir(above)?;
             }
         }
@@ -57,8 +57,8 @@ impl Files {
         self.vfs.open(path, mode).map_err(|e| Fault::io("opening", path, e))
     }
 
-    /// Opens a new file of that name; one left over from an attempt that never ended is removed first.
-    pub(crate) fn create_anew(&self, path: &Path) -> Result<Arc<dyn VfsFile>, Fault> {
+    /// Creates a file, removing any leftover of the same name.
+    pub(crate) fn recreate(&self, path: &Path) -> Result<Arc<dyn VfsFile>, Fault> {
         if self.exists(path)? {
             self.remove(path)?;
         }
@@ -74,17 +74,16 @@ impl Files {
     }
 
     pub(crate) fn sync_dir(&self, path: &Path) -> Result<(), Fault> {
-        if self.build.never_syncs_folders() {
+        if self.build.never_syncs_directories() {
             return Ok(());
         }
-        self.vfs.sync_dir(path).map_err(|e| Fault::io("syncing folder", path, e))
+        self.vfs.sync_dir(path).map_err(|e| Fault::io("syncing directory", path, e))
     }
 
-    /// Reads a whole file of bounded size. What is zero in it takes no memory: a segment of the log is made as large as it may
-    /// grow.
+    /// Reads a file of at most `max` bytes. Zero blocks use no memory, which matters for preallocated log segments.
     pub(crate) fn read_all(&self, path: &Path, max: u64) -> Result<Vec<u8>, Fault> {
         let file = self.open(path, OpenMode::Read)?;
-        let len = file.len().map_err(|e| Fault::io("measuring", path, e))?;
+        let len = file.len().map_err(|e| Fault::io("reading the size of", path, e))?;
         if len > max {
             return Err(Fault::TooLarge { what: "file", bytes: len, max });
         }
@@ -93,7 +92,7 @@ impl Files {
         for (number, part) in (0..).zip(bytes.chunks_mut(READ_BLOCK_BYTES)) {
             let block = &mut block[..part.len()];
             file.read_at(number * READ_BLOCK_BYTES as u64, block).map_err(|e| Fault::io("reading", path, e))?;
-            // Memory that was never written to is not there yet.
+            // Untouched pages stay unmapped.
             if block.iter().any(|byte| *byte != 0) {
                 part.copy_from_slice(block);
             }
@@ -101,22 +100,21 @@ impl Files {
         Ok(bytes)
     }
 
-    /// Puts `bytes` under `path` so that a crash leaves the old content or the new, never a part: temporary file, sync,
-    /// rename, sync of the folder.
+    /// Replaces a file atomically and durably.
     pub(crate) fn replace(&self, path: &Path, bytes: &[u8]) -> Result<(), Fault> {
         let temporary = path.with_extension("tmp");
-        let file = self.create_anew(&temporary)?;
+        let file = self.recreate(&temporary)?;
         file.write_at(0, bytes).map_err(|e| Fault::io("writing", &temporary, e))?;
         file.sync_data().map_err(|e| Fault::io("syncing", &temporary, e))?;
         self.rename(&temporary, path)?;
         match path.parent() {
-            Some(folder) => self.sync_dir(folder),
+            Some(directory) => self.sync_dir(directory),
             None => Ok(()),
         }
     }
 }
 
-/// A file that is removed unless it got its name.
+/// A file that is removed on drop unless `is_kept` is set.
 #[derive(Debug)]
 pub(crate) struct Temporary {
     pub(crate) files: Files,
@@ -137,7 +135,7 @@ impl Drop for Temporary {
 
 impl Temporary {
     pub(crate) fn create(files: Files, path: PathBuf) -> Result<Self, Fault> {
-        Ok(Self { file: files.create_anew(&path)?, files, path, is_kept: false })
+        Ok(Self { file: files.recreate(&path)?, files, path, is_kept: false })
     }
 
     pub(crate) fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), Fault> {

@@ -1,4 +1,4 @@
-//! Whose store a folder is: ids of cluster, node and folder, and the file that keeps them.
+//! The identity file: cluster id, node id and store UUID.
 
 use std::fmt;
 use std::path::Path;
@@ -13,11 +13,11 @@ const FORMAT: u32 = 2;
 const FIRST_EPOCH: u64 = 1;
 const IDENTITY_BYTES: usize = 64;
 
-/// Names a cluster for ever.
+/// A cluster's permanent id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClusterId(pub [u8; 16]);
 
-/// Names one store folder for ever.
+/// A data directory's permanent id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StoreUuid(pub [u8; 16]);
 
@@ -40,12 +40,12 @@ pub struct Identity {
     pub cluster: ClusterId,
     /// The node, never used again after it left.
     pub node: u64,
-    /// The folder.
+    /// The directory.
     pub store: StoreUuid,
 }
 
 impl Identity {
-    /// Says which part of what `path` contains differs from `expected`, if any.
+    /// Fails with `Foreign`, naming the first field that differs from `expected`.
     pub fn check(&self, path: &Path, expected: &Self) -> Result<(), Fault> {
         let fields = [
             ("cluster", self.cluster.to_string(), expected.cluster.to_string()),

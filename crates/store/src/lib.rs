@@ -1,19 +1,19 @@
-//! Everything that a node keeps on disk, as bytes and indexes.
+//! A node's on-disk storage, in terms of bytes and indexes.
 //!
-//! - [`data_dir`]: the folder of one node, its lock and its identity; start here, it opens the rest;
+//! - [`data_dir`]: the directory of one node, its lock and its identity; start here, it opens the rest;
 //! - [`log`]: the write-ahead log for Raft entries, vote and committed index;
 //! - [`snapshot`]: snapshot files, written, verified, sent and received;
 //! - [`backup`]: backup files, which leave the node;
 //! - [`journal`]: history and audit rows, which grow and which neither apply nor decide reads;
-//! - [`archive`]: numbered records of the past in files, of which the oldest go;
-//! - [`pieces`]: files of any size, in pieces that are known by what is in them.
+//! - [`archive`]: numbered records with retention by size and age;
+//! - [`pieces`]: content-addressed file storage.
 //!
 //! This crate must not know what the bytes mean: no openraft, no command, no catalog object. No type of the embedded
 //! database shows in a signature. It opens no file past the seam (`tidegate_platform::Vfs`); the embedded database of
 //! [`journal`] alone is exempt, and holds nothing that could not be rebuilt.
 //!
-//! What is promised, and to whom it matters: an operation whose callback was called with `Ok` survives a power loss at
-//! any later moment; a callback may be late, never early. Damage to what was promised is named and stops the node.
+//! Durability: once an operation's callback receives `Ok`, it survives a power loss. Corruption of acknowledged data is reported
+//! and stops the node.
 
 pub mod archive;
 pub mod backup;

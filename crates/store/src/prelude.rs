@@ -1,6 +1,6 @@
-//! How every file of this crate begins: eight bytes that say what it is, then the format as u32.
+//! Common header parts: an eight-byte magic number, a u32 format version and a trailing checksum.
 //!
-//! The format is judged before any checksum of what follows it: a newer format may have a longer header.
+//! The version is checked before the checksum, because a newer format may have a longer header.
 
 use std::ops::RangeInclusive;
 use std::path::Path;

@@ -1,5 +1,4 @@
-//! Reads the part that snapshots and backups have in common: a header of some kind, length-delimited records, and a
-//! trailer with count and hash of all that came before it. Everything is checked on the way.
+//! Reads and verifies the body of snapshots and backups: length-delimited records, and a trailer with their count and hash.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -25,11 +24,11 @@ pub(crate) struct Source {
 
 impl Source {
     pub(crate) fn open(path: &Path, file: Arc<dyn VfsFile>) -> Result<Self, Fault> {
-        let len = file.len().map_err(|e| Fault::io("measuring", path, e))?;
+        let len = file.len().map_err(|e| Fault::io("reading the size of", path, e))?;
         Ok(Self { path: path.to_owned(), file, len, offset: 0, buffer: Vec::new(), at: 0 })
     }
 
-    /// The same from `offset` on, up to `len`.
+    /// Reads from `offset` up to `len`.
     pub(crate) fn part(path: &Path, file: Arc<dyn VfsFile>, offset: u64, len: u64) -> Self {
         Self { path: path.to_owned(), file, len, offset, buffer: Vec::new(), at: 0 }
     }
@@ -61,7 +60,7 @@ impl Source {
     }
 }
 
-/// The records behind a header, in order. The last item is an error if count or hash of the whole file do not fit.
+/// The records after a header. The last item is an error if the count or the file hash does not match.
 #[derive(Debug)]
 pub(crate) struct Records {
     source: Source,
@@ -81,14 +80,13 @@ impl Records {
         self.count
     }
 
-    /// Reads everything to the end and says what is wrong, if anything.
     pub(crate) fn verify(&mut self) -> Result<(), Fault> {
         self.try_for_each(|record| record.map(drop))
     }
 
     fn read(&mut self) -> Result<Option<Vec<u8>>, Fault> {
         let record = self.count;
-        let mark: [u8; 4] = self.source.take(4)?.try_into().expect("four bytes were asked for");
+        let mark: [u8; 4] = self.source.take(4)?.try_into().expect("four bytes were requested");
         let len = u32::from_le_bytes(mark);
         if len == format::TRAILER {
             return self.trailer().map(|()| None);
@@ -96,7 +94,7 @@ impl Records {
         if len > SNAPSHOT_RECORD_BYTES_MAX {
             return Err(self.source.damaged(Damage::Record { record }));
         }
-        let crc: [u8; 4] = self.source.take(format::RECORD_HEAD - 4)?.try_into().expect("four bytes were asked for");
+        let crc: [u8; 4] = self.source.take(format::RECORD_HEAD - 4)?.try_into().expect("four bytes were requested");
         let payload = self.source.take(len as usize)?.to_vec();
         if format::record_crc(len, &payload) != u32::from_le_bytes(crc) {
             let offset = self.source.offset - payload.len() as u64 - format::RECORD_HEAD as u64;

@@ -1,6 +1,4 @@
-//! The seven broken builds. Each leaves out one step that durability needs; the suites must notice every one of them,
-//! which shows that they can notice. Outside tests the type has no values but "whole", and every question is answered
-//! with a constant.
+//! Deliberate durability bugs, which the test suites must all detect. Outside tests every check is a constant `false`.
 
 /// A step that a deliberately broken build leaves out.
 #[cfg(any(test, feature = "testing"))]
@@ -10,16 +8,16 @@ pub enum Sabotage {
     AckBeforeSync,
     /// A vote is written and not synced.
     VoteUnsynced,
-    /// A vote is not written before the next entry or purge, so that even a killed process forgets one that it just gave.
-    /// Without any, consensus could not lead again after the entries that it has.
+    /// A vote is delayed until the next entry or purge, so even a process crash loses it. It is not dropped entirely, because
+    /// consensus could then never elect a leader again.
     VoteForgotten,
     /// A full segment is left behind unsynced.
     RotationUnsynced,
-    /// Folders are never synced.
+    /// Directories are never synced.
     NoDirectorySync,
-    /// Segments are given back before the purge mark is durable.
+    /// Segments are recycled before the purge mark is durable.
     PurgeBeforeMark,
-    /// A snapshot gets its name before its bytes are durable.
+    /// A snapshot is renamed before it is synced.
     SnapshotRenamedBeforeSync,
 }
 
@@ -44,7 +42,7 @@ pub(crate) struct Build {
     left_out: Option<Sabotage>,
 }
 
-macro_rules! question {
+macro_rules! sabotage_check {
     ($name:ident, $step:ident) => {
         pub(crate) fn $name(self) -> bool {
             #[cfg(any(test, feature = "testing"))]
@@ -61,11 +59,11 @@ impl Build {
         Self { left_out: Some(step) }
     }
 
-    question!(acks_before_sync, AckBeforeSync);
-    question!(leaves_votes_unsynced, VoteUnsynced);
-    question!(writes_votes_late, VoteForgotten);
-    question!(leaves_rotation_unsynced, RotationUnsynced);
-    question!(never_syncs_folders, NoDirectorySync);
-    question!(purges_before_mark, PurgeBeforeMark);
-    question!(renames_before_sync, SnapshotRenamedBeforeSync);
+    sabotage_check!(acks_before_sync, AckBeforeSync);
+    sabotage_check!(leaves_votes_unsynced, VoteUnsynced);
+    sabotage_check!(writes_votes_late, VoteForgotten);
+    sabotage_check!(leaves_rotation_unsynced, RotationUnsynced);
+    sabotage_check!(never_syncs_directories, NoDirectorySync);
+    sabotage_check!(purges_before_mark, PurgeBeforeMark);
+    sabotage_check!(renames_before_sync, SnapshotRenamedBeforeSync);
 }

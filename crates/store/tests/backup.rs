@@ -72,7 +72,7 @@ fn a_backup_is_read_as_it_was_written_and_no_other_takes_its_place() {
 }
 
 #[test]
-fn what_did_not_come_whole_gets_no_name() {
+fn an_incomplete_backup_is_not_renamed() {
     let whole = pieces().concat();
     for keep in [0, 3, 20, whole.len() / 2, whole.len() - 1] {
         let vfs = disk();

@@ -1,5 +1,5 @@
-//! Damage at rest: a flipped bit in what was durable is named, or lies where nothing is; it is never read as something
-//! else. A missing file, a foreign one and one of a newer build are told apart.
+//! Corruption at rest: a flipped bit in durable data is detected or hits unused space. Missing, foreign and newer files give
+//! distinct errors.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::path::{Path, PathBuf};
@@ -91,7 +91,7 @@ fn vfs_copy(vfs: &FaultVfs) -> FaultVfs {
     copy
 }
 
-/// Found by fuzzing: a record that fits its checksum and says that the log was opened as often as can be counted.
+/// Found by fuzzing: a valid record with the maximum open counter.
 #[test]
 fn a_log_that_cannot_be_opened_once_more_is_damage() {
     let bytes = include_bytes!("../../../fuzz/seeds/log_record/opens-max.bin");
@@ -136,7 +136,7 @@ fn a_missing_segment_is_named_wherever_it_is_missing() {
 }
 
 #[test]
-fn a_foreign_folder_is_refused_and_says_what_differs() {
+fn a_foreign_directory_is_rejected_with_the_mismatch() {
     let (vfs, _) = store();
     let open = |identity, group| log::open(vfs_of(&vfs), Path::new(LOG), &identity, group, &LogOptions::small()).unwrap_err();
     for (fault, field) in [
@@ -195,9 +195,9 @@ fn an_initialization_cut_short_anywhere_starts_over() {
     }
 }
 
-/// A folder that is made with something in it has all of that as soon as it has an identity.
+/// A directory that is made with something in it has all of that as soon as it has an identity.
 #[test]
-fn a_filled_initialization_cut_short_anywhere_is_whole_or_starts_over() {
+fn initialization_with_content_is_atomic() {
     let last = LogId { term: 1, node: 0, index: 40 };
     let fill = |home: &mut DataDir| {
         home.initialize_with::<Fault>(IDENTITY, 5, 0, &LogOptions::small(), |snapshots, log, writer| {

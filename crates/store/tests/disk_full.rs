@@ -1,4 +1,4 @@
-//! A full disk is not an I/O error: it is foreseen, reported, survived, and over when there is room again.
+//! A full disk is detected early, reported and survived, and the log resumes when space is freed.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::path::Path;
@@ -89,7 +89,7 @@ fn the_low_mark_is_reported_before_anything_fails_and_clears_itself() {
 }
 
 #[test]
-fn a_log_that_used_up_its_reserve_stops_whole_and_opens_again() {
+fn a_log_without_reserve_stops_intact_and_reopens() {
     let vfs = FaultVfs::new();
     let mut node = Node::start(&vfs, Model::default());
     node.fill_disk();
@@ -108,7 +108,7 @@ fn a_log_that_used_up_its_reserve_stops_whole_and_opens_again() {
     assert!(!node.log.space().below_low_mark);
 }
 
-/// Ready segments reserve nothing where written bytes go to new places: there they give their room instead.
+/// On a copy-on-write file system spare segments reserve nothing, so they are deleted to free space.
 #[test]
 fn the_reserve_can_be_written_to_where_written_bytes_go_to_new_places() {
     let vfs = FaultVfs::new();

@@ -56,7 +56,7 @@ async fn a_thread_drives_the_log_until_the_last_handle_is_gone() {
     assert_eq!(count.load(Ordering::SeqCst), total, "the queue is worked off first");
 }
 
-/// Appends until the thread that drives the log waits for room; returns how many were taken.
+/// Appends until the driver waits for disk space; returns the number of accepted entries.
 fn append_until_it_waits(log: &Log, mut done: impl FnMut() -> Done) -> u64 {
     let (mut total, deadline) = (0, Instant::now() + DEADLINE);
     while !log.space().is_waiting {
@@ -70,7 +70,7 @@ fn append_until_it_waits(log: &Log, mut done: impl FnMut() -> Done) -> u64 {
 }
 
 #[test]
-fn a_thread_without_room_waits_and_goes_on_when_there_is_some() {
+fn the_driver_thread_waits_for_disk_space() {
     let vfs = FaultVfs::new();
     let (_home, log, writer) = open(&vfs);
     vfs.set_capacity(Some(vfs.used()));
@@ -90,7 +90,7 @@ fn a_thread_without_room_waits_and_goes_on_when_there_is_some() {
 }
 
 #[test]
-fn a_thread_that_waits_for_room_ends_when_nobody_is_left_to_wait_for_it() {
+fn a_driver_waiting_for_space_ends_with_its_last_handle() {
     let vfs = FaultVfs::new();
     let (_home, log, writer) = open(&vfs);
     vfs.set_capacity(Some(vfs.used()));

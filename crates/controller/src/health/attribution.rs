@@ -1,10 +1,10 @@
-//! What an event is about, by the catalog of the moment at which it is taken in.
+//! Resolves an event to a release and stage at ingestion.
 
 use tidegate_model::{BundleId, Catalog, CohortId, Release, ReleaseId, RolloutState, Timestamp};
 
 use crate::event::Event;
 
-/// The release that an event is about, as its rollout stood when the event was taken in.
+/// An event's release, and its rollout stage at ingestion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attribution {
     /// Its id.
@@ -18,7 +18,7 @@ pub struct Attribution {
 }
 
 impl Attribution {
-    /// What `event` is about; `None` if the catalog has no such release.
+    /// Resolves `event`; `None` if the catalog has no such release.
     #[must_use]
     pub fn of(catalog: &Catalog, event: &Event, at: Timestamp) -> Option<Self> {
         release_of(catalog, event).map(|release| Self {
@@ -30,8 +30,7 @@ impl Attribution {
     }
 }
 
-/// The release that an event is about: the one that it names, else the one of its bundle that is furthest in its rollout
-/// where the device can be. Of several active ones of one bundle (in several cohorts) it is the last created.
+/// The release named by the event, or else one of its bundle: active or paused ones first, then the newest.
 fn release_of<'c>(catalog: &'c Catalog, event: &Event) -> Option<&'c Release> {
     if let Some(id) = &event.release {
         let named = catalog.releases().get(id).map(|stored| &stored.body);

@@ -1,7 +1,7 @@
-//! The ids of events that were taken in, for as many days as a repeated event must not count again.
+//! Event ids, retained for deduplication.
 //!
-//! Of an id and its product 14 bytes of a hash are kept, and the day: 10^7 ids take about 250 MB, and two of them are mistaken for each
-//! other once in 10^19 times.
+//! An entry is a 14-byte hash of product and id, plus the day. 10^7 ids take about 250 MB, with a collision probability of
+//! 10^-19.
 
 use std::ops::Bound;
 
@@ -10,21 +10,20 @@ use tidegate_model::{Digest, ProductId, Timestamp};
 
 use crate::limits::{EVENT_ID_DAYS, EVENT_IDS_SWEPT};
 
-/// Bytes of the hash that are kept.
 const HASH_BYTES: usize = 14;
 const DAY_MS: i64 = 24 * 60 * 60 * 1_000;
 
 type Hash = [u8; HASH_BYTES];
 
-/// Ids with the day on which they were taken in. Ids are those of one product, not of one device.
+/// Ids with their day of ingestion. They are scoped to a product, not to a device.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeenIds {
     days: OrdMap<Hash, u16>,
-    /// Up to where ids were looked at for their age.
+    /// Cursor of the expiry sweep.
     swept: Hash,
 }
 
-/// Days since 1970; times before and long after are those of a broken clock.
+/// Days since 1970, clamped.
 fn day_of(at: Timestamp) -> u16 {
     u16::try_from(at.as_millis().max(0) / DAY_MS).unwrap_or(u16::MAX)
 }
@@ -35,8 +34,8 @@ fn hash(product: &ProductId, event_id: &str) -> Hash {
     digest.0.first_chunk().copied().expect("a digest is longer")
 }
 
-fn is_remembered(taken_in: u16, today: u16) -> bool {
-    today.saturating_sub(taken_in) <= EVENT_ID_DAYS
+fn is_remembered(ingested: u16, today: u16) -> bool {
+    today.saturating_sub(ingested) <= EVENT_ID_DAYS
 }
 
 impl SeenIds {
@@ -44,7 +43,7 @@ impl SeenIds {
         self.days.len()
     }
 
-    /// Notes an id; false if it was taken in within the days that count.
+    /// Records an id; false if it is a duplicate within the retention period.
     pub(super) fn note(&mut self, product: &ProductId, event_id: &str, at: Timestamp) -> bool {
         let (hash, today) = (hash(product, event_id), day_of(at));
         if self.days.get(&hash).is_some_and(|day| is_remembered(*day, today)) {
@@ -55,13 +54,13 @@ impl SeenIds {
         true
     }
 
-    /// Forgets what is too old of the next `count` ids. What is not found yet counts as forgotten all the same.
+    /// Scans the next `count` ids and removes expired ones. An expired id is ignored even before it is removed.
     pub(super) fn sweep(&mut self, at: Timestamp, count: usize) {
         let today = day_of(at);
         let ahead = self.days.range((Bound::Excluded(self.swept), Bound::Unbounded));
-        let looked_at: Vec<(Hash, u16)> = ahead.take(count).map(|(hash, day)| (*hash, *day)).collect();
-        self.swept = looked_at.last().map_or([0; HASH_BYTES], |(hash, _)| *hash);
-        for (hash, _) in looked_at.iter().filter(|(_, day)| !is_remembered(*day, today)) {
+        let scanned: Vec<(Hash, u16)> = ahead.take(count).map(|(hash, day)| (*hash, *day)).collect();
+        self.swept = scanned.last().map_or([0; HASH_BYTES], |(hash, _)| *hash);
+        for (hash, _) in scanned.iter().filter(|(_, day)| !is_remembered(*day, today)) {
             self.days.remove(hash);
         }
     }
@@ -104,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn old_ids_leave_no_more_behind_than_was_taken_in_since() {
+    fn expired_ids_are_removed_faster_than_new_ones_arrive() {
         let os = ProductId::new("os").unwrap();
         let mut ids = SeenIds::default();
         (0..10_000).for_each(|number| assert!(ids.note(&os, &format!("old {number}"), on_day(20_000))));
@@ -113,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn old_ids_are_forgotten_though_no_event_is_taken_in() {
+    fn expired_ids_are_removed_without_new_events() {
         let os = ProductId::new("os").unwrap();
         let mut ids = SeenIds::default();
         (0..1_000).for_each(|number| assert!(ids.note(&os, &format!("old {number}"), on_day(20_000))));

@@ -1,4 +1,4 @@
-//! Evidence as rows, so that it can be written down and put together again.
+//! Serializes and restores evidence as rows.
 
 use std::collections::BTreeSet;
 
@@ -13,23 +13,23 @@ use super::{Health, Seen, SeenFacts, Trials, Troubles, VersionChange};
 /// One row. A [`Release`](Self::Release) comes before its codes and trials; otherwise the order does not matter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HealthRow {
-    /// Number of events taken in so far.
+    /// Number of ingested events.
     Arrivals(u64),
-    /// The id of an event that was taken in, hashed, with its day.
+    /// A hashed event id with its day of ingestion.
     Id([u8; 16]),
     /// A device that was seen.
     Seen(SeenRow),
-    /// A device that went back from a bundle by itself.
+    /// A local rollback.
     RollBack(ProductId, BundleId, DeviceKey),
     /// A release that was attempted.
     Release(ReleaseId, ProductId, BundleId),
-    /// A code of a failure that was told of a release.
+    /// A failure code of a release.
     Code(ReleaseId, CodeRow),
-    /// What a device has told of a release.
+    /// A device's attempt at a release.
     Trial(ReleaseId, DeviceKey, Trial),
-    /// What attempts at a release came to that were forgotten, by the stage in which the devices began.
+    /// Totals of evicted attempts, by starting stage.
     Forgotten(ReleaseId, Option<u32>, Outcomes),
-    /// How devices fare with a release.
+    /// Crash statistics of a release.
     Troubles(ReleaseId, Troubles),
     /// How many devices ran a release at the end of an hour.
     Version(VersionChange),
@@ -42,13 +42,13 @@ pub struct SeenRow {
     pub product: ProductId,
     /// Its key.
     pub device: DeviceKey,
-    /// When, last.
+    /// Time of the last sighting.
     pub at: Timestamp,
-    /// Attributes that it told.
+    /// Reported attributes.
     pub attributes: Vec<(String, String)>,
-    /// Tags that it told.
+    /// Reported tags.
     pub tags: BTreeSet<String>,
-    /// The release that it runs, as far as it has said.
+    /// The installed release, if reported.
     pub runs: Option<ReleaseId>,
     /// The release that it was offered last.
     pub offered: Option<ReleaseId>,
@@ -59,16 +59,16 @@ pub struct SeenRow {
 pub struct CodeRow {
     /// The code.
     pub code: String,
-    /// How often it was told.
+    /// Number of reports.
     pub count: u64,
-    /// When it was told first.
+    /// The first report.
     pub first: Moment,
-    /// Who told it, by stage.
+    /// Reporting devices, by stage.
     pub reporters: Vec<(u32, Vec<DeviceKey>)>,
 }
 
 impl Health {
-    /// All evidence, but for what was learned of the catalog ([`learn`](Self::learn)).
+    /// All evidence, except the gate state derived from catalog changes.
     pub fn rows(&self) -> impl Iterator<Item = HealthRow> + '_ {
         let seen = self.seen.iter().flat_map(|(product, devices)| {
             devices.iter().map(|(device, seen)| {
@@ -85,7 +85,7 @@ impl Health {
         });
         let roll_backs = self.roll_backs.iter().cloned();
         let releases = self.trials.iter().flat_map(|(release, trials)| {
-            let codes = trials.codes.iter().map(|(code, told)| HealthRow::Code(release.clone(), code_row(code, told)));
+            let codes = trials.codes.iter().map(|(code, reported)| HealthRow::Code(release.clone(), code_row(code, reported)));
             let devices = trials.devices.iter();
             let devices = devices.map(|(device, trial)| HealthRow::Trial(release.clone(), device.clone(), trial.clone()));
             let own = HealthRow::Release(release.clone(), trials.product.clone(), trials.bundle.clone());
@@ -99,25 +99,25 @@ impl Health {
             .chain(roll_backs.map(|(product, bundle, device)| HealthRow::RollBack(product, bundle, device)))
             .chain(releases)
             .chain(self.versions.changes().map(HealthRow::Version))
-            .chain(self.neighbours.iter().map(|(release, troubles)| HealthRow::Troubles(release.clone(), troubles.clone())))
+            .chain(self.crashes.iter().map(|(release, troubles)| HealthRow::Troubles(release.clone(), troubles.clone())))
     }
 
-    /// Adds a row of evidence that is put together again.
+    /// Restores one row.
     ///
     /// # Errors
-    /// A release has no row yet that another row is about.
+    /// The row refers to a release whose own row has not been restored.
     pub fn restore(&mut self, row: HealthRow) -> Result<(), String> {
         match row {
             HealthRow::Version(change) => self.versions.restore(change),
-            HealthRow::Troubles(release, troubles) => self.neighbours.restore(release, troubles),
+            HealthRow::Troubles(release, troubles) => self.crashes.restore(release, troubles),
             HealthRow::Forgotten(release, stage, counted) => self.restored(&release)?.forgotten.add(stage, &counted),
             HealthRow::Arrivals(arrivals) => self.arrivals = arrivals,
             HealthRow::Id(id) => self.ids.restore(&id),
             HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered }) => {
                 self.versions.restore_device(&product, runs.as_ref());
-                let facts = super::share(&mut self.shared_facts, SeenFacts { attributes, tags });
+                let facts = super::intern(&mut self.shared_facts, SeenFacts { attributes, tags });
                 let seen = Seen { at, facts, runs, offered };
-                self.neighbours.count(&product, &seen.facts, seen.runs.as_ref(), true);
+                self.crashes.count(&product, &seen.facts, seen.runs.as_ref(), true);
                 let is_new = self.seen.entry(product).or_default().insert(device, seen).is_none();
                 self.seen_total += usize::from(is_new);
             }
@@ -131,13 +131,13 @@ impl Health {
                 self.restored(&release)?.codes.insert(row.code.clone(), reports(row));
             }
             HealthRow::Trial(release, device, trial) => {
-                let is_troubled = !trial.failures.is_empty();
+                let has_failures = !trial.failures.is_empty();
                 let trials = self.restored(&release)?;
                 trials.totals.note(None, Standing::of(&trial));
                 let is_new = trials.devices.insert(device.clone(), trial).is_none();
                 self.trials_total += usize::from(is_new);
-                if is_troubled {
-                    self.troubled.insert((release, device));
+                if has_failures {
+                    self.failed_trials.insert((release, device));
                 }
             }
         }
@@ -145,13 +145,13 @@ impl Health {
     }
 
     fn restored(&mut self, release: &ReleaseId) -> Result<&mut Trials, String> {
-        self.trials.get_mut(release).ok_or_else(|| format!("a row is about release {release}, which has none before it"))
+        self.trials.get_mut(release).ok_or_else(|| format!("a row refers to release {release} before its release row"))
     }
 }
 
-fn code_row(code: &str, told: &Reports) -> CodeRow {
-    let reporters = told.reporters.iter().map(|(stage, devices)| (*stage, devices.iter().cloned().collect()));
-    CodeRow { code: code.to_owned(), count: told.count, first: told.first, reporters: reporters.collect() }
+fn code_row(code: &str, reported: &Reports) -> CodeRow {
+    let reporters = reported.reporters.iter().map(|(stage, devices)| (*stage, devices.iter().cloned().collect()));
+    CodeRow { code: code.to_owned(), count: reported.count, first: reported.first, reporters: reporters.collect() }
 }
 
 fn reports(row: CodeRow) -> Reports {

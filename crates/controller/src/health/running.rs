@@ -1,4 +1,4 @@
-//! What devices run: what they say when they ask counts, as well as what they report.
+//! Infers installed releases from checks, in addition to install events.
 
 use tidegate_model::{Catalog, ProductId, Release, ReleaseId, Timestamp};
 
@@ -6,8 +6,9 @@ use super::{Attribution, Health, VersionChange};
 use crate::event::{Event, EventKind, Sighting};
 use crate::limits::{SIGHTING_DELAY_MAX, STEPS_BACK_MAX};
 
-/// What a device says that it runs, as it writes it.
+/// The installed software as reported by a device, unvalidated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+// RENAME: ReportedRelease
 pub struct ToldRelease<'a> {
     /// A release.
     pub release: &'a str,
@@ -18,7 +19,7 @@ pub struct ToldRelease<'a> {
 }
 
 impl ToldRelease<'_> {
-    /// The release that it means: the one that it names, else the last one of its bundle, else the only one of its version.
+    /// Resolves by release id, else to the newest release of the bundle, else to the only release of the version.
     #[must_use]
     pub fn find(self, catalog: &Catalog, product: &ProductId) -> Option<ReleaseId> {
         let named = catalog.releases().get(self.release).map(|stored| &stored.body);
@@ -41,14 +42,15 @@ fn has_version(catalog: &Catalog, release: &Release, version: &str) -> bool {
 }
 
 impl Health {
-    /// The event that a device owes which asks with another release than it has reported.
+    /// The event implied by a check that contradicts the device's reports. Its id and message are stored in the event log.
     #[must_use]
+    // RENAME: implied_event
     pub fn owed(&self, catalog: &Catalog, sighting: &Sighting, at: Timestamp) -> Option<Event> {
         self.fell_back(catalog, sighting, at).or_else(|| self.arrived(catalog, sighting, at))
     }
 
-    /// A device that has reported success and asks again with a release from before has gone back by itself. A check may be told of
-    /// late, so it counts only some time after the success.
+    /// A check from an older release after a reported success implies a local rollback. Sightings can be delayed, so the success
+    /// must be older than that delay.
     fn fell_back(&self, catalog: &Catalog, sighting: &Sighting, at: Timestamp) -> Option<Event> {
         let runs = sighting.runs.as_ref()?;
         let next = |release: &ReleaseId| catalog.releases().get(release)?.body.next.clone();
@@ -59,13 +61,13 @@ impl Health {
             has_fallen.then_some((release, outcome.taken_in.arrival))
         })?;
         let message = format!("it had reported success, and asks with release {runs}");
-        Some(owed(sighting, &release, EventKind::RolledBackLocally, format!("fell-back/{arrival}"), message, at))
+        Some(synthetic_event(sighting, &release, EventKind::RolledBackLocally, format!("fell-back/{arrival}"), message, at))
     }
 
-    /// A device that goes on asking with a release which is being rolled out, and has reported no success, runs it all the same.
+    /// Repeated checks from a release in rollout imply a success that was never reported.
     fn arrived(&self, catalog: &Catalog, sighting: &Sighting, at: Timestamp) -> Option<Event> {
         let runs = sighting.runs.as_ref()?;
-        let is_old = |told: Timestamp| told.plus(SIGHTING_DELAY_MAX) <= at;
+        let is_old = |reported: Timestamp| reported.plus(SIGHTING_DELAY_MAX) <= at;
         let seen = self.seen.get(&sighting.product)?.get(&sighting.device)?;
         if seen.runs.as_ref() != Some(runs) || !is_old(seen.at) {
             return None;
@@ -73,18 +75,18 @@ impl Health {
         let trial = self.trials.get(runs).and_then(|trials| trials.devices.get(&sighting.device));
         let last = trial.and_then(|trial| trial.outcomes.last());
         let arrival = last.map_or(0, |outcome| outcome.taken_in.arrival);
-        let is_owed = last.is_none_or(|outcome| outcome.ending.is_failure() && is_old(outcome.taken_in.at));
+        let is_implied = last.is_none_or(|outcome| outcome.ending.is_failure() && is_old(outcome.taken_in.at));
         let message = "it has reported no success, and asks with this release".to_owned();
-        let event = owed(sighting, runs, EventKind::Succeeded, format!("arrived/{arrival}"), message, at);
-        Some(event).filter(|event| is_owed && Attribution::of(catalog, event, at).is_some_and(|about| about.stage.is_some()))
+        let event = synthetic_event(sighting, runs, EventKind::Succeeded, format!("arrived/{arrival}"), message, at);
+        Some(event).filter(|event| is_implied && Attribution::of(catalog, event, at).is_some_and(|about| about.stage.is_some()))
     }
 
-    /// How many devices ran each release of a product, hour by hour since `since`: what held then, and each change.
+    /// Devices per release: the counts at `since`, and each hourly change after it.
     #[must_use]
     pub fn past_versions(&self, product: &ProductId, since: Timestamp) -> Vec<VersionChange> {
         let mut changes: Vec<VersionChange> = Vec::new();
         for change in self.versions.changes().filter(|change| change.product == *product) {
-            // The one before is over by then.
+            // The previous count was superseded before `since`.
             if changes.last().is_some_and(|last| last.runs == change.runs && change.at() <= since) {
                 changes.pop();
             }
@@ -94,7 +96,14 @@ impl Health {
     }
 }
 
-fn owed(sighting: &Sighting, release: &ReleaseId, kind: EventKind, id: String, message: String, at: Timestamp) -> Event {
+fn synthetic_event(
+    sighting: &Sighting,
+    release: &ReleaseId,
+    kind: EventKind,
+    id: String,
+    message: String,
+    at: Timestamp,
+) -> Event {
     Event {
         event_id: format!("{id}/{release}/{}", sighting.device),
         product: sighting.product.clone(),

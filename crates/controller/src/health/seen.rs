@@ -8,20 +8,18 @@ use tidegate_model::{ReleaseId, Timestamp};
 use crate::event::Sighting;
 use crate::limits;
 
-/// What is known of a device because it was seen.
+/// The latest sighting of a device.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Seen {
-    /// When, last.
     pub(crate) at: Timestamp,
-    /// What it said of itself.
     pub(crate) facts: Arc<SeenFacts>,
-    /// The release that it runs, as far as it has said.
+    /// The installed release, if reported.
     pub(crate) runs: Option<ReleaseId>,
     /// The release that it was offered last.
     pub(crate) offered: Option<ReleaseId>,
 }
 
-/// What a device said of itself.
+/// Reported attributes and tags.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SeenFacts {
     pub(crate) attributes: Vec<(String, String)>,

@@ -1,5 +1,4 @@
-//! What the attempts at a release come to, by the stage in which each device began. Counted as events are taken in, so that nobody has
-//! to look at all devices.
+//! Outcome totals by starting stage, updated incrementally so that reads need no scan.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +7,7 @@ use tidegate_model::Outcomes;
 use super::trial::Trial;
 use crate::event::Ending;
 
-/// Where one device stands: the stage in which it began, and how its attempt ended.
+/// A device's starting stage and latest result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Standing {
     stage: Option<u32>,
@@ -16,27 +15,27 @@ pub(super) struct Standing {
 }
 
 impl Standing {
-    /// Nothing if the device has not tried.
+    /// `None` if the device has made no attempt.
     pub(super) fn of(trial: &Trial) -> Option<Self> {
         let has_tried = !trial.attempted_in.is_empty() || !trial.outcomes.is_empty();
         has_tried.then(|| Self { stage: trial.first_in, ending: trial.outcomes.last().map(|outcome| outcome.ending) })
     }
 }
 
-/// See the module text.
+/// The totals of one release.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Totals(BTreeMap<Option<u32>, Outcomes>);
 
 impl Totals {
-    /// A device stands elsewhere than before.
+    /// Moves a device between counters.
     pub(super) fn note(&mut self, before: Option<Standing>, now: Option<Standing>) {
         if before == now {
             return;
         }
-        for (standing, is_there) in [(before, false), (now, true)] {
+        for (standing, is_present) in [(before, false), (now, true)] {
             let Some(Standing { stage, ending }) = standing else { continue };
             let outcomes = self.0.entry(stage).or_default();
-            let change = |count: &mut u64| *count = if is_there { *count + 1 } else { count.saturating_sub(1) };
+            let change = |count: &mut u64| *count = if is_present { *count + 1 } else { count.saturating_sub(1) };
             change(&mut outcomes.attempted);
             match ending {
                 None => change(&mut outcomes.running),
@@ -50,7 +49,6 @@ impl Totals {
         }
     }
 
-    /// Adds what was counted elsewhere.
     pub(super) fn add(&mut self, stage: Option<u32>, counted: &Outcomes) {
         let outcomes = self.0.entry(stage).or_default();
         outcomes.attempted += counted.attempted;

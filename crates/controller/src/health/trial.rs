@@ -1,4 +1,4 @@
-//! What one device has told of one release.
+//! One device's reports about one release.
 
 use tidegate_model::missing_files::required;
 use tidegate_model::{Catalog, Release, ReleaseId, Span, Timestamp};
@@ -6,26 +6,25 @@ use tidegate_model::{Catalog, Release, ReleaseId, Span, Timestamp};
 use crate::event::{Ending, EventKind};
 use crate::limits;
 
-/// When something was taken in: several things at one instant have an order, too.
+/// An ingestion time, with a sequence number that breaks ties.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Moment {
     /// The instant.
     pub at: Timestamp,
-    /// Number of events taken in until then.
+    /// Number of events ingested up to then.
     pub arrival: u64,
 }
 
-/// Up to when failures belong to the baseline of an acknowledgement.
+/// The cutoff for failures that an acknowledgement covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Baseline {
     /// The acknowledgement was seen after this many events.
     Arrival(u64),
-    /// It was not seen: what was taken in at or before its instant.
+    /// Its position is unknown: it covers all events ingested up to this time.
     Time(Timestamp),
 }
 
 impl Baseline {
-    /// True if what was taken in then belongs to it.
     pub(super) fn covers(self, moment: Moment) -> bool {
         match self {
             Self::Arrival(last) => moment.arrival <= last,
@@ -34,14 +33,15 @@ impl Baseline {
     }
 }
 
-/// How an attempt ended, as it was told.
+/// A reported result of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// How.
+    /// The result.
     pub ending: Ending,
     /// By the device's clock.
     pub at: Timestamp,
-    /// When it was taken in.
+    /// When it was ingested.
+    // RENAME: ingested
     pub taken_in: Moment,
     /// The stage that was open then.
     pub stage: Option<u32>,
@@ -50,24 +50,24 @@ pub struct Outcome {
 /// One device's attempt at one release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trial {
-    /// The stage that was open when its first event for this release was taken in, if one was.
+    /// The stage that was open at its first event, if any.
     pub first_in: Option<u32>,
-    /// Stages in which it sent something that is an attempt.
+    /// Stages in which it reported an attempt.
     pub attempted_in: Vec<u32>,
-    /// Outcomes, each of which won over the ones before it when it came.
+    /// Outcomes, each superseding the previous one.
     pub outcomes: Vec<Outcome>,
-    /// When its failures were taken in, in order.
+    /// Ingestion times of its failures, in order.
     pub failures: Vec<Timestamp>,
-    /// When it told of its attempt last; unknown of what was kept before that was noted.
+    /// Time of the last progress report; absent in older stored formats.
+    // RENAME: reported_at
     pub heard_at: Option<Timestamp>,
-    /// The release that it ran before, as far as it had said.
+    /// The previous release, if reported.
     pub before: Option<ReleaseId>,
-    /// Whether what it told last of its attempt is that it downloads.
+    /// Whether the last progress report was `downloading`.
     pub is_downloading: bool,
 }
 
 impl Trial {
-    /// A device whose first event is taken in while `stage` is open.
     pub(super) fn new(stage: Option<u32>, before: Option<ReleaseId>) -> Self {
         Self {
             first_in: stage,
@@ -80,9 +80,8 @@ impl Trial {
         }
     }
 
-    /// Takes in an event while `stage` is open. Of two outcomes the later one by the device's clock wins, of two at one
-    /// instant the later one to arrive.
-    pub(super) fn take_in(&mut self, kind: EventKind, at: Timestamp, taken_in: Moment, stage: Option<u32>) {
+    /// Ingests an event while `stage` is open. The latest outcome by device time wins; arrival order breaks ties.
+    pub(super) fn ingest(&mut self, kind: EventKind, at: Timestamp, taken_in: Moment, stage: Option<u32>) {
         if let Some(stage) = stage.filter(|stage| kind.is_attempt() && !self.attempted_in.contains(stage)) {
             self.attempted_in.push(stage);
         }
@@ -105,8 +104,8 @@ impl Trial {
         }
     }
 
-    /// Forgets failures, as if the device had never failed. If nothing else is known of it, it did not try either.
-    pub(super) fn forgive(&mut self) {
+    /// Removes all failures. If no outcome remains, the attempt is removed too.
+    pub(super) fn clear_failures(&mut self) {
         self.failures.clear();
         self.outcomes.retain(|outcome| !outcome.ending.is_failure());
         if self.outcomes.is_empty() {
@@ -114,34 +113,31 @@ impl Trial {
         }
     }
 
-    /// True if its first event for the release was taken in since this stage opened.
     pub(crate) fn began_in(&self, stage: u32) -> bool {
         self.first_in == Some(stage)
     }
 
-    /// True if it attempted the installation while this stage was open.
     pub(crate) fn attempted(&self, stage: u32) -> bool {
         self.attempted_in.contains(&stage)
     }
 
-    /// How it ended, if the event that says so was taken in while this stage was open.
+    /// The latest result, if it was ingested while this stage was open.
     pub(crate) fn ending_in(&self, stage: u32) -> Option<Ending> {
         self.outcomes.last().filter(|outcome| outcome.stage == Some(stage)).map(|outcome| outcome.ending)
     }
 
-    /// How it is now, whichever stage was open when it said so, unless an acknowledgement covers that.
+    /// The latest result in any stage, unless it is an acknowledged failure.
     pub(crate) fn ending_since(&self, acknowledged: Option<Baseline>) -> Option<Ending> {
         let last = self.outcomes.last()?;
         let is_covered = last.ending.is_failure() && acknowledged.is_some_and(|until| until.covers(last.taken_in));
         (!is_covered).then_some(last.ending)
     }
 
-    /// Since when it runs the release well.
     pub(crate) fn healthy_since(&self) -> Option<Timestamp> {
         self.outcomes.last().filter(|outcome| !outcome.ending.is_failure()).map(|outcome| outcome.taken_in.at)
     }
 
-    /// When a device that has told of an attempt in this stage, and of no outcome, is given up.
+    /// When an attempt in the current stage without an outcome times out.
     pub(crate) fn overdue_at(&self, catalog: &Catalog, release: &Release, deadline: Span) -> Option<Timestamp> {
         let stage = release.rollout.stage_index;
         let deadline = if self.is_downloading { download_deadline(catalog, release, deadline)? } else { deadline };
@@ -149,7 +145,7 @@ impl Trial {
         self.heard_at.filter(|_| is_running).map(|at| at.plus(deadline))
     }
 
-    /// As [`Trial::ending_in`], by what had been taken in until then.
+    /// Like [`Trial::ending_in`], for events ingested up to `until`.
     pub(crate) fn ending_in_as_of(&self, stage: u32, until: Baseline) -> Option<Ending> {
         let known = self.outcomes.iter().rev().find(|outcome| until.covers(outcome.taken_in));
         known.filter(|outcome| outcome.stage == Some(stage)).map(|outcome| outcome.ending)
@@ -180,10 +176,10 @@ mod tests {
     #[test]
     fn the_last_outcome_by_the_devices_clock_wins_then_the_last_to_arrive() {
         let mut trial = Trial::new(Some(0), None);
-        trial.take_in(EventKind::Succeeded, at(10), moment(1), Some(0));
-        trial.take_in(EventKind::Failed, at(5), moment(2), Some(0));
+        trial.ingest(EventKind::Succeeded, at(10), moment(1), Some(0));
+        trial.ingest(EventKind::Failed, at(5), moment(2), Some(0));
         assert_eq!(trial.ending_in(0), Some(Ending::Succeeded));
-        trial.take_in(EventKind::Failed, at(10), moment(3), Some(0));
+        trial.ingest(EventKind::Failed, at(10), moment(3), Some(0));
         assert_eq!(trial.ending_in(0), Some(Ending::Failed));
         assert_eq!(trial.ending_in_as_of(0, Baseline::Arrival(2)), Some(Ending::Succeeded));
         assert_eq!(trial.ending_in_as_of(0, Baseline::Arrival(0)), None);
@@ -195,12 +191,12 @@ mod tests {
     #[test]
     fn a_late_outcome_belongs_to_the_stage_that_is_open_when_it_comes() {
         let mut trial = Trial::new(Some(0), None);
-        trial.take_in(EventKind::Succeeded, at(1), moment(1), Some(0));
-        trial.take_in(EventKind::RolledBackLocally, at(2), moment(2), Some(1));
+        trial.ingest(EventKind::Succeeded, at(1), moment(1), Some(0));
+        trial.ingest(EventKind::RolledBackLocally, at(2), moment(2), Some(1));
         assert_eq!((trial.ending_in(0), trial.ending_in(1)), (None, Some(Ending::RolledBack)));
         assert!(trial.attempted(0) && trial.attempted(1) && !trial.attempted(2));
         assert!(trial.began_in(0) && !trial.began_in(1));
-        trial.forgive();
+        trial.clear_failures();
         assert_eq!((trial.ending_in(0), trial.ending_in(1)), (Some(Ending::Succeeded), None));
         assert!(trial.failures.is_empty());
     }

@@ -5,7 +5,7 @@ use tidegate_model::{ProductId, ReleaseId, Timestamp};
 
 use crate::limits::VERSION_DAYS;
 
-/// A release of a product; none: devices that have not said what they run.
+/// A release of a product; `None` for devices that have not reported one.
 type Running = (ProductId, Option<ReleaseId>);
 
 /// How many devices ran a release from the end of an hour on.
@@ -13,7 +13,7 @@ type Running = (ProductId, Option<ReleaseId>);
 pub struct VersionChange {
     /// The product.
     pub product: ProductId,
-    /// The release; none: devices that had not said.
+    /// The release; `None` if unreported.
     pub runs: Option<ReleaseId>,
     /// Hours since 1970.
     pub hour: u32,
@@ -29,7 +29,7 @@ impl VersionChange {
     }
 }
 
-/// See the module text.
+/// Current and hourly device counts.
 #[derive(Clone, Debug, Default)]
 pub(super) struct VersionCounts {
     now: OrdMap<Running, u64>,
@@ -40,7 +40,7 @@ pub(super) struct VersionCounts {
 }
 
 impl VersionCounts {
-    /// A device runs something else than before; `from` is absent for a device that was not known.
+    /// Moves a device to another release; `from` is `None` for a new device.
     pub(super) fn note(&mut self, product: &ProductId, from: Option<Option<&ReleaseId>>, to: Option<&ReleaseId>, at: Timestamp) {
         let hour = hour(at);
         if let Some(from) = from {
@@ -65,7 +65,7 @@ impl VersionCounts {
         self.past.insert((running, hour), devices);
     }
 
-    /// Drops hours up to `last`, but for the count that still holds then.
+    /// Drops the hours up to `last`, except the count still valid then.
     fn sweep(&mut self, last: u32) {
         let mut kept = OrdMap::new();
         let mut rows = self.past.iter().peekable();
@@ -89,13 +89,11 @@ impl VersionCounts {
         })
     }
 
-    /// Adds a change that is put together again.
     pub(super) fn restore(&mut self, change: VersionChange) {
         let VersionChange { product, runs, hour, devices } = change;
         self.past.insert(((product, runs), hour), devices);
     }
 
-    /// Counts a device that is put together again.
     pub(super) fn restore_device(&mut self, product: &ProductId, runs: Option<&ReleaseId>) {
         *self.now.entry((product.clone(), runs.cloned())).or_default() += 1;
     }
@@ -116,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn an_hour_keeps_its_last_count_and_old_ones_go_but_for_what_still_holds() {
+    fn expired_hours_are_dropped_except_the_current_count() {
         let (product, old, new) = (ProductId::new("os").unwrap(), ReleaseId::new("r1").unwrap(), ReleaseId::new("r2").unwrap());
         let mut counts = VersionCounts::default();
         (0..3).for_each(|_| counts.note(&product, None, Some(&old), at(1)));

@@ -1,5 +1,4 @@
-//! The controller with a machine, on a virtual clock: entries are applied as a leader would propose them, and the controller
-//! acts at each instant at which something falls due, until nothing is left.
+//! A state machine and its controller on a virtual clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -248,7 +247,7 @@ impl Runner {
         })
     }
 
-    /// The controller acts until nothing is left to do. Nothing that it asks for is refused.
+    /// Runs the controller until it converges, and asserts that no command is rejected.
     pub fn settle(&mut self) {
         for _ in 0..200 {
             let commands = due(&self.state, &self.health, self.now);
@@ -282,7 +281,7 @@ impl Runner {
                     self.now = goal;
                     let before = self.state.digest();
                     self.settle();
-                    // Whatever falls due by time alone was announced.
+                    // `next_due` must have predicted every time-driven command.
                     assert_eq!(before, self.state.digest(), "unannounced");
                     return self;
                 }
@@ -349,8 +348,8 @@ impl Runner {
         self
     }
 
-    /// Devices tell of a release, each with an event of its own.
-    pub fn told(&mut self, devices: std::ops::Range<usize>, release: &str, kind: EventKind) -> &mut Self {
+    /// Each device reports one event for a release.
+    pub fn reported(&mut self, devices: std::ops::Range<usize>, release: &str, kind: EventKind) -> &mut Self {
         for number in devices {
             self.events += 1;
             let event = event(&format!("e{}", self.events), &format!("d{number}"), release, kind, self.now);
@@ -360,18 +359,18 @@ impl Runner {
         self
     }
 
-    /// A device tells of a release with this code; the controller acts.
-    pub fn tells(&mut self, device: usize, release: &str, kind: EventKind, code: &str) -> &mut Self {
+    /// A device reports a failure code, and the controller runs.
+    pub fn reports(&mut self, device: usize, release: &str, kind: EventKind, code: &str) -> &mut Self {
         self.notes(device, release, kind, code);
         self.settle();
         self
     }
 
-    /// As [`Runner::tells`], and the controller has not looked yet.
+    /// Like [`Runner::reports`], without running the controller.
     pub fn notes(&mut self, device: usize, release: &str, kind: EventKind, code: &str) -> &mut Self {
         self.events += 1;
-        let told = event(&format!("e{}", self.events), &format!("d{device}"), release, kind, self.now);
-        self.take_in(&Event { code: code.to_owned(), ..told });
+        let reported = event(&format!("e{}", self.events), &format!("d{device}"), release, kind, self.now);
+        self.take_in(&Event { code: code.to_owned(), ..reported });
         self
     }
 
@@ -413,8 +412,8 @@ impl Runner {
         cells.map(|(value, cell)| format!("{value}:{:?}", cell.state)).collect::<Vec<_>>().join(" ")
     }
 
-    /// What a device on r0 hears.
-    pub fn hears(&self, device: &str, attributes: &[(&str, &str)]) -> String {
+    /// The decision for a device on r0.
+    pub fn decision(&self, device: &str, attributes: &[(&str, &str)]) -> String {
         let stamp = Stamp { config_version: self.state.config_version(), epoch: 1, applied_index: self.index };
         let snapshot = Snapshot::of(self.state.catalog(), stamp);
         let request = Request { product: "os", device: Some(device), release: Some("r0"), attributes, ..Request::default() };

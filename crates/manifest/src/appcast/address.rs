@@ -1,50 +1,45 @@
-//! Addresses of a feed made whole: whoever asks for updates does not know where the feed lay.
+//! Makes a feed's URLs absolute, because devices do not know where it was hosted.
 
 use std::fmt::Write as _;
 
 use crate::limits::APPCAST_URL_BYTES_MAX;
 
-/// Why an address is of no use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unusable {
-    /// It is relative, and the feed's own address is not known.
+pub enum UrlError {
+    /// Relative, without a base URL.
     Relative,
-    /// It is no address of the web.
+    /// Not HTTP or HTTPS.
     Foreign,
-    /// It is none at all.
     Malformed,
 }
 
-impl Unusable {
-    /// The rule that is broken.
+impl UrlError {
     pub fn rule(self) -> String {
         match self {
-            Self::Relative => "must be a whole address: relative ones need that of the feed (--feed-url)".to_owned(),
+            Self::Relative => "must be an absolute URL: a relative one needs the URL of the feed (--feed-url)".to_owned(),
             Self::Foreign => "must begin with http:// or https://".to_owned(),
             Self::Malformed => {
-                format!(
-                    "must be an address of 1 to {APPCAST_URL_BYTES_MAX} bytes with an ASCII host and without control characters"
-                )
+                format!("must be a URL of 1 to {APPCAST_URL_BYTES_MAX} bytes with an ASCII host and without control characters")
             }
         }
     }
 }
 
-/// The whole address, with what may not stand in one (a space, say) escaped. `feed` is the address of the feed, whole.
-pub fn whole(text: &str, feed: Option<&str>) -> Result<String, Unusable> {
+/// Resolves `text` against the absolute URL `feed`, and percent-encodes illegal characters.
+pub fn resolve(text: &str, feed: Option<&str>) -> Result<String, UrlError> {
     let text = text.trim();
     if text.is_empty() || text.chars().any(char::is_control) {
-        return Err(Unusable::Malformed);
+        return Err(UrlError::Malformed);
     }
-    let joined = if has_scheme(text) { text.to_owned() } else { join(feed.ok_or(Unusable::Relative)?, text) };
-    let (scheme, rest) = joined.split_once("://").ok_or(Unusable::Foreign)?;
+    let joined = if has_scheme(text) { text.to_owned() } else { join(feed.ok_or(UrlError::Relative)?, text) };
+    let (scheme, rest) = joined.split_once("://").ok_or(UrlError::Foreign)?;
     if !["http", "https"].iter().any(|web| scheme.eq_ignore_ascii_case(web)) {
-        return Err(Unusable::Foreign);
+        return Err(UrlError::Foreign);
     }
     let host = &rest[..rest.find(['/', '?', '#']).unwrap_or(rest.len())];
     let is_host = !host.is_empty() && host.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"<>\\^`{|}".contains(&byte));
     let escaped = escape(&joined);
-    if is_host && escaped.len() <= APPCAST_URL_BYTES_MAX { Ok(escaped) } else { Err(Unusable::Malformed) }
+    if is_host && escaped.len() <= APPCAST_URL_BYTES_MAX { Ok(escaped) } else { Err(UrlError::Malformed) }
 }
 
 fn has_scheme(text: &str) -> bool {
@@ -53,7 +48,7 @@ fn has_scheme(text: &str) -> bool {
         && scheme.chars().all(|c| c.is_ascii_alphanumeric() || "+.-".contains(c))
 }
 
-/// The reference as it is meant in a document at `base` (RFC 3986, section 5.2).
+/// Reference resolution (RFC 3986, section 5.2).
 fn join(base: &str, reference: &str) -> String {
     let base = base.split('#').next().unwrap_or_default();
     let (scheme, rest) = base.split_once("://").unwrap_or(("https", base));
@@ -67,7 +62,7 @@ fn join(base: &str, reference: &str) -> String {
         "" if more.starts_with('#') => path.to_owned(),
         "" => base_path.to_owned(),
         own if own.starts_with('/') => without_dots(own),
-        own => without_dots(&format!("{}/{own}", base_path.rsplit_once('/').map_or("", |(folder, _)| folder))),
+        own => without_dots(&format!("{}/{own}", base_path.rsplit_once('/').map_or("", |(directory, _)| directory))),
     };
     format!("{scheme}://{host}{path}{more}")
 }
@@ -124,37 +119,37 @@ mod tests {
             ("?file=App.zip", "https://x.example/updates/mac/appcast.xml?file=App.zip"),
             ("http://y.example/App.zip", "http://y.example/App.zip"),
         ] {
-            assert_eq!(whole(text, Some(feed)).as_deref(), Ok(expected), "{text}");
+            assert_eq!(resolve(text, Some(feed)).as_deref(), Ok(expected), "{text}");
         }
-        assert_eq!(whole("App.zip", Some("http://x.example")).as_deref(), Ok("http://x.example/App.zip"));
+        assert_eq!(resolve("App.zip", Some("http://x.example")).as_deref(), Ok("http://x.example/App.zip"));
     }
 
     #[test]
-    fn what_may_not_stand_in_an_address_is_escaped() {
+    fn illegal_url_characters_are_escaped() {
         for (text, expected) in [
             (" https://x.example/a b.zip\n", "https://x.example/a%20b.zip"),
             ("https://x.example/a%20b%zz.zip", "https://x.example/a%20b%25zz.zip"),
             ("https://x.example/\u{fc}.zip?a=\"b\"", "https://x.example/%C3%BC.zip?a=%22b%22"),
             ("HTTPS://[::1]:8080/a.zip", "HTTPS://[::1]:8080/a.zip"),
         ] {
-            assert_eq!(whole(text, None).as_deref(), Ok(expected), "{text}");
+            assert_eq!(resolve(text, None).as_deref(), Ok(expected), "{text}");
         }
     }
 
     #[test]
-    fn what_leads_nowhere_is_refused() {
+    fn invalid_urls_are_rejected() {
         for (text, why) in [
-            ("App.zip", Unusable::Relative),
-            ("/App.zip", Unusable::Relative),
-            ("ftp://x.example/App.zip", Unusable::Foreign),
-            ("file:///App.zip", Unusable::Foreign),
-            ("mailto:a@x.example", Unusable::Foreign),
-            ("", Unusable::Malformed),
-            ("https:///App.zip", Unusable::Malformed),
-            ("https://x.example/a\tb", Unusable::Malformed),
-            ("https://two words/a", Unusable::Malformed),
+            ("App.zip", UrlError::Relative),
+            ("/App.zip", UrlError::Relative),
+            ("ftp://x.example/App.zip", UrlError::Foreign),
+            ("file:///App.zip", UrlError::Foreign),
+            ("mailto:a@x.example", UrlError::Foreign),
+            ("", UrlError::Malformed),
+            ("https:///App.zip", UrlError::Malformed),
+            ("https://x.example/a\tb", UrlError::Malformed),
+            ("https://two words/a", UrlError::Malformed),
         ] {
-            assert_eq!(whole(text, None), Err(why), "{text}");
+            assert_eq!(resolve(text, None), Err(why), "{text}");
         }
     }
 }

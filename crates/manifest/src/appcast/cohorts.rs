@@ -1,4 +1,4 @@
-//! From the items of a feed to one stream for each cohort, and from their plans to one.
+//! Converts a feed to one stream per cohort, and combines their plans.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,10 +15,10 @@ use super::xml::Report;
 use crate::Source;
 use crate::error::ManifestError;
 use crate::limits;
-use crate::stream::{self, Details, Entry, Habits, Known, Order, Plan, Rollout, Stream};
+use crate::stream::{self, Defaults, Details, Entry, Known, Order, Plan, Rollout, Stream};
 use crate::tree::Mark;
 
-/// How the names of keys begin under which a bundle keeps the signatures of a feed; the file's name follows.
+/// Key prefix of a feed's signatures in a bundle; the file name follows.
 pub const SIGNATURE_KEY: &str = "sparkle-ed25519:";
 
 /// Sparkle's groups.
@@ -30,7 +30,7 @@ pub fn plan(source: &Source, target: &Target, objects: &[Object], now: Timestamp
     let url = target
         .feed_url
         .as_deref()
-        .map(|url| address::whole(url, None).map_err(|why| refuse(Invalid::new("feed-url", url, why.rule()))));
+        .map(|url| address::resolve(url, None).map_err(|why| refuse(Invalid::new("feed-url", url, why.rule()))));
     let url = url.transpose()?;
     let mut report = Report::new(&source.name, &source.text);
     let mut known = Known::from_objects(objects, &target.product, &target.cohort);
@@ -38,27 +38,27 @@ pub fn plan(source: &Source, target: &Target, objects: &[Object], now: Timestamp
     let cohorts = cohorts(&mut report, &mut feed, target).map_err(refuse)?;
     let all_known: Vec<Known> = cohorts.iter().map(|(cohort, _)| Known::from_objects(objects, &target.product, cohort)).collect();
     let ranks = ranks(&feed, &all_known);
-    feed::leave_out_twins(&mut report, &mut feed.items, &ranks);
+    feed::skip_duplicates(&mut report, &mut feed.items, &ranks);
     let offers = known.releases.iter().any(|release| release.linked && !release.disabled);
     let has_no_items = feed.items.is_empty() || offers && feed.items.iter().all(|item| item.channel.is_some());
-    let mut shop = Shop::new(&feed, ranks, &std::mem::take(&mut known.bundles), now);
-    let details: Vec<Details> = feed.items.iter().map(|item| shop.details(item)).collect();
+    let mut builder = StreamBuilder::new(&feed, ranks, &std::mem::take(&mut known.bundles), now);
+    let details: Vec<Details> = feed.items.iter().map(|item| builder.details(item)).collect();
 
     let releases = all_known.iter().flat_map(|known| &known.releases);
     let disabled = releases.map(|release| (release.id.clone(), release.disabled)).collect();
-    let mut whole = Whole { followed: Some(target.cohort.clone()), disabled, ..Whole::default() };
+    let mut combined = CombinedPlan { followed: Some(target.cohort.clone()), disabled, ..CombinedPlan::default() };
     for ((cohort, channel), mut known) in cohorts.iter().zip(all_known) {
-        whole.tell(&mut known);
-        let stream = shop.stream(&details, channel.as_deref(), &known, target);
+        combined.update_known(&mut known);
+        let stream = builder.stream(&details, channel.as_deref(), &known, target);
         let planned = stream::plan(&stream, &target.product, cohort, &known);
-        whole.add(planned.map_err(|rule| refuse(Invalid::new("", "", rule)))?, channel.as_ref().map(|_| cohort));
+        combined.add(planned.map_err(|rule| refuse(Invalid::new("", "", rule)))?, channel.as_ref().map(|_| cohort));
     }
-    report.warnings.extend(shop.warnings);
+    report.warnings.extend(builder.warnings);
     report.warnings.extend(unnamed_followers(objects, target, &cohorts));
-    Ok(Plan { has_no_items, ..whole.into_plan(report.warnings) })
+    Ok(Plan { has_no_items, ..combined.into_plan(report.warnings) })
 }
 
-/// The cohorts, each with its channel. Items of a channel that no cohort can be called like are left out.
+/// Maps channels to cohorts. Skips items whose channel is not a valid, unused cohort id.
 fn cohorts(report: &mut Report<'_>, feed: &mut Feed, target: &Target) -> Result<Vec<(CohortId, Option<String>)>, Invalid> {
     let mut cohorts = vec![(target.cohort.clone(), None)];
     for (channel, cohort) in &target.channels {
@@ -88,7 +88,7 @@ fn cohorts(report: &mut Report<'_>, feed: &mut Feed, target: &Target) -> Result<
     }
     feed.items.retain(|item| match item.channel.as_ref().and_then(|channel| refused.get(channel)) {
         Some(invalid) => {
-            report.leave_out(item.place, &item.name(), invalid.clone());
+            report.skip(item.place, &item.name(), invalid.clone());
             false
         }
         None => true,
@@ -96,7 +96,7 @@ fn cohorts(report: &mut Report<'_>, feed: &mut Feed, target: &Target) -> Result<
     Ok(cohorts)
 }
 
-/// A cohort that follows may have been a channel of the feed once, or may never have been one.
+/// Warns of following cohorts that are not in the feed. They may never have been channels, so they stay unchanged.
 fn unnamed_followers(objects: &[Object], target: &Target, cohorts: &[(CohortId, Option<String>)]) -> Vec<String> {
     let follower = |object: &Object| match object {
         Object::Cohort(stored)
@@ -107,9 +107,7 @@ fn unnamed_followers(objects: &[Object], target: &Target, cohorts: &[(CohortId, 
         _ => None, // Only cohorts follow.
     };
     let unnamed = objects.iter().filter_map(follower).filter(|id| cohorts.iter().all(|(cohort, _)| cohort != id));
-    unnamed
-        .map(|id| format!("cohort {id} follows {} but is no channel of the feed: it is left as it is", target.cohort))
-        .collect()
+    unnamed.map(|id| format!("cohort {id} follows {} but is not a channel of the feed: it is unchanged", target.cohort)).collect()
 }
 
 /// A number for each version of feed and cohorts, ascending, equal for equal ones.
@@ -131,17 +129,16 @@ fn ranks(feed: &Feed, known: &[Known]) -> BTreeMap<VersionText, DottedVersion> {
     ranks
 }
 
-/// What all streams of one feed are made from.
-struct Shop<'f> {
+struct StreamBuilder<'f> {
     feed: &'f Feed,
     ranks: BTreeMap<VersionText, DottedVersion>,
-    // Hashes of the whole files of versions, from the feed or from what was imported before.
+    // Hash of each version's full file, from the feed or an earlier import.
     bases: BTreeMap<VersionText, String>,
     now: Timestamp,
     warnings: Vec<String>,
 }
 
-impl<'f> Shop<'f> {
+impl<'f> StreamBuilder<'f> {
     fn new(
         feed: &'f Feed,
         ranks: BTreeMap<VersionText, DottedVersion>,
@@ -155,9 +152,9 @@ impl<'f> Shop<'f> {
             }
         }
         for bundle in bundles.values() {
-            let whole = bundle.artifacts.iter().find(|artifact| artifact.base_sha256.is_none());
-            if let Some((version, whole)) = bundle.version.as_ref().zip(whole) {
-                bases.entry(version.clone()).or_insert_with(|| whole.sha256.clone());
+            let full = bundle.artifacts.iter().find(|artifact| artifact.base_sha256.is_none());
+            if let Some((version, full)) = bundle.version.as_ref().zip(full) {
+                bases.entry(version.clone()).or_insert_with(|| full.sha256.clone());
             }
         }
         Self { feed, ranks, bases, now, warnings: Vec::new() }
@@ -171,7 +168,7 @@ impl<'f> Shop<'f> {
                 Some((_, Some(base))) => Some(base),
                 Some((from, None)) => {
                     let (version, name) = (&item.version, &file.name);
-                    self.warn(format!("{version}: delta {name} is left out: it is against {from}, which nothing is known of"));
+                    self.warn(format!("{version}: delta {name} is left out: it is against {from}, which is unknown"));
                     continue;
                 }
             };
@@ -187,7 +184,7 @@ impl<'f> Shop<'f> {
             });
         }
         if item.files.iter().any(|file| file.sha256.is_none()) {
-            self.stand_in(&item.version);
+            self.warn_of_placeholder(&item.version);
         }
         let is_kept = |file: &&File| artifacts.iter().any(|artifact| artifact.name == file.name);
         let signatures = item.files.iter().filter(is_kept).filter_map(|file| {
@@ -212,16 +209,15 @@ impl<'f> Shop<'f> {
         }
     }
 
-    fn stand_in(&mut self, version: &VersionText) {
-        const TEXT: &str = "the feed names no SHA-256 of its files (tidegate:sha256): in its place stands a hash of what it does say, \
+    fn warn_of_placeholder(&mut self, version: &VersionText) {
+        const TEXT: &str = "the feed names no SHA-256 of its files (tidegate:sha256): a hash of their metadata is used as a placeholder, \
                             and devices that compare it with a download will refuse it; beginning with";
         if !self.warnings.iter().any(|warning| warning.starts_with(TEXT)) {
             self.warn(format!("{TEXT} {version}"));
         }
     }
 
-    /// What a cohort is to hold: the items of its channel, and for a channel those of the default channel that are through,
-    /// or that it has already.
+    /// A cohort's stream: its channel's items, plus default-channel items that are fully rolled out or already in the cohort.
     fn stream(&mut self, details: &[Details], channel: Option<&str>, known: &Known, target: &Target) -> Stream {
         let mut entries: BTreeMap<DottedVersion, Entry> = BTreeMap::new();
         // The last attempt at each version.
@@ -236,17 +232,17 @@ impl<'f> Shop<'f> {
             }
             let release = linked.get(&version);
             let mut entry = self.entry(item, details.clone(), version);
-            let is_through = entry.is_full_at(self.now) || item.urgency == Urgency::Critical;
-            if !is_own && (entries.contains_key(&version) || !is_through && release.is_none()) {
+            let is_rolled_out = entry.is_full_at(self.now) || item.urgency == Urgency::Critical;
+            if !is_own && (entries.contains_key(&version) || !is_rolled_out && release.is_none()) {
                 continue;
             }
-            let went_through = release.is_some_and(|release| {
-                release.rollout.state == RolloutState::Completed && !stream::is_stopped_by_import(release)
+            let has_completed = release.is_some_and(|release| {
+                release.rollout.state == RolloutState::Completed && !stream::is_disabled_by_import(release)
             });
-            if entry.throttle().is_some() && (went_through || !is_own && is_through) {
+            if entry.throttle().is_some() && (has_completed || !is_own && is_rolled_out) {
                 entry.rollout = Some(Rollout::Full);
                 if is_own && item.urgency != Urgency::Critical {
-                    self.warn(format!("{}: has gone to everybody here and stays so, although the feed phases it", item.version));
+                    self.warn(format!("{}: is already fully rolled out and stays so, although the feed phases it", item.version));
                 }
             }
             entries.insert(version, entry);
@@ -257,7 +253,7 @@ impl<'f> Shop<'f> {
             warnings: Vec::new(),
             order: Order::Ranked(self.ranks.clone()),
             has_barriers: false,
-            habits: Habits {
+            defaults: Defaults {
                 scheme: self.feed.scheme,
                 client_phased: true,
                 follows: channel.map(|_| target.cohort.clone()),
@@ -284,28 +280,27 @@ impl<'f> Shop<'f> {
     }
 }
 
-/// The content's SHA-256 if the feed says it, else a hash of all that the feed does say of the content: the same for the
-/// same file, another for another.
+/// The SHA-256 from the feed, or a placeholder.
 fn sha256(file: &File) -> String {
-    file.sha256.clone().unwrap_or_else(|| stand_in(&file.url, file.length, file.signature.as_deref()))
+    file.sha256.clone().unwrap_or_else(|| placeholder_sha256(&file.url, file.length, file.signature.as_deref()))
 }
 
-/// What stands for the SHA-256 of a file of which only this is known.
-pub fn stand_in(url: &str, length: u64, signature: Option<&str>) -> String {
-    let told = match signature {
-        // The signature is of the content alone: the same file elsewhere is the same file.
+/// A hash of a file's metadata, which identifies it when its SHA-256 is unknown.
+pub fn placeholder_sha256(url: &str, length: u64, signature: Option<&str>) -> String {
+    let metadata = match signature {
+        // The signature identifies the content, whatever the URL.
         Some(signature) => format!("{length}\n{signature}"),
         None => format!("{length}\n\n{url}"),
     };
-    Digest::of("appcast enclosure", told.as_bytes()).to_string()
+    Digest::of("appcast enclosure", metadata.as_bytes()).to_string()
 }
 
-/// The plans of all cohorts, put together for one entry.
+/// The merged plans of all cohorts.
 #[derive(Default)]
-struct Whole {
+struct CombinedPlan {
     /// The cohort that those of the channels follow.
     followed: Option<CohortId>,
-    /// Which releases are disabled as things stand.
+    /// The `disabled` flags before the import.
     disabled: BTreeMap<ReleaseId, bool>,
     completions: Vec<Command>,
     documents: Vec<tidegate_model::Document>,
@@ -313,10 +308,9 @@ struct Whole {
     plan: Plan,
 }
 
-impl Whole {
-    /// A release that is disabled or enabled takes its copies in following cohorts along. `indices`: where each release of
-    /// the cohort stands.
-    fn take_copies_along(&self, release: &ReleaseSpec, known: &mut Known, indices: &BTreeMap<ReleaseId, usize>) {
+impl CombinedPlan {
+    /// Disabling or enabling a release also affects its copies in following cohorts. `indices` points into `known.releases`.
+    fn propagate_disabled(&self, release: &ReleaseSpec, known: &mut Known, indices: &BTreeMap<ReleaseId, usize>) {
         let is_change = |to: &bool| self.disabled.get(&release.id).is_some_and(|from| from != to);
         let Some(disabled) = release.disabled.filter(is_change) else { return };
         if self.followed.as_ref() != Some(&release.cohort) {
@@ -329,8 +323,8 @@ impl Whole {
         }
     }
 
-    /// Tells the next cohort what the ones before it create and change.
-    fn tell(&self, known: &mut Known) {
+    /// Adds the changes planned for earlier cohorts to `known`.
+    fn update_known(&self, known: &mut Known) {
         let indices = known.releases.iter().enumerate().map(|(index, release)| (release.id.clone(), index)).collect();
         for document in &self.documents {
             match &document.spec {
@@ -340,7 +334,7 @@ impl Whole {
                 }
                 Spec::Release(release) => {
                     known.foreign_releases.insert(release.id.clone());
-                    self.take_copies_along(release, known, &indices);
+                    self.propagate_disabled(release, known, &indices);
                 }
                 _ => {} // Imports make nothing else that another cohort could trip over.
             }
@@ -375,8 +369,8 @@ impl Whole {
     }
 }
 
-/// True if a release of this scheme's version `a` comes before one of `b`; for the writer.
-pub fn is_older(scheme: VersionScheme, a: &VersionText, b: &VersionText) -> Ordering {
+/// Orders by version precedence, falling back to string order.
+pub fn compare_versions(scheme: VersionScheme, a: &VersionText, b: &VersionText) -> Ordering {
     let read = |text: &VersionText| Version::parse(scheme, text.as_str()).ok();
     read(a).zip(read(b)).and_then(|(a, b)| a.precedence(&b)).unwrap_or_else(|| a.cmp(b))
 }

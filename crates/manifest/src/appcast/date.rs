@@ -1,17 +1,17 @@
-//! Dates of feeds, as people and their tools write them. Sparkle takes a date that it cannot read as none, and then a phased
-//! item goes to everybody at once; whoever imports must read all of them, or leave the item out.
+//! Lenient parsing of feed dates. Sparkle ignores an unparsable date and offers a phased item to all devices; the import must
+//! parse it or skip the item.
 
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::Offset;
 use tidegate_model::Timestamp;
 use tidegate_model::limits::{INSTANT_MS_MAX, INSTANT_MS_MIN};
 
-/// What a date says.
+/// A parsed date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Read {
-    /// The instant; if the text leaves time or zone open, the latest that it can mean, so that nothing begins early.
+    /// If time or zone is missing, the latest possible instant, so that no rollout starts early.
     pub at: Timestamp,
-    /// False if the text leaves time or zone open.
+    /// False if time or zone is missing.
     pub is_exact: bool,
 }
 
@@ -36,9 +36,8 @@ const ZONES: [(&str, i32); 12] = [
 /// The last zone in which a day ends, in seconds.
 const LAST_ZONE: i32 = -12 * 3_600;
 
-/// Reads `Mon, 05 Oct 2015 19:20:11 +0000`, the same with whole names or without weekday, `2015-10-05T19:20:11Z`,
-/// `Mon Oct 5 19:20:11 UTC 2015` and the like. Days and months in numbers alone are only read after the year: which of both
-/// comes first elsewhere depends on the reader.
+/// Parses `Mon, 05 Oct 2015 19:20:11 +0000`, `2015-10-05T19:20:11Z`, `Mon Oct 5 19:20:11 UTC 2015` and variants. All-numeric
+/// dates must start with the year; other orders are ambiguous.
 pub fn read(text: &str) -> Option<Read> {
     let mut parts = Parts::default();
     let text = text.split_once('(').map_or(text, |(text, _comment)| text);
@@ -67,7 +66,7 @@ struct Parts {
     offset: Option<Option<i32>>,
 }
 
-/// Sets what must be said only once.
+/// Sets a component; fails on a duplicate.
 fn set<T>(slot: &mut Option<T>, value: Option<T>) -> Option<()> {
     if slot.is_some() {
         return None;
@@ -129,7 +128,7 @@ impl Parts {
         self.zone(word)
     }
 
-    /// `GMT`, `UTC+1`; a name that is none of a zone that everybody knows leaves it open.
+    /// `GMT` or `UTC+1`. An unknown abbreviation leaves the offset undetermined.
     fn zone(&mut self, word: &str) -> Option<()> {
         let (name, shift) = word.split_at(word.find(['+', '-']).unwrap_or(word.len()));
         let known = ZONES.iter().find(|(zone, _)| name.eq_ignore_ascii_case(zone)).map(|(_, hours)| hours * 3_600);
@@ -151,7 +150,7 @@ impl Parts {
         numbers.next().is_none().then_some(())
     }
 
-    /// `19:20`, `19:20:11`, `19:20:11.5`, and with a zone or half of the day behind it.
+    /// `19:20`, `19:20:11` or `19:20:11.5`, optionally followed by a zone or AM/PM.
     fn time(&mut self, word: &str) -> Option<()> {
         let end = word.find(|c: char| !c.is_ascii_digit() && !":.".contains(c)).unwrap_or(word.len());
         let (time, rest) = word.split_at(end);
@@ -251,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_open_is_as_late_as_it_can_be() {
+    fn incomplete_dates_resolve_to_the_latest_instant() {
         let late = |seconds| Some(Read { at: Timestamp::from_secs(seconds), is_exact: false });
         let half_a_day = 12 * 3_600;
         for text in ["Mon, 05 Oct 2015 19:20:11", "2015-10-05T19:20:11", "Mon, 05 Oct 2015 19:20:11 CEST"] {
@@ -263,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn what_could_mean_another_day_is_not_read() {
+    fn ambiguous_and_invalid_dates_are_rejected() {
         for text in [
             "",
             "yesterday",

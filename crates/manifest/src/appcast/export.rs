@@ -13,7 +13,7 @@ use tidegate_model::{
 };
 
 use self::write::Item;
-use super::cohorts::is_older;
+use super::cohorts::compare_versions;
 
 /// An appcast.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -81,7 +81,7 @@ pub fn render(catalog: &Catalog, product: &Product, feeds: &[Feed<'_>], base_url
         in_default.extend(by_version.keys().copied().filter(|_| channel.is_none()));
         items.extend(by_version.into_values());
     }
-    items.sort_by(|a, b| is_older(product.version_scheme, b.version, a.version).then_with(|| a.channel.cmp(&b.channel)));
+    items.sort_by(|a, b| compare_versions(product.version_scheme, b.version, a.version).then_with(|| a.channel.cmp(&b.channel)));
     Exported { xml: write::feed(&product.id, &items), warnings }
 }
 

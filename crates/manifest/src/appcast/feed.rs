@@ -1,4 +1,4 @@
-//! Reads the items of a feed as Sparkle does. One that is not understood is left out with a warning, never let in.
+//! Parses a feed's items as Sparkle does. Invalid items are skipped with a warning.
 
 mod files;
 mod item;
@@ -16,11 +16,10 @@ use super::xml::{self, Report};
 use crate::error::ManifestError;
 use crate::limits;
 
-/// Reads a feed that lies at `url`. `scheme` is that of the product, if it exists; else the one that reads most items, dotted
-/// numbers rather than semantic versions.
+/// Parses the feed hosted at `url`. Without a `scheme`, uses the one that parses most items, preferring dotted versions.
 ///
 /// # Errors
-/// It is no feed, or none of its items is understood: all errors.
+/// It is not a feed, or all items are invalid.
 pub fn read(
     report: &mut Report<'_>,
     source_name: &str,
@@ -52,24 +51,23 @@ pub fn read(
             true
         }
         Err(invalid) => {
-            report.leave_out(item.place, &item.name(), invalid);
+            report.skip(item.place, &item.name(), invalid);
             false
         }
     });
-    if items.is_empty() && !report.left_out.is_empty() {
-        return Err(std::mem::take(&mut report.left_out));
+    if items.is_empty() && !report.skipped.is_empty() {
+        return Err(std::mem::take(&mut report.skipped));
     }
     Ok(Feed { scheme, items })
 }
 
 impl Item {
-    /// What errors call it.
+    /// The item's name in messages.
     pub fn name(&self) -> String {
         format!("item {}", self.version)
     }
 
-    /// Writes the versions that it names as the scheme asks for. One that says who is kept out costs the item if it cannot be;
-    /// what only lets more in or saves a download is dropped, in words.
+    /// Normalizes all versions to `scheme`. An invalid one is an error if it restricts eligibility, else dropped with a warning.
     fn fit_versions(&mut self, scheme: VersionScheme) -> Result<Vec<String>, Invalid> {
         let fit = |field: &str, text: &mut VersionText| -> Result<(), Invalid> {
             *text = fitting(scheme, text).map_err(|invalid| invalid.at(field))?;
@@ -104,8 +102,7 @@ impl Item {
     }
 }
 
-/// The version as the scheme writes it. Sparkle fills up missing numbers, so that for a product with semantic versions `2.0`
-/// is `2.0.0`, and the devices that say `2.0` of themselves mean that too.
+/// Normalizes a version. Like Sparkle, pads missing components: under SemVer, `2.0` is `2.0.0`.
 fn fitting(scheme: VersionScheme, version: &VersionText) -> Result<VersionText, Invalid> {
     let invalid = match Version::parse(scheme, version.as_str()) {
         Ok(_) => return Ok(version.clone()),
@@ -121,15 +118,15 @@ fn fitting(scheme: VersionScheme, version: &VersionText) -> Result<VersionText, 
     full.filter(|full| Version::parse(scheme, full).is_ok()).and_then(|full| VersionText::new(&full).ok()).ok_or(invalid)
 }
 
-/// A scheme is for ever, so that one odd item must not choose it for all others.
+/// The scheme is immutable, so the majority decides rather than one odd item.
 fn common_scheme(items: &[Item]) -> VersionScheme {
     let count = |scheme| items.iter().filter(|item| Version::parse(scheme, item.version.as_str()).is_ok()).count();
     if count(VersionScheme::SemVer) > count(VersionScheme::Dotted) { VersionScheme::SemVer } else { VersionScheme::Dotted }
 }
 
-/// Leaves out what stands twice. Of two items with one version (`2` and `2.0` are one) Sparkle takes the first; one version in
-/// two channels must be the same build, and that of the default channel counts. `ranks` orders versions.
-pub fn leave_out_twins(report: &mut Report<'_>, items: &mut Vec<Item>, ranks: &BTreeMap<VersionText, DottedVersion>) {
+/// Skips duplicate versions (`2` equals `2.0`); as in Sparkle, the first wins. Across channels a version must be the same build,
+/// and the default channel wins.
+pub fn skip_duplicates(report: &mut Report<'_>, items: &mut Vec<Item>, ranks: &BTreeMap<VersionText, DottedVersion>) {
     let mut seen: BTreeMap<(Option<String>, DottedVersion), VersionText> = BTreeMap::new();
     let mut builds: BTreeMap<VersionText, Vec<String>> = BTreeMap::new();
     let mut kept = BTreeSet::new();
@@ -143,7 +140,7 @@ pub fn leave_out_twins(report: &mut Report<'_>, items: &mut Vec<Item>, ranks: &B
         let urls: Vec<String> = item.files.iter().map(|file| file.url.clone()).collect();
         let invalid = match (seen.get(&place), builds.get(&item.version)) {
             (Some(first), _) if *first == item.version => {
-                Some(refuse("must stand in a channel only once: the first item counts".to_owned()))
+                Some(refuse("must occur only once in a channel: the first item counts".to_owned()))
             }
             (Some(first), _) => Some(refuse(format!("must differ from {first}, which is the same version"))),
             (None, Some(build)) if *build != urls => {
@@ -152,7 +149,7 @@ pub fn leave_out_twins(report: &mut Report<'_>, items: &mut Vec<Item>, ranks: &B
             (None, _) => None,
         };
         match invalid {
-            Some(invalid) => report.leave_out(item.place, &item.name(), invalid),
+            Some(invalid) => report.skip(item.place, &item.name(), invalid),
             None => {
                 seen.insert(place, item.version.clone());
                 builds.entry(item.version.clone()).or_insert(urls);

@@ -3,8 +3,7 @@
 use tidegate_model::Span;
 use tidegate_model::limits::SPAN_MS_MAX;
 
-/// An interval in whole seconds: `86400`, and as Sparkle reads it also `86400.0` and `86400 seconds`. Everything else it reads
-/// by the number that the text begins with, `1 day` as one second; that is not understood here.
+/// Parses seconds: `86400`, `86400.0` or `86400 seconds`. Other units are rejected: Sparkle would read `1 day` as one second.
 pub fn read(text: &str) -> Option<Span> {
     let text = text.trim();
     let unsigned = text.strip_prefix('+').unwrap_or(text);

@@ -1,5 +1,5 @@
-//! What a feed says to people and to Sparkle's installer, kept in the notes of a release: lines `Name: value` or
-//! `Name (language): value`, an empty line, the description.
+//! Stores an item's display texts and installer settings in release notes: `Name: value` or `Name (language): value` lines, a
+//! blank line, and the description.
 //!
 //! ```text
 //! Title: Tide 2.0
@@ -13,20 +13,19 @@
 
 use crate::limits;
 
-/// What a line is.
+/// The name of a header line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
     /// Title, if it is not just the version.
     Title,
-    /// The version as people read it, if it differs.
+    /// The display version, if different.
     ShortVersion,
     /// Web page.
     Link,
-    /// Where the release notes are.
+    /// URL of the release notes.
     ReleaseNotes,
-    /// Where all release notes are.
+    /// URL of the full release notes.
     FullReleaseNotes,
-    /// How Sparkle installs it, if the feed says so.
     InstallationType,
     /// Language of the description.
     DescriptionLanguage,
@@ -48,18 +47,13 @@ const PARTS: [(Part, &str); 9] = [
     (Part::Description, "Description"),
 ];
 
-/// One line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
-    /// What it is.
     pub part: Part,
-    /// Its language, if it names one.
     pub language: Option<String>,
-    /// What it says.
     pub value: String,
 }
 
-/// All of it.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Notes {
     /// Lines, in the order of the parts.
@@ -69,9 +63,9 @@ pub struct Notes {
 }
 
 impl Notes {
-    /// Adds a line, unless it says nothing.
+    /// Adds a line unless it is empty.
     pub fn add(&mut self, part: Part, language: Option<&str>, value: &str) {
-        // What is a control character or a run of blanks becomes one blank, but in a description.
+        // Except in descriptions, white space and control characters collapse to one space.
         let value = if part == Part::Description { escape(value) } else { one_line(value) };
         if !value.is_empty() {
             let at = self.lines.partition_point(|line| line.part <= part);
@@ -80,17 +74,15 @@ impl Notes {
         }
     }
 
-    /// The lines of a part.
     pub fn all(&self, part: Part) -> impl Iterator<Item = &Line> {
         self.lines.iter().filter(move |line| line.part == part)
     }
 
-    /// The first line of a part.
     pub fn first(&self, part: Part) -> Option<&str> {
         self.all(part).next().map(|line| line.value.as_str())
     }
 
-    /// Writes them, and names what is too long to keep: everything together has a bound.
+    /// Returns the text, and the names of the parts dropped for exceeding the size limits.
     pub fn write(&self) -> (String, Vec<String>) {
         let (mut text, mut dropped) = (String::new(), Vec::new());
         for Line { part, language, value } in &self.lines {
@@ -159,7 +151,7 @@ fn escape(text: &str) -> String {
     text.trim().replace('\\', "\\\\").replace('\n', "\\n").replace('\r', "\\r")
 }
 
-/// A description in a further language, as it was.
+/// Reverses `escape`.
 pub fn unescape(text: &str) -> String {
     let (mut plain, mut chars) = (String::with_capacity(text.len()), text.chars());
     while let Some(c) = chars.next() {
@@ -178,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_reads_the_same() {
+    fn notes_round_trip() {
         let mut notes = Notes { description: Some("<p>Title: none</p>\n\nmore".to_owned()), ..Notes::default() };
         notes.add(Part::Description, Some("de"), "Zeile 1\\n\r\n\nZeile 2");
         notes.add(Part::ReleaseNotes, Some("en"), "https://x.example/en");

@@ -1,5 +1,4 @@
-//! The feed's XML, bounded, with places for errors. Document types are refused, and with them every entity that could
-//! grow or fetch anything.
+//! XML parsing with limits and error locations. DTDs are rejected, which rules out entity expansion and external entities.
 
 use roxmltree::{Document, Node, ParsingOptions};
 use tidegate_model::Invalid;
@@ -20,39 +19,37 @@ const XML: &str = "http://www.w3.org/XML/1998/namespace";
 pub struct Report<'a> {
     source_name: &'a str,
     text: &'a str,
-    // Where its lines begin, in bytes.
+    // Byte offset of each line.
     lines: Vec<usize>,
-    /// What refuses the feed, at most as many as are reported.
+    /// Fatal errors. All three lists are bounded.
     pub errors: Vec<ManifestError>,
-    /// What costs an item, likewise.
-    pub left_out: Vec<ManifestError>,
-    /// What is taken with a change of meaning or left out, likewise.
+    /// Errors that skipped an item.
+    pub skipped: Vec<ManifestError>,
     pub warnings: Vec<String>,
 }
 
 impl<'a> Report<'a> {
-    /// Of this text.
     pub fn new(source_name: &'a str, text: &'a str) -> Self {
         let newlines = text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n').map(|(at, _)| at + 1);
         let lines = std::iter::once(0).chain(newlines).collect();
-        Self { source_name, text, lines, errors: Vec::new(), left_out: Vec::new(), warnings: Vec::new() }
+        Self { source_name, text, lines, errors: Vec::new(), skipped: Vec::new(), warnings: Vec::new() }
     }
 
-    /// Refuses the feed for what stands at this byte of the text. `document` names the item.
+    /// Records a fatal error at byte offset `at`. `document` names the item.
     pub fn refuse(&mut self, at: usize, document: &str, invalid: Invalid) {
         if self.errors.len() < limits::ERRORS_MAX {
             self.errors.push(self.error(at, document, invalid));
         }
     }
 
-    /// Leaves an item out for what stands at this byte of the text.
-    pub fn leave_out(&mut self, at: usize, document: &str, invalid: Invalid) {
-        if self.left_out.len() < limits::ERRORS_MAX {
+    /// Records a skipped item.
+    pub fn skip(&mut self, at: usize, document: &str, invalid: Invalid) {
+        if self.skipped.len() < limits::ERRORS_MAX {
             let error = self.error(at, document, invalid);
             let ManifestError { field, value, rule, .. } = &error;
             let value = if value.is_empty() { String::new() } else { format!("{value:?} ") };
             self.warn(at, &format!("{document} is left out: {field}: {value}{rule}"));
-            self.left_out.push(error);
+            self.skipped.push(error);
         } else {
             self.warn(at, &format!("{document} is left out"));
         }
@@ -62,7 +59,6 @@ impl<'a> Report<'a> {
         ManifestError { document: document.to_owned(), ..ManifestError::at(self.source_name, self.mark(at), invalid) }
     }
 
-    /// Warns of what stands at this byte of the text.
     pub fn warn(&mut self, at: usize, text: &str) {
         match self.warnings.len() {
             count if count < limits::ERRORS_MAX => self.warnings.push(format!("line {}: {text}", self.mark(at).line)),
@@ -71,7 +67,6 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// Line and column.
     fn mark(&self, at: usize) -> Mark {
         let line = self.lines.partition_point(|start| *start <= at).max(1);
         let before = self.text.get(self.lines[line - 1]..at).unwrap_or_default();
@@ -82,7 +77,7 @@ impl<'a> Report<'a> {
 /// Parses within the bounds.
 ///
 /// # Errors
-/// The first thing that is wrong, with its place.
+/// The first error, with its location.
 pub fn parse<'t>(source_name: &str, text: &'t str) -> Result<Document<'t>, Vec<ManifestError>> {
     let refuse = |mark, rule: String| vec![ManifestError::at(source_name, mark, Invalid::new("", "", rule))];
     if text.len() > limits::MANIFEST_BYTES_MAX {
@@ -111,18 +106,17 @@ pub fn is_sparkle(node: Node<'_, '_>, name: &str) -> bool {
     node.has_tag_name((SPARKLE, name))
 }
 
-/// The text in an element, without what surrounds it; child elements do not count.
+/// An element's trimmed text, excluding child elements.
 pub fn text(node: Node<'_, '_>) -> String {
     let parts: String = node.children().filter(Node::is_text).filter_map(|part| part.text()).collect();
     parts.trim().to_owned()
 }
 
-/// The language that an element names.
 pub fn language<'n>(node: Node<'n, '_>) -> Option<&'n str> {
     node.attribute((XML, "lang")).map(str::trim)
 }
 
-/// Where an element begins, in bytes.
+/// An element's byte offset.
 pub fn place(node: Node<'_, '_>) -> usize {
     node.range().start
 }

@@ -1,4 +1,4 @@
-//! Where errors go while a document is read.
+//! Error collection.
 
 use tidegate_model::Invalid;
 
@@ -10,18 +10,18 @@ use crate::tree::Node;
 #[derive(Debug, Default)]
 pub struct Errors {
     list: Vec<ManifestError>,
-    left_out: usize,
+    skipped: usize,
 }
 
 impl Errors {
-    /// Keeps an error, or counts it if there are too many already.
+    /// Records an error, or only counts it beyond the limit.
     pub fn push(&mut self, error: ManifestError) {
-        if self.list.len() < limits::ERRORS_MAX { self.list.push(error) } else { self.left_out += 1 }
+        if self.list.len() < limits::ERRORS_MAX { self.list.push(error) } else { self.skipped += 1 }
     }
 
     /// Number of errors so far.
     pub fn count(&self) -> usize {
-        self.list.len() + self.left_out
+        self.list.len() + self.skipped
     }
 
     /// The value, if there was no error; else all errors, those of one source in the order of its lines.
@@ -29,10 +29,10 @@ impl Errors {
         for of_one_source in self.list.chunk_by_mut(|a, b| a.source_name == b.source_name) {
             of_one_source.sort_by_key(|error| (error.line, error.column));
         }
-        if self.left_out > 0
+        if self.skipped > 0
             && let Some(last) = self.list.last().cloned()
         {
-            let rule = format!("is followed by {} more errors, which are not listed", self.left_out);
+            let rule = format!("is followed by {} more errors, which are not listed", self.skipped);
             self.list.push(ManifestError { field: String::new(), value: String::new(), rule, ..last });
         }
         if self.list.is_empty() { Ok(value) } else { Err(self.list) }
@@ -58,7 +58,7 @@ impl<'a> Context<'a> {
         self.errors.count()
     }
 
-    /// Keeps an error that was found elsewhere.
+    /// Records an error that already has a location.
     pub fn push(&mut self, error: ManifestError) {
         self.errors.push(error);
     }
@@ -68,7 +68,7 @@ impl<'a> Context<'a> {
         self.report(node, node.refuse(field, rule));
     }
 
-    /// `invalid` holds at the place of `node`.
+    /// Records `invalid` at the location of `node`.
     pub fn report(&mut self, node: &Node, mut invalid: Invalid) {
         if let Some(inner) = node.in_typographic_quotes() {
             invalid.rule = format!("is in typographic quotes, which are a part of the text: write {inner:?}");

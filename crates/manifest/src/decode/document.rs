@@ -6,26 +6,26 @@ use super::context::{Context, Errors};
 use super::fields::{Fields, suggestion};
 use super::values;
 use crate::kinds;
-use crate::tree::{Data, Look, Node, slips};
+use crate::tree::{Data, Node, ScalarType, typos};
 
 /// Reads a document; `None` once its errors are reported.
 pub fn document(context: &mut Context<'_>, node: &Node) -> Option<Document> {
     let errors_before = context.error_count();
     let Data::Map(_) = &node.data else {
-        let slip = slips::colon(node.quote()).map(|slip| format!(", and {slip}")).unwrap_or_default();
-        context.refuse(node, "", format!("must be a map with a kind{slip}"));
+        let typo = typos::colon(node.quote()).map(|typo| format!(", and {typo}")).unwrap_or_default();
+        context.refuse(node, "", format!("must be a map with a kind{typo}"));
         return None;
     };
     let kind = kind(context, node)?;
     context.document = name(kind, node);
     let mut fields = Fields::open(context, node, "")?;
     fields.optional("kind", |_, _, _| Some(()));
-    // What the cluster adds when it prints an object; nobody can wish for it.
+    // Output only; ignored on input.
     fields.optional("status", |_, _, _| Some(()));
     let expected_version = fields.optional("expected_version", values::number);
     let spec = kinds::read(kind, &mut fields);
     fields.finish();
-    // Rules of fields are asked only of what could be read, or defaults would be blamed.
+    // Validating after a parse error would blame default values.
     if context.error_count() > errors_before {
         return None;
     }
@@ -50,7 +50,7 @@ fn kind(context: &mut Context<'_>, node: &Node) -> Option<ObjectKind> {
     let Some(written) = node.get("kind").filter(|kind| !kind.is_null()) else {
         let joined = match &node.data {
             Data::Map(fields) => {
-                fields.iter().find_map(|field| slips::colon(&field.name).map(|slip| (field.name.as_str(), slip)))
+                fields.iter().find_map(|field| typos::colon(&field.name).map(|typo| (field.name.as_str(), typo)))
             }
             Data::Scalar(_) | Data::List(_) => None,
         };
@@ -62,15 +62,15 @@ fn kind(context: &mut Context<'_>, node: &Node) -> Option<ObjectKind> {
     if found.is_none() {
         let names = ObjectKind::ALL.map(ObjectKind::as_str);
         let rule = match suggestion(written.quote(), &names) {
-            Some(nearest) => format!("is no kind; did you mean {nearest}?"),
-            None => format!("is no kind; there are {}", names.join(", ")),
+            Some(nearest) => format!("is not a known kind; did you mean {nearest}?"),
+            None => format!("is not a known kind; there are {}", names.join(", ")),
         };
         context.refuse(written, "kind", rule);
     }
     found
 }
 
-/// What errors call the document: its kind and, if it can be told, its id.
+/// The document's name in errors: its kind and, if available, its id.
 fn name(kind: ObjectKind, node: &Node) -> String {
     let id = match kind {
         ObjectKind::Policy => node.get("release"),
@@ -78,7 +78,9 @@ fn name(kind: ObjectKind, node: &Node) -> String {
         _ => node.get("id"), // Every other kind.
     };
     match id.map(|id| &id.data) {
-        Some(Data::Scalar(id)) if id.look() != Look::Null && id.text.len() <= 256 => format!("{} {}", kind.as_str(), id.text),
+        Some(Data::Scalar(id)) if id.scalar_type() != ScalarType::Null && id.text.len() <= 256 => {
+            format!("{} {}", kind.as_str(), id.text)
+        }
         _ => kind.as_str().to_owned(),
     }
 }

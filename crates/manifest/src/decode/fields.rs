@@ -1,12 +1,12 @@
-//! Reads a map field by field, and refuses what nobody asked for.
+//! Decodes a map field by field and rejects unknown fields.
 
 use super::context::Context;
 use crate::error::UNKNOWN_FIELD;
 use crate::tree::{Data, Field, Node};
 
-/// A map that is being read. Every field must be asked for before [`Fields::finish`].
+/// A map being decoded. Every valid field must be requested before [`Fields::finish`].
 pub struct Fields<'c, 'a, 'n> {
-    /// Where errors go.
+    /// The error collector.
     pub context: &'c mut Context<'a>,
     /// The map itself.
     pub node: &'n Node,
@@ -37,7 +37,7 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
         if self.path.is_empty() { name.to_owned() } else { format!("{}.{name}", self.path) }
     }
 
-    /// The fields that were asked for so far.
+    /// The fields requested so far.
     pub fn known(&self) -> &[&'static str] {
         &self.known
     }
@@ -47,14 +47,14 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
         self.fields.iter().find(|field| field.name == name).map(|field| &field.value).filter(|value| !value.is_null())
     }
 
-    /// The value of a field that may be left out.
+    /// Decodes an optional field.
     pub fn optional<T>(&mut self, name: &'static str, read: impl Read<T>) -> Option<T> {
         let value = self.find(name)?;
         let path = self.path(name);
         read(self.context, value, &path)
     }
 
-    /// The value of a field that must be there.
+    /// Decodes a required field.
     pub fn required<T>(&mut self, name: &'static str, read: impl Read<T>) -> Option<T> {
         match self.find(name) {
             Some(value) => {
@@ -69,7 +69,7 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
         }
     }
 
-    /// Which of these fields is there; it must be exactly one. The field itself is still to be read.
+    /// Returns the name of the only one of these fields that is present, without decoding it.
     pub fn exactly_one(&mut self, names: &[&'static str]) -> Option<&'static str> {
         self.choice(names, "must")
     }
@@ -81,8 +81,8 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
 
     fn choice(&mut self, names: &[&'static str], rule_start: &str) -> Option<&'static str> {
         self.known.extend(names);
-        let is_there = |name: &&&str| self.node.get(name).is_some_and(|value| !value.is_null());
-        let there: Vec<_> = names.iter().filter(is_there).copied().collect();
+        let is_present = |name: &&&str| self.node.get(name).is_some_and(|value| !value.is_null());
+        let there: Vec<_> = names.iter().filter(is_present).copied().collect();
         match there.as_slice() {
             [one] => Some(one),
             [] => {
@@ -99,7 +99,7 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
         }
     }
 
-    /// Refuses every field that was not asked for, with the nearest one that could have been.
+    /// Rejects all fields that were not requested, suggesting the closest name.
     pub fn finish(self) {
         for field in self.fields.iter().filter(|field| !self.known.contains(&field.name.as_str())) {
             let whose = if self.path.is_empty() { String::new() } else { format!(" of {}", self.path) };
@@ -113,9 +113,9 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
     }
 }
 
-/// The candidate that is at most a third of `name` away in edits (at least one), the nearest first.
+/// The closest candidate within an edit distance of a third of `name`'s length, or 1.
 pub fn suggestion<'k>(name: &str, candidates: &[&'k str]) -> Option<&'k str> {
-    // Longer texts are no misspelt names, and the distance costs the product of both lengths.
+    // Edit distance is quadratic, and such long input is not a typo.
     if name.len() > 64 {
         return None;
     }

@@ -92,18 +92,18 @@ required: maybe
 - {id: x}
 ",
         &expect![[r#"
-            f.yaml:4:1: product os: default_cohot: "default_cohot" is no field; did you mean default_cohort?
-            f.yaml:6:7: kind: "relase" is no kind; did you mean release?
+            f.yaml:4:1: product os: default_cohot: "default_cohot" is not a field; did you mean default_cohort?
+            f.yaml:6:7: kind: "relase" is not a known kind; did you mean release?
             f.yaml:9:1: release r1: cohort: must be given
             f.yaml:13:10: release r1: version: "15.04" is a number but must be text: write "15.04" in quotes
-            f.yaml:14:10: release r1: urgency: "urgent" must be normal or critical
+            f.yaml:14:10: release r1: urgency: "urgent" must be one of normal, critical, {critical_below: VERSION}
             f.yaml:15:33: release r1: install_mode.ask.auto_from: "2" is a number but must be text: write "2" in quotes
             f.yaml:16:11: release r1: required: "maybe" must be true or false
-            f.yaml:20:17: policy r1: trigger.at: "tomorrow" must be an instant such as 2026-01-01T00:00:00Z
+            f.yaml:20:17: policy r1: trigger.at: "tomorrow" must be a timestamp such as 2026-01-01T00:00:00Z
             f.yaml:22:52: policy r1: stages[0].exposure.count: "5" must not be combined with percent
             f.yaml:22:69: policy r1: stages[0].gate.bake: "2 hours" must be a duration such as 90s, 15m or 2d12h, at most 100 years
             f.yaml:23:55: policy r1: stages[1].exposure.ramp.steps[1]: "[...]" must be a duration and a percentage, such as [24h, 10]
-            f.yaml:23:64: policy r1: stages[1].colour: "colour" is no field of stages[1]; there are name, selector, exposure, domains, gate
+            f.yaml:23:64: policy r1: stages[1].colour: "colour" is not a field of stages[1]; there are name, selector, exposure, domains, gate
             f.yaml:24:3: "5" must be a map with a kind
             f.yaml:25:3: kind: must be given"#]],
     );
@@ -153,7 +153,7 @@ fn gates_may_fail_on_new_problems() {
     check_errors(
         &gate("fail_on_new_problems: true"),
         &expect![[
-            r#"f.yaml:1:57: policy r1: stages[0].gate.fail_on_new_problems: "fail_on_new_problems" is no field of stages[0].gate; did you mean fail_on_new_problem?"#
+            r#"f.yaml:1:57: policy r1: stages[0].gate.fail_on_new_problems: "fail_on_new_problems" is not a field of stages[0].gate; did you mean fail_on_new_problem?"#
         ]],
     );
 }
@@ -163,7 +163,7 @@ fn a_test_has_both_rates() {
     let gate = |text: &str| format!("{{kind: policy, release: r1, stages: [{{name: all, gate: {{{text}}}}}]}}");
     check_errors(
         &gate("tolerate_percent: 1"),
-        &expect![[r#"f.yaml:1:75: policy r1: stages[0].gate.tolerate_percent: "1" must have stop_percent beside it"#]],
+        &expect![[r#"f.yaml:1:75: policy r1: stages[0].gate.tolerate_percent: "1" requires stop_percent"#]],
     );
     check_errors(
         &gate("tolerate_percent: 5, stop_percent: 5"),
@@ -192,8 +192,8 @@ reason: true
             f.yaml:3:5: hold -h: id: "-h" must be 1 to 128 of A-Z a-z 0-9 . _ @ : + ~ - and start with a letter or digit
             f.yaml:4:10: hold -h: product: "1.0" is a number but must be text: write "1.0" in quotes
             f.yaml:6:7: hold -h: hold: "opt-out" must be one of repair, quarantine, freeze, safeguard, opt_out, consent, backoff, window; did you mean opt_out?
-            f.yaml:7:7: hold -h: from: "2026-01-01" must be an instant such as 2026-01-01T00:00:00Z
-            f.yaml:8:8: hold -h: until: "5" must be an instant such as 2026-01-01T00:00:00Z
+            f.yaml:7:7: hold -h: from: "2026-01-01" must be a timestamp such as 2026-01-01T00:00:00Z
+            f.yaml:8:8: hold -h: until: "5" must be a timestamp such as 2026-01-01T00:00:00Z
             f.yaml:9:39: hold -h: window.duration: "3" must be a duration such as 90s, 15m or 2d12h, at most 100 years
             f.yaml:10:19: hold -h: critical_pierces: "often" must be true or false
             f.yaml:11:9: hold -h: reason: "true" is a boolean but must be text: write "true" in quotes"#]],
@@ -212,7 +212,7 @@ expected_version: -1
         &expect![[r#"
             f.yaml:5:19: device d: attributes.sdk: "3.4" is a number but must be text: write "3.4" in quotes
             f.yaml:5:27: device d: attributes.a: "[...]" must be text
-            f.yaml:6:11: device d: tags[1]: "a" is there twice
+            f.yaml:6:11: device d: tags[1]: "a" occurs twice
             f.yaml:7:8: device d: state: "gone" must be active or decommissioned
             f.yaml:8:19: device d: expected_version: "-1" must be a whole number from 0 to 18446744073709551615"#]],
     );
@@ -237,16 +237,16 @@ selector: {tags: {any_off: [x]}}
         "{kind: attestation, bundle: b, Type: qa}",
         &expect![[r#"
         f.yaml:1:1: attestation b: type: must be given
-        f.yaml:1:32: attestation b: Type: "Type" is no field; did you mean type?"#]],
+        f.yaml:1:32: attestation b: Type: "Type" is not a field; did you mean type?"#]],
     );
     check_errors("just text", &expect![[r#"f.yaml:1:1: "just text" must be a map with a kind"#]]);
     check_errors(
         "kind: {a: b}",
         &expect![[
-            r#"f.yaml:1:7: kind: "{...}" is no kind; there are product, cohort, bundle, release, policy, device, hold, override, exclusion, attestation"#
+            r#"f.yaml:1:7: kind: "{...}" is not a known kind; there are product, cohort, bundle, release, policy, device, hold, override, exclusion, attestation"#
         ]],
     );
-    check_errors("kind: product\nid: os\nid: os2\n", &expect![[r#"f.yaml:3:1: "id" is there twice in one map"#]]);
+    check_errors("kind: product\nid: os\nid: os2\n", &expect![[r#"f.yaml:3:1: "id" occurs twice in one map"#]]);
 }
 
 #[test]
@@ -288,13 +288,10 @@ fn errors_name_what_was_typed() {
             f.yaml:2:5: device “d”: id: "“d”" is in typographic quotes, which are a part of the text: write "d"
             f.yaml:4:21: device “d”: attributes.model: "“kelp”" is in typographic quotes, which are a part of the text: write "kelp"
             f.yaml:5:8: device “d”: tags[0]: "“a”" is in typographic quotes, which are a part of the text: write "a"
-            f.yaml:6:17: device “d”: security_epoch: "1,000" must be a whole number from 0 to 18446744073709551615; decimals follow a point, and nothing separates thousands"#]],
+            f.yaml:6:17: device “d”: security_epoch: "1,000" must be a whole number from 0 to 18446744073709551615; use a decimal point and no thousands separators"#]],
     );
     check_errors("{“kind”: product, id: p}", &expect![[r#"f.yaml:1:2: "“kind”" is in typographic quotes: write kind"#]]);
-    check_errors(
-        "kind:\u{a0}product\nid: p\n",
-        &expect![[r#"f.yaml:1:6: has a space that is none here (U+00A0): write a plain one"#]],
-    );
+    check_errors("kind:\u{a0}product\nid: p\n", &expect![[r#"f.yaml:1:6: has a non-ASCII space (U+00A0): write a plain one"#]]);
     check_errors("kind:product\nid: p\n", &expect![[r#"f.yaml:1:5: needs a space after the colon"#]]);
     check_errors("{kind:product, id: p}", &expect![[r#"f.yaml:1:1: kind: "kind:product" needs a plain space after the colon"#]]);
     check_errors(
@@ -308,7 +305,7 @@ fn errors_name_what_was_typed() {
     );
     check_errors(
         "kind: product\nid: p\nkind: cohort\n",
-        &expect![[r#"f.yaml:3:1: "kind" is there twice in one map; between two documents stands a line ---"#]],
+        &expect![[r#"f.yaml:3:1: "kind" occurs twice in one map; separate documents with a line ---"#]],
     );
 }
 

@@ -7,26 +7,28 @@ use tidegate_model::{DottedVersion, Invalid, Ppm, Span, Timestamp, VersionText};
 use super::context::Context;
 use super::fields::suggestion;
 use crate::scalar;
-use crate::tree::{Data, Look, Node, Scalar};
+use crate::tree::{Data, Node, Scalar, ScalarType};
 
 /// Text. A whole number is taken as written, with or without quotes; a fraction or a boolean must be quoted.
 pub fn text(context: &mut Context<'_>, node: &Node, path: &str) -> Option<String> {
     match &node.data {
-        Data::Scalar(scalar) if scalar.look() == Look::Number && scalar.text.bytes().all(|byte| byte.is_ascii_digit()) => {
+        Data::Scalar(scalar)
+            if scalar.scalar_type() == ScalarType::Number && scalar.text.bytes().all(|byte| byte.is_ascii_digit()) =>
+        {
             Some(scalar.text.clone())
         }
         Data::Scalar(_) | Data::List(_) | Data::Map(_) => quoted(context, node, path),
     }
 }
 
-/// Text that no number may stand for: `15.04` and `15.040` are the same number but not the same version.
+/// Text that must be quoted if it looks like a number: `15.04` and `15.040` are different versions.
 fn quoted(context: &mut Context<'_>, node: &Node, path: &str) -> Option<String> {
     let needs_quotes = |kind| format!("is a {kind} but must be text: write \"{}\" in quotes", node.quote());
-    let rule = match node.scalar().map(Scalar::look) {
-        Some(Look::Text) => return Some(node.quote().to_owned()),
-        Some(Look::Number) => needs_quotes("number"),
-        Some(Look::Bool(_)) => needs_quotes("boolean"),
-        Some(Look::Null) | None => "must be text".to_owned(),
+    let rule = match node.scalar().map(Scalar::scalar_type) {
+        Some(ScalarType::Text) => return Some(node.quote().to_owned()),
+        Some(ScalarType::Number) => needs_quotes("number"),
+        Some(ScalarType::Bool(_)) => needs_quotes("boolean"),
+        Some(ScalarType::Null) | None => "must be text".to_owned(),
     };
     context.refuse(node, path, rule);
     None
@@ -47,12 +49,12 @@ pub fn parsed<T>(
     value
 }
 
-/// Text that no number can be mistaken for, such as hexadecimal digits: taken as written, with or without quotes.
+/// Any scalar, verbatim, with or without quotes.
 pub fn digits(context: &mut Context<'_>, node: &Node, path: &str) -> Option<String> {
     parsed(context, node, path, "must be text", |text| Some(text.to_owned()))
 }
 
-/// Text with a rule of its own: an id, a salt.
+/// Text validated by `parse`.
 pub fn checked<T>(parse: impl Fn(&str) -> Result<T, Invalid>) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<T> {
     move |context, node, path| {
         if is_misquoted(context, node, path) {
@@ -63,7 +65,7 @@ pub fn checked<T>(parse: impl Fn(&str) -> Result<T, Invalid>) -> impl Fn(&mut Co
     }
 }
 
-/// True if the quotes around a text that is compared are typographic, and so a part of it: nothing would ever equal it.
+/// Rejects typographic quotes, which would become part of the value so that it never matches.
 fn is_misquoted(context: &mut Context<'_>, node: &Node, path: &str) -> bool {
     let is_misquoted = node.in_typographic_quotes().is_some();
     if is_misquoted {
@@ -87,18 +89,18 @@ pub fn dotted(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Dott
     DottedVersion::parse(&text).map_err(|invalid| context.report(node, invalid.at(path))).ok()
 }
 
-/// SHA-256 in hexadecimal digits, however a tool wrote them: in capitals, with the name of the algorithm before them.
+/// A hex digest, lowercased and without a `sha256:` prefix.
 pub fn hash(context: &mut Context<'_>, node: &Node, path: &str) -> Option<String> {
     let text = digits(context, node, path)?.to_ascii_lowercase();
     Some(text.strip_prefix("sha256:").unwrap_or(&text).trim().to_owned())
 }
 
-/// A number that `read` understands, with or without quotes: where a number must stand, they mean nothing else.
+/// A number, with or without quotes.
 fn plain<T>(context: &mut Context<'_>, node: &Node, path: &str, rule: &str, read: impl FnOnce(&str) -> Option<T>) -> Option<T> {
     let value = node.scalar().and_then(|scalar| read(&scalar.text));
     if value.is_none() {
         let has_comma = node.quote().contains(',');
-        let hint = if has_comma { "; decimals follow a point, and nothing separates thousands" } else { "" };
+        let hint = if has_comma { "; use a decimal point and no thousands separators" } else { "" };
         context.refuse(node, path, format!("{rule}{hint}"));
     }
     value
@@ -113,14 +115,14 @@ pub fn flag(context: &mut Context<'_>, node: &Node, path: &str) -> Option<bool> 
     })
 }
 
-/// A whole number of 64 bits.
+/// An unsigned 64-bit integer.
 pub fn number(context: &mut Context<'_>, node: &Node, path: &str) -> Option<u64> {
-    plain(context, node, path, "must be a whole number from 0 to 18446744073709551615", scalar::whole)
+    plain(context, node, path, "must be a whole number from 0 to 18446744073709551615", scalar::integer)
 }
 
-/// A whole number of 32 bits.
+/// An unsigned 32-bit integer.
 pub fn small_number(context: &mut Context<'_>, node: &Node, path: &str) -> Option<u32> {
-    let read = |text: &str| u32::try_from(scalar::whole(text)?).ok();
+    let read = |text: &str| u32::try_from(scalar::integer(text)?).ok();
     plain(context, node, path, "must be a whole number from 0 to 4294967295", read)
 }
 
@@ -142,12 +144,12 @@ pub fn span(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Span> 
     parsed(context, node, path, "must be a duration such as 90s, 15m or 2d12h, at most 100 years", scalar::span)
 }
 
-/// An instant.
+/// An RFC 3339 timestamp.
 pub fn instant(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Timestamp> {
-    parsed(context, node, path, "must be an instant such as 2026-01-01T00:00:00Z", scalar::instant)
+    parsed(context, node, path, "must be a timestamp such as 2026-01-01T00:00:00Z", scalar::instant)
 }
 
-/// One of some words.
+/// A keyword, case-insensitive.
 pub fn word<T: Copy>(words: &'static [(&'static str, T)]) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<T> {
     word_or(words, &[])
 }
@@ -188,7 +190,7 @@ pub fn list<T>(
     }
 }
 
-/// A list whose order does not matter; an item that is there twice is an error.
+/// An unordered list; duplicates are errors.
 pub fn set<T: Ord>(
     read: impl Fn(&mut Context<'_>, &Node, &str) -> Option<T>,
 ) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<BTreeSet<T>> {
@@ -200,7 +202,7 @@ pub fn set<T: Ord>(
                 if let Some(value) = read(context, item, &path)
                     && !set.insert(value)
                 {
-                    context.refuse(item, &path, "is there twice");
+                    context.refuse(item, &path, "occurs twice");
                 }
             }
             Some(set)

@@ -1,5 +1,4 @@
-//! Reads the stream's document. A release that is not understood is left out with a warning, so that nobody is sent there;
-//! a barrier or dead end stays one even if its rest is not understood, so that nobody goes past it.
+//! Parses the stream. An invalid release is skipped with a warning, but a barrier or dead end stays in force.
 
 mod number;
 
@@ -8,8 +7,8 @@ use std::collections::BTreeMap;
 use tidegate_model::{DottedVersion, Invalid, Ppm, Ramp, RampStep, Span, Timestamp, VersionScheme, VersionText};
 
 use crate::error::ManifestError;
-use crate::stream::{Entry, Habits, Order, Rollout, Stream};
-use crate::tree::{self, Data, Look, Node, Scalar};
+use crate::stream::{Defaults, Entry, Order, Rollout, Stream};
+use crate::tree::{self, Data, Node, Scalar, ScalarType};
 use crate::{limits, scalar};
 
 /// Reads a document.
@@ -22,19 +21,19 @@ pub fn read(source_name: &str, text: &str) -> Result<Stream, Vec<ManifestError>>
         return Err(vec![ManifestError::at(source_name, tree::Mark::default(), Invalid::new("", "", rule))]);
     }
     let (nodes, errors) = tree::read(source_name, text, &mut tree::Budget::default());
-    let mut reader = Reader { source_name, errors, left_out: Vec::new(), warnings: Vec::new() };
+    let mut reader = Reader { source_name, errors, skipped: Vec::new(), warnings: Vec::new() };
     let stream = match nodes.as_slice() {
         [node] => reader.stream(node),
         _ if !reader.errors.is_empty() => None,
         _ => {
-            let rule = format!("{} documents must be one", nodes.len());
+            let rule = format!("{} documents found, expected one", nodes.len());
             reader.errors.push(ManifestError::at(source_name, tree::Mark::default(), Invalid::new("", "", rule)));
             None
         }
     };
     match stream {
-        // Nothing that is understood: this is no stream, or one of another kind.
-        Some(stream) if stream.entries.is_empty() && !reader.left_out.is_empty() => Err(reader.left_out),
+        // All releases are invalid: this is probably another format.
+        Some(stream) if stream.entries.is_empty() && !reader.skipped.is_empty() => Err(reader.skipped),
         Some(stream) if reader.errors.is_empty() => Ok(Stream { warnings: reader.warnings, ..stream }),
         _ => Err(reader.errors),
     }
@@ -42,17 +41,16 @@ pub fn read(source_name: &str, text: &str) -> Result<Stream, Vec<ManifestError>>
 
 struct Reader<'a> {
     source_name: &'a str,
-    // What refuses the document.
+    // Fatal errors.
     errors: Vec<ManifestError>,
-    // What costs a release.
-    left_out: Vec<ManifestError>,
+    // Errors that skipped a release.
+    skipped: Vec<ManifestError>,
     warnings: Vec<String>,
 }
 
 /// Latest instant that a stream may name: the end of the year 9999.
 const INSTANT_SECS_MAX: u64 = 253_402_300_799;
 
-/// The value, or the node that is not understood with its field and the rule that it breaks.
 type Read<'n, T> = Result<T, Broken<'n>>;
 
 struct Broken<'n> {
@@ -78,16 +76,15 @@ impl Reader<'_> {
         ManifestError::at(self.source_name, broken.node.mark, broken.node.refuse(&broken.field, broken.rule.as_str()))
     }
 
-    /// Warns of what is not understood, and says what becomes of it.
     fn warn(&mut self, broken: &Broken<'_>, consequence: &str) {
         let ManifestError { line, field, value, rule, .. } = self.error(broken);
         self.warnings.push(format!("line {line}: {field}: {value:?} {rule}: {consequence}"));
     }
 
-    fn leave_out(&mut self, broken: &Broken<'_>) {
+    fn skip(&mut self, broken: &Broken<'_>) {
         self.warn(broken, "the release is left out");
-        if self.left_out.len() < limits::ERRORS_MAX {
-            self.left_out.push(self.error(broken));
+        if self.skipped.len() < limits::ERRORS_MAX {
+            self.skipped.push(self.error(broken));
         }
     }
 
@@ -100,7 +97,7 @@ impl Reader<'_> {
         let written_at = written.and_then(|written| {
             let read = scalar::instant(written.quote());
             if read.is_none() {
-                let rule = "must be an instant such as 2026-01-01T00:00:00Z";
+                let rule = "must be a timestamp such as 2026-01-01T00:00:00Z";
                 self.warn(&Broken::new(written, "metadata.last-modified", rule), "older ramps count as unfinished");
             }
             read
@@ -121,13 +118,13 @@ impl Reader<'_> {
             match entries.remove(&entry.version) {
                 None => drop(entries.insert(entry.version, entry)),
                 Some(earlier) => {
-                    let broken = Broken::new(item.get("version").unwrap_or(item), format!("{path}.version"), "is there twice");
-                    self.warn(&broken, "the stricter of both counts");
+                    let broken = Broken::new(item.get("version").unwrap_or(item), format!("{path}.version"), "occurs twice");
+                    self.warn(&broken, "the stricter entry applies");
                     entries.insert(earlier.version, stricter(earlier, entry));
                 }
             }
         }
-        let habits = Habits {
+        let defaults = Defaults {
             scheme: VersionScheme::Dotted,
             client_phased: false,
             follows: None,
@@ -135,7 +132,7 @@ impl Reader<'_> {
             interactive_bypasses_phase: false,
         };
         let entries = entries.into_values().collect();
-        Some(Stream { written_at, entries, warnings: Vec::new(), order: Order::Dotted, has_barriers: true, habits })
+        Some(Stream { written_at, entries, warnings: Vec::new(), order: Order::Dotted, has_barriers: true, defaults })
     }
 
     fn entry(&mut self, node: &Node, path: &str) -> Option<Entry> {
@@ -146,25 +143,25 @@ impl Reader<'_> {
         let is_guard = ["barrier", "deadend"].iter().any(|name| metadata.get(name).is_some_and(|guard| !guard.is_null()));
         let (version, text) = match version(node, &format!("{path}.version")) {
             Ok(read) => read,
-            // Nobody knows where it stands, so that everybody would go past it.
+            // Skipping it would let devices bypass the barrier or dead end.
             Err(broken) if is_guard => {
                 self.refuse(&broken);
                 return None;
             }
             Err(broken) => {
-                self.leave_out(&broken);
+                self.skip(&broken);
                 return None;
             }
         };
         if !matches!(metadata.data, Data::Map(_)) {
-            self.leave_out(&Broken::new(metadata, at, "must be a map"));
+            self.skip(&Broken::new(metadata, at, "must be a map"));
             return None;
         }
         self.known_fields(metadata, &at, &["barrier", "deadend", "rollout"]);
         let barrier = self.reason(metadata.get("barrier"), &format!("{at}.barrier"));
         let dead_end = self.reason(metadata.get("deadend"), &format!("{at}.deadend"));
         if barrier.is_some() && dead_end.is_some() {
-            let rule = "must not be both barrier and deadend: nobody could ever go on";
+            let rule = "must not be both barrier and deadend: no device could update past it";
             self.refuse(&Broken::new(metadata, at.as_str(), rule));
         }
         let rollout = match metadata.get("rollout").filter(|rollout| !rollout.is_null()) {
@@ -176,22 +173,22 @@ impl Reader<'_> {
                     Some(closed())
                 }
                 Err(broken) if dead_end.is_some() => {
-                    self.warn(&broken, "nobody is sent there anyway");
+                    self.warn(&broken, "it is not offered anyway");
                     None
                 }
                 Err(broken) => {
-                    self.leave_out(&broken);
+                    self.skip(&broken);
                     return None;
                 }
             },
         };
         if dead_end.is_some() && rollout.is_some() {
-            self.warnings.push(format!("{text}: has a rollout but is a dead end: nobody is sent there"));
+            self.warnings.push(format!("{text}: has a rollout but is a dead end: it is not offered"));
         }
         Some(Entry { text, version, barrier, dead_end, rollout, details: None })
     }
 
-    /// Why it is a barrier or dead end, if it is one. One without a reason that can be kept is still one.
+    /// The reason of a barrier or dead end; empty if missing or invalid.
     fn reason(&mut self, node: Option<&Node>, path: &str) -> Option<String> {
         let node = node.filter(|node| !node.is_null())?;
         self.known_fields(node, path, &["reason"]);
@@ -202,7 +199,7 @@ impl Reader<'_> {
         let Some(reason) = reason else { return Some(String::new()) };
         if !is_text(reason) || reason.quote().len() > tidegate_model::limits::TEXT_BYTES_MAX / 2 {
             let broken = Broken::new(reason, format!("{path}.reason"), "must be text of at most 2048 bytes");
-            self.warn(&broken, "it stands without a reason");
+            self.warn(&broken, "the reason is dropped");
             return Some(String::new());
         }
         Some(reason.quote().to_owned())
@@ -215,14 +212,14 @@ impl Reader<'_> {
         self.known_fields(node, path, &["start_epoch", "start_percentage", "duration_minutes"]);
         let number = |name: &str, max: u64| -> Read<'n, Option<u64>> {
             let Some(written) = node.get(name).filter(|value| !value.is_null()) else { return Ok(None) };
-            let read = Some(written).filter(|node| is_number(node)).and_then(|node| number::whole(node.quote()));
+            let read = Some(written).filter(|node| is_number(node)).and_then(|node| number::integer(node.quote()));
             let rule = || format!("must be a whole number of at most {max}");
             read.filter(|read| *read <= max).map(Some).ok_or_else(|| Broken::new(written, format!("{path}.{name}"), rule()))
         };
         // What began before 1970 has begun.
         let is_long_ago = node.get("start_epoch").is_some_and(|epoch| is_number(epoch) && number::is_negative(epoch.quote()));
         let epoch = if is_long_ago { Some(0) } else { number("start_epoch", INSTANT_SECS_MAX)? };
-        // The stream's own service takes no minutes as one.
+        // The upstream service treats 0 minutes as 1.
         let minutes = number("duration_minutes", tidegate_model::limits::SPAN_MS_MAX / 60_000)?.map(|minutes| minutes.max(1));
         let from = match node.get("start_percentage").filter(|value| !value.is_null()) {
             Some(written) => self.share(written, &format!("{path}.start_percentage"))?,
@@ -242,8 +239,8 @@ impl Reader<'_> {
         Ok(Rollout::Throttled { origin, ramp })
     }
 
-    /// A share of the whole (in spite of its name in the document), rounded down to millionths. 100 is everybody, as it is
-    /// for the stream's own service; that takes 50 for everybody too, where its author must have meant half.
+    /// A fraction (despite the field's name), rounded down to millionths. As upstream, 100 means all devices. 50 is rejected:
+    /// upstream treats it as all, but the author must have meant half.
     fn share<'n>(&mut self, node: &'n Node, path: &str) -> Read<'n, Ppm> {
         let read = Some(node).filter(|node| is_number(node)).and_then(|node| number::share(node.quote()));
         let Some((share, is_rounded)) = read else {
@@ -255,12 +252,12 @@ impl Reader<'_> {
         Ok(share)
     }
 
-    /// Fields that are not understood are named: nothing is followed in silence.
+    /// Warns of unknown fields.
     fn known_fields(&mut self, node: &Node, path: &str, known: &[&str]) {
         let Data::Map(fields) = &node.data else { return };
         for field in fields.iter().filter(|field| !known.contains(&field.name.as_str())).take(limits::ERRORS_MAX) {
             let whole = if path.is_empty() { field.name.clone() } else { format!("{path}.{}", field.name) };
-            self.warnings.push(format!("line {}: {whole} is not known and ignored", field.mark.line));
+            self.warnings.push(format!("line {}: {whole} is unknown and ignored", field.mark.line));
         }
     }
 }
@@ -274,7 +271,7 @@ fn version<'n>(node: &'n Node, field: &str) -> Read<'n, (DottedVersion, VersionT
     read.map_err(|invalid| Broken::new(written, field, invalid.rule))
 }
 
-/// Nobody, ever.
+/// A rollout that never admits a device.
 fn closed() -> Rollout {
     Rollout::Throttled {
         origin: Timestamp::from_secs(0),
@@ -282,7 +279,7 @@ fn closed() -> Rollout {
     }
 }
 
-/// One entry out of two for the same version: what keeps devices away or in place counts, whichever says it.
+/// Merges duplicate entries, keeping the restrictions of both.
 fn stricter(one: Entry, other: Entry) -> Entry {
     let dead_end = one.dead_end.or(other.dead_end);
     let barrier = one.barrier.or(other.barrier).filter(|_| dead_end.is_none());
@@ -295,9 +292,9 @@ fn stricter(one: Entry, other: Entry) -> Entry {
 }
 
 fn is_text(node: &Node) -> bool {
-    node.scalar().map(Scalar::look) == Some(Look::Text)
+    node.scalar().map(Scalar::scalar_type) == Some(ScalarType::Text)
 }
 
 fn is_number(node: &Node) -> bool {
-    node.scalar().map(Scalar::look) == Some(Look::Number)
+    node.scalar().map(Scalar::scalar_type) == Some(ScalarType::Number)
 }

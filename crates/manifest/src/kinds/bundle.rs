@@ -5,7 +5,7 @@ use tidegate_model::{Artifact, Bundle, BundleId, BundleState, Digests, ProductId
 use super::{Manifest, requirement};
 use crate::decode::context::Context;
 use crate::decode::fields::Fields;
-use crate::decode::guards::refuse_empty;
+use crate::decode::guards::reject_empty;
 use crate::decode::values::{checked, dotted, flag, hash, list, number, text, version};
 use crate::print::map::Map;
 use crate::print::value::Value;
@@ -18,7 +18,7 @@ impl Manifest for Bundle {
         let product = fields.required("product", checked(ProductId::new));
         let version = fields.optional("version", version);
         let artifacts = fields.optional("artifacts", list(read_artifact)).unwrap_or_default();
-        refuse_empty(fields, &["requires", "security_epoch", "recalled"]);
+        reject_empty(fields, &["requires", "security_epoch", "recalled"]);
         let requires = fields.optional("requires", requirement::read).unwrap_or_default();
         let provides = fields.optional("provides", list(read_provides)).unwrap_or_default();
         let security_epoch = fields.optional("security_epoch", number).unwrap_or(0);

@@ -7,7 +7,7 @@ use tidegate_model::{Exclusion, ExclusionId, ExclusionScope};
 
 use super::{Manifest, selector};
 use crate::decode::fields::Fields;
-use crate::decode::guards::refuse_empty;
+use crate::decode::guards::reject_empty;
 use crate::decode::values::{checked, list, text, word};
 use crate::print::map::Map;
 use crate::print::value::Value;
@@ -17,7 +17,7 @@ impl Manifest for Exclusion {
         let id = fields.required("id", checked(ExclusionId::new));
         let key = fields.required("key", text);
         let groups = fields.required("groups", list(selector::tidy_texts));
-        refuse_empty(fields, &["scope"]);
+        reject_empty(fields, &["scope"]);
         let scope = fields
             .optional("scope", word(&[("product", ExclusionScope::Product), ("global", ExclusionScope::Global)]))
             .unwrap_or(ExclusionScope::Product);

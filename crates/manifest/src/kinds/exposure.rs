@@ -30,7 +30,7 @@ pub fn read(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Exposu
     let basis = fields.optional("basis", word(&[("hash", Basis::Hash), ("roster", Basis::Roster)]));
     if let (Some(written), Some("count" | "tags" | "ramp" | "proven" | "phase_value")) = (node.get("basis"), kind) {
         let path = fields.path("basis");
-        fields.context.refuse(written, &path, "must not be there without percent: only a percentage has a basis");
+        fields.context.refuse(written, &path, "requires percent: only a percentage has a basis");
     }
     let exposure = match kind {
         Some("percent") => {
@@ -51,7 +51,7 @@ pub fn read(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Exposu
     exposure
 }
 
-/// One number for both: from 0 to 1 it is a share, from 2 on it must be whole and is a count.
+/// A fraction from 0 to 1, or an integer count from 2.
 fn read_phase_value(text: &str) -> Option<Exposure> {
     if let Some(count @ 2..) = scalar::number(text) {
         return u32::try_from(count).ok().map(Exposure::Count);
@@ -118,7 +118,6 @@ fn read_proven(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Pro
     Some(Proven { first: first?, factor: factor?, soak: soak? })
 }
 
-/// The way back.
 pub fn print(exposure: &Exposure) -> Value {
     match exposure {
         Exposure::All => Value::text("all"),
@@ -152,7 +151,6 @@ fn print_ramp(ramp: &Ramp) -> Value {
     }
 }
 
-/// Exactly as manifests write it.
 pub fn print_percent(share: Ppm) -> Value {
     Value::Number(share.to_string())
 }

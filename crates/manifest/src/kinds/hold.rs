@@ -6,13 +6,12 @@ use tidegate_model::{BundleId, CohortId, DeviceKey, HoldId, HoldKind, HoldScope,
 use super::{Manifest, selector};
 use crate::decode::context::Context;
 use crate::decode::fields::Fields;
-use crate::decode::guards::refuse_empty_but;
+use crate::decode::guards::reject_empty_with_hint;
 use crate::decode::values::{checked, flag, instant, span, text, word};
 use crate::print::map::{Map, only};
 use crate::print::value::Value;
 use crate::tree::Node;
 
-/// How kinds of holds are written.
 const HOLD_KINDS: &[(&str, HoldKind)] = &[
     ("repair", HoldKind::Repair),
     ("quarantine", HoldKind::Quarantine),
@@ -106,11 +105,11 @@ fn read_window(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Win
     let mut fields = Fields::open(context, node, path)?;
     let cron = fields.required("cron", text);
     let duration = fields.required("duration", span);
-    refuse_empty_but(&mut fields, &["timezone"], "UTC");
+    reject_empty_with_hint(&mut fields, &["timezone"], "UTC");
     let timezone = fields.optional("timezone", text).map(|name| trimmed(&name).to_owned());
     fields.finish();
     let window = Window { cron: cron?, duration: duration?, timezone };
-    // Whatever makes it unreadable, such a hold would never let anything through.
+    // An invalid window would never open.
     if let Some(fault) = tidegate_eligibility::window_fault(&window) {
         context.report(node.locate(&fault.field), fault.within(path));
         return None;

@@ -1,5 +1,4 @@
-//! How manifests write each kind of object, both ways. Each kind has a file here; so have the values that several of them
-//! consist of.
+//! Parsing and printing of each object kind and of shared values, one file each.
 
 mod attestation;
 mod bundle;
@@ -25,14 +24,13 @@ use crate::print::map::Map;
 
 /// A kind of object in a manifest.
 trait Manifest: ObjectSpec + Sized {
-    /// Reads the fields; nothing once an error is reported.
+    /// Decodes the fields; `None` after reporting an error.
     fn read(fields: &mut Fields<'_, '_, '_>) -> Option<Self>;
 
     /// Adds the fields to the map of the manifest; those at their default are left out.
     fn print(&self, map: Map) -> Map;
 }
 
-/// Reads a wanted object of this kind.
 pub fn read(kind: ObjectKind, fields: &mut Fields<'_, '_, '_>) -> Option<Spec> {
     match kind {
         ObjectKind::Product => Product::read(fields).map(Spec::Product),
@@ -48,7 +46,6 @@ pub fn read(kind: ObjectKind, fields: &mut Fields<'_, '_, '_>) -> Option<Spec> {
     }
 }
 
-/// A wanted object as a map.
 pub fn print(spec: &Spec) -> Map {
     let map = Map::default().text("kind", spec.kind().as_str());
     each_kind!(Spec, spec, spec => spec.print(map))

@@ -4,7 +4,7 @@ use tidegate_model::{BundleId, OverrideId, OverrideSpec, OverrideTarget, Product
 
 use super::{Manifest, selector};
 use crate::decode::fields::Fields;
-use crate::decode::guards::refuse_empty;
+use crate::decode::guards::reject_empty;
 use crate::decode::values::{checked, flag, instant};
 use crate::print::map::Map;
 use crate::print::value::Value;
@@ -18,7 +18,7 @@ impl Manifest for OverrideSpec {
             _ => fields.required("selector", selector::read).map(OverrideTarget::Selector),
         });
         let bundle = fields.required("bundle", checked(BundleId::new));
-        refuse_empty(fields, &["starts_at", "ends_at", "force"]);
+        reject_empty(fields, &["starts_at", "ends_at", "force"]);
         let starts_at = fields.optional("starts_at", instant);
         let ends_at = fields.optional("ends_at", instant);
         let force = fields.optional("force", flag).unwrap_or(true);

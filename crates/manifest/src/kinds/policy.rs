@@ -8,20 +8,19 @@ use tidegate_model::{
 use super::{Manifest, exposure, selector};
 use crate::decode::context::Context;
 use crate::decode::fields::Fields;
-use crate::decode::guards::{refuse_empty, refuse_empty_but};
+use crate::decode::guards::{reject_empty, reject_empty_with_hint};
 use crate::decode::values::{checked, flag, instant, list, percent, small_number, span, text, word, word_or};
 use crate::print::map::{Map, only};
 use crate::print::value::Value;
 use crate::scalar;
 use crate::tree::{Data, Node};
 
-/// How domain orders are written.
 const DOMAIN_ORDERS: &[(&str, DomainOrder)] =
     &[("listed", DomainOrder::Listed), ("smallest_first", DomainOrder::SmallestFirst), ("by_position", DomainOrder::ByPosition)];
 
 /// What a policy and a default policy have in common.
-fn read_course(fields: &mut Fields<'_, '_, '_>) -> DefaultPolicy {
-    refuse_empty(fields, &["stages"]);
+fn read_common(fields: &mut Fields<'_, '_, '_>) -> DefaultPolicy {
+    reject_empty(fields, &["stages"]);
     let stages = fields.optional("stages", list(read_stage));
     let on_gate_fail = fields.optional("on_gate_fail", word(&[("pause", OnGateFail::Pause), ("withdraw", OnGateFail::Withdraw)]));
     DefaultPolicy {
@@ -33,34 +32,33 @@ fn read_course(fields: &mut Fields<'_, '_, '_>) -> DefaultPolicy {
     }
 }
 
-fn print_course(map: Map, course: &DefaultPolicy) -> Map {
-    map.put("stages", Value::List(course.stages.iter().map(print_stage).collect()))
-        .optional_text("on_gate_fail", (course.on_gate_fail == OnGateFail::Withdraw).then_some("withdraw"))
-        .flag("auto_complete", course.auto_complete)
-        .flag("interactive_bypasses_phase", course.interactive_bypasses_phase)
-        .flag("critical_ignores_domains", course.critical_ignores_domains)
+fn print_common(map: Map, common: &DefaultPolicy) -> Map {
+    map.put("stages", Value::List(common.stages.iter().map(print_stage).collect()))
+        .optional_text("on_gate_fail", (common.on_gate_fail == OnGateFail::Withdraw).then_some("withdraw"))
+        .flag("auto_complete", common.auto_complete)
+        .flag("interactive_bypasses_phase", common.interactive_bypasses_phase)
+        .flag("critical_ignores_domains", common.critical_ignores_domains)
 }
 
 /// The `default_policy` of a cohort.
 pub fn read_default(context: &mut Context<'_>, node: &Node, path: &str) -> Option<DefaultPolicy> {
     let mut fields = Fields::open(context, node, path)?;
-    let policy = read_course(&mut fields);
+    let policy = read_common(&mut fields);
     fields.finish();
     Some(policy)
 }
 
-/// The same as a value.
 pub fn print_default(policy: &DefaultPolicy) -> Value {
-    print_course(Map::default(), policy).into_value()
+    print_common(Map::default(), policy).into_value()
 }
 
 impl Manifest for Policy {
     fn read(fields: &mut Fields<'_, '_, '_>) -> Option<Self> {
         let release = fields.required("release", checked(ReleaseId::new));
-        refuse_empty_but(fields, &["trigger"], "now to begin at once");
+        reject_empty_with_hint(fields, &["trigger"], "now to begin at once");
         let trigger = fields.optional("trigger", read_trigger).unwrap_or(Trigger::Now);
-        let course = read_course(fields);
-        Some(Policy { trigger, ..course.of(release?) })
+        let common = read_common(fields);
+        Some(Policy { trigger, ..common.of(release?) })
     }
 
     fn print(&self, map: Map) -> Map {
@@ -70,7 +68,7 @@ impl Manifest for Policy {
             Trigger::After(release) => Some(only("after", Value::text(release))),
         };
         let map = map.text("release", &self.release).optional("trigger", trigger);
-        print_course(map, &DefaultPolicy::from(self.clone()))
+        print_common(map, &DefaultPolicy::from(self.clone()))
     }
 }
 
@@ -91,9 +89,9 @@ fn read_trigger(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Tr
 fn read_stage(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Stage> {
     let mut fields = Fields::open(context, node, path)?;
     let name = fields.required("name", text);
-    refuse_empty_but(&mut fields, &["selector"], "{} for everybody");
-    refuse_empty_but(&mut fields, &["exposure"], "all for everybody");
-    refuse_empty(&mut fields, &["domains", "gate"]);
+    reject_empty_with_hint(&mut fields, &["selector"], "{} for everybody");
+    reject_empty_with_hint(&mut fields, &["exposure"], "all for everybody");
+    reject_empty(&mut fields, &["domains", "gate"]);
     let selector = fields.optional("selector", selector::read).unwrap_or_default();
     let exposure = fields.optional("exposure", exposure::read).unwrap_or(Exposure::All);
     let domains = fields.optional("domains", read_domains);
@@ -116,9 +114,9 @@ fn read_domains(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Do
 fn read_gate(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Gate> {
     let mut fields = Fields::open(context, node, path)?;
     let bounds = ["max_failure_percent", "max_failures", "min_success_percent", "fail_on_new_problem"];
-    refuse_empty(&mut fields, &["bake", "min_sample", "approvals"]);
-    refuse_empty(&mut fields, &bounds);
-    refuse_empty(&mut fields, &["tolerate_percent", "stop_percent", "deadline", "isolate", "site"]);
+    reject_empty(&mut fields, &["bake", "min_sample", "approvals"]);
+    reject_empty(&mut fields, &bounds);
+    reject_empty(&mut fields, &["tolerate_percent", "stop_percent", "deadline", "isolate", "site"]);
     let gate = Gate {
         bake: fields.optional("bake", span).unwrap_or_default(),
         min_sample: fields.optional("min_sample", small_number).unwrap_or(0),
@@ -137,13 +135,13 @@ fn read_gate(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Gate>
     Some(gate.tidied())
 }
 
-/// Two fields that go together.
+/// `tolerate_percent` and `stop_percent`, which require each other.
 fn read_sequential_test(fields: &mut Fields<'_, '_, '_>) -> Option<SequentialTest> {
     let (tolerate, stop) = (fields.optional("tolerate_percent", percent), fields.optional("stop_percent", percent));
     for (name, other) in [("tolerate_percent", "stop_percent"), ("stop_percent", "tolerate_percent")] {
         if let Some(alone) = fields.node.get(name).filter(|_| fields.node.get(other).is_none()) {
             let path = fields.path(name);
-            fields.context.refuse(alone, &path, format!("must have {other} beside it"));
+            fields.context.refuse(alone, &path, format!("requires {other}"));
         }
     }
     Some(SequentialTest { tolerate: tolerate?, stop: stop? })

@@ -10,7 +10,6 @@ use crate::print::map::Map;
 use crate::print::value::Value;
 use crate::tree::Node;
 
-/// How version schemes are written.
 const SCHEMES: &[(&str, VersionScheme)] =
     &[("semver", VersionScheme::SemVer), ("dotted", VersionScheme::Dotted), ("integer", VersionScheme::Integer)];
 

@@ -5,7 +5,7 @@ use tidegate_model::{BundleId, CohortId, InstallMode, ProductId, ReleaseId, Rele
 use super::{Manifest, requirement};
 use crate::decode::context::Context;
 use crate::decode::fields::Fields;
-use crate::decode::guards::refuse_empty;
+use crate::decode::guards::reject_empty;
 use crate::decode::values::{checked, flag, instant, set, text, version, word, word_or};
 use crate::print::map::{Map, only};
 use crate::print::value::Value;
@@ -25,7 +25,7 @@ impl Manifest for ReleaseSpec {
         let cohort = fields.required("cohort", checked(CohortId::new));
         let bundle = fields.required("bundle", checked(BundleId::new));
         let version = fields.optional("version", version);
-        refuse_empty(fields, &["version_requirement", "required", "disabled", "dead_end", "requirement", "install_mode"]);
+        reject_empty(fields, &["version_requirement", "required", "disabled", "dead_end", "requirement", "install_mode"]);
         let version_requirement = fields.optional("version_requirement", text);
         let required = fields.optional("required", flag).unwrap_or(false);
         let disabled = fields.optional("disabled", flag);

@@ -6,19 +6,18 @@ use tidegate_model::{Framework, Requirement};
 use super::selector;
 use crate::decode::context::Context;
 use crate::decode::fields::Fields;
-use crate::decode::guards::refuse_empty;
+use crate::decode::guards::reject_empty;
 use crate::decode::values::{dotted, list, text, texts};
 use crate::print::map::Map;
 use crate::tree::Node;
 
-/// What is asked of a device.
 pub fn read(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Requirement> {
     let mut fields = Fields::open(context, node, path)?;
-    refuse_empty(&mut fields, &["attributes", "os", "frameworks"]);
+    reject_empty(&mut fields, &["attributes", "os", "frameworks"]);
     let attributes = fields.optional("attributes", selector::attributes(texts)).unwrap_or_default();
     let os = fields.optional("os", |context: &mut Context<'_>, node: &Node, path: &str| {
         let mut fields = Fields::open(context, node, path)?;
-        refuse_empty(&mut fields, &["min", "max"]);
+        reject_empty(&mut fields, &["min", "max"]);
         let bounds = (fields.optional("min", dotted), fields.optional("max", dotted));
         fields.finish();
         Some(bounds)
@@ -37,7 +36,6 @@ fn read_framework(context: &mut Context<'_>, node: &Node, path: &str) -> Option<
     Some(Framework { name: name?, min: min? })
 }
 
-/// The way back.
 pub fn print(requirement: &Requirement) -> Map {
     let os = Map::default().optional_text("min", requirement.os_min).optional_text("max", requirement.os_max);
     let framework = |framework: &Framework| Map::default().text("name", &framework.name).text("min", framework.min).into_value();

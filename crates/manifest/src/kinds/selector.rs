@@ -1,4 +1,4 @@
-//! Selectors: who is meant.
+//! Device selectors.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use tidegate_model::{DeviceKey, Selector};
 
 use crate::decode::context::Context;
 use crate::decode::fields::{Fields, Read};
-use crate::decode::guards::refuse_empty;
+use crate::decode::guards::reject_empty;
 use crate::decode::values::{checked, map, set, texts};
 use crate::print::map::Map;
 use crate::print::value::Value;
@@ -16,18 +16,18 @@ use crate::tree::{Data, Node};
 /// `{attributes: {...}, tags: {any_of, all_of, none_of}, devices: [...]}`.
 pub fn read(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Selector> {
     let mut fields = Fields::open(context, node, path)?;
-    refuse_empty(&mut fields, &["attributes", "tags", "devices"]);
+    reject_empty(&mut fields, &["attributes", "tags", "devices"]);
     let attributes = fields.optional("attributes", attributes(texts)).unwrap_or_default();
     let tags = fields.optional("tags", |context: &mut Context<'_>, node: &Node, path: &str| {
         let mut fields = Fields::open(context, node, path)?;
-        refuse_empty(&mut fields, &["any_of", "all_of", "none_of"]);
-        refuse_nobody(&mut fields, "any_of");
+        reject_empty(&mut fields, &["any_of", "all_of", "none_of"]);
+        reject_empty_list(&mut fields, "any_of");
         let mut of = |name| fields.optional(name, texts).unwrap_or_default();
         let tags = (of("any_of"), of("all_of"), of("none_of"));
         fields.finish();
         Some(tags)
     });
-    refuse_nobody(&mut fields, "devices");
+    reject_empty_list(&mut fields, "devices");
     let devices = fields.optional("devices", devices).unwrap_or_default();
     fields.finish();
     let (tags_any_of, tags_all_of, tags_none_of) = tags.unwrap_or_default();
@@ -52,7 +52,7 @@ pub fn accepted(attributes: &BTreeMap<String, BTreeSet<String>>) -> Map {
     attributes.iter().fold(Map::default(), |map, (name, values)| map.put(name, list(values)))
 }
 
-/// A map of attributes, each under the name by which devices are asked for it.
+/// A map of attributes with normalized names.
 pub fn attributes<T>(read: impl Fn(&mut Context<'_>, &Node, &str) -> Option<T>) -> impl Read<BTreeMap<String, T>> {
     move |context: &mut Context<'_>, node: &Node, path: &str| {
         let written = map(read)(context, node, path)?;
@@ -65,15 +65,14 @@ pub fn attributes<T>(read: impl Fn(&mut Context<'_>, &Node, &str) -> Option<T>) 
     }
 }
 
-/// Tags or values of attributes: white space around them is no part of them.
+/// Tags or attribute values, trimmed.
 pub fn tidy_texts(context: &mut Context<'_>, node: &Node, path: &str) -> Option<BTreeSet<String>> {
     let written = texts(context, node, path)?;
     Some(written.iter().map(|text| trimmed(text).to_owned()).collect())
 }
 
-/// One of nobody can match nobody. Read like a list that was left out it would match everybody: the list of a canary that
-/// a program wrote without finding a device for it.
-fn refuse_nobody(fields: &mut Fields<'_, '_, '_>, name: &str) {
+/// An empty list would match all devices, like an omitted one: dangerous for a generated list of canaries.
+fn reject_empty_list(fields: &mut Fields<'_, '_, '_>, name: &str) {
     if let Some(node) = fields.node.get(name).filter(|node| matches!(&node.data, Data::List(items) if items.is_empty())) {
         let path = fields.path(name);
         fields.context.refuse(node, &path, "must name at least one, or be left out");

@@ -1,7 +1,7 @@
 //! Manifests that recreate objects in an empty cluster.
 //!
-//! What a manifest cannot say is lost: salts (unless the cohort fixes them), rosters, approvals, history. So that nothing
-//! reaches more devices there than here, a release that is paused or withdrawn comes out disabled.
+//! Salts (unless fixed by the cohort), rosters, approvals and history are lost. Paused and withdrawn releases are exported as
+//! disabled, so that they reach no additional devices.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ pub fn export(objects: &[Object]) -> Vec<Value> {
             let edges = previous.get(&stored.body.id).cloned().unwrap_or_default();
             Spec::Release(Box::new(release(&stored.body, edges)))
         }
-        // A product that never said so has to say it there, where it is new.
+        // The default differs for new products, so make the value explicit.
         Object::Product(stored) if stored.body.version_identifies_release.is_none() => {
             Spec::Product(Product { version_identifies_release: Some(false), ..stored.body.clone() })
         }
@@ -32,7 +32,7 @@ pub fn export(objects: &[Object]) -> Vec<Value> {
     sorted.into_iter().map(|object| kinds::print(&adopted(object)).into_value()).collect()
 }
 
-/// Edges by their heads.
+/// The predecessors of each release.
 fn previous(objects: &[Object]) -> BTreeMap<ReleaseId, BTreeSet<ReleaseId>> {
     let mut edges: BTreeMap<ReleaseId, BTreeSet<ReleaseId>> = BTreeMap::new();
     for object in objects {

@@ -10,18 +10,15 @@ use crate::scalar;
 pub struct Map(Vec<(String, Value)>);
 
 impl Map {
-    /// Adds a field.
     pub fn put(mut self, name: &str, value: Value) -> Self {
         self.0.push((name.to_owned(), value));
         self
     }
 
-    /// Adds a field of text.
     pub fn text(self, name: &str, text: impl ToString) -> Self {
         self.put(name, Value::text(text))
     }
 
-    /// Adds a field if there is a value.
     pub fn optional(self, name: &str, value: Option<Value>) -> Self {
         match value {
             Some(value) => self.put(name, value),
@@ -29,12 +26,10 @@ impl Map {
         }
     }
 
-    /// Adds a field of text if there is one.
     pub fn optional_text(self, name: &str, text: Option<impl ToString>) -> Self {
         self.optional(name, text.map(Value::text))
     }
 
-    /// Adds an instant if there is one.
     pub fn optional_instant(self, name: &str, at: Option<Timestamp>) -> Self {
         self.optional_text(name, at.map(scalar::print_instant))
     }
@@ -65,7 +60,6 @@ impl Map {
         self.optional(name, (!map.0.is_empty()).then(|| map.into_value()))
     }
 
-    /// The map as a value.
     pub fn into_value(self) -> Value {
         Value::Map(self.0)
     }

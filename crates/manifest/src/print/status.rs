@@ -1,4 +1,4 @@
-//! What the cluster adds to an object: read-only.
+//! The read-only `status` of an object.
 
 use tidegate_model::{BundleState, CellState, Created, Object, Release, Rollout, RolloutState, SaltOrigin, Span, StageState};
 
@@ -6,7 +6,7 @@ use super::map::Map;
 use super::value::Value;
 use crate::kinds::exposure;
 
-/// Compare-and-set number and creation of any object; the rollout of a release.
+/// Revision and creation of any object; the rollout of a release.
 pub fn status(object: &Object) -> Map {
     let Created { config_version, seq } = object.created();
     let created = Map::default().put("config_version", Value::number(config_version)).put("seq", Value::number(seq));

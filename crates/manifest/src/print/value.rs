@@ -1,4 +1,4 @@
-//! A printable value, and its two texts.
+//! An output value and its JSON formatting.
 
 use tidegate_check::json_writer as json;
 
@@ -26,7 +26,7 @@ impl Value {
         Self::Text(text.to_string())
     }
 
-    /// A whole number.
+    /// An integer.
     #[must_use]
     pub fn number(number: impl Into<u64>) -> Self {
         Self::Number(number.into().to_string())

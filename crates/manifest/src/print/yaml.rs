@@ -2,7 +2,7 @@
 //! something else.
 
 use super::value::Value;
-use crate::tree::{Look, Scalar};
+use crate::tree::{Scalar, ScalarType};
 use tidegate_check::json_writer as json;
 
 impl Value {
@@ -90,7 +90,7 @@ const OLD_BOOLEANS: [&str; 8] = ["y", "n", "yes", "no", "on", "off", "true", "fa
 
 /// What YAML 1.1 takes for a number or a date although it is text here: `1_000`, `0b11`, `2026-01-01`.
 fn is_old_number(content: &str) -> bool {
-    let is_number = |text: String| Scalar { text, quoted: false }.look() == Look::Number;
+    let is_number = |text: String| Scalar { text, quoted: false }.scalar_type() == ScalarType::Number;
     let is_date = || {
         let parts: Vec<&str> = content.split('-').collect();
         matches!(parts.as_slice(), [year, _, _] if year.len() == 4)
@@ -105,7 +105,7 @@ fn text(out: &mut String, content: &str) {
     let is_plain = content.as_bytes().first().is_some_and(u8::is_ascii_alphanumeric)
         && content.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._@+~/-".contains(&byte))
         && !OLD_BOOLEANS.contains(&content.to_ascii_lowercase().as_str())
-        && Scalar { text: content.to_owned(), quoted: false }.look() == Look::Text
+        && Scalar { text: content.to_owned(), quoted: false }.scalar_type() == ScalarType::Text
         && !is_old_number(content);
     if is_plain {
         out.push_str(content);
@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_any_reader_could_take_for_something_else_stands_in_quotes() {
+    fn ambiguous_scalars_are_quoted() {
         let written = |content: &str| {
             let mut out = String::new();
             text(&mut out, content);

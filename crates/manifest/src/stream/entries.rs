@@ -1,12 +1,11 @@
-//! Cuts a plan that is too large for one log entry into several. Each leaves the cohorts in order, and offers nothing that the
-//! whole does not, so that an import which ends halfway does no harm and the next one goes on from there:
+//! Splits a large plan into log entries. Every prefix leaves the cohorts valid and offers no more than the complete plan, so an
+//! interrupted import is safe and resumable. The order:
 //!
-//! 1. products, cohorts and bundles, which nobody hears of yet;
-//! 2. what stops or holds back releases that are there;
-//! 3. in one entry what ends a rollout, and of the new releases barriers, dead ends and the latest, so that nobody gets past
-//!    them while the others come in;
-//! 4. all other new releases, each linked among those that are there already;
-//! 5. what lets devices go on to releases that are there, and the one that is published.
+//! 1. products, cohorts and bundles, which devices do not see yet;
+//! 2. changes that restrict existing releases;
+//! 3. atomically: completions, new barriers, new dead ends and the new latest, so that no device bypasses them;
+//! 4. the other new releases, linked among those already present;
+//! 5. changes that open existing releases, and the publication.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +13,7 @@ use tidegate_model::{Command, Document, Object, Release, ReleaseId, ReleaseSpec,
 
 use super::graph::{NodeIndex, first_ahead};
 
-/// What one entry holds at most.
+/// The limits of one log entry.
 pub struct Bounds<'a> {
     /// Bytes of its documents.
     pub bytes: usize,
@@ -24,11 +23,10 @@ pub struct Bounds<'a> {
     pub size_of: &'a dyn Fn(&Document) -> usize,
 }
 
-/// The commands of a plan, those of each entry together; one entry if they fit. `objects` are those that the plan was made
-/// from.
+/// Groups a plan's commands into log entries. `objects` are the inputs of the plan.
 ///
 /// # Errors
-/// What must stay together is too large.
+/// The atomic part exceeds one entry.
 pub fn entries(commands: Vec<Command>, objects: &[Object], bounds: &Bounds<'_>) -> Result<Vec<Vec<Command>>, String> {
     let documents = || commands.iter().flat_map(documents_of);
     if documents().count() <= bounds.documents && documents().map(bounds.size_of).sum::<usize>() <= bounds.bytes {
@@ -71,7 +69,7 @@ fn documents_of(command: &Command) -> &[Document] {
 }
 
 impl Bounds<'_> {
-    /// Documents of one entry together, in order.
+    /// Batches documents in order.
     fn pack(&self, documents: Vec<Document>) -> Vec<Vec<Document>> {
         let (mut packs, mut bytes): (Vec<Vec<Document>>, usize) = (Vec::new(), 0);
         for document in documents {
@@ -91,7 +89,7 @@ impl Bounds<'_> {
     }
 }
 
-/// A plan, by when its parts may come.
+/// A plan, split into phases.
 #[derive(Default)]
 struct Parts {
     completions: Vec<Command>,
@@ -112,7 +110,7 @@ impl Parts {
             match command {
                 Command::Apply(documents) => {
                     is_applied = true;
-                    documents.into_iter().for_each(|document| parts.sort_in(document, stored, &completed));
+                    documents.into_iter().for_each(|document| parts.classify(document, stored, &completed));
                 }
                 other if is_applied => parts.publications.push(other),
                 other => {
@@ -123,14 +121,14 @@ impl Parts {
                 }
             }
         }
-        // Of what lets devices go on, the barriers first.
+        // Enable barriers before other releases.
         parts.last.sort_by_key(|document| !matches!(&document.spec, Spec::Release(spec) if spec.required));
         parts
     }
 
-    fn sort_in(&mut self, document: Document, stored: &BTreeMap<&ReleaseId, &Release>, completed: &BTreeSet<ReleaseId>) {
+    fn classify(&mut self, document: Document, stored: &BTreeMap<&ReleaseId, &Release>, completed: &BTreeSet<ReleaseId>) {
         let part = match &document.spec {
-            // A cohort that follows gets what it lacks from the other one by itself, but for what lies below its latest.
+            // The controller copies releases to a following cohort unless they are below its latest, so create both together.
             Spec::Cohort(cohort) if cohort.follows.is_some() => &mut self.first,
             Spec::Product(_) | Spec::Cohort(_) | Spec::Bundle(_) => &mut self.before,
             Spec::Release(spec) => match stored.get(&spec.id) {
@@ -159,12 +157,12 @@ fn only_narrows(release: &Release, spec: &ReleaseSpec) -> bool {
         && release.version_requirement == spec.version_requirement
 }
 
-/// Where releases lead in the end, and where they lead as long as some are not there.
+/// The final edges, and the interim edges while some releases are missing.
 struct Edges {
     indices: BTreeMap<ReleaseId, NodeIndex>,
     ids: Vec<ReleaseId>,
     next: Vec<Option<NodeIndex>>,
-    is_there: Vec<bool>,
+    is_present: Vec<bool>,
     next_now: Vec<Option<NodeIndex>>,
 }
 
@@ -188,23 +186,23 @@ impl Edges {
                 next[previous] = index(&spec.id);
             }
         }
-        let is_there = (0..ids.len()).map(|index| index < linked.len()).collect();
-        Self { indices, ids, next, is_there, next_now }
+        let is_present = (0..ids.len()).map(|index| index < linked.len()).collect();
+        Self { indices, ids, next, is_present, next_now }
     }
 
-    /// The documents with edges among the releases that are there with them.
+    /// Rewrites the edges of `documents` to use only releases that exist by then.
     fn linked(&mut self, mut documents: Vec<Document>) -> Vec<Document> {
         let new: Vec<NodeIndex> = documents
             .iter()
             .filter_map(new_release)
             .filter_map(|spec| self.indices.get(&spec.id).copied())
-            .filter(|index| !self.is_there[*index])
+            .filter(|index| !self.is_present[*index])
             .collect();
-        new.iter().for_each(|index| self.is_there[*index] = true);
-        let ahead = first_ahead(&self.next, &self.is_there);
+        new.iter().for_each(|index| self.is_present[*index] = true);
+        let ahead = first_ahead(&self.next, &self.is_present);
         let is_new: BTreeSet<NodeIndex> = new.into_iter().collect();
         let mut previous: BTreeMap<NodeIndex, BTreeSet<ReleaseId>> = BTreeMap::new();
-        for index in (0..self.ids.len()).filter(|index| self.is_there[*index]) {
+        for index in (0..self.ids.len()).filter(|index| self.is_present[*index]) {
             if let Some(next) = ahead[index].filter(|next| !is_new.contains(&index) && self.next_now[index] != Some(*next)) {
                 previous.entry(next).or_default().insert(self.ids[index].clone());
             }

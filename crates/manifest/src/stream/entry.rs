@@ -9,7 +9,7 @@ use tidegate_model::{
 /// A stream, its entries by version, ascending.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stream {
-    /// The instant for which it is read: as it says itself, or that of the import.
+    /// The reference time: from the document, or the time of the import.
     pub written_at: Option<Timestamp>,
     /// All entries.
     pub entries: Vec<Entry>,
@@ -19,35 +19,35 @@ pub struct Stream {
     pub order: Order,
     /// Whether the format can express barriers and dead ends. If not, releases keep `required` and `dead_end`.
     pub has_barriers: bool,
-    /// What new objects are like.
-    pub habits: Habits,
+    /// Settings for new objects.
+    pub defaults: Defaults,
 }
 
-/// How versions are ordered. The planner only asks which of two is greater, so that any order can be told in dotted numbers.
+/// How versions are ordered. The planner only compares them, so any order can be mapped to dotted numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Order {
     /// They are dotted numbers.
     Dotted,
-    /// Each version that occurs in the stream or in the cohort stands at a number of its own.
+    /// An explicit rank for each version in the stream or the cohort.
     Ranked(BTreeMap<VersionText, DottedVersion>),
 }
 
-/// What the import gives to the objects that it creates. Objects that exist keep what they have.
+/// Settings for objects that the import creates. Existing objects keep theirs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Habits {
+pub struct Defaults {
     /// Version scheme of a new product, and the only one that an existing product may have.
     pub scheme: VersionScheme,
-    /// Whether a new product hears groups that devices name.
+    /// Whether a new product accepts the groups that devices report.
     pub client_phased: bool,
     /// What a new cohort follows.
     pub follows: Option<CohortId>,
     /// Whether new rollouts complete by themselves.
     pub auto_complete: bool,
-    /// Whether in new rollouts a user's own request passes the ramp.
+    /// Whether interactive checks bypass the ramp of new rollouts.
     pub interactive_bypasses_phase: bool,
 }
 
-/// What the stream says of one version.
+/// One version of a stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     /// The version as written.
@@ -60,37 +60,37 @@ pub struct Entry {
     pub dead_end: Option<String>,
     /// Who gets it.
     pub rollout: Option<Rollout>,
-    /// What the stream says beyond that; absent for streams that say nothing more: such fields of a release are left alone.
+    /// Release details; `None` if the format has none, which leaves those fields unchanged.
     pub details: Option<Details>,
 }
 
-/// What is said of a release beyond who gets it.
+/// Release fields other than the rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Details {
-    /// How much of the caution is set aside.
+    /// The urgency.
     pub urgency: Urgency,
-    /// Who decides on the device.
+    /// The install mode.
     pub install_mode: InstallMode,
-    /// What the device must be.
+    /// Device requirements.
     pub requirement: Requirement,
     /// Files to fetch.
     pub artifacts: Vec<Artifact>,
     /// Signatures of these files.
     pub signatures: Vec<Signature>,
-    /// When it was published, as it says.
+    /// The publication time in the feed.
     pub published_at: Option<Timestamp>,
-    /// For humans.
+    /// Release notes.
     pub notes: String,
-    /// Versions that may come here, if not simply all lower ones.
+    /// Versions that may update to it; by default all lower ones.
     pub version_requirement: Option<String>,
 }
 
 /// Who gets a version: everybody, or a share that may grow.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Rollout {
-    /// Everybody, since ever.
+    /// All devices.
     Full,
-    /// Nobody before `origin`, then what the ramp says.
+    /// No device before `origin`, then the ramp's share.
     Throttled {
         /// Beginning.
         origin: Timestamp,
@@ -105,25 +105,24 @@ impl Stream {
         self.entries.iter().rfind(|entry| entry.is_offered()).map(|entry| entry.version)
     }
 
-    /// What it says of a version.
+    /// The entry of a version.
     pub fn entry(&self, version: DottedVersion) -> Option<&Entry> {
         self.entries.binary_search_by_key(&version, |entry| entry.version).ok().map(|index| &self.entries[index])
     }
 
-    /// What it says of the greatest version below this one.
+    /// The entry of the next lower version.
     pub fn entry_below(&self, version: DottedVersion) -> Option<&Entry> {
         self.entries[..self.entries.partition_point(|entry| entry.version < version)].last()
     }
 
-    /// Whether everybody is sent to an offered version; the newest says so itself, an older one may have become full
-    /// by the time at which the document was written.
+    /// Whether a version is offered to all devices at the stream's reference time.
     pub fn is_full(&self, entry: &Entry) -> bool {
         entry.is_for_all_at_once() || self.written_at.is_some_and(|now| entry.is_full_at(now))
     }
 }
 
 impl Order {
-    /// Where a version stands; `None` if it cannot be ordered.
+    /// A version's sort key; `None` if it cannot be ordered.
     pub fn place(&self, text: &VersionText) -> Option<DottedVersion> {
         match self {
             Self::Dotted => DottedVersion::parse(text.as_str()).ok(),
@@ -133,7 +132,7 @@ impl Order {
 }
 
 impl Entry {
-    /// True if devices may be sent to it, be it not all of them.
+    /// True if it is offered to at least some devices.
     pub fn is_offered(&self) -> bool {
         self.dead_end.is_none() && (self.rollout.is_some() || self.barrier.is_some())
     }
@@ -151,7 +150,7 @@ impl Entry {
         self.throttle().is_none_or(|(origin, ramp)| ramp.ends_with_everybody() && origin.plus(ramp.length()) <= now)
     }
 
-    /// For humans.
+    /// The release notes, or the reason of a barrier or dead end.
     pub fn notes(&self) -> &str {
         let details = self.details.as_ref().map(|details| details.notes.as_str());
         self.dead_end.as_deref().or(self.barrier.as_deref()).or(details).unwrap_or_default()

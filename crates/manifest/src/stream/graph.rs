@@ -10,7 +10,6 @@ use tidegate_model::{DottedVersion, ReleaseId};
 
 use super::steps;
 
-/// Index of a node.
 pub type NodeIndex = usize;
 
 /// A linked release.
@@ -18,17 +17,13 @@ pub type NodeIndex = usize;
 pub struct Node {
     /// Its id; absent for a node that is still to be linked.
     pub id: Option<ReleaseId>,
-    /// Its version.
     pub version: DottedVersion,
-    /// Where devices on it go on.
     pub next: Option<NodeIndex>,
-    /// What it is for.
     pub role: Role,
     /// True if it may be throttled as long as it is the latest: it is ACTIVE.
     pub is_limitable: bool,
 }
 
-/// What a node is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     /// A release of its version.
@@ -37,16 +32,13 @@ pub enum Role {
     Stop,
 }
 
-/// What the stream wants of one version.
+/// A version that the stream requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wanted {
-    /// The version.
     pub version: DottedVersion,
-    /// What for.
     pub purpose: Purpose,
 }
 
-/// What a version is wanted for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
     /// Devices are sent to it.
@@ -79,18 +71,17 @@ impl Graph {
         versions.map(|(index, node)| (node.version, index)).collect()
     }
 
-    /// The graph with all that is missing, and what has to be linked for it, in order. `wanted` ascends. `None` if that
-    /// cannot be found.
+    /// The graph extended to `wanted` (ascending), and the new nodes in link order. `None` if there is no valid extension.
     pub fn extended(&self, wanted: &[Wanted]) -> Option<(Self, Vec<NodeIndex>)> {
-        // Versions from here on are linked anew, at the end: their present order cannot be mended.
-        let mut anew = None;
+        // Versions from here on are misordered and must be relinked at the end.
+        let mut relink_from = None;
         loop {
             let mut linker = Linker::new(self.clone());
-            linker.extend(wanted, anew);
+            linker.extend(wanted, relink_from);
             let Linker { graph, links, .. } = linker;
             match graph.first_misplaced(wanted) {
                 None => return Some((graph, links)),
-                Some(version) if anew.is_none_or(|anew| version < anew) => anew = Some(version),
+                Some(version) if relink_from.is_none_or(|relink_from| version < relink_from) => relink_from = Some(version),
                 Some(_) => return None,
             }
         }
@@ -168,13 +159,14 @@ impl Linker {
         Self { latest: graph.latest(), graph, links: Vec::new(), by_version, passed: 0 }
     }
 
-    fn extend(&mut self, wanted: &[Wanted], anew: Option<DottedVersion>) {
+    fn extend(&mut self, wanted: &[Wanted], relink_from: Option<DottedVersion>) {
         let before = self.graph.representatives();
         let latest = self.latest;
         let staying = |wanted: &Wanted| {
             let index = before.get(&wanted.version).copied()?;
             let is_latest = latest == Some(index) && self.graph.nodes[index].is_limitable;
-            let stays = anew.is_none_or(|anew| wanted.version < anew) && (is_latest || wanted.purpose != Purpose::Throttled);
+            let stays = relink_from.is_none_or(|relink_from| wanted.version < relink_from)
+                && (is_latest || wanted.purpose != Purpose::Throttled);
             stays.then_some(index)
         };
         let offered = wanted.iter().filter(|wanted| wanted.is_offered());

@@ -1,10 +1,10 @@
-//! What an import must know of the cluster.
+//! The cluster state that an import reads.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{Bundle, BundleId, CohortId, Created, Object, Policy, ProductId, Release, ReleaseId, VersionScheme};
 
-/// What the cluster holds, as far as an import into one cohort has to know it.
+/// The existing objects relevant to one cohort.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Known {
     /// The version scheme of the product; absent if there is no such product.
@@ -24,8 +24,7 @@ pub struct Known {
 }
 
 impl Known {
-    /// Picks out of products, cohorts, bundles, releases and policies of the cluster what an import needs to know. All
-    /// objects of these kinds should be given: an id that is taken elsewhere must not be chosen.
+    /// Extracts the relevant state. Pass all products, cohorts, bundles, releases and policies, so that taken ids are avoided.
     #[must_use]
     pub fn from_objects<'a>(objects: impl IntoIterator<Item = &'a Object>, product: &ProductId, cohort: &CohortId) -> Self {
         let mut known = Self::default();

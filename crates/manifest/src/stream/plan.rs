@@ -1,4 +1,4 @@
-//! The commands that bring a cohort to what the stream says.
+//! Builds the commands that make a cohort match a stream.
 
 mod flags;
 mod linked;
@@ -23,10 +23,10 @@ use crate::scalar::print_instant;
 /// Plans an import.
 ///
 /// # Errors
-/// What stands in the way.
+/// The stream conflicts with the state of the cohort.
 pub fn plan(stream: &Stream, product: &ProductId, cohort: &CohortId, known: &Known) -> Result<Plan, String> {
-    if let Some(scheme) = known.product.filter(|scheme| *scheme != stream.habits.scheme) {
-        let own = stream.habits.scheme;
+    if let Some(scheme) = known.product.filter(|scheme| *scheme != stream.defaults.scheme) {
+        let own = stream.defaults.scheme;
         return Err(format!("product {product} has versions of scheme {scheme:?} but the stream has {own:?} ones"));
     }
     let linked: Vec<&Release> = known.releases.iter().filter(|release| release.linked).collect();
@@ -77,7 +77,7 @@ fn graph_of(linked: &[&Release], order: &Order) -> Result<Graph, String> {
     Ok(Graph { nodes: linked.iter().map(node).collect::<Result<_, String>>()? })
 }
 
-/// What the graph must have: all entries, but those that are offered to nobody for now only if they are there already.
+/// The versions that the graph must contain: offered ones and dead ends.
 fn wanted(stream: &Stream, graph: &Graph) -> Result<Vec<Wanted>, String> {
     let newest = stream.newest_offered();
     let stops = names::Stops::new(stream, graph);
@@ -125,14 +125,14 @@ impl<'a> Planner<'a> {
         if self.known.product.is_none() {
             let product = Product {
                 id: self.product.clone(),
-                version_scheme: self.stream.habits.scheme,
+                version_scheme: self.stream.defaults.scheme,
                 allow_unregistered: true,
                 default_cohort: Some(self.cohort.clone()),
                 max_staleness: None,
                 required_attestations: BTreeSet::new(),
                 poll_interval: None,
                 trusted_keys: BTreeSet::new(),
-                client_phased: self.stream.habits.client_phased,
+                client_phased: self.stream.defaults.client_phased,
                 active_window: Product::ACTIVE_WINDOW_DEFAULT,
                 retry: None,
                 flatten_reasons: false,
@@ -145,10 +145,10 @@ impl<'a> Planner<'a> {
                 VersionScheme::SemVer => "semantic",
                 VersionScheme::Integer => "whole-number",
             };
-            let hears = if product.client_phased { ", hears the groups that devices name" } else { "" };
+            let phasing = if product.client_phased { ", accepts the groups that devices report" } else { "" };
             self.plan
                 .summary
-                .push(format!("new product {}: {scheme} versions, open to unregistered devices{hears}", self.product));
+                .push(format!("new product {}: {scheme} versions, open to unregistered devices{phasing}", self.product));
             self.objects.containers.push(Spec::Product(product));
         }
         if !self.known.has_cohort {
@@ -157,7 +157,7 @@ impl<'a> Planner<'a> {
                 product: self.product.clone(),
                 rules: Vec::new(),
                 entry_release: None,
-                follows: self.stream.habits.follows.clone(),
+                follows: self.stream.defaults.follows.clone(),
                 fixed_salt: None,
                 default_policy: None,
             };
@@ -167,7 +167,7 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Changes the releases that are there already.
+    /// Updates existing releases.
     fn existing(&mut self) -> Result<(), String> {
         let representatives = self.graph.representatives();
         let latest_before = self.latest_before;
@@ -185,8 +185,8 @@ impl<'a> Planner<'a> {
                 Role::Version => Flags::of_earlier_attempt(entry),
             };
             let flags = flags.merged(self.stream, release);
-            self.settle_state(release, index, &flags, latest_stays)?;
-            self.settle_fields(release, &flags, entry, is_throttled_latest);
+            self.reconcile_state(release, index, &flags, latest_stays)?;
+            self.reconcile_fields(release, &flags, entry, is_throttled_latest);
         }
         Ok(())
     }
@@ -201,8 +201,8 @@ impl<'a> Planner<'a> {
         own.is_some_and(|entry| entry.dead_end.is_some())
     }
 
-    /// Completes what is ACTIVE and must not or need not limit anybody any more.
-    fn settle_state(&mut self, release: &Release, index: NodeIndex, flags: &Flags, latest_stays: bool) -> Result<(), String> {
+    /// Completes an ACTIVE release that is fully rolled out or no longer the latest.
+    fn reconcile_state(&mut self, release: &Release, index: NodeIndex, flags: &Flags, latest_stays: bool) -> Result<(), String> {
         let is_latest = self.latest_before == Some(index);
         // As long as it is the latest, nobody gets it while it is disabled; its ramp may go on when its entry comes back.
         let reason = match (flags.is_full, is_latest && latest_stays) {
@@ -224,15 +224,15 @@ impl<'a> Planner<'a> {
             }
             RolloutState::Paused if is_latest && !latest_stays => {
                 return Err(format!(
-                    "release {} is paused by hand and another one must follow it: resume or withdraw it first",
+                    "release {} was paused manually and another one must follow it: resume or withdraw it first",
                     release.id
                 ));
             }
             RolloutState::Paused if flags.is_offered => {
-                self.plan.warnings.push(format!("{}: is paused by hand and stays so", release.id));
+                self.plan.warnings.push(format!("{}: was paused manually and stays so", release.id));
             }
             RolloutState::RolledBack if flags.is_offered => {
-                self.plan.warnings.push(format!("{}: is withdrawn by hand and stays so", release.id));
+                self.plan.warnings.push(format!("{}: was withdrawn manually and stays so", release.id));
             }
             RolloutState::Draft | RolloutState::Paused | RolloutState::RolledBack | RolloutState::Completed => {}
         }
@@ -240,17 +240,17 @@ impl<'a> Planner<'a> {
     }
 
     /// Applies the flags, and for the throttled latest its ramp, where they differ.
-    fn settle_fields(&mut self, release: &Release, flags: &Flags, entry: Option<&Entry>, is_throttled_latest: bool) {
+    fn reconcile_fields(&mut self, release: &Release, flags: &Flags, entry: Option<&Entry>, is_throttled_latest: bool) {
         let mut spec = ReleaseSpec::of(release);
         let mut changes = flags.write(release, &mut spec);
-        if flags.is_offered && flags::is_stopped_by_hand(release) {
-            self.plan.warnings.push(format!("{}: is disabled by hand and stays so", release.id));
+        if flags.is_offered && flags::is_disabled_manually(release) {
+            self.plan.warnings.push(format!("{}: was disabled manually and stays so", release.id));
         }
         if let Some(warning) = flags.warning.as_ref().filter(|_| !changes.is_empty()) {
             self.plan.warnings.push(format!("{}: {warning}", release.id));
         }
         if let Some(details) = entry.and_then(|entry| entry.details.as_ref()) {
-            self.settle_details(release, details, &mut spec, &mut changes);
+            self.reconcile_details(release, details, &mut spec, &mut changes);
         }
         if is_throttled_latest && let Some((origin, ramp)) = entry.and_then(Entry::throttle) {
             if release.published_at != Some(origin) {
@@ -274,9 +274,8 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Writes what the stream says beyond who gets it, where it differs. A bundle never changes: what it asks of devices is
-    /// overridden by the release where the stream has changed its mind, everything else of it stays.
-    fn settle_details(&mut self, release: &Release, item: &Details, spec: &mut ReleaseSpec, changes: &mut Vec<String>) {
+    /// Updates a release's details. Bundles are immutable, so a changed requirement is set on the release.
+    fn reconcile_details(&mut self, release: &Release, item: &Details, spec: &mut ReleaseSpec, changes: &mut Vec<String>) {
         let bundle = self.known.bundles.get(&release.bundle);
         let details = merge::details(item, release, bundle);
         let fields = [
@@ -299,13 +298,11 @@ impl<'a> Planner<'a> {
             let id = &bundle.id;
             self.plan
                 .warnings
-                .push(format!("{}: bundle {id} asks for more than the stream now does, and never changes", release.id));
+                .push(format!("{}: bundle {id} is immutable and has stricter requirements than the stream", release.id));
         }
         if bundle.artifacts != details.artifacts {
             let id = &bundle.id;
-            self.plan
-                .warnings
-                .push(format!("{}: bundle {id} keeps the files it was imported with, and never changes", release.id));
+            self.plan.warnings.push(format!("{}: bundle {id} is immutable and keeps the files it was imported with", release.id));
         } else if bundle.signatures != details.signatures {
             self.plan.summary.push(format!("bundle {}: signatures", bundle.id));
             self.objects.bundles.push(Spec::Bundle(Bundle { signatures: details.signatures, ..bundle.clone() }));
@@ -325,7 +322,7 @@ impl<'a> Planner<'a> {
     }
 }
 
-/// True if `wanted` lets a device in that `stored` keeps out by its operating system.
+/// True if `wanted` admits a device that `stored` excludes.
 fn is_looser(wanted: &Requirement, stored: &Requirement) -> bool {
     let is_lower = stored.os_min.is_some_and(|stored| wanted.os_min.is_none_or(|wanted| wanted < stored));
     let is_higher = stored.os_max.is_some_and(|stored| wanted.os_max.is_none_or(|wanted| wanted > stored));
@@ -333,6 +330,6 @@ fn is_looser(wanted: &Requirement, stored: &Requirement) -> bool {
 }
 
 /// True for a release that an import has disabled, and may enable again.
-pub fn is_stopped_by_import(release: &Release) -> bool {
-    release.disabled && !flags::is_stopped_by_hand(release)
+pub fn is_disabled_by_import(release: &Release) -> bool {
+    release.disabled && !flags::is_disabled_manually(release)
 }

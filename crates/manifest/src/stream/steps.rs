@@ -1,12 +1,10 @@
-//! Counts the steps of the loops whose length depends on the size of a stream, so that tests can hold how their number
-//! grows. Outside tests it does nothing.
+//! Counts loop iterations so that tests can assert the planner's complexity. A no-op outside tests.
 
 #[cfg(test)]
 thread_local! {
     static TAKEN: std::cell::Cell<u64> = const { std::cell::Cell::new(0) };
 }
 
-/// Counts that many steps.
 #[inline]
 pub fn count(steps: usize) {
     #[cfg(test)]

@@ -1,10 +1,10 @@
 //! Source positions.
 
-/// A place in a source text.
+/// A source position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct Mark {
-    /// Line, from 1; 0 for what came from no text.
+    /// Line, from 1; 0 if unknown.
     pub line: usize,
-    /// Column in characters, from 1; 0 for what came from no text.
+    /// Column in characters, from 1; 0 if unknown.
     pub column: usize,
 }

@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle, StrInput, Tag};
 use tidegate_model::Invalid;
 
-use super::{Data, Field, Mark, Node, Scalar, slips, surrogates};
+use super::{Data, Field, Mark, Node, Scalar, surrogates, typos};
 use crate::error::ManifestError;
 use crate::limits;
 
-/// What one call may still read; shared by all its sources.
+/// The remaining node and document limits, shared by all sources of a call.
 #[derive(Clone, Debug)]
 pub struct Budget {
     nodes: usize,
@@ -23,8 +23,7 @@ impl Default for Budget {
     }
 }
 
-/// Reads all YAML documents of a text (JSON is read as the YAML that it is). Documents before the first error of form
-/// come back beside it; a duplicate key is an error, too, and its first value stands.
+/// Parses all YAML or JSON documents up to the first syntax error. A duplicate key is an error; its first value is kept.
 #[must_use]
 pub fn read(source_name: &str, text: &str, budget: &mut Budget) -> (Vec<Node>, Vec<ManifestError>) {
     let mut reader =
@@ -33,9 +32,9 @@ pub fn read(source_name: &str, text: &str, budget: &mut Budget) -> (Vec<Node>, V
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let text = surrogates::join(text);
     if let Err(Broken(mark, invalid)) = reader.run(Parser::new_from_str(&text)) {
-        match slips::above(&text, mark.line).filter(|_| invalid.rule.starts_with(NOT_YAML)) {
+        match typos::above(&text, mark.line).filter(|_| invalid.rule.starts_with(NOT_YAML)) {
             Some((mark, rule)) => {
-                // A map whose first colon was not seen as one is a text until the next colon breaks it.
+                // A map with a malformed first colon was parsed as a scalar document: drop it.
                 let _text = reader.documents.pop_if(|last| matches!(last.data, Data::Scalar(_)));
                 reader.report(Broken(mark, Invalid::new("", "", rule)));
             }
@@ -45,7 +44,7 @@ pub fn read(source_name: &str, text: &str, budget: &mut Budget) -> (Vec<Node>, V
     (reader.documents, reader.errors)
 }
 
-/// How the rule begins that the parser finds broken.
+/// Message prefix for syntax errors.
 const NOT_YAML: &str = "is not YAML or JSON";
 
 struct Reader<'a> {
@@ -58,7 +57,7 @@ struct Reader<'a> {
     errors: Vec<ManifestError>,
 }
 
-/// What is broken, and where; nothing more of the source is read.
+/// A fatal error and its position.
 struct Broken(Mark, Invalid);
 
 /// A list or map whose end has not been read.
@@ -129,7 +128,7 @@ impl Reader<'_> {
 
     fn expand(&mut self, mark: Mark, anchor: usize) -> Result<(), Broken> {
         let Some((node, nodes)) = self.anchors.get(&anchor) else {
-            return Err(Broken(mark, Invalid::new("", "", "is an alias of something that is not complete")));
+            return Err(Broken(mark, Invalid::new("", "", "is a recursive alias")));
         };
         let (node, nodes) = (node.clone(), *nodes);
         if self.stack.len() + depth(&node) > limits::DEPTH_MAX {
@@ -148,7 +147,7 @@ impl Reader<'_> {
         }
         let Some(open) = self.stack.last_mut() else {
             if self.budget.documents == 0 {
-                let rule = format!("is one document too many: at most {} in one call", limits::DOCUMENTS_MAX);
+                let rule = format!("exceeds the document limit: at most {} in one call", limits::DOCUMENTS_MAX);
                 return Err(Broken(node.mark, Invalid::new("", "", rule)));
             }
             self.budget.documents -= 1;
@@ -169,7 +168,7 @@ impl Reader<'_> {
         match key.take() {
             None => match node.data {
                 Data::Scalar(scalar) => {
-                    let inner = if scalar.quoted { None } else { slips::unquoted(&scalar.text).map(str::to_owned) };
+                    let inner = if scalar.quoted { None } else { typos::unquoted(&scalar.text).map(str::to_owned) };
                     let Some(inner) = inner else {
                         *key = Some((node.mark, scalar.text));
                         return Ok(());
@@ -187,8 +186,8 @@ impl Reader<'_> {
                     fields.push(Field { mark, name, value: node });
                 } else {
                     // Two manifests without a line between them are one map to YAML.
-                    let hint = if name == "kind" { "; between two documents stands a line ---" } else { "" };
-                    self.report(Broken(mark, Invalid::new("", &name, format!("is there twice in one map{hint}"))));
+                    let hint = if name == "kind" { "; separate documents with a line ---" } else { "" };
+                    self.report(Broken(mark, Invalid::new("", &name, format!("occurs twice in one map{hint}"))));
                 }
             }
         }
@@ -202,17 +201,17 @@ impl Reader<'_> {
                 Ok(())
             }
             None => {
-                let rule = format!("is too much: at most {} values in one call, aliases expanded", limits::NODES_MAX);
+                let rule = format!("exceeds the size limit: at most {} values in one call, aliases expanded", limits::NODES_MAX);
                 Err(Broken(mark, Invalid::new("", "", rule)))
             }
         }
     }
 
-    /// Tags of YAML's core schema say what is known anyway; any other would be ignored, so it is refused.
+    /// Rejects tags outside YAML's core schema, which would otherwise be silently ignored.
     fn check_tag(&self, mark: Mark, tag: Option<&Tag>) -> Result<(), Broken> {
         match tag {
             Some(tag) if !tag.is_yaml_core_schema() => {
-                Err(Broken(mark, Invalid::new("", tag.to_string(), "is a tag: manifests have none")))
+                Err(Broken(mark, Invalid::new("", tag.to_string(), "is a YAML tag, which manifests do not support")))
             }
             _ => Ok(()),
         }
@@ -223,14 +222,14 @@ impl Reader<'_> {
     }
 }
 
-/// The text of a plain scalar. Quotes do not count as such behind a space that is none to YAML.
+/// Trims a plain scalar. Rejects quotes after a non-ASCII space, which YAML treats as content.
 fn plain(mark: Mark, text: Cow<'_, str>) -> Result<String, Broken> {
-    let trimmed = slips::trimmed(&text);
+    let trimmed = typos::trimmed(&text);
     if trimmed.len() == text.len() {
         return Ok(text.into_owned());
     }
     if trimmed.starts_with(['"', '\'']) {
-        let rule = "has a space before its quotes that is none here: write a plain one";
+        let rule = "has a non-ASCII space before its quotes: write a plain one";
         return Err(Broken(mark, Invalid::new("", &text, rule)));
     }
     Ok(trimmed.to_owned())
@@ -307,8 +306,8 @@ mod tests {
             "a: 1\na: 2\nb: {c: 1, c: 2}\n",
             &expect![[r#"
             {a:1,b:{c:1}}
-            f:2:1: "a" is there twice in one map
-            f:3:11: "c" is there twice in one map"#]],
+            f:2:1: "a" occurs twice in one map
+            f:3:11: "c" occurs twice in one map"#]],
         );
         check("a: [1\nb: 2\n", &expect!["f:2:2: is not YAML or JSON: illegal placement of ':' indicator"]);
         check(
@@ -317,9 +316,9 @@ mod tests {
             {a:1}
             f:3:4: is not YAML or JSON: misplaced bracket"#]],
         );
-        check("a: !secret x\n", &expect![[r#"f:1:4: "!secret" is a tag: manifests have none"#]]);
+        check("a: !secret x\n", &expect![[r#"f:1:4: "!secret" is a YAML tag, which manifests do not support"#]]);
         check("? [a]\n: b\n", &expect![[r#"f:1:3: "[...]" cannot be the name of a field"#]]);
-        check("a: &x [*x]\n", &expect!["f:1:8: is an alias of something that is not complete"]);
+        check("a: &x [*x]\n", &expect!["f:1:8: is a recursive alias"]);
         check("a: *nobody\n", &expect!["f:1:4: is not YAML or JSON: while parsing node, found unknown anchor"]);
         check(&"[".repeat(200_000), &expect!["f:1:256: is not YAML or JSON: recursion limit exceeded"]);
         check(&"- ".repeat(2_000), &expect!["f:1:65: is nested deeper than 32 levels"]);
@@ -332,6 +331,6 @@ mod tests {
             let below = format!("*a{},", level - 1).repeat(10);
             text += &format!("a{level}: &a{level} [{below}]\n");
         }
-        check(&text, &expect!["f:6:5: is too much: at most 2000000 values in one call, aliases expanded"]);
+        check(&text, &expect!["f:6:5: exceeds the size limit: at most 2000000 values in one call, aliases expanded"]);
     }
 }

@@ -1,9 +1,9 @@
-//! Digests as hexadecimal digits, however they were written.
+//! Normalizes digests to lowercase hex.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-/// A digest of so many bytes, in hexadecimal digits or in base64.
+/// Accepts hex or base64 that decodes to exactly `bytes` bytes.
 pub(super) fn hex(text: &str, bytes: usize) -> Option<String> {
     let decoded = hex::decode(text).into_iter().chain(STANDARD.decode(text)).find(|decoded| decoded.len() == bytes)?;
     Some(hex::encode(decoded))

@@ -1,13 +1,13 @@
-//! electron-updater: one file for each platform, which its name says.
+//! electron-updater: one file per platform, identified by the file name.
 
 use tidegate_model::{Digests, Invalid};
 
 use super::digits;
-use super::reader::{File, Reader, list, no_field, text, whole_number};
+use super::reader::{File, Reader, integer, list, missing_field, text};
 use crate::tree::Node;
 
 pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> {
-    let version = text(node, "version").ok_or_else(|| no_field("version", "file of electron-updater"))?;
+    let version = text(node, "version").ok_or_else(|| missing_field("version", "an electron-updater file"))?;
     let name = reader.name.rsplit(['/', '\\']).next().unwrap_or_default().to_ascii_lowercase();
     let stem = name.rsplit_once('.').map_or(name.as_str(), |(stem, _)| stem);
     let system = if stem.contains("-linux") {
@@ -21,7 +21,7 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> 
     for file in list(node, "files") {
         let Some(url) = text(file, "url") else { continue };
         let lower = url.to_ascii_lowercase();
-        // On a Mac it installs archives only; the image beside them is for people.
+        // On macOS the updater installs only ZIP archives; disk images are for manual download.
         if system == "macos" && !lower.ends_with(".zip") {
             continue;
         }
@@ -33,7 +33,7 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> 
             continue;
         }
         let digests = Digests { sha512, ..Digests::default() };
-        let size = whole_number(file, "size");
+        let size = integer(file, "size");
         reader.file(
             file,
             &mut artifacts,
@@ -41,7 +41,7 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> 
         );
     }
     if let Some(share) = text(node, "stagingPercentage") {
-        reader.warn(node, format_args!("stagingPercentage {share} is not taken over: say it with --stages, or in a policy"));
+        reader.warn(node, format_args!("stagingPercentage {share} is not imported: set it with --stages, or in a policy"));
     }
     reader.extend_version(version, text(node, "releaseNotes"), artifacts);
     Ok(())

@@ -41,7 +41,7 @@ impl FoundDevice {
     }
 }
 
-/// Everything that was understood.
+/// The imported data.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Found {
     /// In the order of the files.

@@ -1,5 +1,5 @@
-//! hawkBit: pages of its management API. Targets become devices, with the tokens that they show; distribution sets become versions, if
-//! the artifacts of their modules are there too.
+//! hawkBit's management API. Targets become devices with their tokens; distribution sets become versions if their artifacts are
+//! supplied.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,10 @@ use tidegate_model::{DeviceKey, Digests, Invalid};
 
 use super::digits;
 use super::found::{FoundDevice, FoundVersion};
-use super::reader::{File, Reader, list, no_field, text, whole_number};
+use super::reader::{File, Reader, integer, list, missing_field, text};
 use crate::tree::{Data, Node};
 
-/// What stands in several pages.
+/// Data collected across pages.
 #[derive(Default)]
 pub(super) struct Parts {
     sets: Vec<Node>,
@@ -35,7 +35,7 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node, parts: &mut Parts) -> R
             let module = own.and_then(|href| href.split("/softwaremodules/").nth(1)?.split('/').next());
             parts.artifacts.entry(module.unwrap_or_default().to_owned()).or_default().push(item.clone());
         } else {
-            return Err(no_field("controllerId", "target, distribution set or artifact of hawkBit"));
+            return Err(missing_field("controllerId", "a hawkBit target, distribution set or artifact"));
         }
     }
     Ok(())
@@ -63,12 +63,12 @@ impl Parts {
                     file.get("hashes").and_then(|all| text(all, name)).and_then(|hash| digits::hex(hash, bytes))
                 };
                 let digests = Digests { md5: hash("md5", 16), sha1: hash("sha1", 20), sha512: None };
-                let (url, size) = (text(file, "providedFilename").unwrap_or_default(), whole_number(file, "size"));
+                let (url, size) = (text(file, "providedFilename").unwrap_or_default(), integer(file, "size"));
                 reader.file(file, &mut artifacts, File { url, size, sha256: hash("sha256", 32), digests, ..File::default() });
             }
             if artifacts.is_empty() {
                 let name = text(set, "name").unwrap_or_default();
-                let advice = "give the artifacts of its modules as well, and with --url where they will lie";
+                let advice = "give the artifacts of its modules as well, and their base URL with --url";
                 reader.warn(set, format_args!("distribution set {name} {version} has no files here and is left out: {advice}"));
                 continue;
             }

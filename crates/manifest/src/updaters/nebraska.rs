@@ -3,13 +3,13 @@
 use tidegate_model::{Digests, Invalid};
 
 use super::digits;
-use super::reader::{File, Reader, list, no_field, text, whole_number};
+use super::reader::{File, Reader, integer, list, missing_field, text};
 use crate::tree::Node;
 
 pub(super) fn read(reader: &mut Reader<'_>, node: &Node, wanted: &str) -> Result<(), Invalid> {
     let channels = list(node, "channels");
     if channels.is_empty() {
-        return Err(no_field("channels", "application of Nebraska"));
+        return Err(missing_field("channels", "a Nebraska application"));
     }
     let named = channels.iter().filter(|channel| text(channel, "name").is_some_and(|name| name.eq_ignore_ascii_case(wanted)));
     let packages: Vec<&Node> = named.filter_map(|channel| channel.get("package").filter(|package| !package.is_null())).collect();
@@ -36,7 +36,7 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node, wanted: &str) -> Result
             _ => None, // For all.
         };
         let mut artifacts = Vec::new();
-        let size = whole_number(package, "size");
+        let size = integer(package, "size");
         reader.file(package, &mut artifacts, File { url: &url, size, sha256, digests, platform, signature: None });
         reader.extend_version(version, text(package, "description"), artifacts);
     }

@@ -3,17 +3,16 @@
 use tidegate_model::{Artifact, Digests, Invalid};
 
 use super::found::{Found, FoundVersion};
-use crate::appcast::{address, cohorts::stand_in};
+use crate::appcast::{address, cohorts::placeholder_sha256};
 use crate::tree::{Data, Node};
 
-/// Reads nodes, and gathers what it finds.
 pub(super) struct Reader<'a> {
     pub(super) name: &'a str,
     pub(super) base_url: Option<&'a str>,
     pub(super) found: Found,
 }
 
-/// A file as it is described.
+/// An artifact as described by the source.
 #[derive(Default)]
 pub(super) struct File<'n> {
     pub(super) url: &'n str,
@@ -39,9 +38,9 @@ impl Reader<'_> {
         }
     }
 
-    /// Adds a file; one without a usable address is left out.
+    /// Adds an artifact, or skips it if its URL is invalid.
     pub(super) fn file(&mut self, node: &Node, artifacts: &mut Vec<Artifact>, file: File<'_>) {
-        let url = match address::whole(file.url, self.base_url) {
+        let url = match address::resolve(file.url, self.base_url) {
             Ok(url) => url,
             Err(why) => return self.warn(node, format_args!("{:?} {}: the file is left out", file.url, why.rule())),
         };
@@ -49,14 +48,14 @@ impl Reader<'_> {
         let name = path.rsplit('/').next().filter(|name| !name.is_empty()).unwrap_or("update").to_owned();
         let File { size, sha256, digests, signature, platform, .. } = file;
         let sha256 = sha256.unwrap_or_else(|| {
-            self.warn(node, format_args!("{name} has no SHA-256: a hash of what is said of it stands in its place"));
-            stand_in(&url, size, digests.sha512.as_deref().or(signature.as_deref()))
+            self.warn(node, format_args!("{name} has no SHA-256: a hash of its metadata is used as a placeholder"));
+            placeholder_sha256(&url, size, digests.sha512.as_deref().or(signature.as_deref()))
         });
         artifacts.push(Artifact { name, size, sha256, base_sha256: None, url: Some(url), digests, signature, platform });
     }
 }
 
-/// The text of a field; nothing if it is missing, empty or no scalar.
+/// A field's text; `None` if it is missing, empty or not a scalar.
 pub(super) fn text<'n>(node: &'n Node, field: &str) -> Option<&'n str> {
     Some(node.get(field)?.scalar()?.text.trim()).filter(|text| !text.is_empty() && *text != "null")
 }
@@ -68,11 +67,10 @@ pub(super) fn list<'n>(node: &'n Node, field: &str) -> &'n [Node] {
     }
 }
 
-pub(super) fn whole_number(node: &Node, field: &str) -> u64 {
+pub(super) fn integer(node: &Node, field: &str) -> u64 {
     text(node, field).and_then(|text| text.parse().ok()).unwrap_or_default()
 }
 
-/// What is missing that every file of the updater has.
-pub(super) fn no_field(field: &str, whose: &str) -> Invalid {
-    Invalid::new(field, "", format!("must be there: this is no {whose}"))
+pub(super) fn missing_field(field: &str, whose: &str) -> Invalid {
+    Invalid::new(field, "", format!("is missing: expected {whose}"))
 }

@@ -3,14 +3,14 @@
 use tidegate_model::Invalid;
 
 use super::found::FoundVersion;
-use super::reader::{File, Reader, no_field, text};
+use super::reader::{File, Reader, missing_field, text};
 use crate::tree::{Data, Node};
 
 pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> {
-    const WHOSE: &str = "update file of Tauri";
-    let version = text(node, "version").ok_or_else(|| no_field("version", WHOSE))?;
+    const WHOSE: &str = "a Tauri update file";
+    let version = text(node, "version").ok_or_else(|| missing_field("version", WHOSE))?;
     let Some(Data::Map(platforms)) = node.get("platforms").map(|platforms| &platforms.data) else {
-        return Err(no_field("platforms", WHOSE));
+        return Err(missing_field("platforms", WHOSE));
     };
     let mut artifacts = Vec::new();
     for platform in platforms {

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use tidegate_model::Artifact;
+
 use super::*;
 
 fn source(name: &str, text: &str) -> Source {
@@ -43,7 +45,7 @@ fn the_files_of_electron_updater_become_one_version() {
     );
     assert_eq!(found.versions[0].artifacts[0].digests.sha512, Some("0".repeat(128)));
     assert!(
-        found.warnings.iter().any(|warning| warning.contains("stagingPercentage 10 is not taken over")),
+        found.warnings.iter().any(|warning| warning.contains("stagingPercentage 10 is not imported")),
         "{:?}",
         found.warnings
     );
@@ -95,9 +97,9 @@ fn pages_of_hawkbit_are_put_together() {
 #[test]
 fn another_file_is_refused_by_name() {
     let refused = |updater: &Updater, text: &str| read(updater, &[source("x.json", text)], None).unwrap_err()[0].to_string();
-    assert_eq!(refused(&Updater::Tauri, "{}"), "x.json:1:1: version: must be there: this is no update file of Tauri");
-    assert!(refused(&Updater::Electron, "[]").ends_with("this is no file of electron-updater"));
-    assert!(refused(&Updater::Hawkbit, "{\"a\":1}").ends_with("this is no target, distribution set or artifact of hawkBit"));
+    assert_eq!(refused(&Updater::Tauri, "{}"), "x.json:1:1: version: is missing: expected a Tauri update file");
+    assert!(refused(&Updater::Electron, "[]").ends_with("expected an electron-updater file"));
+    assert!(refused(&Updater::Hawkbit, "{\"a\":1}").ends_with("expected a hawkBit target, distribution set or artifact"));
     assert!(refused(&Updater::Tauri, "{").starts_with("x.json:"));
     assert_eq!(refused(&Updater::Tauri, ""), "x.json: is empty");
 }

@@ -1,7 +1,6 @@
 //! `do`: a verb with its release and its options.
 //!
-//! A share above 100 percent or an id that can be nobody's is the operator's fault, not the file's: the step runs, and is
-//! refused like the manifest that says so.
+//! An invalid option value is not a parse error: the step runs and is rejected, like a manifest with that value.
 
 use tidegate_manifest::read::{Context, Errors, Fields, values};
 use tidegate_manifest::tree::Node;
@@ -67,7 +66,7 @@ fn options(fields: &mut Fields<'_, '_, '_>, verb: &str, by: Option<Principal>, m
     })
 }
 
-/// The value of an option; what is wrong with it is kept for the step.
+/// Parses an option, deferring its error to the step.
 fn value<T>(
     fields: &mut Fields<'_, '_, '_>,
     name: &'static str,

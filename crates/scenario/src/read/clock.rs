@@ -5,7 +5,7 @@ use tidegate_manifest::tree::Node;
 use tidegate_manifest::{instant, span};
 use tidegate_model::Timestamp;
 
-/// What times in a file are measured from.
+/// The origin of relative times.
 #[derive(Clone, Copy)]
 pub(super) struct Clock {
     pub(super) start: Timestamp,
@@ -15,7 +15,7 @@ impl Clock {
     /// A duration since the start, or an instant.
     pub(super) fn read(self, context: &mut Context<'_>, node: &Node, path: &str) -> Option<Timestamp> {
         let read = |text: &str| instant(text).or_else(|| span(text).map(|span| self.start.plus(span)));
-        let rule = "must be a duration since start, such as 1h30m, or an instant such as 2026-01-01T00:00:00Z";
+        let rule = "must be a duration since start, such as 1h30m, or a timestamp such as 2026-01-01T00:00:00Z";
         values::parsed(context, node, path, rule, read)
     }
 }

@@ -1,4 +1,4 @@
-//! Install events. Names are judged here, values when the step runs, as those of a device would be.
+//! Parses install events. Field names are validated here, values when the step runs.
 
 use tidegate_manifest::read::{Context, Fields, values};
 use tidegate_manifest::tree::{Data, Node};
@@ -16,7 +16,7 @@ pub(super) fn events(clock: Clock) -> impl FnOnce(&mut Context<'_>, &Node, &str)
         let events = values::list(read)(context, node, path)?;
         let count = events.iter().fold(0_u64, |sum, series| sum.saturating_add(series.count));
         if count > limits::EVENTS_MAX {
-            context.refuse(node, path, format!("must be at most {} events, series counted out", limits::EVENTS_MAX));
+            context.refuse(node, path, format!("must be at most {} events, with series expanded", limits::EVENTS_MAX));
         }
         Some(events)
     }
@@ -42,15 +42,15 @@ fn series(context: &mut Context<'_>, node: &Node, path: &str, clock: Clock) -> O
     if let Some(at) = at {
         match instant(&at, clock) {
             Some(at) => series.fields.push(("at", at.as_millis().to_string())),
-            None => series.malformed = Some("at must be an instant, or a duration since start".to_owned()),
+            None => series.malformed = Some("at must be a timestamp, or a duration since start".to_owned()),
         }
     }
     fields.finish();
     Some(series)
 }
 
-/// A malformed instant is the device's fault, not the file's.
+/// Parses without reporting: a malformed timestamp is rejected when the step runs.
 fn instant(node: &Node, clock: Clock) -> Option<tidegate_model::Timestamp> {
-    let mut unheard = tidegate_manifest::read::Errors::default();
-    clock.read(&mut Context::new("", &mut unheard), node, "at")
+    let mut ignored = tidegate_manifest::read::Errors::default();
+    clock.read(&mut Context::new("", &mut ignored), node, "at")
 }

@@ -1,4 +1,4 @@
-//! What is expected of an answer.
+//! Parses the expected response.
 
 use tidegate_eligibility::Reason;
 use tidegate_machine::rejection::Code;
@@ -6,15 +6,15 @@ use tidegate_manifest::read::{Context, Fields, suggestion, values};
 use tidegate_manifest::tree::{Data, Node};
 
 use super::clock::Clock;
-use crate::answer::{AnswerField, Expectation, Value};
+use crate::response::{Expectation, ResponseField, Value};
 
 /// `expect: {...}` of a check, `others: {...}` of a fleet.
-pub(super) fn answer(clock: Clock) -> impl FnOnce(&mut Context<'_>, &Node, &str) -> Option<Expectation> {
+pub(super) fn response(clock: Clock) -> impl FnOnce(&mut Context<'_>, &Node, &str) -> Option<Expectation> {
     move |context, node, path| {
         let mut fields = Fields::open(context, node, path)?;
         let mut expectation = Expectation::default();
-        for field in AnswerField::ALL {
-            if let Some(value) = answer_field(&mut fields, clock, field) {
+        for field in ResponseField::ALL {
+            if let Some(value) = response_field(&mut fields, clock, field) {
                 expectation.fields.push((field, value));
             }
         }
@@ -25,32 +25,32 @@ pub(super) fn answer(clock: Clock) -> impl FnOnce(&mut Context<'_>, &Node, &str)
 }
 
 /// The expected value of one field; `null` is one, too.
-fn answer_field(fields: &mut Fields<'_, '_, '_>, clock: Clock, field: AnswerField) -> Option<Value> {
+fn response_field(fields: &mut Fields<'_, '_, '_>, clock: Clock, field: ResponseField) -> Option<Value> {
     let name = field.name();
     match field {
-        AnswerField::Eligible => fields.optional(name, values::flag).map(Value::Flag),
-        AnswerField::Reason => fields.optional(name, reason).map(Value::Text),
-        AnswerField::TargetRelease
-        | AnswerField::TargetBundle
-        | AnswerField::Version
-        | AnswerField::Urgency
-        | AnswerField::InstallMode
-        | AnswerField::Source
-        | AnswerField::Node
-        | AnswerField::Nonce => fields.optional(name, values::digits).map(Value::Text),
-        AnswerField::ConfigVersion | AnswerField::StalenessMs | AnswerField::RetryAfterS => {
+        ResponseField::Eligible => fields.optional(name, values::flag).map(Value::Flag),
+        ResponseField::Reason => fields.optional(name, reason).map(Value::Text),
+        ResponseField::TargetRelease
+        | ResponseField::TargetBundle
+        | ResponseField::Version
+        | ResponseField::Urgency
+        | ResponseField::InstallMode
+        | ResponseField::Source
+        | ResponseField::Node
+        | ResponseField::Nonce => fields.optional(name, values::digits).map(Value::Text),
+        ResponseField::ConfigVersion | ResponseField::StalenessMs | ResponseField::RetryAfterS => {
             fields.optional(name, values::number).map(Value::Number)
         }
-        AnswerField::NextEligibleAt | AnswerField::ExpiresAt => {
+        ResponseField::NextEligibleAt | ResponseField::ExpiresAt => {
             let read = |context: &mut Context<'_>, node: &Node, path: &str| clock.read(context, node, path);
             fields.optional(name, read).map(Value::Instant)
         }
-        AnswerField::Artifacts => fields.optional(name, artifacts).map(Value::Artifacts),
+        ResponseField::Artifacts => fields.optional(name, artifacts).map(Value::Artifacts),
     }
     .or_else(|| fields.node.get(name).filter(|value| value.is_null()).map(|_| Value::Nothing))
 }
 
-/// A reason code; one that does not exist would make a test that can never pass, or, of nobody, always.
+/// A known reason code. An unknown one would always fail, or pass vacuously.
 fn reason(context: &mut Context<'_>, node: &Node, path: &str) -> Option<String> {
     let known: Vec<_> = Reason::ALL.iter().map(|reason| reason.as_str()).collect();
     known_code(context, node, path, &known, "reason")
@@ -71,8 +71,8 @@ fn known_code(context: &mut Context<'_>, node: &Node, path: &str, known: &[&'sta
     let upper: Vec<String> = known.iter().map(|code| code.to_lowercase()).collect();
     let upper: Vec<&str> = upper.iter().map(String::as_str).collect();
     let rule = match suggestion(&written, &upper) {
-        Some(nearest) => format!("is no {what}; did you mean {}?", nearest.to_uppercase()),
-        None => format!("is no {what}"),
+        Some(nearest) => format!("is not a known {what}; did you mean {}?", nearest.to_uppercase()),
+        None => format!("is not a known {what}"),
     };
     context.refuse(node, path, rule);
     None

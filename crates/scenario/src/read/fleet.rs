@@ -4,7 +4,7 @@ use tidegate_manifest::read::{Context, Fields, values};
 use tidegate_manifest::tree::Node;
 
 use super::clock::Clock;
-use super::{ask, expect};
+use super::{expect, request};
 use crate::limits;
 use crate::script::{Fleet, FleetExpectation, Overlap};
 
@@ -16,7 +16,7 @@ pub(super) fn fleet(context: &mut Context<'_>, node: &Node, path: &str) -> Optio
     let remember = fields.optional("remember", values::digits);
     let mut expected = FleetExpectation::default();
     sets(&mut fields, &mut expected);
-    let ask = ask::ask(&mut fields);
+    let request = request::request(&mut fields);
     let count = count.filter(|count| {
         let fits = *count <= limits::FLEET_MAX && first.checked_add(*count).is_some();
         if !fits {
@@ -26,10 +26,10 @@ pub(super) fn fleet(context: &mut Context<'_>, node: &Node, path: &str) -> Optio
         fits
     });
     fields.finish();
-    Some(Fleet { count: count?, first, ask, remember, expected })
+    Some(Fleet { count: count?, first, request, remember, expected })
 }
 
-/// Adds the `expect` beside it. What compares with remembered sets may stand in either place, in one of them.
+/// Adds the step's `expect`. A set comparison may be under `fleet` or `expect`, but not both.
 pub(super) fn with_expectation(fields: &mut Fields<'_, '_, '_>, clock: Clock, mut fleet: Fleet) -> Fleet {
     let (mut expected, mut remember) = (fleet.expected.clone(), fleet.remember.clone());
     fields.optional("expect", |context: &mut Context<'_>, node: &Node, path: &str| {
@@ -38,7 +38,7 @@ pub(super) fn with_expectation(fields: &mut Fields<'_, '_, '_>, clock: Clock, mu
         expected.offered_min = fields.optional("offered_min", values::number);
         expected.offered_max = fields.optional("offered_max", values::number);
         expected.target_release = fields.optional("target_release", values::digits);
-        expected.others = fields.optional("others", expect::answer(clock));
+        expected.others = fields.optional("others", expect::response(clock));
         sets(&mut fields, &mut expected);
         once(&mut fields, "remember", &mut remember);
         fields.finish();
@@ -57,7 +57,7 @@ fn sets(fields: &mut Fields<'_, '_, '_>, expected: &mut FleetExpectation) {
     if let Some(overlap) = fields.optional("overlap", overlap) {
         if had_one {
             let node = fields.node;
-            fields.context.refuse(node, "overlap", "is there twice");
+            fields.context.refuse(node, "overlap", "occurs twice");
         }
         expected.overlap = Some(overlap);
     }
@@ -68,7 +68,7 @@ fn once(fields: &mut Fields<'_, '_, '_>, name: &'static str, value: &mut Option<
     if let Some(written) = fields.optional(name, values::digits) {
         if value.is_some() {
             let node = fields.node;
-            fields.context.refuse(node, name, "is there twice");
+            fields.context.refuse(node, name, "occurs twice");
         }
         *value = Some(written);
     }

@@ -1,4 +1,4 @@
-//! Manifests of a test: written out, or the names of files beside it, so that nothing has to be written twice.
+//! The manifests of a test: inline, or included from files.
 
 use tidegate_manifest::Source;
 use tidegate_manifest::read::Context;
@@ -6,15 +6,14 @@ use tidegate_manifest::tree::{Budget, Data, Node, read};
 
 use crate::script::Manifests;
 
-/// Reads a file that a test names, by its path from the folder of the test.
+/// Reads an included file, relative to the test's directory.
 pub type ReadFile<'f> = dyn Fn(&str) -> Result<Source, String> + 'f;
 
-/// For tests that have no folder.
-pub(super) fn nothing_beside(_: &str) -> Result<Source, String> {
-    Err("names a file, and this test is in no folder".to_owned())
+pub(super) fn no_directory(_: &str) -> Result<Source, String> {
+    Err("names a file, and this test has no directory".to_owned())
 }
 
-/// A list of manifests and names of files, or one of these. Whether they are good is judged when they are applied.
+/// A file name, or a list of manifests and file names. Manifests are validated when applied.
 pub(super) fn manifests(files: &ReadFile<'_>) -> impl FnOnce(&mut Context<'_>, &Node, &str) -> Option<Manifests> {
     move |context, node, path| {
         let items = match &node.data {

@@ -55,7 +55,7 @@ pub(super) fn release(context: &mut Context<'_>, node: &Node, path: &str) -> Opt
     ReleaseId::new(&text).map_err(|invalid| context.report(node, invalid.at(path))).ok()
 }
 
-/// The object that a manifest is of, as far as it says; the rest of it may be anything.
+/// The object that a manifest names, even if its other fields are invalid.
 pub(crate) fn named(manifest: &Node) -> Option<ObjectName> {
     let text = |name: &str| manifest.get(name).filter(|node| !node.is_null()).map(|node| node.quote().to_owned());
     let written = text("kind")?;
@@ -93,7 +93,7 @@ pub(super) fn object(context: &mut Context<'_>, node: &Node, path: &str) -> Opti
         }
     }
     if !exists && (version.is_some() || software_version.is_some()) {
-        fields.context.refuse(node, path, "must not expect anything of what is not to exist");
+        fields.context.refuse(node, path, "must not expect field values together with exists: false");
     }
     fields.finish();
     Some(ObjectExpectation { object, exists, version, software_version, fields: expected })
@@ -118,7 +118,7 @@ pub(super) fn rollout(context: &mut Context<'_>, node: &Node, path: &str) -> Opt
     let mut expected = Vec::new();
     for field in RolloutField::ALL {
         let name = field.name();
-        let wish = match field {
+        let expectation = match field {
             RolloutField::State => fields.optional(name, values::word(STATES)).map(|state| ExpectedValue::Text(state.to_owned())),
             RolloutField::SubStatus => {
                 fields.optional(name, values::word(SUB_STATUSES)).map(|status| ExpectedValue::Text(status.to_owned()))
@@ -130,8 +130,8 @@ pub(super) fn rollout(context: &mut Context<'_>, node: &Node, path: &str) -> Opt
             RolloutField::OpenDomains | RolloutField::PassedDomains => fields.optional(name, domains).map(ExpectedValue::Set),
         };
         let is_null = node.get(name).is_some_and(Node::is_null);
-        if let Some(wish) = wish.or_else(|| is_null.then_some(ExpectedValue::Nothing)) {
-            expected.push((field, wish));
+        if let Some(expectation) = expectation.or_else(|| is_null.then_some(ExpectedValue::Nothing)) {
+            expected.push((field, expectation));
         }
     }
     fields.finish();

@@ -3,7 +3,7 @@
 use tidegate_controller::{Event, EventKind};
 use tidegate_model::{BundleId, DeviceKey, ProductId, ReleaseId, Timestamp, limits as bounds};
 
-use super::verify::judge_write;
+use super::verify::verify_write;
 use crate::limits;
 use crate::report::Mismatch;
 use crate::script::Series;
@@ -14,14 +14,14 @@ pub(super) fn events(world: &mut World, series: &[Series], refused_with: Option<
     let read = read_all(world, series);
     if let (Ok(events), None) = (&read, refused_with) {
         for event in events {
-            world.take_in(event);
+            world.ingest(event);
         }
     }
-    // A refused batch is read before anything of it is taken in.
-    judge_write(refused_with, read, false, |events| format!("{} events", events.len()))
+    // Nothing is ingested until the entire batch is valid.
+    verify_write(refused_with, read, false, |events| format!("{} events", events.len()))
 }
 
-/// Code and sentence of a refusal.
+/// Error code and message.
 type EventError = (String, String);
 
 fn read_all(world: &mut World, series: &[Series]) -> Result<Vec<Event>, EventError> {
@@ -65,7 +65,7 @@ fn read(world: &mut World, series: &Series, number: u64) -> Result<Event, EventE
         release: release.map_err(|rule| invalid(rule.at("release").to_string()))?,
         bundle: bundle.map_err(|rule| invalid(rule.at("bundle").to_string()))?,
         version: series.field("version").map(|_| text("version", bounds::VERSION_BYTES_MAX)).transpose()?,
-        kind: EventKind::parse(kind).ok_or_else(|| invalid(format!("kind {kind:?} is none")))?,
+        kind: EventKind::parse(kind).ok_or_else(|| invalid(format!("kind {kind:?} is unknown")))?,
         at: series.field("at").and_then(|ms| ms.parse().ok()).map_or_else(|| world.now(), Timestamp::from_millis),
         code: text("code", limits::EVENT_TEXT_BYTES_MAX)?,
         message: text("message", limits::EVENT_TEXT_BYTES_MAX)?,

@@ -1,4 +1,4 @@
-//! Fleets: one check per device, all at one instant, and the counts and sets that come of it.
+//! Executes `fleet` steps: one check per device at a single instant.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -6,75 +6,74 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 use tidegate_check::CheckRequest;
 
-use super::asking::{self, Question};
-use crate::answer::trace_has;
+use super::check::{self, PreparedCheck};
 use crate::limits;
 use crate::report::Mismatch;
+use crate::response::trace_has;
 use crate::script::{CheckFields, Fleet, FleetExpectation};
 use crate::world::World;
 
 /// Sets of device keys that fleets remember, by name.
 pub(super) type Remembered = BTreeMap<String, BTreeSet<String>>;
 
-/// Stands for the number of the device.
+/// Placeholder for the device number.
 const NUMBER: &str = "{i}";
 
-/// What a fleet came to.
 #[derive(Default)]
 struct FleetResult {
     counted: BTreeSet<String>,
-    /// Checks that counted; two of one device are two.
+    /// Matching checks, including repeats of a device.
     count: u64,
     examples: Vec<String>,
-    /// Devices that were not counted and heard something else than the others are to hear.
-    strays: u64,
-    stray: Option<Mismatch>,
+    /// Uncounted devices whose response does not match `others`.
+    mismatches: u64,
+    first_mismatch: Option<Mismatch>,
 }
 
 /// `fleet`.
 pub(super) fn fleet(world: &mut World, remembered: &mut Remembered, fleet: &Fleet) -> Result<String, Mismatch> {
     let result = result(world, fleet)?;
-    let came = result.told(fleet.count);
-    judge(&fleet.expected, &result, remembered, &came)?;
+    let actual = result.summary(fleet.count);
+    verify(&fleet.expected, &result, remembered, &actual)?;
     if let Some(name) = &fleet.remember {
         remembered.insert(name.clone(), result.counted);
     }
-    Ok(came)
+    Ok(actual)
 }
 
-/// Asks for every device; then all of them are known.
+/// Runs all checks, then records their sightings.
 fn result(world: &mut World, fleet: &Fleet) -> Result<FleetResult, Mismatch> {
     let mut result = FleetResult::default();
-    let is_simple = fleet.ask.varies_in_device_alone();
+    let is_simple = fleet.request.varies_in_device_alone();
     let last = fleet.first + fleet.count.saturating_sub(1);
     // Between the first and the last number no text is longer: if both are well-formed, all are.
-    let mut request = checked(world, &fleet.ask, fleet.first)?;
-    checked(world, &fleet.ask, last)?;
+    let mut request = checked(world, &fleet.request, fleet.first)?;
+    checked(world, &fleet.request, last)?;
     if fleet.count == 0 {
         return Ok(result);
     }
-    let template = fleet.ask.fields.get("device").and_then(|device| device.as_str()).unwrap_or_default().to_owned();
+    let template = fleet.request.fields.get("device").and_then(|device| device.as_str()).unwrap_or_default().to_owned();
     if is_simple {
-        let question = Question::new(&request);
+        let prepared = PreparedCheck::new(&request);
         for number in fleet.first..=last {
-            result.ask(world, &fleet.expected, &question, &numbered(&template, number))?;
+            result.check(world, &fleet.expected, &prepared, &numbered(&template, number))?;
         }
         for number in fleet.first..=last {
-            question.sight(world, Some(&numbered(&template, number)));
+            prepared.sight(world, Some(&numbered(&template, number)));
         }
         return Ok(result);
     }
     let mut requests = Vec::new();
     for number in fleet.first..=last {
         if number > fleet.first {
-            request = checked(world, &fleet.ask, number)?;
+            request = checked(world, &fleet.request, number)?;
         }
         let device = request.device.clone().unwrap_or_default();
-        result.ask(world, &fleet.expected, &Question::new(&request), &device)?;
+        result.check(world, &fleet.expected, &PreparedCheck::new(&request), &device)?;
         requests.push(request.clone());
     }
     for request in &requests {
-        Question::new(request).sight(world, request.device.as_deref());
+        PreparedCheck::new(request).sight(world, request.device.as_deref());
     }
     Ok(result)
 }
@@ -84,12 +83,12 @@ fn numbered(template: &str, number: u64) -> String {
 }
 
 /// The request of one device of the fleet.
-fn checked(world: &World, ask: &CheckFields, number: u64) -> Result<CheckRequest, Mismatch> {
-    ask.numbered(number).request(world).map_err(|bad| Mismatch::new("checks that are well-formed", bad.to_string()))
+fn checked(world: &World, fields: &CheckFields, number: u64) -> Result<CheckRequest, Mismatch> {
+    fields.numbered(number).request(world).map_err(|bad| Mismatch::new("checks that are well-formed", bad.to_string()))
 }
 
 impl CheckFields {
-    /// The same with the number of the device in all texts.
+    /// Substitutes the device number in all strings.
     fn numbered(&self, number: u64) -> Cow<'_, Self> {
         if !self.fields.values().any(varies) {
             return Cow::Borrowed(self);
@@ -124,18 +123,23 @@ fn replaced(value: &Value, number: u64) -> Value {
 }
 
 impl FleetResult {
-    /// One device asks.
-    fn ask(&mut self, world: &World, expected: &FleetExpectation, question: &Question<'_>, device: &str) -> Result<(), Mismatch> {
+    fn check(
+        &mut self,
+        world: &World,
+        expected: &FleetExpectation,
+        prepared: &PreparedCheck<'_>,
+        device: &str,
+    ) -> Result<(), Mismatch> {
         let (snapshot, now) = (world.snapshot(), world.now());
         let key = (!device.is_empty()).then_some(device);
-        let heard = question.ask(snapshot, key, now);
-        let reason = heard.decision.reason;
-        if asking::is_error(reason) {
-            return Err(Mismatch::new("an answer", format!("error {} for device {device:?}", reason.as_str())));
+        let response = prepared.decide(snapshot, key, now);
+        let reason = response.decision.reason;
+        if check::is_error(reason) {
+            return Err(Mismatch::new("a response", format!("error {} for device {device:?}", reason.as_str())));
         }
         let is_counted = match &expected.target_release {
-            None => heard.decision.is_offer(),
-            Some(release) => heard.offered_release() == Some(release.as_str()),
+            None => response.decision.is_offer(),
+            Some(release) => response.offered_release() == Some(release.as_str()),
         };
         if is_counted {
             self.count += 1;
@@ -143,24 +147,24 @@ impl FleetResult {
             return Ok(());
         }
         if self.examples.len() < limits::EXAMPLES_MAX {
-            self.examples.push(format!("{device} hears {heard}"));
+            self.examples.push(format!("{device} receives {response}"));
         }
         let Some(others) = &expected.others else { return Ok(()) };
         let needs_trace = !others.trace_has.is_empty();
-        let trace = if needs_trace { question.explain(snapshot, key, now) } else { Vec::new() };
-        if heard.fits(others) && trace_has(&trace, &others.trace_has) {
+        let trace = if needs_trace { prepared.explain(snapshot, key, now) } else { Vec::new() };
+        if response.matches(others) && trace_has(&trace, &others.trace_has) {
             return Ok(());
         }
-        self.strays += 1;
-        if self.stray.is_none() {
-            let trace = question.explain(snapshot, key, now);
-            let came = format!("{device} hears {}", asking::came(&heard, others));
-            self.stray = Some(asking::wrong(format!("others: {others}"), came, &trace));
+        self.mismatches += 1;
+        if self.first_mismatch.is_none() {
+            let trace = prepared.explain(snapshot, key, now);
+            let actual = format!("{device} receives {}", check::actual(&response, others));
+            self.first_mismatch = Some(check::wrong(format!("others: {others}"), actual, &trace));
         }
         Ok(())
     }
 
-    fn told(&self, asked: u64) -> String {
+    fn summary(&self, asked: u64) -> String {
         let mut text = format!("{} of {asked} counted", self.count);
         if !self.examples.is_empty() {
             text.push_str(&format!("; of the others {}", self.examples.join(", ")));
@@ -170,7 +174,7 @@ impl FleetResult {
 }
 
 /// Compares counts and sets.
-fn judge(expected: &FleetExpectation, result: &FleetResult, remembered: &Remembered, came: &str) -> Result<(), Mismatch> {
+fn verify(expected: &FleetExpectation, result: &FleetResult, remembered: &Remembered, actual: &str) -> Result<(), Mismatch> {
     let count = result.count;
     let bounds = [
         ("offered", expected.offered, expected.offered.is_none_or(|wanted| count == wanted)),
@@ -180,17 +184,17 @@ fn judge(expected: &FleetExpectation, result: &FleetResult, remembered: &Remembe
     for (name, wanted, holds) in bounds {
         if let (Some(wanted), false) = (wanted, holds) {
             let what = expected.target_release.as_ref().map_or_else(String::new, |release| format!(" of {release}"));
-            return Err(Mismatch::new(format!("{name}: {wanted}{what}"), came));
+            return Err(Mismatch::new(format!("{name}: {wanted}{what}"), actual));
         }
     }
-    if let Some(stray) = &result.stray {
-        let came = format!("{} ({} such devices)", stray.came, result.strays);
-        return Err(Mismatch { came, ..stray.clone() });
+    if let Some(first_mismatch) = &result.first_mismatch {
+        let actual = format!("{} ({} such devices)", first_mismatch.actual, result.mismatches);
+        return Err(Mismatch { actual, ..first_mismatch.clone() });
     }
-    judge_sets(expected, &result.counted, remembered)
+    verify_sets(expected, &result.counted, remembered)
 }
 
-fn judge_sets(expected: &FleetExpectation, counted: &BTreeSet<String>, remembered: &Remembered) -> Result<(), Mismatch> {
+fn verify_sets(expected: &FleetExpectation, counted: &BTreeSet<String>, remembered: &Remembered) -> Result<(), Mismatch> {
     let set = |name: &String| {
         let known = || remembered.keys().cloned().collect::<Vec<_>>().join(", ");
         remembered
@@ -201,8 +205,8 @@ fn judge_sets(expected: &FleetExpectation, counted: &BTreeSet<String>, remembere
         [] => Ok(()),
         some => {
             let shown: Vec<_> = some.iter().take(limits::EXAMPLES_MAX).map(|device| device.as_str()).collect();
-            let came = format!("{} devices {what}, such as {}", some.len(), shown.join(", "));
-            Err(Mismatch::new(format!("{rule}: {name}"), came))
+            let actual = format!("{} devices {what}, such as {}", some.len(), shown.join(", "));
+            Err(Mismatch::new(format!("{rule}: {name}"), actual))
         }
     };
     if let Some(name) = &expected.same_as {

@@ -21,19 +21,23 @@ pub(super) fn rollout(world: &World, expected: &RolloutExpectation) -> Result<St
         return Err(Mismatch::new(format!("release {}", expected.release), "there is none"));
     };
     let value = |field: RolloutField| field_of(world, stored, field);
-    let told = |of: &dyn Fn(RolloutField, &ExpectedValue) -> String| {
+    let summary = |of: &dyn Fn(RolloutField, &ExpectedValue) -> String| {
         let fields: Vec<_> =
-            expected.fields.iter().map(|(field, wish)| format!("{}: {}", field.name(), of(*field, wish))).collect();
+            expected.fields.iter().map(|(field, expectation)| format!("{}: {}", field.name(), of(*field, expectation))).collect();
         fields.join(", ")
     };
-    let wanted = told(&|_, wish| print(wish));
+    let wanted = summary(&|_, expectation| print(expectation));
     let all = RolloutField::ALL.map(|field| format!("{}: {}", field.name(), print(&value(field)))).join(", ");
-    let is_equal = |field: RolloutField, wish: &ExpectedValue| match (wish, value(field)) {
+    let is_equal = |field: RolloutField, expectation: &ExpectedValue| match (expectation, value(field)) {
         (ExpectedValue::Nothing, ExpectedValue::Set(set)) => set.is_empty(),
         (ExpectedValue::Nothing, ExpectedValue::Number(number)) => number == 0,
-        (wish, came) => *wish == came,
+        (expectation, actual) => *expectation == actual,
     };
-    if expected.fields.iter().all(|(field, wish)| is_equal(*field, wish)) { Ok(all) } else { Err(Mismatch::new(wanted, all)) }
+    if expected.fields.iter().all(|(field, expectation)| is_equal(*field, expectation)) {
+        Ok(all)
+    } else {
+        Err(Mismatch::new(wanted, all))
+    }
 }
 
 fn field_of(world: &World, stored: &Stored<Release>, field: RolloutField) -> ExpectedValue {
@@ -54,7 +58,7 @@ fn field_of(world: &World, stored: &Stored<Release>, field: RolloutField) -> Exp
         }
         RolloutField::Reason => text(&rollout.reason),
         RolloutField::Admitted => ExpectedValue::Number(u64::try_from(rollout.admitted.len()).unwrap_or(u64::MAX)),
-        // A rollout that is over has given everything back, whatever its cells were doing then.
+        // A finished rollout holds no domain, whatever its cell states.
         RolloutField::OpenDomains if matches!(rollout.state, RolloutState::Completed | RolloutState::RolledBack) => {
             ExpectedValue::Set(BTreeSet::new())
         }
@@ -67,8 +71,8 @@ fn field_of(world: &World, stored: &Stored<Release>, field: RolloutField) -> Exp
     }
 }
 
-fn print(wish: &ExpectedValue) -> String {
-    match wish {
+fn print(expectation: &ExpectedValue) -> String {
+    match expectation {
         ExpectedValue::Nothing => "null".to_owned(),
         ExpectedValue::Text(text) => text.clone(),
         ExpectedValue::Number(number) => number.to_string(),
@@ -78,22 +82,22 @@ fn print(wish: &ExpectedValue) -> String {
 
 /// `expect_object`.
 pub(super) fn object(world: &World, source_name: &str, expected: &ObjectExpectation) -> Result<String, Mismatch> {
-    let found = resolve(world, &expected.object).map_err(|(_, sentence)| sentence);
+    let found = resolve(world, &expected.object).map_err(|(_, message)| message);
     let found = found.map(|reference| world.catalog().get(&reference).ok_or_else(|| format!("there is no {reference}")));
     let object = match found.and_then(|object| object) {
         Ok(_) if !expected.exists => return Err(Mismatch::new("exists: false", "it exists")),
         Ok(object) => object,
-        Err(sentence) if !expected.exists => return Ok(sentence),
-        Err(sentence) => return Err(Mismatch::new("exists: true", sentence)),
+        Err(message) if !expected.exists => return Ok(message),
+        Err(message) => return Err(Mismatch::new("exists: true", message)),
     };
     if let Some(version) = expected.version.filter(|version| *version != object.version()) {
         return Err(Mismatch::new(format!("version: {version}"), format!("version: {}", object.version())));
     }
     if let Some(wanted) = &expected.software_version {
-        let came = software_version(&object);
-        if came != wanted.as_deref() {
+        let actual = software_version(&object);
+        if actual != wanted.as_deref() {
             let print = |version: Option<&str>| format!("software_version: {}", version.unwrap_or("null"));
-            return Err(Mismatch::new(print(wanted.as_deref()), print(came)));
+            return Err(Mismatch::new(print(wanted.as_deref()), print(actual)));
         }
     }
     for (name, wanted) in &expected.fields {
@@ -110,27 +114,27 @@ fn software_version(object: &Object) -> Option<&str> {
     }
 }
 
-/// One field of the manifest. Edges of a linked release are those of the graph, not the place that its author asked for.
+/// Compares one field. For a linked release, `next` and `previous` are the actual graph edges.
 fn field(world: &World, source_name: &str, object: &Object, name: &str, wanted: &Node) -> Result<(), Mismatch> {
     if let Object::Release(stored) = object
         && stored.body.linked
         && matches!(name, "next" | "previous")
     {
-        let came = edges(world, &stored.body, name);
+        let actual = edges(world, &stored.body, name);
         let expected = texts(wanted);
         let print = |set: &BTreeSet<String>| format!("{name}: [{}]", set.iter().cloned().collect::<Vec<_>>().join(", "));
-        return if came == expected { Ok(()) } else { Err(Mismatch::new(print(&expected), print(&came))) };
+        return if actual == expected { Ok(()) } else { Err(Mismatch::new(print(&expected), print(&actual))) };
     }
     let expected = || format!("{name}: {}", printed(wanted));
     match compare::has(object, source_name, name, wanted) {
         Ok(true) => Ok(()),
         Ok(false) => {
-            let came = compare::value(object, name).map_or_else(|| "left out".to_owned(), |value: Value| value.to_json());
-            Err(Mismatch::new(expected(), format!("{name}: {came}")))
+            let actual = compare::value(object, name).map_or_else(|| "left out".to_owned(), |value: Value| value.to_json());
+            Err(Mismatch::new(expected(), format!("{name}: {actual}")))
         }
         Err(errors) => {
             let rules: Vec<_> = errors.iter().map(ToString::to_string).collect();
-            Err(Mismatch::new(expected(), format!("no manifest can say that: {}", rules.join("; "))))
+            Err(Mismatch::new(expected(), format!("not a valid manifest value: {}", rules.join("; "))))
         }
     }
 }
@@ -166,8 +170,7 @@ fn printed(node: &Node) -> String {
     }
 }
 
-/// The object that a name means. A cohort or device without product is the one of that id, if only one product has it.
-/// The error has a code, as that of a write.
+/// Resolves a name, or returns an error code and message. A cohort or device needs no product if its id is unambiguous.
 pub(super) fn resolve(world: &World, name: &ObjectName) -> Result<ObjectRef, (String, String)> {
     reference(world, name).map_err(|invalid| ("NOT_FOUND".to_owned(), format!("NOT_FOUND: {}", invalid.at("id"))))
 }

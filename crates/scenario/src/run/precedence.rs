@@ -1,7 +1,6 @@
-//! What a write that cannot even be read is refused with.
+//! Error precedence for writes that fail to parse.
 //!
-//! The codes of a refusal have an order, and three come before INVALID_OBJECT: NOT_FOUND, ALREADY_EXISTS, CONFLICT. A value
-//! that is none never reaches the machine, which keeps that order; so it is kept here, for what is written with such a value.
+//! NOT_FOUND, ALREADY_EXISTS and CONFLICT precede INVALID_OBJECT. Such writes never reach the state machine, which enforces that.
 
 use tidegate_machine::Code;
 use tidegate_manifest::tree::Node;
@@ -12,7 +11,7 @@ use crate::read;
 use crate::script::Manifests;
 use crate::world::World;
 
-/// Code and sentence of the refusal of a verb, one of whose options breaks `rule`.
+/// Error code and message for a verb with an invalid option.
 pub(super) fn of_verb(world: &World, transition: &Transition, rule: &str) -> (String, String) {
     let release = &transition.release;
     let code = match world.catalog().releases().get(release) {
@@ -22,7 +21,7 @@ pub(super) fn of_verb(world: &World, transition: &Transition, rule: &str) -> (St
     refusal(code, &format!("release {release}: {rule}"))
 }
 
-/// Code and sentence of the refusal of an apply, some of whose manifests break `rules`.
+/// Error code and message for an apply with invalid manifests.
 pub(super) fn of_manifests(world: &World, manifests: &Manifests, rules: &str) -> (String, String) {
     let codes: Vec<Code> = manifests.0.iter().filter_map(|(_, item)| stale_manifest(world, item)).collect();
     let in_order = [Code::NotFound, Code::AlreadyExists, Code::Conflict];
@@ -30,11 +29,11 @@ pub(super) fn of_manifests(world: &World, manifests: &Manifests, rules: &str) ->
     refusal(first.unwrap_or(Code::InvalidObject), rules)
 }
 
-fn refusal(code: Code, sentence: &str) -> (String, String) {
-    (code.as_str().to_owned(), format!("{}: {sentence}", code.as_str()))
+fn refusal(code: Code, message: &str) -> (String, String) {
+    (code.as_str().to_owned(), format!("{}: {message}", code.as_str()))
 }
 
-/// What compare-and-set says of a manifest that names its object and a version, whatever else stands in it.
+/// The compare-and-set error of a manifest, regardless of its other fields.
 fn stale_manifest(world: &World, manifest: &Node) -> Option<Code> {
     let expected = manifest.get("expected_version").and_then(|version| version.quote().parse().ok());
     let name = read::object::named(manifest)?;

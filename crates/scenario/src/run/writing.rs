@@ -5,7 +5,7 @@ use tidegate_manifest::ManifestError;
 use tidegate_manifest::tree::Node;
 use tidegate_model::{Command, Delete, Verb};
 
-use super::verify::{at_rest, judge_write};
+use super::verify::{converged, verify_write};
 use super::{objects, precedence};
 use crate::read;
 use crate::report::Mismatch;
@@ -14,19 +14,19 @@ use crate::world::World;
 
 /// The apply at the start.
 pub(super) fn objects(world: &mut World, scenario: &Scenario) -> Result<String, Mismatch> {
-    let came = match scenario.objects.as_slice() {
+    let actual = match scenario.objects.as_slice() {
         [] => String::new(),
         documents => {
             let result = world.write(None, None, Command::Apply(documents.to_vec()));
             let refused = |rejection: Box<Rejection>| {
-                let (_, sentence) = placed(&rejection, &scenario.source_name, &scenario.manifests);
-                Mismatch::new("the objects are taken", sentence)
+                let (_, message) = placed(&rejection, &scenario.source_name, &scenario.manifests);
+                Mismatch::new("the objects are applied", message)
             };
-            told(result.map_err(refused)?)
+            summary(result.map_err(refused)?)
         }
     };
-    at_rest(world.settle())?;
-    Ok(came)
+    converged(world.settle())?;
+    Ok(actual)
 }
 
 /// `do`.
@@ -42,7 +42,7 @@ pub(super) fn act(world: &mut World, act: &Write, refused_with: Option<&str>) ->
     let result = command.and_then(|command| {
         world.write(act.by.as_ref(), act.request_id.as_ref(), command).map_err(|rejection| refusal(&rejection))
     });
-    judge_write(refused_with, result, world.catalog().digest() != before, told)
+    verify_write(refused_with, result, world.catalog().digest() != before, summary)
 }
 
 /// `apply`: the manifests are read now.
@@ -59,26 +59,25 @@ pub(super) fn apply(
             result.map_err(|rejection| placed(&rejection, source_name, manifests))
         }
         Err(errors) if errors.iter().any(ManifestError::is_unknown_field) => {
-            // A slip of the author; it must not pass for the refusal that the author meant.
-            return Err(Mismatch::new("fields that manifests have", sentence(&errors)));
+            // A typo must not satisfy `expect_error`.
+            return Err(Mismatch::new("known manifest fields", message(&errors)));
         }
-        Err(errors) => Err(precedence::of_manifests(world, manifests, &sentence(&errors))),
+        Err(errors) => Err(precedence::of_manifests(world, manifests, &message(&errors))),
     };
-    judge_write(refused_with, result, world.catalog().digest() != before, told)
+    verify_write(refused_with, result, world.catalog().digest() != before, summary)
 }
 
-fn sentence(errors: &[ManifestError]) -> String {
+fn message(errors: &[ManifestError]) -> String {
     errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
 }
 
-/// Code and sentence.
 fn refusal(rejection: &Rejection) -> (String, String) {
     (rejection.code.as_str().to_owned(), rejection.to_string())
 }
 
-/// The same for an apply, with the place of the manifest that is refused.
+/// Error code and message, with the location of the rejected manifest.
 fn placed(rejection: &Rejection, source_name: &str, manifests: &Manifests) -> (String, String) {
-    let (code, sentence) = refusal(rejection);
+    let (code, message) = refusal(rejection);
     let items = &manifests.0;
     let is_subject = |(_, item): &&(Option<String>, Node)| {
         let subject = rejection.subject.as_ref();
@@ -94,10 +93,10 @@ fn placed(rejection: &Rejection, source_name: &str, manifests: &Manifests) -> (S
         format!(" ({}:{}:{})", file.as_deref().unwrap_or(source_name), mark.line, mark.column)
     });
     let place = place.unwrap_or_default();
-    (code, format!("{sentence}{place}"))
+    (code, format!("{message}{place}"))
 }
 
-fn told(outcome: Outcome) -> String {
+fn summary(outcome: Outcome) -> String {
     let mut text = format!("config version {}", outcome.config_version);
     for object in outcome.objects.iter().take(10) {
         text.push_str(&format!(", {} {} (version {})", object.reference, object.effect.as_str(), object.version));

@@ -6,87 +6,86 @@ use bytes::Bytes;
 use tidegate_platform::OpenMode;
 
 use super::format::{BLOCK_HEAD, Block, HEADER, Head, Name, check_header};
-use super::index::{Index, Kept, Place};
+use super::index::{Cursor, FileInfo, Index};
 use crate::fault::{Damage, Fault};
 use crate::files::Files;
 use crate::identity::ClusterId;
 use crate::limits::ARCHIVE_BLOCK_BYTES_MAX;
 use crate::records::Source;
 
-/// Where the files are, and whose.
 #[derive(Debug)]
-pub(super) struct Folder {
+pub(super) struct Directory {
     pub(super) files: Files,
     pub(super) path: PathBuf,
     pub(super) cluster: ClusterId,
 }
 
-impl Folder {
+impl Directory {
     pub(super) fn file(&self, name: Name) -> PathBuf {
         self.path.join(name.to_string())
     }
 
-    /// What is there. Files that were written to when the process ended are read, cut where they stop making sense, and sealed.
+    /// Builds the index. Files left open by a crash are truncated after the last valid block and sealed.
     pub(super) fn index(&self) -> Result<Index, Fault> {
         self.files.ensure_dir(&self.path)?;
         let mut index = Index::default();
         for name in self.files.read_dir(&self.path)?.iter().filter_map(|name| Name::parse(name)) {
-            match self.kept(name) {
-                Ok(Some(kept)) => drop(index.insert(name.first(), kept)),
+            match self.file_info(name) {
+                Ok(Some(file_info)) => drop(index.insert(name.first(), file_info)),
                 Ok(None) => self.files.remove(&self.file(name))?,
-                Err(fault) => self.set_aside(name, &fault),
+                Err(fault) => self.quarantine(name, &fault),
             }
         }
         Ok(index)
     }
 
-    /// Keeps a file that cannot be used under another name, where nobody looks but people.
-    fn set_aside(&self, name: Name, fault: &Fault) {
+    /// Renames a corrupt file, retaining it for inspection.
+    fn quarantine(&self, name: Name, fault: &Fault) {
         if matches!(fault, Fault::Io { .. } | Fault::Full { .. }) {
-            return tracing::warn!(%fault, "a file of an archive is left out until the next start");
+            return tracing::warn!(%fault, "skipping an archive file until the next start");
         }
-        tracing::error!(%fault, "a file of an archive is set aside");
+        tracing::error!(%fault, "quarantining a corrupt archive file");
         let path = self.file(name);
         if let Err(fault) = self.files.rename(&path, &path.with_extension("damaged")) {
-            tracing::warn!(%fault, "it stays where it is");
+            tracing::warn!(%fault, "cannot quarantine the archive file");
         }
     }
 
-    /// What a file holds; `None` if that is nothing.
-    fn kept(&self, name: Name) -> Result<Option<Kept>, Fault> {
+    /// Recovers one file; `None` if it has no records.
+    fn file_info(&self, name: Name) -> Result<Option<FileInfo>, Fault> {
         let path = self.file(name);
-        let len = self.files.vfs.len(&path).map_err(|e| Fault::io("measuring", &path, e))?;
-        let mut place = match name {
+        let len = self.files.vfs.len(&path).map_err(|e| Fault::io("reading the size of", &path, e))?;
+        let mut cursor = match name {
             Name::Sealed { first, end, at_ms } => {
                 self.source(&path, 0, first, len)?;
-                return Ok(Some(Kept { name, end, at_ms, len }));
+                return Ok(Some(FileInfo { name, end, at_ms, len }));
             }
             // Not even its header was written.
             Name::Open { .. } if len < HEADER as u64 => return Ok(None),
-            Name::Open { first } => Place { name, first, end: u64::MAX, len, at: first, offset: HEADER as u64 },
+            Name::Open { first } => Cursor { name, first, end: u64::MAX, len, at: first, offset: HEADER as u64 },
         };
         let mut at_ms = 0;
-        match self.each_block(&mut place, |head, _| {
+        match self.each_block(&mut cursor, |head, _| {
             at_ms = head.at_ms;
             true
         }) {
             Err(fault) if !fault.is_damage() => return Err(fault),
-            // A tail that was torn off.
+            // A torn tail.
             Ok(()) | Err(_) => {}
         }
-        if place.at == place.first {
+        if cursor.at == cursor.first {
             return Ok(None);
         }
         let file = self.files.open(&path, OpenMode::Write)?;
-        file.set_len(place.offset).map_err(|e| Fault::io("cutting", &path, e))?;
+        file.set_len(cursor.offset).map_err(|e| Fault::io("truncating", &path, e))?;
         file.sync_data().map_err(|e| Fault::io("syncing", &path, e))?;
-        let sealed = Name::Sealed { first: place.first, end: place.at, at_ms };
+        let sealed = Name::Sealed { first: cursor.first, end: cursor.at, at_ms };
         self.files.rename(&path, &self.file(sealed))?;
         self.files.sync_dir(&self.path)?;
-        Ok(Some(Kept { name: sealed, end: place.at, at_ms, len: place.offset }))
+        Ok(Some(FileInfo { name: sealed, end: cursor.at, at_ms, len: cursor.offset }))
     }
 
-    /// A reader from `offset` on, or behind the header, which is checked then.
+    /// A reader at `offset`. At 0 it verifies and skips the header.
     fn source(&self, path: &Path, offset: u64, first: u64, len: u64) -> Result<Source, Fault> {
         let file = self.files.open(path, OpenMode::Read)?;
         let mut source = Source::part(path, file, offset, len);
@@ -96,23 +95,23 @@ impl Folder {
         Ok(source)
     }
 
-    /// Hands out blocks from `place` on, which moves along, until `take` has enough.
-    fn each_block(&self, place: &mut Place, mut take: impl FnMut(&Head, &[u8]) -> bool) -> Result<(), Fault> {
-        let path = self.file(place.name);
-        let is_begun = place.offset > HEADER as u64;
-        let mut source = self.source(&path, if is_begun { place.offset } else { 0 }, place.first, place.len)?;
-        while place.at < place.end && place.offset < place.len {
-            let damaged = Fault::damaged(&path, place.offset, Damage::Content { record: place.at });
+    /// Visits blocks and advances `cursor` until `take` returns false.
+    fn each_block(&self, cursor: &mut Cursor, mut take: impl FnMut(&Head, &[u8]) -> bool) -> Result<(), Fault> {
+        let path = self.file(cursor.name);
+        let is_begun = cursor.offset > HEADER as u64;
+        let mut source = self.source(&path, if is_begun { cursor.offset } else { 0 }, cursor.first, cursor.len)?;
+        while cursor.at < cursor.end && cursor.offset < cursor.len {
+            let damaged = Fault::damaged(&path, cursor.offset, Damage::Content { record: cursor.at });
             let Some(head) = Head::parse(source.take(BLOCK_HEAD)?) else { return Err(damaged) };
-            if head.first != place.at || head.body > ARCHIVE_BLOCK_BYTES_MAX {
+            if head.first != cursor.at || head.body > ARCHIVE_BLOCK_BYTES_MAX {
                 return Err(damaged);
             }
             let body = source.take(head.body)?;
             if !head.fits(body) {
                 return Err(damaged);
             }
-            place.at = head.end();
-            place.offset += (BLOCK_HEAD + head.body) as u64;
+            cursor.at = head.end();
+            cursor.offset += (BLOCK_HEAD + head.body) as u64;
             if !take(&head, body) {
                 break;
             }
@@ -120,9 +119,9 @@ impl Folder {
         Ok(())
     }
 
-    pub(super) fn read(&self, place: &mut Place, from: u64, bytes_max: usize, blocks: &mut Vec<Block>) -> Result<(), Fault> {
+    pub(super) fn read(&self, cursor: &mut Cursor, from: u64, bytes_max: usize, blocks: &mut Vec<Block>) -> Result<(), Fault> {
         let mut bytes = 0;
-        self.each_block(place, |head, body| {
+        self.each_block(cursor, |head, body| {
             if head.end() > from {
                 bytes += body.len();
                 let body = Bytes::copy_from_slice(body);

@@ -1,4 +1,4 @@
-//! The bytes and the names of an archive's files.
+//! The file format and file names of an archive.
 //!
 //! ```text
 //! header   magic "TGARCHIV", format u32, cluster id 16 bytes, number of the first record u64, CRC32C u32 of all that
@@ -6,8 +6,8 @@
 //!          time i64, body
 //! ```
 //!
-//! Numbers are little endian. A file that is written to is called `FIRST.open`; a whole one `FIRST-END-TIME.sealed`, after the number of
-//! its first record, that after its last one, and the time of its last block: so a folder is known without reading its files.
+//! Numbers are little endian. An open file is named `FIRST.open` and a sealed one `FIRST-END-TIME.sealed` (first record,
+//! exclusive end, time of the last block), so the index can be built from the names.
 
 use std::path::Path;
 
@@ -18,7 +18,7 @@ use crate::identity::ClusterId;
 use crate::log::frame::BodyReader;
 use crate::prelude::{self, PRELUDE_BYTES};
 
-/// Records that follow one another and have one time.
+/// Consecutive records with one timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Block<B = Bytes> {
     /// Number of the first one.
@@ -64,13 +64,13 @@ pub(super) fn check_header(path: &Path, bytes: &[u8], cluster: &ClusterId, first
         return Err(damaged());
     }
     if found != cluster.0 {
-        let found = ClusterId(found.try_into().expect("sixteen bytes were asked for")).to_string();
+        let found = ClusterId(found.try_into().expect("sixteen bytes were requested")).to_string();
         return Err(Fault::Foreign { path: path.to_owned(), field: "cluster", found, expected: cluster.to_string() });
     }
     Ok(())
 }
 
-/// What a block says before its body.
+/// A block header.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Head {
     pub(super) body: usize,
@@ -93,7 +93,7 @@ impl Head {
         self.first.saturating_add(self.count.into())
     }
 
-    /// Whether this is the head that was written with this body.
+    /// Verifies the checksum over header and body.
     pub(super) fn fits(&self, body: &[u8]) -> bool {
         self.count > 0 && self.crc == crc_of(&Block { first: self.first, count: self.count, at_ms: self.at_ms, body })
     }
@@ -120,7 +120,7 @@ pub(super) fn encode_block(block: &Block<&[u8]>) -> Vec<u8> {
     bytes
 }
 
-/// What the name of a file says.
+/// A parsed file name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Name {
     Open { first: u64 },
@@ -128,7 +128,7 @@ pub(super) enum Name {
 }
 
 impl Name {
-    /// `None` for a file that is none of the archive's.
+    /// `None` for unrelated files.
     pub(super) fn parse(name: &str) -> Option<Self> {
         if let Some(first) = name.strip_suffix(".open") {
             return Some(Self::Open { first: first.parse().ok()? });
@@ -149,7 +149,7 @@ impl std::fmt::Display for Name {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Open { first } => write!(f, "{first:020}.open"),
-            // A clock before 1970 is a broken one.
+            // Clamp a clock before 1970.
             Self::Sealed { first, end, at_ms } => write!(f, "{first:020}-{end:020}-{:015}.sealed", (*at_ms).max(0)),
         }
     }

@@ -1,26 +1,25 @@
-//! What of an archive lies in which file. Pure bookkeeping: no file is touched here.
+//! The in-memory index from record numbers to archive files. No I/O.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::format::{HEADER, Name};
-use crate::limits::ARCHIVE_PLACES_MAX;
+use crate::limits::ARCHIVE_CURSORS_MAX;
 
-/// A file, known by the number of its first record.
 #[derive(Clone, Debug)]
-pub(super) struct Kept {
+pub(super) struct FileInfo {
     pub(super) name: Name,
     /// Number after its last record.
     pub(super) end: u64,
     /// Time of its last block.
     pub(super) at_ms: i64,
-    /// Bytes that hold something.
+    /// Valid bytes.
     pub(super) len: u64,
 }
 
-/// Where reading begins, and how far it has come.
+/// A read position.
 #[derive(Clone, Debug)]
-pub(super) struct Place {
+pub(super) struct Cursor {
     pub(super) name: Name,
     /// The first record of the file.
     pub(super) first: u64,
@@ -35,8 +34,8 @@ pub(super) struct Place {
 #[derive(Debug, Default)]
 pub(super) struct Index {
     /// By first record. Where two files overlap, the one that begins later counts.
-    files: BTreeMap<u64, Kept>,
-    /// Where readers have stopped: file and offset of the block that begins with this record. They go on there.
+    files: BTreeMap<u64, FileInfo>,
+    /// Cached read positions: record number to file and block offset.
     stops: BTreeMap<u64, (u64, u64)>,
     bytes: u64,
 }
@@ -51,35 +50,35 @@ impl Index {
     }
 
     pub(super) fn end(&self) -> Option<u64> {
-        self.files.last_key_value().map(|(_, kept)| kept.end)
+        self.files.last_key_value().map(|(_, file_info)| file_info.end)
     }
 
     pub(super) fn oldest_at_ms(&self) -> Option<i64> {
-        self.files.first_key_value().map(|(_, kept)| kept.at_ms)
+        self.files.first_key_value().map(|(_, file_info)| file_info.at_ms)
     }
 
-    /// Notes a file, or how it has changed. Returns the name of another one that it takes the place of.
-    pub(super) fn insert(&mut self, first: u64, kept: Kept) -> Option<Name> {
-        self.bytes += kept.len;
-        let name = kept.name;
-        let before = self.files.insert(first, kept)?;
+    /// Adds or updates a file. Returns the name of a file that it replaces.
+    pub(super) fn insert(&mut self, first: u64, file_info: FileInfo) -> Option<Name> {
+        self.bytes += file_info.len;
+        let name = file_info.name;
+        let before = self.files.insert(first, file_info)?;
         self.bytes -= before.len;
         (before.name != name).then_some(before.name)
     }
 
     pub(super) fn take_oldest(&mut self) -> Option<(u64, Name)> {
-        let (first, kept) = self.files.pop_first()?;
-        self.bytes -= kept.len;
-        Some((first, kept.name))
+        let (first, file_info) = self.files.pop_first()?;
+        self.bytes -= file_info.len;
+        Some((first, file_info.name))
     }
 
-    fn kept(&self, number: u64) -> Option<(u64, &Kept)> {
-        let (first, kept) = self.files.range(..=number).next_back()?;
-        (number < kept.end).then_some((*first, kept))
+    fn file_info(&self, number: u64) -> Option<(u64, &FileInfo)> {
+        let (first, file_info) = self.files.range(..=number).next_back()?;
+        (number < file_info.end).then_some((*first, file_info))
     }
 
-    pub(super) fn first_kept(&self, number: u64) -> Option<u64> {
-        match self.kept(number) {
+    pub(super) fn first_retained(&self, number: u64) -> Option<u64> {
+        match self.file_info(number) {
             Some(_) => Some(number),
             None => self.files.range(number..).next().map(|(first, _)| *first),
         }
@@ -88,43 +87,43 @@ impl Index {
     pub(super) fn first_missing(&self, numbers: Range<u64>) -> Option<u64> {
         let mut number = numbers.start;
         while number < numbers.end {
-            let Some((first, kept)) = self.kept(number) else { return Some(number) };
+            let Some((first, file_info)) = self.file_info(number) else { return Some(number) };
             // The next file may begin before the end of this one.
             let next = self.files.range(first + 1..).next().map_or(u64::MAX, |(next, _)| *next);
-            number = kept.end.min(next);
+            number = file_info.end.min(next);
         }
         None
     }
 
-    /// Where to begin to read for a record.
-    pub(super) fn find(&self, number: u64) -> Option<Place> {
-        let (first, kept) = self.kept(number)?;
+    /// The closest known position at or before a record.
+    pub(super) fn find(&self, number: u64) -> Option<Cursor> {
+        let (first, file_info) = self.file_info(number)?;
         let stop = self.stops.range(first..=number).next_back().filter(|(_, (file, _))| *file == first);
         let (at, offset) = stop.map_or((first, HEADER as u64), |(at, (_, offset))| (*at, *offset));
-        Some(Place { name: kept.name, first, end: kept.end, len: kept.len, at, offset })
+        Some(Cursor { name: file_info.name, first, end: file_info.end, len: file_info.len, at, offset })
     }
 
-    /// Whether the file of a place is still there under its name.
-    pub(super) fn has(&self, place: &Place) -> bool {
-        self.files.get(&place.first).is_some_and(|kept| kept.name == place.name)
+    /// Whether the cursor's file still exists under the same name.
+    pub(super) fn has(&self, cursor: &Cursor) -> bool {
+        self.files.get(&cursor.first).is_some_and(|file_info| file_info.name == cursor.name)
     }
 
-    /// Notes where a reader has stopped.
-    pub(super) fn remember(&mut self, place: &Place) {
-        if self.stops.len() >= ARCHIVE_PLACES_MAX {
+    /// Caches a read position.
+    pub(super) fn remember(&mut self, cursor: &Cursor) {
+        if self.stops.len() >= ARCHIVE_CURSORS_MAX {
             self.stops.pop_first();
         }
-        self.stops.insert(place.at, (place.first, place.offset));
+        self.stops.insert(cursor.at, (cursor.first, cursor.offset));
     }
 
-    /// From the record `end` on, which would lie at `len`, a file has nothing that can be read.
+    /// Marks a file as unreadable from record `end`, at offset `len`.
     pub(super) fn cut(&mut self, first: u64, end: u64, len: u64) {
         self.stops.retain(|_, (file, offset)| *file != first || *offset <= len);
-        if let Some(kept) = self.files.get_mut(&first) {
-            self.bytes -= kept.len.saturating_sub(len);
-            (kept.end, kept.len) = (end, kept.len.min(len));
+        if let Some(file_info) = self.files.get_mut(&first) {
+            self.bytes -= file_info.len.saturating_sub(len);
+            (file_info.end, file_info.len) = (end, file_info.len.min(len));
             if end == first {
-                self.bytes -= kept.len;
+                self.bytes -= file_info.len;
                 self.files.remove(&first);
             }
         }

@@ -1,10 +1,10 @@
-//! An archive: numbered records of the past in files, read from any number on, of which the oldest go.
+//! An archive of numbered records, with retention by size and age.
 //!
-//! Records come in blocks, which are opaque here. They may come out of order, as when some are fetched later: each run without a gap has
-//! files of its own, and whoever reads finds out what is missing. The folder holds nothing that was promised to anybody. What cannot be
-//! read counts as missing, is named in the log, and may be appended anew; and no state of the folder keeps a node from starting.
+//! Records arrive in opaque blocks, possibly out of order during a backfill; each contiguous run has its own files. The archive
+//! is best-effort: unreadable records are logged, count as missing and can be appended again. It never prevents a node from
+//! starting.
 //!
-//! Start with [`Archive`]. `format` knows the bytes, `index` what lies where, `writer` the files that grow.
+//! Start with [`Archive`].
 
 mod directory;
 mod format;
@@ -19,17 +19,17 @@ use std::time::Duration;
 
 use tidegate_platform::Vfs;
 
-use self::directory::Folder;
+use self::directory::Directory;
 pub use self::format::Block;
 use self::index::Index;
-use self::writer::{FREE, Writers};
+use self::writer::{UNPOISONED, Writers};
 use crate::fault::Fault;
 use crate::files::Files;
 use crate::identity::ClusterId;
-use crate::limits::{ARCHIVE_BLOCK_BYTES_MAX, ARCHIVE_FILE_BYTES_MAX, ARCHIVE_FILE_BYTES_MIN, ARCHIVE_FILES_GOOD};
+use crate::limits::{ARCHIVE_BLOCK_BYTES_MAX, ARCHIVE_FILE_BYTES_MAX, ARCHIVE_FILE_BYTES_MIN, ARCHIVE_FILES_TARGET};
 use crate::sabotage::Build;
 
-/// How much an archive keeps. What is beyond either bound goes, the oldest first, a file at a time.
+/// Retention limits. Beyond either one, the oldest files are removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ArchiveBounds {
     /// Bytes of all files.
@@ -39,48 +39,47 @@ pub struct ArchiveBounds {
 }
 
 impl ArchiveBounds {
-    /// Bytes with which a file is whole.
+    /// The size at which a file is sealed.
     fn file_bytes(&self) -> u64 {
-        (self.bytes_max / ARCHIVE_FILES_GOOD).clamp(ARCHIVE_FILE_BYTES_MIN, ARCHIVE_FILE_BYTES_MAX)
+        (self.bytes_max / ARCHIVE_FILES_TARGET).clamp(ARCHIVE_FILE_BYTES_MIN, ARCHIVE_FILE_BYTES_MAX)
     }
 }
 
-/// An archive in a folder, for any number of readers and writers.
+/// An archive in a directory; safe for concurrent readers and writers.
 #[derive(Debug)]
 pub struct Archive {
-    folder: Folder,
+    directory: Directory,
     bounds: ArchiveBounds,
     /// Locked before the index, and held while files are written.
     writers: Mutex<Writers>,
-    /// Never held while a file is used.
+    /// Never held during I/O.
     index: Mutex<Index>,
 }
 
 impl Archive {
-    /// The archive in `path`. What stands in the way is named in the log: the archive then begins empty, or without that file.
+    /// Opens the archive in `path`. Errors are logged; it then starts empty or without the affected file.
     #[must_use]
     pub fn open(vfs: Arc<dyn Vfs>, path: &Path, cluster: ClusterId, bounds: ArchiveBounds) -> Self {
-        let folder = Folder { files: Files::new(vfs, Build::default()), path: path.to_owned(), cluster };
-        let index = folder.index().unwrap_or_else(|fault| {
-            tracing::warn!(%fault, "an archive begins empty");
+        let directory = Directory { files: Files::new(vfs, Build::default()), path: path.to_owned(), cluster };
+        let index = directory.index().unwrap_or_else(|fault| {
+            tracing::warn!(%fault, "cannot read the archive; starting empty");
             Index::default()
         });
-        Self { folder, bounds, writers: Mutex::default(), index: Mutex::new(index) }
+        Self { directory, bounds, writers: Mutex::default(), index: Mutex::new(index) }
     }
 
     fn index(&self) -> MutexGuard<'_, Index> {
-        self.index.lock().expect(FREE)
+        self.index.lock().expect(UNPOISONED)
     }
 
     fn writers(&self) -> MutexGuard<'_, Writers> {
-        self.writers.lock().expect(FREE)
+        self.writers.lock().expect(UNPOISONED)
     }
 
-    /// Adds a block; one whose records are there already is left out. It survives the end of the process, and a power loss after the
-    /// next [`sync`](Self::sync).
+    /// Appends a block unless its records exist. It survives a process crash, and a power loss after [`sync`](Self::sync).
     ///
     /// # Errors
-    /// `Full` if there is no room: the archive is as it was. After other faults what was not synced may be missing.
+    /// `Full` leaves the archive unchanged. After other faults, unsynced records may be missing.
     pub fn append(&self, block: &Block) -> Result<(), Fault> {
         if block.body.len() > ARCHIVE_BLOCK_BYTES_MAX {
             let (bytes, max) = (block.body.len() as u64, ARCHIVE_BLOCK_BYTES_MAX as u64);
@@ -91,7 +90,7 @@ impl Archive {
             return Ok(());
         }
         let block = Block { first: block.first, count: block.count, at_ms: block.at_ms, body: &block.body[..] };
-        writers.append(&self.folder, &self.index, &block, self.bounds.file_bytes())?;
+        writers.append(&self.directory, &self.index, &block, self.bounds.file_bytes())?;
         while self.index().bytes() > self.bounds.bytes_max && self.remove_oldest(&mut writers) {}
         Ok(())
     }
@@ -101,26 +100,26 @@ impl Archive {
     /// # Errors
     /// Some of it may be missing now.
     pub fn sync(&self) -> Result<(), Fault> {
-        self.writers().sync(&self.folder, &self.index)
+        self.writers().sync(&self.directory, &self.index)
     }
 
-    /// The block that holds record `from`, and those that follow it without a gap, as far as they lie in one file and within
-    /// `bytes_max`; at least one of them. Nothing if the record is not there.
+    /// Reads contiguous blocks of one file, starting with the one that contains `from`: at least one, and up to `bytes_max`.
+    /// Empty if the record is missing.
     ///
     /// # Errors
     /// The file cannot be read. If it is damaged, its records from there on count as missing now.
     pub fn read(&self, from: u64, bytes_max: usize) -> Result<Vec<Block>, Fault> {
-        let Some(mut place) = self.index().find(from) else { return Ok(Vec::new()) };
+        let Some(mut cursor) = self.index().find(from) else { return Ok(Vec::new()) };
         let mut blocks = Vec::new();
-        let read = self.folder.read(&mut place, from, bytes_max, &mut blocks);
+        let read = self.directory.read(&mut cursor, from, bytes_max, &mut blocks);
         let mut index = self.index();
         match read {
-            Ok(()) => index.remember(&place),
+            Ok(()) => index.remember(&cursor),
             // It was removed meanwhile.
-            Err(_) if !index.has(&place) => return Ok(Vec::new()),
+            Err(_) if !index.has(&cursor) => return Ok(Vec::new()),
             Err(fault) => {
                 if fault.is_damage() {
-                    index.cut(place.first, place.at, place.offset);
+                    index.cut(cursor.first, cursor.at, cursor.offset);
                 }
                 if blocks.is_empty() {
                     return Err(fault);
@@ -131,13 +130,14 @@ impl Archive {
         Ok(blocks)
     }
 
-    /// The first record from `number` on that is there.
+    /// The first retained record at or after `number`.
     #[must_use]
+    // RENAME: first_retained
     pub fn first_kept(&self, number: u64) -> Option<u64> {
-        self.index().first_kept(number)
+        self.index().first_retained(number)
     }
 
-    /// The first record of `numbers` that is not there.
+    /// The first missing record in `numbers`.
     #[must_use]
     pub fn first_missing(&self, numbers: std::ops::Range<u64>) -> Option<u64> {
         self.index().first_missing(numbers)
@@ -155,7 +155,7 @@ impl Archive {
         self.index().bytes()
     }
 
-    /// How much is kept.
+    /// The retention limits.
     #[must_use]
     pub fn bounds(&self) -> ArchiveBounds {
         self.bounds
@@ -169,7 +169,8 @@ impl Archive {
         while self.index().oldest_at_ms().is_some_and(|at_ms| at_ms < oldest_ms) && self.remove_oldest(&mut writers) {}
     }
 
-    /// Gives up the oldest file for its room, but never the last one; false if there is none to give.
+    /// Frees disk space by removing the oldest file; false if at most one is left.
+    // RENAME: free_space
     pub fn give_room(&self) -> bool {
         let mut writers = self.writers();
         self.index().len() > 1 && self.remove_oldest(&mut writers)
@@ -178,8 +179,8 @@ impl Archive {
     fn remove_oldest(&self, writers: &mut Writers) -> bool {
         let Some((first, name)) = self.index().take_oldest() else { return false };
         writers.forget(first);
-        if let Err(fault) = self.folder.files.remove(&self.folder.file(name)) {
-            tracing::warn!(%fault, "an old file of an archive stays behind");
+        if let Err(fault) = self.directory.files.remove(&self.directory.file(name)) {
+            tracing::warn!(%fault, "cannot remove an old archive file");
         }
         true
     }

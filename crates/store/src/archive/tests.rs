@@ -4,7 +4,9 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+use bytes::Bytes;
 use proptest::prelude::*;
+use tidegate_platform::OpenMode;
 
 use super::*;
 use crate::testing::FaultVfs;
@@ -17,7 +19,7 @@ fn open(vfs: &FaultVfs) -> Archive {
     Archive::open(Arc::new(vfs.clone()), Path::new("/archive"), CLUSTER, BOUNDS)
 }
 
-/// Records that say who they are.
+/// Records whose content identifies them.
 fn block(numbers: Range<u64>) -> Block {
     let body: String = numbers.clone().map(|number| format!("record {number};")).collect();
     let (first, at_ms) = (numbers.start, i64::try_from(numbers.start).unwrap() * 1_000);
@@ -44,7 +46,7 @@ fn records(numbers: Range<u64>) -> Vec<String> {
 }
 
 #[test]
-fn records_are_read_from_any_number_on_and_gaps_are_told() {
+fn records_are_read_from_any_number_and_gaps_are_reported() {
     let vfs = FaultVfs::new();
     let archive = open(&vfs);
     for numbers in [1..4, 4..5, 20..30, 5..9, 30..31] {
@@ -65,7 +67,7 @@ fn records_are_read_from_any_number_on_and_gaps_are_told() {
 }
 
 #[test]
-fn what_is_there_is_not_written_again_and_a_gap_can_be_filled() {
+fn appends_are_idempotent_and_fill_gaps() {
     let vfs = FaultVfs::new();
     let archive = open(&vfs);
     archive.append(&block(1..10)).unwrap();
@@ -81,7 +83,7 @@ fn what_is_there_is_not_written_again_and_a_gap_can_be_filled() {
 }
 
 #[test]
-fn damage_costs_what_follows_it_in_its_file_and_can_be_mended() {
+fn corruption_loses_the_rest_of_a_file_and_can_be_repaired() {
     let vfs = FaultVfs::new();
     let archive = open(&vfs);
     (0..10).for_each(|number| archive.append(&block(number * 10..number * 10 + 10)).unwrap());
@@ -100,7 +102,7 @@ fn damage_costs_what_follows_it_in_its_file_and_can_be_mended() {
 }
 
 #[test]
-fn a_file_that_cannot_be_used_is_set_aside() {
+fn a_corrupt_file_is_quarantined() {
     let vfs = FaultVfs::new();
     open(&vfs).append(&block(1..10)).unwrap();
     let vfs = vfs.kill();
@@ -137,7 +139,7 @@ fn the_oldest_files_go_when_they_are_too_many_or_too_old() {
 }
 
 #[test]
-fn a_full_disk_costs_nothing_that_is_there_and_old_files_make_room() {
+fn a_full_disk_loses_nothing_and_old_files_free_space() {
     let vfs = FaultVfs::new();
     let archive = open(&vfs);
     let block = |number: u64| Block { first: number, count: 1, at_ms: 0, body: vec![b'x'; 50_000].into() };

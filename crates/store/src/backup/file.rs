@@ -1,4 +1,4 @@
-//! A backup on its way into a file: all of it, or no file of that name.
+//! Writes a backup file atomically.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -19,8 +19,7 @@ pub struct BackupFile {
 }
 
 impl BackupFile {
-    /// Begins a file that is to be called `path`. `Exists` if there is something of that name: a backup is never
-    /// overwritten by another.
+    /// Starts a backup at `path`. Fails with `Exists` rather than overwriting.
     pub fn begin(vfs: Arc<dyn Vfs>, path: &Path) -> Result<Self, Fault> {
         let files = Files::new(vfs, Build::default());
         refuse_existing(&files, path)?;
@@ -35,7 +34,7 @@ impl BackupFile {
         self.written
     }
 
-    /// Where the bytes are until [`BackupFile::finish`].
+    /// The temporary path used until [`BackupFile::finish`].
     #[must_use]
     pub fn partial_path(&self) -> &Path {
         &self.temporary.path
@@ -48,15 +47,15 @@ impl BackupFile {
         Ok(())
     }
 
-    /// Ends the file: synced, read back and verified, and only then given its name, durably.
+    /// Syncs and verifies the file, then renames it durably.
     pub fn finish(mut self) -> Result<BackupHeader, Fault> {
         self.temporary.sync()?;
         let header = BackupReader::open(&*self.temporary.files.vfs, &self.temporary.path)?.verify()?;
         refuse_existing(&self.temporary.files, &self.path)?;
         self.temporary.files.rename(&self.temporary.path, &self.path)?;
         self.temporary.is_kept = true;
-        let folder = self.path.parent().filter(|folder| !folder.as_os_str().is_empty());
-        self.temporary.files.sync_dir(folder.unwrap_or(Path::new(".")))?;
+        let directory = self.path.parent().filter(|directory| !directory.as_os_str().is_empty());
+        self.temporary.files.sync_dir(directory.unwrap_or(Path::new(".")))?;
         Ok(header)
     }
 }

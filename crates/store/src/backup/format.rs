@@ -25,7 +25,7 @@ pub(super) const FIXED: usize = PRELUDE_BYTES + 4;
 /// Bytes of the fields without the name of the build.
 const FIELDS: usize = 8 + 16 + 8 + 8 + 8 + 8 + 2;
 
-/// What a backup says about itself.
+/// Backup metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupHeader {
     /// Consensus group whose state it is.
@@ -38,9 +38,9 @@ pub struct BackupHeader {
     pub config_version: u64,
     /// Last log entry whose effect it contains.
     pub applied_index: u64,
-    /// When it was taken by the wall clock of the node that did: milliseconds since 1970.
+    /// Creation time by the node's wall clock, in milliseconds since 1970.
     pub taken_at_ms: u64,
-    /// Version of the program that wrote it, at most `limits::BACKUP_BUILD_BYTES_MAX` bytes.
+    /// Version of the binary that wrote it, at most `limits::BACKUP_BUILD_BYTES_MAX` bytes.
     pub build: String,
 }
 
@@ -74,7 +74,7 @@ pub(super) fn rest(path: &Path, fixed: &[u8]) -> Result<usize, Fault> {
     Ok(len + 4)
 }
 
-/// Reads a whole header, whose length [`rest`] told.
+/// Decodes a complete header; [`rest`] gives its length.
 pub(super) fn decode(path: &Path, bytes: &[u8]) -> Result<BackupHeader, Fault> {
     let damaged = || Fault::damaged(path, 0, Damage::Header);
     let body = prelude::verified(bytes).ok_or_else(damaged)?;

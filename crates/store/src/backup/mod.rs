@@ -1,8 +1,7 @@
-//! Backup files: the whole state at one log index in one file that knows what it is, without the log around it.
+//! Backups: the state at one log index in a self-describing file.
 //!
-//! [`BackupEncoder`] makes the bytes where the state is; they travel as they are; [`BackupFile`] takes them in where the
-//! file is to lie, under a temporary name until everything has been synced and read back; [`BackupReader`] reads one.
-//! The records are those of a snapshot, and opaque here.
+//! [`BackupEncoder`] produces the byte stream, [`BackupFile`] stores it atomically, and [`BackupReader`] reads it. The records
+//! are those of a snapshot, and opaque here.
 
 mod file;
 mod format;
@@ -19,7 +18,7 @@ use crate::snapshot::format as records;
 pub use file::BackupFile;
 pub use format::BackupHeader;
 
-/// Makes the bytes of a backup, piece by piece.
+/// Encodes a backup incrementally.
 #[derive(Debug)]
 pub struct BackupEncoder {
     ready: Vec<u8>,
@@ -28,7 +27,7 @@ pub struct BackupEncoder {
 }
 
 impl BackupEncoder {
-    /// Begins with the header. `TooLarge` if the name of the build is.
+    /// Encodes the header. `TooLarge` if the build name is too long.
     pub fn begin(header: &BackupHeader) -> Result<Self, Fault> {
         Ok(Self { ready: format::encode(header)?, count: 0, hash: Sha256::new() })
     }
@@ -40,13 +39,13 @@ impl BackupEncoder {
         Ok(())
     }
 
-    /// Bytes that wait to be taken.
+    /// Number of buffered bytes.
     #[must_use]
     pub fn ready_bytes(&self) -> usize {
         self.ready.len()
     }
 
-    /// Takes the bytes made since the last time.
+    /// Drains the buffer.
     #[must_use]
     pub fn take(&mut self) -> Vec<u8> {
         self.hash.update(&self.ready);
@@ -62,8 +61,7 @@ impl BackupEncoder {
     }
 }
 
-/// The records of a backup, in order. The last item is an error if count or hash of the whole file do not fit, so what is
-/// made of the records may be used only once the iterator has ended without one.
+/// Iterates over a backup's records. Count and hash are verified last, so use them only after iteration ends without an error.
 #[derive(Debug)]
 pub struct BackupReader {
     header: BackupHeader,
@@ -71,8 +69,7 @@ pub struct BackupReader {
 }
 
 impl BackupReader {
-    /// Opens a backup file. `Io` if it cannot be read, `Damaged` if it is none or its header is damaged, `Format` if a
-    /// newer build wrote it.
+    /// Opens a backup. Fails with `Io`, with `Damaged` for a bad header, or with `Format` if a newer build wrote it.
     pub fn open(vfs: &dyn Vfs, path: &Path) -> Result<Self, Fault> {
         let file = vfs.open(path, OpenMode::Read).map_err(|e| Fault::io("opening", path, e))?;
         let mut source = Source::open(path, file)?;
@@ -83,7 +80,7 @@ impl BackupReader {
         Ok(Self { header, records: Records::after(&bytes, source) })
     }
 
-    /// What the backup says about itself.
+    /// The backup's metadata.
     #[must_use]
     pub fn header(&self) -> &BackupHeader {
         &self.header
@@ -95,7 +92,7 @@ impl BackupReader {
         self.records.read_count()
     }
 
-    /// Reads everything to the end and says what is wrong, if anything.
+    /// Verifies the remaining records and the trailer.
     pub fn verify(mut self) -> Result<BackupHeader, Fault> {
         self.records.verify()?;
         Ok(self.header)

@@ -1,5 +1,4 @@
-//! The one place where stored values of the journal become bytes: a format byte, then bincode with fixed-size integers,
-//! little endian, a limit, and no bytes left over.
+//! Encodes journal values: a format byte, then bincode with fixed-size little-endian integers, a limit and no trailing bytes.
 //!
 //! Format 1 has a row, or a part of one, in each value. Format 2 adds packs: several small rows in one value.
 
@@ -9,12 +8,12 @@ use serde_bytes::Bytes;
 
 use crate::limits::ROW_PART_BYTES;
 
-/// Format of a journal that this build writes, and the highest that it reads. Each value is led by that of its own kind.
+/// The journal format that this build writes, and the highest that it reads. Each value has its own format byte.
 pub(crate) const FORMAT: u8 = 2;
 
-/// A value that knows the format which it came with. Its bodies lie where it was read from.
+/// A versioned value. Its bodies borrow from the input.
 pub(crate) trait Value<'v>: Serialize + Deserialize<'v> {
-    /// That format; it leads the value's bytes.
+    /// The leading format byte.
     const FORMAT: u8;
 }
 
@@ -43,7 +42,7 @@ pub(crate) struct PackV2<'v> {
 /// One row of a pack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PackedV2<'v> {
-    /// What tells its key from those of the other rows: version and index of an object's row, index and number of a record.
+    /// The key suffix: revision and index for history, index and sequence number for audit.
     pub(crate) numbers: (u64, u64),
     /// Its content.
     #[serde(borrow)]
@@ -62,7 +61,7 @@ pub(crate) struct PartV1<'v> {
     pub(crate) body: &'v Bytes,
 }
 
-/// A number that the journal keeps about itself.
+/// A metadata counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NumberV1 {
     pub(crate) number: u64,
@@ -76,17 +75,16 @@ fn options() -> impl Options {
         .reject_trailing_bytes()
 }
 
-/// Bytes of a value.
 pub(crate) fn encode<'v, T: Value<'v>>(value: &T) -> Vec<u8> {
     let size = options().serialized_size(value).expect("values are bounded");
     let mut bytes = Vec::with_capacity(1 + size as usize);
     bytes.push(T::FORMAT);
-    // The limit was judged with the size.
+    // `serialized_size` has checked the limit.
     options().with_no_limit().serialize_into(&mut bytes, value).expect("a vector takes all bytes");
     bytes
 }
 
-/// The value of some bytes; `None` if they are not exactly one.
+/// `None` unless `bytes` is exactly one value.
 pub(crate) fn decode<'v, T: Value<'v>>(bytes: &'v [u8]) -> Option<T> {
     let (format, body) = bytes.split_first()?;
     if *format != T::FORMAT {

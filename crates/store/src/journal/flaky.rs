@@ -1,5 +1,5 @@
-//! A disk in memory that is full or fails when a test wants it to. The database on it is like the real one: opened anew, it has
-//! forgotten what it had not written out, and once the disk has failed it, it takes nothing more.
+//! An in-memory disk with fault injection. Like sled, its database loses unflushed writes on reopening and rejects writes after
+//! an I/O error.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -9,32 +9,33 @@ use std::sync::{Arc, Mutex};
 use super::location::{Found, JournalLocation};
 use super::opened::{Check, FailedCheck, JournalSize};
 use super::table::{KeyRange, MemTable, Order as ScanOrder, Pair, Table, TableError};
-use super::{Inner, Journal, JournalBounds, take_over};
+use super::{Inner, Journal, JournalBounds, open_or_replace};
 
 const UNPOISONED: &str = "no panic happens under this lock";
 
-/// What the disk does.
+/// The injected fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DiskMode {
-    /// All that it is asked.
+    /// None.
     #[default]
     Works,
-    /// It has no room, which is noticed before anything is tried.
+    /// Reserving space fails, before any write.
+    // RENAME: Full
     HasNoRoom,
-    /// It refuses whatever it is asked.
+    /// Writes fail with an I/O error.
     Refuses,
-    /// What it hands out cannot be read.
+    /// Reads return corrupt data.
     IsUnreadable,
 }
 
 #[derive(Debug, Default)]
 struct Disk {
-    mood: Mutex<DiskMode>,
+    mode: Mutex<DiskMode>,
     stored: Mutex<Option<BTreeMap<Vec<u8>, Vec<u8>>>>,
     aside: Mutex<usize>,
 }
 
-/// See the module text. Clones are the same disk.
+/// A disk for journal tests. Clones share their state.
 #[derive(Clone, Debug, Default)]
 pub struct FlakyDisk(Arc<Disk>);
 
@@ -50,17 +51,19 @@ fn refused() -> Arc<io::Error> {
 }
 
 impl FlakyDisk {
-    /// From now on it does this.
-    pub fn becomes(&self, mood: DiskMode) {
-        *self.0.mood.lock().expect(UNPOISONED) = mood;
+    /// Sets the injected fault.
+    // RENAME: set_mode
+    pub fn becomes(&self, mode: DiskMode) {
+        *self.0.mode.lock().expect(UNPOISONED) = mode;
     }
 
-    fn mood(&self) -> DiskMode {
-        *self.0.mood.lock().expect(UNPOISONED)
+    fn mode(&self) -> DiskMode {
+        *self.0.mode.lock().expect(UNPOISONED)
     }
 
-    /// How many damaged journals lie aside.
+    /// Number of quarantined journals.
     #[must_use]
+    // RENAME: quarantined
     pub fn asides(&self) -> usize {
         *self.0.aside.lock().expect(UNPOISONED)
     }
@@ -68,7 +71,7 @@ impl FlakyDisk {
     /// Opens the journal on it.
     #[must_use]
     pub fn journal(&self) -> Journal {
-        let opened = take_over(self, Check::Ends, JournalSize::default()).expect("opened while the disk works");
+        let opened = open_or_replace(self, Check::Ends, JournalSize::default()).expect("opened while the disk works");
         Journal::of(
             Box::new(self.clone()),
             Inner { held: opened.held(), opened: Some(opened), failure: None },
@@ -93,8 +96,8 @@ impl JournalLocation for FlakyDisk {
         Ok((Arc::new(table), is_new))
     }
 
-    fn try_disk(&self) -> io::Result<()> {
-        if matches!(self.mood(), DiskMode::HasNoRoom | DiskMode::Refuses) {
+    fn probe_disk(&self) -> io::Result<()> {
+        if matches!(self.mode(), DiskMode::HasNoRoom | DiskMode::Refuses) {
             Err(io::ErrorKind::StorageFull.into())
         } else {
             Ok(())
@@ -105,15 +108,15 @@ impl JournalLocation for FlakyDisk {
         Ok(())
     }
 
-    fn set_aside(&self) -> io::Result<()> {
+    fn quarantine(&self) -> io::Result<()> {
         *self.0.stored.lock().expect(UNPOISONED) = None;
         *self.0.aside.lock().expect(UNPOISONED) += 1;
-        // The next one lies elsewhere.
+        // The replacement uses other disk blocks.
         self.becomes(DiskMode::Works);
         Ok(())
     }
 
-    fn discard_aside(&self) -> io::Result<()> {
+    fn remove_quarantined(&self) -> io::Result<()> {
         *self.0.aside.lock().expect(UNPOISONED) = 0;
         Ok(())
     }
@@ -122,8 +125,8 @@ impl JournalLocation for FlakyDisk {
 impl Database {
     fn check(&self) -> Result<(), TableError> {
         let mut has_failed = self.has_failed.lock().expect(UNPOISONED);
-        *has_failed |= self.disk.mood() == DiskMode::Refuses;
-        match self.disk.mood() {
+        *has_failed |= self.disk.mode() == DiskMode::Refuses;
+        match self.disk.mode() {
             DiskMode::IsUnreadable => Err(TableError::Broken(Arc::new(FailedCheck))),
             _ if *has_failed => Err(TableError::Disk(refused())),
             _ => Ok(()),
@@ -136,19 +139,19 @@ impl Table for Database {
         self.content.get(key)
     }
 
-    fn make_room(&self, _bytes: usize) -> Result<(), TableError> {
-        if self.disk.mood() == DiskMode::HasNoRoom { Err(TableError::NoRoom(refused())) } else { Ok(()) }
+    fn reserve_space(&self, _bytes: usize) -> Result<(), TableError> {
+        if self.disk.mode() == DiskMode::HasNoRoom { Err(TableError::NoSpace(refused())) } else { Ok(()) }
     }
 
     fn apply(&self, batch: &BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Result<(), TableError> {
         self.check().and_then(|()| self.content.apply(batch))
     }
 
-    fn scan(&self, range: &KeyRange, order: ScanOrder, see: &mut dyn FnMut(Pair) -> bool) -> Result<(), TableError> {
-        if self.disk.mood() == DiskMode::IsUnreadable {
+    fn scan(&self, range: &KeyRange, order: ScanOrder, visit: &mut dyn FnMut(Pair) -> bool) -> Result<(), TableError> {
+        if self.disk.mode() == DiskMode::IsUnreadable {
             self.check()?;
         }
-        self.content.scan(range, order, see)
+        self.content.scan(range, order, visit)
     }
 
     fn flush(&self) -> Result<(), TableError> {

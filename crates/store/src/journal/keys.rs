@@ -1,4 +1,4 @@
-//! Keys whose bytes sort as their values do: a tag byte per part, big-endian integers, escaped and terminated strings.
+//! Order-preserving key encoding: a tag byte per part, big-endian integers, escaped and terminated strings.
 //!
 //! A string's zero bytes become `00 ff` and it ends in `00 00`, so that `"a"` sorts before `"a\0"`, and that before `"b"`.
 //! The tags are part of the format and never reused.
@@ -8,16 +8,16 @@ use crate::limits::ROW_TEXT_BYTES_MAX;
 const TAG_NUMBER: u8 = 0x10;
 const TAG_TEXT: u8 = 0x20;
 
-/// First byte of every key: which space it lies in. Part of the format and never reused.
+/// The keyspace: the first byte of every key. Values are part of the format and never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Space {
-    /// What the journal knows about itself.
+    /// Journal metadata.
     Meta = 1,
-    /// Old versions of objects.
+    /// Past revisions of objects.
     History = 2,
-    /// Who did what.
+    /// Audit records.
     Audit = 3,
-    /// How many versions of an object there are.
+    /// Number of revisions per object.
     HistoryCount = 4,
 }
 
@@ -53,7 +53,7 @@ impl RowKey {
         }
     }
 
-    /// What tells it from the other rows of its object, or of the audit; they sort by it.
+    /// The key suffix that orders the rows of one object, or of the audit.
     pub(crate) fn numbers(&self) -> (u64, u64) {
         match self {
             Self::History { version, index, .. } => (*version, *index),

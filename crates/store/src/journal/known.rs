@@ -1,5 +1,4 @@
-//! What is known of the objects that were written lately, so that one that is written over and over costs no look into the
-//! table each time: how many versions it has, and the keys of the oldest of them, which go next.
+//! Caches the revision count and oldest keys of recently written objects, so that pruning history needs no read per write.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -7,26 +6,25 @@ use super::codec::{self, NumberV1};
 use super::keys::{count_key, history_range};
 use super::pack::Stored;
 use super::table::{Changes, Order, Table, TableError, damaged};
-use crate::limits::{OBJECTS_KNOWN_MAX, OLDEST_KNOWN_MAX, PURGE_SLICE_MAX};
+use crate::limits::{OBJECTS_CACHED_MAX, OLDEST_CACHED_MAX, PURGE_SLICE_MAX};
 
 /// Kind and id of an object.
 type Name = (String, String);
 
-/// See the module text. It belongs to one table; when a change to that fails, what is known is worth nothing.
+/// The cache of one table. It must be discarded when a write fails.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Known {
-    objects: BTreeMap<Name, Kept>,
+pub(super) struct HistoryCache {
+    objects: BTreeMap<Name, CachedObject>,
 }
 
-/// What is known of one object.
 #[derive(Clone, Debug, Default)]
-struct Kept {
+struct CachedObject {
     versions: u64,
     /// The values of the oldest rows, in order, all parts of each.
     oldest: VecDeque<Expiring>,
 }
 
-/// A value that goes soon.
+/// A value that will be pruned next.
 #[derive(Clone, Debug)]
 struct Expiring {
     key: Vec<u8>,
@@ -34,9 +32,8 @@ struct Expiring {
     rows: u64,
 }
 
-impl Known {
-    /// Notes that an object gets `added` versions, and adds what follows to `changes`: its new number of versions, and the
-    /// removal of those before them that are beyond `versions_max`.
+impl HistoryCache {
+    /// Counts `added` revisions, and adds the new count and the removal of those beyond `versions_max` to `changes`.
     pub(super) fn add(
         &mut self,
         table: &dyn Table,
@@ -46,13 +43,13 @@ impl Known {
         changes: &mut Changes,
     ) -> Result<(), TableError> {
         let count = count_key(kind, id);
-        let kept = self.kept(table, (kind.to_owned(), id.to_owned()), &count)?;
-        let before = kept.versions;
+        let cached = self.cached(table, (kind.to_owned(), id.to_owned()), &count)?;
+        let before = cached.versions;
         let excess = (before + added).saturating_sub(versions_max).min(before).min(PURGE_SLICE_MAX as u64);
         let mut removed = 0;
         let mut last = None;
-        while removed < excess && kept.refill(table, kind, id, last.as_deref())? {
-            while let Some(old) = kept.oldest.front_mut() {
+        while removed < excess && cached.refill(table, kind, id, last.as_deref())? {
+            while let Some(old) = cached.oldest.front_mut() {
                 let left = excess - removed;
                 if old.rows > left {
                     if left > 0 {
@@ -63,20 +60,20 @@ impl Known {
                     break;
                 }
                 removed += old.rows;
-                last = kept.oldest.pop_front().map(|old| old.key);
+                last = cached.oldest.pop_front().map(|old| old.key);
                 changes.extend(last.clone().map(|key| (key, None)));
             }
         }
-        kept.versions = before + added - removed;
-        // An object that has as many versions as are kept stays at that number.
-        if kept.versions != before {
-            changes.insert(count, Some(codec::encode(&NumberV1 { number: kept.versions })));
+        cached.versions = before + added - removed;
+        // At the retention limit the count does not change.
+        if cached.versions != before {
+            changes.insert(count, Some(codec::encode(&NumberV1 { number: cached.versions })));
         }
         Ok(())
     }
 
-    fn kept(&mut self, table: &dyn Table, name: Name, count: &[u8]) -> Result<&mut Kept, TableError> {
-        if self.objects.len() >= OBJECTS_KNOWN_MAX && !self.objects.contains_key(&name) {
+    fn cached(&mut self, table: &dyn Table, name: Name, count: &[u8]) -> Result<&mut CachedObject, TableError> {
+        if self.objects.len() >= OBJECTS_CACHED_MAX && !self.objects.contains_key(&name) {
             self.objects.clear();
         }
         match self.objects.entry(name) {
@@ -86,14 +83,14 @@ impl Known {
                     Some(bytes) => codec::decode::<NumberV1>(&bytes).ok_or_else(|| damaged(count))?.number,
                     None => 0,
                 };
-                Ok(new.insert(Kept { versions, oldest: VecDeque::new() }))
+                Ok(new.insert(CachedObject { versions, oldest: VecDeque::new() }))
             }
         }
     }
 }
 
-impl Kept {
-    /// Reads the oldest keys behind `last`, which is on its way out, if none are known; false if there are none.
+impl CachedObject {
+    /// If the cache is empty, loads the oldest keys after `last`, whose removal is pending. False if there are none.
     fn refill(&mut self, table: &dyn Table, kind: &str, id: &str, last: Option<&[u8]>) -> Result<bool, TableError> {
         if !self.oldest.is_empty() {
             return Ok(true);
@@ -111,7 +108,7 @@ impl Kept {
                 return false;
             };
             // All parts of the last row, and none of the next.
-            if begun > 0 && rows >= OLDEST_KNOWN_MAX {
+            if begun > 0 && rows >= OLDEST_CACHED_MAX {
                 return false;
             }
             rows += begun;

@@ -1,4 +1,4 @@
-//! Where the database of a journal lies, and what is done there before it is opened and when it cannot be read.
+//! The journal's directory: preparation before opening, and quarantine after corruption.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -9,28 +9,27 @@ use tidegate_platform::{OpenMode, StdVfs, Vfs as _};
 
 use super::sled_table::{SledTable, wait_until_free};
 use super::table::{MemTable, Table, TableError};
-use crate::limits::{JOURNAL_LOCK_PAUSE, JOURNAL_ROOM_BYTES, JOURNALS_ASIDE_MAX};
+use crate::limits::{JOURNAL_LOCK_INTERVAL, JOURNAL_RESERVE_BYTES, JOURNALS_QUARANTINED_MAX};
 
-/// The file that the database keeps its content in.
+/// sled's data file.
 pub(super) const DATABASE_FILE: &str = "db";
 
 /// A table, and whether it is new.
 pub(super) type Found = (Arc<dyn Table>, bool);
 
-/// See the module text.
+/// Where a journal's table is stored.
 pub(super) trait JournalLocation: Send + Sync + std::fmt::Debug {
     /// Its name, for messages.
     fn path(&self) -> &Path;
     /// Opens the table, or makes a new one.
     fn open(&self) -> Result<Found, TableError>;
-    /// Whether the disk takes anything: while it does not, a table that cannot be read says nothing about what is stored.
-    fn try_disk(&self) -> io::Result<()>;
-    /// Removes a new table that could not be begun.
+    /// Tests that the disk is writable. If it is not, a read error does not imply corruption.
+    fn probe_disk(&self) -> io::Result<()>;
+    /// Removes a new table whose initialization failed.
     fn remove_new(&self) -> io::Result<()>;
-    /// Puts what is there aside, where it is kept.
-    fn set_aside(&self) -> io::Result<()>;
-    /// Removes what was put aside.
-    fn discard_aside(&self) -> io::Result<()>;
+    /// Renames the table, retaining it for inspection.
+    fn quarantine(&self) -> io::Result<()>;
+    fn remove_quarantined(&self) -> io::Result<()>;
 }
 
 /// Memory, for tests and the simulation.
@@ -46,7 +45,7 @@ impl JournalLocation for Memory {
         Ok((Arc::new(MemTable::default()), true))
     }
 
-    fn try_disk(&self) -> io::Result<()> {
+    fn probe_disk(&self) -> io::Result<()> {
         Ok(())
     }
 
@@ -54,37 +53,35 @@ impl JournalLocation for Memory {
         Ok(())
     }
 
-    fn set_aside(&self) -> io::Result<()> {
+    fn quarantine(&self) -> io::Result<()> {
         Ok(())
     }
 
-    fn discard_aside(&self) -> io::Result<()> {
+    fn remove_quarantined(&self) -> io::Result<()> {
         Ok(())
     }
 }
 
-/// A folder on disk. The database keeps to no seam, nor does this.
+/// A directory on disk. Like sled, it bypasses the `Vfs` seam.
 #[derive(Debug)]
-pub(super) struct Folder {
+pub(super) struct Directory {
     dir: PathBuf,
 }
 
-impl Folder {
+impl Directory {
     pub(super) fn new(dir: &Path) -> Self {
         Self { dir: dir.to_owned() }
     }
 
-    /// Where damaged ones go, the first one first.
-    fn asides(&self) -> impl Iterator<Item = PathBuf> {
+    fn quarantine_paths(&self) -> impl Iterator<Item = PathBuf> {
         let name = |number| match number {
             1 => "damaged".to_owned(),
             _ => format!("damaged-{number}"),
         };
-        (1..=JOURNALS_ASIDE_MAX).map(move |number| self.dir.with_extension(name(number)))
+        (1..=JOURNALS_QUARANTINED_MAX).map(move |number| self.dir.with_extension(name(number)))
     }
 
-    /// Whether nothing was ever stored here. The database takes files that it cannot read for the remains of a crash, and
-    /// begins anew without a word.
+    /// Whether nothing was ever stored. Checked here because sled silently starts empty when it cannot read its files.
     fn is_new(&self) -> io::Result<bool> {
         match fs::metadata(self.dir.join(DATABASE_FILE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(true),
@@ -94,10 +91,10 @@ impl Folder {
 
     fn prepare(&self) -> io::Result<bool> {
         let database = self.dir.join(DATABASE_FILE);
-        wait_until_free(&database, || std::thread::sleep(JOURNAL_LOCK_PAUSE))?;
+        wait_until_free(&database, || std::thread::sleep(JOURNAL_LOCK_INTERVAL))?;
         let is_new = self.is_new()?;
         if is_new {
-            self.try_disk()?;
+            self.probe_disk()?;
             if !database.try_exists()? {
                 StdVfs.open(&database, OpenMode::CreateNew)?;
             }
@@ -107,14 +104,14 @@ impl Folder {
         Ok(is_new)
     }
 
-    /// Removes what the database had begun to note about itself when the disk was full: it would take it for its newest note.
+    /// Removes partial sled snapshots left by a full disk, which sled would load as the newest.
     fn remove_unfinished(&self) -> io::Result<()> {
         let names = StdVfs.read_dir(&self.dir)?;
         names.iter().filter(|name| name.ends_with(".generating")).try_for_each(|name| fs::remove_file(self.dir.join(name)))
     }
 
-    /// Gives back the room that was reserved behind the end of the database, so that it can note where it ends.
-    fn give_up_reserve(&self) -> io::Result<()> {
+    /// Frees the space reserved past the end of the file, so that sled can write its snapshot.
+    fn release_reserve(&self) -> io::Result<()> {
         let file = File::options().write(true).open(self.dir.join(DATABASE_FILE))?;
         let len = file.metadata()?.len();
         // Some file systems do nothing for a length that does not change.
@@ -124,7 +121,7 @@ impl Folder {
     }
 }
 
-impl JournalLocation for Folder {
+impl JournalLocation for Directory {
     fn path(&self) -> &Path {
         &self.dir
     }
@@ -134,23 +131,23 @@ impl JournalLocation for Folder {
         let is_new = self.prepare().map_err(failed)?;
         let open = || SledTable::open(&self.dir, &self.dir.join(DATABASE_FILE));
         let table = match open() {
-            // Without room it can be read at least.
+            // A full disk should still allow reads.
             Err(TableError::Disk(error)) if error.kind() == io::ErrorKind::StorageFull => {
-                self.give_up_reserve().and_then(|()| self.remove_unfinished()).map_err(failed)?;
+                self.release_reserve().and_then(|()| self.remove_unfinished()).map_err(failed)?;
                 open()?
             }
             opened => opened?,
         };
-        // Its files are made as the `umask` has it.
+        // sled creates files according to the umask.
         StdVfs.make_private(&self.dir, &|_| true);
         Ok((Arc::new(table), is_new))
     }
 
-    fn try_disk(&self) -> io::Result<()> {
+    fn probe_disk(&self) -> io::Result<()> {
         StdVfs.create_dir_all(&self.dir)?;
         let path = self.dir.join("room");
         let tried = File::create(&path).and_then(|mut file| {
-            StdVfs.reserve(&file, 0, JOURNAL_ROOM_BYTES)?;
+            StdVfs.reserve(&file, 0, JOURNAL_RESERVE_BYTES)?;
             file.write_all(&[0xa5; 4096])?;
             file.sync_all()
         });
@@ -164,18 +161,21 @@ impl JournalLocation for Folder {
         fs::remove_dir_all(&self.dir)
     }
 
-    fn set_aside(&self) -> io::Result<()> {
-        for aside in self.asides() {
+    fn quarantine(&self) -> io::Result<()> {
+        for aside in self.quarantine_paths() {
             if !aside.try_exists()? {
                 return fs::rename(&self.dir, &aside);
             }
         }
-        let asides: Vec<String> = self.asides().map(|aside| aside.display().to_string()).collect();
-        Err(io::Error::other(format!("it is damaged, and so are {}: remove those that are needed no more", asides.join(", "))))
+        let quarantine_paths: Vec<String> = self.quarantine_paths().map(|aside| aside.display().to_string()).collect();
+        Err(io::Error::other(format!(
+            "it is damaged, and so are {}: remove those that are no longer needed",
+            quarantine_paths.join(", ")
+        )))
     }
 
-    fn discard_aside(&self) -> io::Result<()> {
-        for aside in self.asides() {
+    fn remove_quarantined(&self) -> io::Result<()> {
+        for aside in self.quarantine_paths() {
             match fs::remove_dir_all(&aside) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                 _ => {}

@@ -1,18 +1,18 @@
-//! A journal in use: a table that passed its check, and what is known of it.
+//! An open, checked table and its cached metadata.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::codec::{self, NumberV1};
 use super::keys::{KeyWriter, RowKey, Space, after_prefix};
-use super::known::Known;
+use super::known::HistoryCache;
 use super::pack::Stored;
 use super::query::Row;
 use super::rows;
 use super::table::{Changes, KeyRange, Order, Table, TableError};
 use crate::limits::{CHECK_ROWS_MAX, PURGE_SLICE_MAX};
 
-/// The journal's numbers about itself, by name in the space of meta keys.
+/// Metadata keys.
 pub(super) const META_FORMAT: &str = "format";
 const META_APPLIED_TO: &str = "applied-to";
 const META_AUDIT_RECORDS: &str = "audit-records";
@@ -28,7 +28,7 @@ fn number(name: &str, number: u64) -> (Vec<u8>, Option<Vec<u8>>) {
     (meta_key(name), Some(codec::encode(&NumberV1 { number })))
 }
 
-fn whole(space: Space) -> KeyRange {
+fn full_range(space: Space) -> KeyRange {
     let start = vec![space as u8];
     let end = after_prefix(&start);
     (start, end)
@@ -36,19 +36,19 @@ fn whole(space: Space) -> KeyRange {
 
 /// The check of an opened table failed.
 #[derive(Debug, thiserror::Error)]
-#[error("its content fails the check")]
+#[error("integrity check failed")]
 pub(super) struct FailedCheck;
 
-/// How much of a table is read before it is used.
+/// The scope of the integrity check on opening.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Check {
     /// The rows at both ends.
     Ends,
-    /// All of it: something in it could not be read.
-    Whole,
+    /// All rows; used after a read error.
+    Full,
 }
 
-/// How much a journal holds: what takes its place must hold as much before it may go.
+/// A journal's size. A quarantined journal is removed only when its replacement is as large.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct JournalSize {
     /// Index of its last entry.
@@ -58,7 +58,7 @@ pub(super) struct JournalSize {
 }
 
 impl JournalSize {
-    /// Of one that cannot be opened: nothing is known to hold as much.
+    /// For a journal that cannot be opened: no replacement ever reaches it.
     pub(super) const UNKNOWN: Self = Self { applied_to: u64::MAX, audit_records: u64::MAX };
 
     fn with(self, other: Self) -> Self {
@@ -70,20 +70,19 @@ impl JournalSize {
     }
 }
 
-/// See the module text.
 #[derive(Debug)]
 pub(super) struct Opened {
     pub(super) table: Arc<dyn Table>,
-    pub(super) known: Known,
+    pub(super) known: HistoryCache,
     pub(super) applied_to: Option<u64>,
     pub(super) audit_records: u64,
     pub(super) needs_rebuild: bool,
-    /// What those held that were put aside, until this one holds as much.
-    aside: Option<JournalSize>,
+    /// The size of the quarantined journals, until this one catches up.
+    quarantined: Option<JournalSize>,
 }
 
 impl Opened {
-    /// Takes a table into use after a check: all it says about itself, and rows of it.
+    /// Loads the metadata and checks the rows.
     pub(super) fn load(table: Arc<dyn Table>, check: Check) -> Result<Self, TableError> {
         let failed = || TableError::Broken(Arc::new(FailedCheck));
         let number = |name: &str| -> Result<Option<u64>, TableError> {
@@ -96,59 +95,58 @@ impl Opened {
         }
         for space in [Space::History, Space::Audit] {
             for order in [Order::Ascending, Order::Descending] {
-                rows::read(table.as_ref(), &whole(space), order, CHECK_ROWS_MAX, |_| true)?;
+                rows::read(table.as_ref(), &full_range(space), order, CHECK_ROWS_MAX, |_| true)?;
             }
-            if check == Check::Whole {
+            if check == Check::Full {
                 read_all(table.as_ref(), space)?;
             }
         }
         let applied_to = number(META_APPLIED_TO)?;
         let audit_records = number(META_AUDIT_RECORDS)?.unwrap_or(0);
         let needs_rebuild = number(META_NEEDS_REBUILD)?.is_some();
-        let aside = number(META_ASIDE_APPLIED_TO)?.zip(number(META_ASIDE_RECORDS)?);
-        let aside = aside.map(|(applied_to, audit_records)| JournalSize { applied_to, audit_records });
+        let quarantined = number(META_ASIDE_APPLIED_TO)?.zip(number(META_ASIDE_RECORDS)?);
+        let quarantined = quarantined.map(|(applied_to, audit_records)| JournalSize { applied_to, audit_records });
         if format < codec::FORMAT {
-            // What is there stays as it is; a build that does not know what comes now must not read on.
+            // Existing values stay valid, but older builds must not read the new ones.
             table.apply(&BTreeMap::from([format_mark()]))?;
         }
-        Ok(Self { table, known: Known::default(), applied_to, audit_records, needs_rebuild, aside })
+        Ok(Self { table, known: HistoryCache::default(), applied_to, audit_records, needs_rebuild, quarantined })
     }
 
-    /// Takes a new table into use.
+    /// Initializes a new table.
     pub(super) fn begin(table: Arc<dyn Table>) -> Result<Self, TableError> {
         table.apply(&BTreeMap::from([format_mark()]))?;
         Self::load(table, Check::Ends)
     }
 
-    /// Takes a new table into use that stands where one did that lies aside and held so much.
-    pub(super) fn begin_again(table: Arc<dyn Table>, held: JournalSize) -> Result<Self, TableError> {
-        let aside = [number(META_ASIDE_APPLIED_TO, held.applied_to), number(META_ASIDE_RECORDS, held.audit_records)];
-        table.apply(&aside.into_iter().chain([number(META_NEEDS_REBUILD, 1), format_mark()]).collect())?;
+    /// Initializes the replacement of a quarantined table of size `held`.
+    pub(super) fn create_replacement(table: Arc<dyn Table>, held: JournalSize) -> Result<Self, TableError> {
+        let quarantined = [number(META_ASIDE_APPLIED_TO, held.applied_to), number(META_ASIDE_RECORDS, held.audit_records)];
+        table.apply(&quarantined.into_iter().chain([number(META_NEEDS_REBUILD, 1), format_mark()]).collect())?;
         Self::load(table, Check::Ends)
     }
 
-    /// What this one holds, and those before it.
+    /// The maximum size of this journal and its predecessors.
     pub(super) fn held(&self) -> JournalSize {
-        self.own().with(self.aside.unwrap_or_default())
+        self.own().with(self.quarantined.unwrap_or_default())
     }
 
     fn own(&self) -> JournalSize {
         JournalSize { applied_to: self.applied_to.unwrap_or(0), audit_records: self.audit_records }
     }
 
-    /// Whether all that lies aside is here as well.
-    pub(super) fn replaces_aside(&self) -> bool {
-        !self.needs_rebuild && self.aside.is_some_and(|held| held.fits_into(self.own()))
+    /// Whether it has caught up with the quarantined journals.
+    pub(super) fn replaces_quarantined(&self) -> bool {
+        !self.needs_rebuild && self.quarantined.is_some_and(|held| held.fits_into(self.own()))
     }
 
-    /// Notes that nothing lies aside.
-    pub(super) fn forget_aside(&mut self) -> Result<(), TableError> {
+    pub(super) fn clear_quarantine(&mut self) -> Result<(), TableError> {
         self.table.apply(&[META_ASIDE_APPLIED_TO, META_ASIDE_RECORDS].map(|name| (meta_key(name), None)).into())?;
-        self.aside = None;
+        self.quarantined = None;
         Ok(())
     }
 
-    /// Stores entries that follow those stored before, all or none.
+    /// Appends entries atomically.
     pub(super) fn store(&mut self, batch: &[(u64, Vec<Row>)], versions_max: u64) -> Result<(), TableError> {
         let Some((index, _)) = batch.last() else { return Ok(()) };
         let rows = || batch.iter().flat_map(|(_, rows)| rows);
@@ -159,8 +157,8 @@ impl Opened {
             self.apply(&changes)
         });
         if stored.is_err() {
-            // It is ahead of the table.
-            self.known = Known::default();
+            // The cache is now ahead of the table.
+            self.known = HistoryCache::default();
         }
         stored?;
         self.applied_to = Some(*index);
@@ -170,7 +168,7 @@ impl Opened {
 
     fn apply(&self, changes: &Changes) -> Result<(), TableError> {
         let bytes = changes.iter().map(|(key, value)| key.len() + value.as_ref().map_or(0, Vec::len)).sum();
-        self.table.make_room(bytes)?;
+        self.table.reserve_space(bytes)?;
         self.table.apply(changes)
     }
 
@@ -184,7 +182,6 @@ impl Opened {
         Ok(records)
     }
 
-    /// Notes that nothing is missing any more.
     pub(super) fn rebuilt(&mut self) -> Result<(), TableError> {
         self.table.apply(&BTreeMap::from([(meta_key(META_NEEDS_REBUILD), None)]))?;
         self.needs_rebuild = false;
@@ -196,10 +193,10 @@ fn format_mark() -> (Vec<u8>, Option<Vec<u8>>) {
     number(META_FORMAT, u64::from(codec::FORMAT))
 }
 
-/// Reads every value, and keeps none.
+/// Verifies every value.
 fn read_all(table: &dyn Table, space: Space) -> Result<(), TableError> {
     let mut bad = None;
-    table.scan(&whole(space), Order::Ascending, &mut |(key, value)| {
+    table.scan(&full_range(space), Order::Ascending, &mut |(key, value)| {
         if Stored::read(&key, &value).is_none() {
             bad = Some(key);
         }

@@ -1,5 +1,5 @@
-//! Small rows that are appended together lie together, in one value of the table: what an entry costs there is mostly the
-//! number of values. The key of a pack is that of its last row, so that its first ones can be cut off in place.
+//! Packs small rows into one table value, since write cost depends mostly on the number of values. A pack has the key of its last
+//! row, so its first rows can be pruned in place.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use super::query::Row;
 use super::table::Changes;
 use crate::limits::{PACK_BYTES_MAX, PACKED_ROW_BYTES_MAX, ROW_PART_BYTES};
 
-/// Bytes that a row of a pack takes beside its body: two numbers and a length.
+/// Overhead per packed row: two numbers and a length.
 const PACKED_ROW_HEAD_BYTES: usize = 24;
 
 /// What a stored value holds.
@@ -32,8 +32,8 @@ impl<'v> Stored<'v> {
         }
         let PackV2 { crc, rows } = codec::decode::<PackV2<'_>>(value).filter(|_| part == 0)?;
         let is_sorted = rows.is_sorted_by(|a, b| a.numbers < b.numbers);
-        let is_whole = is_sorted && crc == crc_of(&rows) && rows.last()?.numbers == key.numbers();
-        is_whole.then_some(Self::Pack(Pack { key, rows }))
+        let is_complete = is_sorted && crc == crc_of(&rows) && rows.last()?.numbers == key.numbers();
+        is_complete.then_some(Self::Pack(Pack { key, rows }))
     }
 
     /// How many rows begin here.
@@ -53,12 +53,10 @@ pub(super) struct Pack<'v> {
 }
 
 impl Pack<'_> {
-    /// The key of each.
     pub(super) fn keys(&self) -> impl Iterator<Item = RowKey> {
         self.rows.iter().map(|packed| self.key.with_numbers(packed.numbers))
     }
 
-    /// All of them.
     pub(super) fn rows(&self) -> impl DoubleEndedIterator<Item = Row> {
         let row =
             |packed: &PackedV2<'_>| Row { key: self.key.with_numbers(packed.numbers), body: Bytes::copy_from_slice(packed.body) };
@@ -81,7 +79,7 @@ fn value(rows: Vec<PackedV2<'_>>) -> Vec<u8> {
     codec::encode(&PackV2 { crc: crc_of(&rows), rows })
 }
 
-/// Rows on their way into values.
+/// Groups rows into packs.
 #[derive(Default)]
 pub(super) struct Packer<'r> {
     /// By object; the audit has none.
@@ -95,7 +93,7 @@ struct Open<'r> {
 }
 
 impl<'r> Packer<'r> {
-    /// Takes a row in. It lies with the one of its object that came before it, if it sorts behind it and both are small.
+    /// Adds a row. A small one joins its object's open pack if it sorts after the last row.
     pub(super) fn take(&mut self, row: &'r Row, changes: &mut Changes) {
         let object = match &row.key {
             RowKey::History { kind, id, .. } => Some((kind.as_str(), id.as_str())),

@@ -1,4 +1,4 @@
-//! Rows, and what can be asked for.
+//! Row and query types.
 
 use bytes::Bytes;
 
@@ -8,7 +8,7 @@ use super::table::Order;
 /// One row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// Its name.
+    /// Its key.
     pub key: RowKey,
     /// Its content, opaque here.
     pub body: Bytes,

@@ -1,18 +1,18 @@
-//! Rows over a table: which of them go into one batch, and which a query finds, out of parts and packs.
+//! Write batching, and reassembly of rows from parts and packs.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
 use super::keys::{KeyWriter, RowKey, Space, after_prefix, history_range};
-use super::known::Known;
+use super::known::HistoryCache;
 use super::pack::{Packer, Stored};
 use super::query::{Query, Row, Rows};
 use super::table::{Changes, KeyRange, Order, Table, TableError, damaged};
 use crate::limits::ROWS_PER_BATCH_MAX;
 
-/// How many of these entries, at least one, go into one batch: the versions of an object that one batch adds must not
-/// exceed those that are kept, for a batch removes only what was there before it.
+/// How many entries fit in one batch, at least one. A batch prunes only older rows, so it must not add more than `versions_max`
+/// revisions of an object.
 pub(super) fn batch_len(entries: &[(u64, Vec<Row>)], versions_max: u64) -> usize {
     let mut objects: BTreeMap<(&str, &str), u64> = BTreeMap::new();
     let mut count = 0;
@@ -38,7 +38,7 @@ pub(super) fn batch_len(entries: &[(u64, Vec<Row>)], versions_max: u64) -> usize
 /// What adding `rows` changes, including the removal of versions beyond `versions_max`.
 pub(super) fn additions<'r>(
     table: &dyn Table,
-    known: &mut Known,
+    known: &mut HistoryCache,
     rows: impl Iterator<Item = &'r Row>,
     versions_max: u64,
 ) -> Result<Changes, TableError> {
@@ -98,12 +98,11 @@ fn audit_range(table: &dyn Table, first: u64, last: u64) -> Result<KeyRange, Tab
     Ok((prefix(first), end))
 }
 
-/// The rows that a query asks for, at most `limit`.
 pub(super) fn find(table: &dyn Table, query: &Query, limit: usize) -> Result<Vec<Row>, TableError> {
     match &query.rows {
         Rows::HistoryOf { kind, id } => {
             let mut rows = read(table, &history_range(kind, id), query.order, usize::MAX, |key| key.index() <= query.index_max)?;
-            // An object that is created anew counts its versions from one again: they lie between those of the earlier one.
+            // A recreated object restarts at revision 1, so its rows interleave with the old object's.
             match query.order {
                 Order::Ascending => rows.sort_by(|a, b| a.key.cmp(&b.key)),
                 Order::Descending => rows.sort_by(|a, b| b.key.cmp(&a.key)),
@@ -118,16 +117,15 @@ pub(super) fn find(table: &dyn Table, query: &Query, limit: usize) -> Result<Vec
     }
 }
 
-/// A row whose parts are still coming.
-struct Gathering {
+struct PartialRow {
     key: RowKey,
     parts: u32,
     crc: u32,
     bodies: BTreeMap<u64, Vec<u8>>,
 }
 
-impl Gathering {
-    /// The row, if all parts are there and fit together.
+impl PartialRow {
+    /// The row, if it is complete and its checksum matches.
     fn finish(self) -> Option<Row> {
         let is_complete = self.bodies.keys().copied().eq(0..u64::from(self.parts));
         let body: Vec<u8> = self.bodies.into_values().flatten().collect();
@@ -135,7 +133,7 @@ impl Gathering {
     }
 }
 
-/// Up to `limit` whole rows among the values of `range`, those that are `wanted`. One that does not fit together is an error.
+/// Reads up to `limit` `wanted` rows of `range`. An incomplete or corrupt row is an error.
 pub(super) fn read(
     table: &dyn Table,
     range: &KeyRange,
@@ -144,15 +142,15 @@ pub(super) fn read(
     wanted: impl Fn(&RowKey) -> bool,
 ) -> Result<Vec<Row>, TableError> {
     let mut rows = Vec::new();
-    let mut gathering: Option<Gathering> = None;
+    let mut partial: Option<PartialRow> = None;
     let mut bad = None;
     table.scan(range, order, &mut |(bytes, value)| {
         let stored = Stored::read(&bytes, &value);
-        let is_next = match (&gathering, &stored) {
+        let is_next = match (&partial, &stored) {
             (Some(row), Some(Stored::Part { key, .. })) => row.key != *key,
             _ => true,
         };
-        if let Some(row) = gathering.take_if(|_| is_next) {
+        if let Some(row) = partial.take_if(|_| is_next) {
             match row.finish() {
                 Some(row) => rows.push(row),
                 None => bad = Some(bytes.clone()),
@@ -165,8 +163,8 @@ pub(super) fn read(
             None => bad = Some(bytes),
             Some(Stored::Part { key, .. }) if !wanted(&key) => {}
             Some(Stored::Part { key, part, value }) => {
-                let new = || Gathering { key, parts: value.parts, crc: value.crc, bodies: BTreeMap::new() };
-                gathering.get_or_insert_with(new).bodies.insert(part, value.body.to_vec());
+                let new = || PartialRow { key, parts: value.parts, crc: value.crc, bodies: BTreeMap::new() };
+                partial.get_or_insert_with(new).bodies.insert(part, value.body.to_vec());
             }
             Some(Stored::Pack(pack)) => {
                 let wanted = |row: &Row| wanted(&row.key);
@@ -179,7 +177,7 @@ pub(super) fn read(
         }
         bad.is_none()
     })?;
-    if let Some(row) = gathering.filter(|_| bad.is_none() && rows.len() < limit) {
+    if let Some(row) = partial.filter(|_| bad.is_none() && rows.len() < limit) {
         let key = row.key.encode(0);
         rows.push(row.finish().ok_or_else(|| damaged(&key))?);
     }

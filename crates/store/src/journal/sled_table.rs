@@ -1,6 +1,5 @@
-//! The embedded database as a table. Everything that it may do to us ends here: it panics on some damage, so every call is
-//! guarded; after the disk has failed it once it takes nothing more, and has to be opened anew; and none of its types leaves
-//! this file.
+//! The sled adapter. sled panics on some corruption, so every call catches panics, and it must be reopened after an I/O error. No
+//! sled type leaves this file.
 
 use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
@@ -13,26 +12,26 @@ use tidegate_platform::StdVfs;
 use tidegate_platform::spawn::said;
 
 use super::table::{KeyRange, Order, Pair, Table, TableError};
-use crate::limits::{JOURNAL_CACHE_BYTES, JOURNAL_LOCK_TRIES, JOURNAL_ROOM_BYTES};
+use crate::limits::{JOURNAL_CACHE_BYTES, JOURNAL_LOCK_TRIES, JOURNAL_RESERVE_BYTES};
 
-/// How often its background thread writes out what it has, in milliseconds. Its segment collection runs there too.
+/// Interval of sled's background flush, which also collects segments.
 const FLUSH_EVERY_MS: u64 = 500;
 
 #[derive(Debug)]
 pub(crate) struct SledTable {
-    /// There until this is dropped.
+    /// `None` only during drop.
     db: Option<sled::Db>,
-    /// The database's own file, to reserve room behind its end and to sync it.
+    /// sled's data file, for reserving space and syncing.
     file: File,
     reserved: Mutex<Reserved>,
 }
 
-/// Room behind the end of the file: the database must not meet a full disk half way through a write.
+/// Space reserved past the end of the file, so that sled never hits a full disk in mid-write.
 #[derive(Debug, Default)]
 struct Reserved {
-    /// Length of the file when it was looked at last. Where the database cuts it, what was reserved has gone.
+    /// The last observed file length. Truncation discards the reservation.
     len: u64,
-    /// Up to where there is room.
+    /// End offset of the reservation.
     end: u64,
 }
 
@@ -58,17 +57,17 @@ impl SledTable {
             reserved.end = 0;
         }
         reserved.len = len;
-        // It writes of its own accord, too: it moves what is still needed out of old segments.
-        if reserved.end < len + bytes + JOURNAL_ROOM_BYTES / 2 {
-            StdVfs.reserve(&self.file, len, bytes + JOURNAL_ROOM_BYTES)?;
-            reserved.end = len + bytes + JOURNAL_ROOM_BYTES;
+        // Leave a margin for sled's background compaction.
+        if reserved.end < len + bytes + JOURNAL_RESERVE_BYTES / 2 {
+            StdVfs.reserve(&self.file, len, bytes + JOURNAL_RESERVE_BYTES)?;
+            reserved.end = len + bytes + JOURNAL_RESERVE_BYTES;
         }
         Ok(())
     }
 }
 
 impl Drop for SledTable {
-    /// It writes and syncs at its end, and panics if it cannot.
+    /// sled flushes on drop, and panics if that fails.
     fn drop(&mut self) {
         let db = self.db.take();
         let closed = guarded(|| {
@@ -76,13 +75,13 @@ impl Drop for SledTable {
             Ok(())
         });
         if let Err(error) = closed {
-            tracing::warn!(%error, "the journal's database did not end in order");
+            tracing::warn!(%error, "the journal's database did not shut down cleanly");
         }
     }
 }
 
-/// Waits until nobody holds the database at `file`. The threads of a handle that was dropped hold it for a moment longer, and
-/// opening it meanwhile fails with an error that looks like damage. `ResourceBusy` when it stays held.
+/// Waits for sled's file lock; `ResourceBusy` on timeout. The threads of a dropped handle hold it briefly, and opening meanwhile
+/// fails with an error that looks like corruption.
 pub(crate) fn wait_until_free(file: &Path, mut pause: impl FnMut()) -> io::Result<()> {
     let file = match File::open(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -101,14 +100,14 @@ pub(crate) fn wait_until_free(file: &Path, mut pause: impl FnMut()) -> io::Resul
 fn guarded<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, TableError> {
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(Ok(value)) => Ok(value),
-        Ok(Err(sled::Error::Io(error))) if is_of_the_disk(&error) => Err(TableError::Disk(Arc::new(error))),
+        Ok(Err(sled::Error::Io(error))) if is_disk_error(&error) => Err(TableError::Disk(Arc::new(error))),
         Ok(Err(error)) => Err(TableError::Broken(Arc::new(error))),
         Err(panic) => Err(TableError::Broken(Arc::new(Panicked(said(panic.as_ref()).to_owned())))),
     }
 }
 
-/// Whether the system refused something, or the database makes an error of its own out of what it read.
-fn is_of_the_disk(error: &io::Error) -> bool {
+/// Distinguishes OS errors from the I/O errors that sled synthesizes for corrupt data.
+fn is_disk_error(error: &io::Error) -> bool {
     use io::ErrorKind::{InvalidData, InvalidInput, NotFound, Other, UnexpectedEof};
     let is_locked = error.to_string().starts_with("could not acquire lock");
     is_locked || !matches!(error.kind(), InvalidData | InvalidInput | NotFound | Other | UnexpectedEof)
@@ -124,9 +123,9 @@ impl Table for SledTable {
         guarded(|| Ok(self.db().get(key)?.map(|value| value.to_vec())))
     }
 
-    fn make_room(&self, bytes: usize) -> Result<(), TableError> {
+    fn reserve_space(&self, bytes: usize) -> Result<(), TableError> {
         // Each value is written with the rest of its page.
-        self.reserve(2 * bytes as u64).map_err(|error| TableError::NoRoom(Arc::new(error)))
+        self.reserve(2 * bytes as u64).map_err(|error| TableError::NoSpace(Arc::new(error)))
     }
 
     fn apply(&self, batch: &BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Result<(), TableError> {
@@ -140,7 +139,7 @@ impl Table for SledTable {
         guarded(|| self.db().apply_batch(changes))
     }
 
-    fn scan(&self, range: &KeyRange, order: Order, see: &mut dyn FnMut(Pair) -> bool) -> Result<(), TableError> {
+    fn scan(&self, range: &KeyRange, order: Order, visit: &mut dyn FnMut(Pair) -> bool) -> Result<(), TableError> {
         if range.0 >= range.1 {
             return Ok(());
         }
@@ -153,7 +152,7 @@ impl Table for SledTable {
                 };
                 let Some(pair) = pair else { return Ok(()) };
                 let (key, value) = pair?;
-                if !see((key.to_vec(), value.to_vec())) {
+                if !visit((key.to_vec(), value.to_vec())) {
                     return Ok(());
                 }
             }
@@ -176,13 +175,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_the_system_refuses_is_told_from_damage() {
+    fn os_errors_are_distinguished_from_corruption() {
         let of = |error: io::Error| match guarded(|| Err::<(), _>(sled::Error::Io(error))) {
             Err(TableError::Disk(_)) => true,
             Err(TableError::Broken(_)) => false,
             other => panic!("{other:?}"),
         };
-        // No room, none left of a quota, too large, a failing disk, a read-only one, no rights.
+        // ENOSPC, EDQUOT, EFBIG, EIO, EROFS, EACCES.
         for code in [28, 122, 27, 5, 30, 13] {
             assert!(of(io::Error::from_raw_os_error(code)), "{code}");
         }

@@ -1,4 +1,4 @@
-//! The port under the journal: an ordered map of bytes with atomic batches. Two implementations, one conformance suite.
+//! The journal's storage interface: an ordered byte map with atomic batches. One conformance suite tests both implementations.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -6,22 +6,20 @@ use std::fmt;
 use std::io;
 use std::sync::{Arc, RwLock};
 
-/// What a table may come up with.
 #[derive(Clone, Debug)]
 pub(crate) enum TableError {
-    /// There is no room for more. Nothing was tried: the table can be used on.
-    NoRoom(Arc<io::Error>),
-    /// The disk does not do what it is asked: it is full, fails or is read-only, the rights are wrong, or somebody else has the
-    /// database. Nothing is known to be wrong with what is stored, but the table has to be opened anew.
+    /// Reserving space failed before any write. The table is still usable.
+    NoSpace(Arc<io::Error>),
+    /// An I/O, permission or lock error. The data is presumed intact, but the table must be reopened.
     Disk(Arc<io::Error>),
-    /// What is stored cannot be read, or the database panicked.
+    /// The data is corrupt, or the database panicked.
     Broken(Arc<dyn Error + Send + Sync>),
 }
 
 impl fmt::Display for TableError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NoRoom(source) | Self::Disk(source) => write!(f, "{source}"),
+            Self::NoSpace(source) | Self::Disk(source) => write!(f, "{source}"),
             Self::Broken(source) => write!(f, "{source}"),
         }
     }
@@ -45,19 +43,18 @@ pub(crate) type KeyRange = (Vec<u8>, Vec<u8>);
 /// An ordered map of bytes.
 pub(crate) trait Table: Send + Sync + fmt::Debug {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, TableError>;
-    /// Makes sure that so many bytes can be added: `NoRoom` if not.
-    fn make_room(&self, bytes: usize) -> Result<(), TableError>;
-    /// Does all of it or nothing, across a crash too.
+    /// Reserves space for `bytes`, or fails with `NoSpace`.
+    fn reserve_space(&self, bytes: usize) -> Result<(), TableError>;
+    /// Atomic, even across a crash.
     fn apply(&self, batch: &BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Result<(), TableError>;
-    /// Shows pairs to `see` until it returns `false`.
-    fn scan(&self, range: &KeyRange, order: Order, see: &mut dyn FnMut(Pair) -> bool) -> Result<(), TableError>;
-    /// Writes everything out; what the disk refuses is known afterwards.
+    /// Visits pairs until `visit` returns `false`.
+    fn scan(&self, range: &KeyRange, order: Order, visit: &mut dyn FnMut(Pair) -> bool) -> Result<(), TableError>;
+    /// Writes buffered data, surfacing any disk error.
     fn flush(&self) -> Result<(), TableError>;
-    /// The same, and makes it durable.
+    /// Flushes durably.
     fn sync(&self) -> Result<(), TableError>;
 }
 
-/// The twin in memory.
 #[derive(Debug, Default)]
 pub(crate) struct MemTable(RwLock<BTreeMap<Vec<u8>, Vec<u8>>>);
 
@@ -65,7 +62,6 @@ const UNPOISONED: &str = "no panic happens under this lock";
 
 #[cfg(any(test, feature = "testing"))]
 impl MemTable {
-    /// All of it.
     pub(crate) fn content(&self) -> BTreeMap<Vec<u8>, Vec<u8>> {
         self.0.read().expect(UNPOISONED).clone()
     }
@@ -76,7 +72,7 @@ impl Table for MemTable {
         Ok(self.0.read().expect(UNPOISONED).get(key).cloned())
     }
 
-    fn make_room(&self, _bytes: usize) -> Result<(), TableError> {
+    fn reserve_space(&self, _bytes: usize) -> Result<(), TableError> {
         Ok(())
     }
 
@@ -91,7 +87,7 @@ impl Table for MemTable {
         Ok(())
     }
 
-    fn scan(&self, range: &KeyRange, order: Order, see: &mut dyn FnMut(Pair) -> bool) -> Result<(), TableError> {
+    fn scan(&self, range: &KeyRange, order: Order, visit: &mut dyn FnMut(Pair) -> bool) -> Result<(), TableError> {
         if range.0 >= range.1 {
             return Ok(());
         }
@@ -102,7 +98,7 @@ impl Table for MemTable {
                 Order::Ascending => pairs.next(),
                 Order::Descending => pairs.next_back(),
             };
-            if !pair.is_some_and(&mut *see) {
+            if !pair.is_some_and(&mut *visit) {
                 return Ok(());
             }
         }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::codec::NumberV1;
 use super::keys::Space;
-use super::known::Known;
+use super::known::HistoryCache;
 use super::location::DATABASE_FILE;
 use super::opened::{META_FORMAT, meta_key};
 use super::sled_table::wait_until_free;
@@ -150,7 +150,7 @@ fn rows_that_share_values_are_found_and_forgotten_like_rows_that_do_not() {
 }
 
 #[test]
-fn versions_of_an_object_that_was_created_anew_lie_between_the_earlier_ones() {
+fn revisions_of_a_recreated_object_interleave() {
     let entry = |(index, version)| (index, vec![history("again", version, index, b"")]);
     on_both(|journal| {
         journal.append_all(&[(1, 1), (2, 2), (3, 3), (4, 1), (5, 2)].map(entry)).unwrap();
@@ -196,7 +196,7 @@ fn an_entry_appended_again_changes_nothing() {
 }
 
 #[test]
-fn long_rows_come_back_whole_in_both_orders() {
+fn long_rows_round_trip_in_both_orders() {
     on_both(|journal| {
         let body = |len: usize| (0..len).map(|at| (at % 251) as u8).collect::<Vec<_>>();
         let lens = [0, 1, ROW_PART_BYTES, ROW_PART_BYTES + 1, 5 * ROW_PART_BYTES + 17];
@@ -231,7 +231,7 @@ fn history_keeps_its_newest_versions_only() {
 /// Entries that are appended together leave what they leave one by one, also where an object exceeds its bound within one
 /// batch, and those appended before change nothing.
 #[test]
-fn entries_together_leave_what_they_leave_one_by_one() {
+fn batched_and_single_appends_are_equivalent() {
     let total = HISTORY_VERSIONS_MAX as u64 * 2 + 7;
     let rows = |index: u64| {
         let body = vec![1; if index.is_multiple_of(10) { ROW_PART_BYTES + 1 } else { 10 }];
@@ -267,7 +267,7 @@ fn a_changed_bound_holds_from_the_next_append_on() {
 
 /// What is kept in mind of an object changes no row: a journal that forgets it before each append holds the same.
 #[test]
-fn what_is_known_of_an_object_is_what_the_table_has() {
+fn the_history_cache_matches_the_table() {
     let (knowing, forgetting) = (Journal::in_memory(JournalBounds::initial()), Journal::in_memory(JournalBounds::initial()));
     let mut number = 1_u64;
     for index in 1..=600 {
@@ -281,7 +281,7 @@ fn what_is_known_of_an_object_is_what_the_table_has() {
             journal.set_bounds(JournalBounds { history_versions: 20 + index / 100 * 15 % 40 });
             journal.append(index, &rows).unwrap();
         }
-        forgetting.lock().opened.as_mut().unwrap().known = Known::default();
+        forgetting.lock().opened.as_mut().unwrap().known = HistoryCache::default();
     }
     for id in ["busy", "other 0", "other 1", "other 2", "other 3", "other 4"] {
         let found = knowing.scan(&versions_of(id)).unwrap();
@@ -337,7 +337,7 @@ fn a_reopened_journal_goes_on() {
 }
 
 #[test]
-fn a_database_still_held_is_waited_for_and_never_moved_aside() {
+fn a_locked_database_is_awaited_and_never_quarantined() {
     let guard = tempfile::tempdir().unwrap();
     let dir = guard.path().join("journal");
     filled(&dir);
@@ -432,7 +432,7 @@ fn frozen(text: &str) -> MemTable {
 }
 
 fn over(table: MemTable) -> Journal {
-    let opened = Opened::load(Arc::new(table), Check::Whole).unwrap();
+    let opened = Opened::load(Arc::new(table), Check::Full).unwrap();
     let inner = Inner { held: opened.held(), opened: Some(opened), failure: None };
     Journal::of(Box::new(Memory), inner, JournalBounds::initial())
 }

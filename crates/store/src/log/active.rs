@@ -1,5 +1,5 @@
-//! The segment being written: records collect in a buffer, go to the file in one write, and are durable with one sync. They stay
-//! in the buffer until then, so that a disk without room can be asked again.
+//! The active segment. Records are written and synced in batches, and stay buffered until then so that a full disk can be
+//! retried.
 
 use std::io;
 use std::path::PathBuf;
@@ -10,7 +10,7 @@ use tidegate_platform::VfsFile;
 use super::frame::{self, Kind};
 use super::segment::RECORDS_START;
 use crate::fault::Fault;
-use crate::limits::SEGMENT_TAIL_ROOM;
+use crate::limits::SEGMENT_TAIL_RESERVE;
 
 /// Invariant: `kept <= flushed <= tail <= segment_bytes`, and the buffer holds the bytes `kept..tail`: those that are not known
 /// to be durable.
@@ -31,29 +31,29 @@ pub(crate) struct Active {
     ends_marked: bool,
 }
 
-/// Where a segment goes on.
+/// The position at which writing resumes.
 #[derive(Debug)]
 pub(crate) struct Resumed {
     /// Where the next record goes.
     pub(crate) tail: u32,
     /// Its chain value.
     pub(crate) chain: u32,
-    /// The bytes before it that are written again with the next ones, because nothing proves that they are durable.
+    /// The preceding bytes that are not proven durable, and are therefore rewritten.
     pub(crate) unproven: Vec<u8>,
 }
 
-/// Room behind the ordinary records: for marks, and for the seal.
-const SEAL_ROOM: u32 = 64;
+/// Space reserved for the seal record.
+const SEAL_RESERVE: u32 = 64;
 
 /// The largest entry payload that fits into a segment of this size, in bytes.
 pub(crate) fn entry_bytes_max(segment_bytes: u32) -> usize {
     // Header, state record with the largest vote, the entry's own heads, alignment; rounded up generously.
     const AROUND: u32 = RECORDS_START + 1024;
-    (segment_bytes - SEGMENT_TAIL_ROOM - AROUND) as usize
+    (segment_bytes - SEGMENT_TAIL_RESERVE - AROUND) as usize
 }
 
 impl Active {
-    /// Goes on writing at the tail; nothing of the file counts as synced until [`Active::sync`].
+    /// Resumes at the tail; nothing counts as synced until [`Active::sync`].
     pub(crate) fn resume(
         sequence: u64,
         path: PathBuf,
@@ -101,14 +101,14 @@ impl Active {
     pub(crate) fn fits(&self, kind: Kind, body: usize) -> bool {
         let reserved = match kind {
             Kind::State | Kind::Seal => 0,
-            Kind::Mark | Kind::Opened => SEAL_ROOM,
-            Kind::Entry | Kind::Vote | Kind::Committed | Kind::Truncate | Kind::Purge => SEGMENT_TAIL_ROOM,
+            Kind::Mark | Kind::Opened => SEAL_RESERVE,
+            Kind::Entry | Kind::Vote | Kind::Committed | Kind::Truncate | Kind::Purge => SEGMENT_TAIL_RESERVE,
         };
         let end = u64::from(self.tail) + frame::size(body) as u64;
         end <= u64::from(self.segment_bytes - reserved)
     }
 
-    /// Adds a record to the buffer and returns its offset. The caller asked [`Active::fits`].
+    /// Buffers a record and returns its offset. The caller must check [`Active::fits`].
     pub(crate) fn put(&mut self, kind: Kind, body: &[&[u8]]) -> u32 {
         let offset = self.tail;
         let before = self.buffer.len();
@@ -120,7 +120,7 @@ impl Active {
         offset
     }
 
-    /// Writes what the file does not have yet. It can be tried again when it fails for want of room.
+    /// Writes the unflushed bytes. Retryable on a full disk.
     pub(crate) fn flush(&mut self) -> Result<(), Fault> {
         let new = &self.buffer[(self.flushed - self.kept) as usize..];
         if new.is_empty() {
@@ -131,11 +131,11 @@ impl Active {
         Ok(())
     }
 
-    /// Writes the buffer and makes everything so far durable. It can be tried again when it fails for want of room.
+    /// Flushes and syncs. Retryable on a full disk.
     pub(crate) fn sync(&mut self) -> Result<(), Fault> {
         self.flush()?;
         if let Err(error) = self.file.sync_data() {
-            // The system takes what it could not write for written: it has to be given all of it again.
+            // A failed fsync marks the pages clean, so they must all be rewritten.
             self.flushed = self.kept;
             return Err(self.failed("syncing", error));
         }
@@ -145,7 +145,7 @@ impl Active {
         Ok(())
     }
 
-    /// A limit on the size of files is no want of room here: the segment has its size already, and no waiting lifts the limit.
+    /// A file-size limit is fatal here: the segment is preallocated, and waiting does not lift the limit.
     fn failed(&self, operation: &'static str, error: io::Error) -> Fault {
         if error.kind() == io::ErrorKind::FileTooLarge {
             return Fault::Io { operation, path: self.path.clone(), source: Arc::new(error) };

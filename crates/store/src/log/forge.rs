@@ -1,4 +1,4 @@
-//! Segments made by hand, for fuzzers: checksums that fit around content that need not.
+//! Builds segments with valid checksums around arbitrary content, for fuzzing.
 
 use super::frame;
 use super::segment::Header;

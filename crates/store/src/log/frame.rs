@@ -1,4 +1,4 @@
-//! One framed record of a segment: the only place that knows its bytes.
+//! Record framing within a segment.
 //!
 //! ```text
 //! 0   body length        u32   little endian, as all numbers here
@@ -10,20 +10,18 @@
 //! 24  body, then zeros up to a multiple of 8
 //! ```
 //!
-//! Two questions are answered by this layout. *Does this record belong here?* The seed (store and segment) rejects what
-//! an earlier life of a recycled segment left behind, and the chain rejects what was written behind a tail that a crash
-//! tore off. *Is a bad record damage, or a write that never finished?* Any intact record further on whose `durable`
-//! reaches past the bad one proves that the bad one had been synced.
+//! The seed (store and segment) rejects stale records in a recycled segment, and the chain rejects records beyond a torn tail. A
+//! bad record is corruption rather than a torn write if a later intact record's `durable` covers it.
 
 use crate::fault::Damage;
 
 pub(crate) const HEADER: usize = 24;
 pub(crate) const ALIGN: usize = 8;
 
-/// What a record says. Numbers are part of the format and never reused.
+/// The record type. Values are part of the format and never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Everything that earlier segments said, repeated at the head of each segment.
+    /// The state carried over from earlier segments; the first record of each.
     State = 1,
     /// One entry.
     Entry = 2,
@@ -35,7 +33,7 @@ pub(crate) enum Kind {
     Truncate = 5,
     /// Entries up to one are gone.
     Purge = 6,
-    /// The log was opened here: what follows was written by a later life of the process.
+    /// The log was reopened here.
     Opened = 7,
     /// Nothing but its `durable`: written when the log falls idle, so that the last batch is covered too.
     Mark = 8,
@@ -86,10 +84,10 @@ fn u32_at(bytes: &[u8], at: usize) -> u32 {
 }
 
 impl Head {
-    /// The header at the start of `bytes`, if there is one whose checksum fits.
+    /// Parses a header and verifies its checksum.
     pub(crate) fn parse(bytes: &[u8], seed: u32) -> Option<Self> {
         let bytes = bytes.get(..HEADER)?;
-        // The cheap questions first: scans ask this at every eighth byte.
+        // Cheap checks first: scans call this at every eighth byte.
         if bytes[4] == 0 || bytes[5..8] != [0; 3] {
             return None;
         }
@@ -101,7 +99,7 @@ impl Head {
         Some(Self { body, kind: bytes[4], durable: u32_at(bytes, 8), chain: u32_at(bytes, 12), body_crc: u32_at(bytes, 16), crc })
     }
 
-    /// The body that follows this header in `bytes`, if it is all there and its checksum fits.
+    /// The record's body, if it is complete and its checksum matches.
     pub(crate) fn body<'b>(&self, bytes: &'b [u8], seed: u32) -> Option<&'b [u8]> {
         let body = bytes.get(HEADER..HEADER.checked_add(self.body)?)?;
         (crc32c::crc32c_append(seed, body) == self.body_crc).then_some(body)
@@ -144,7 +142,7 @@ pub(crate) struct Found<'b> {
     pub(crate) body: &'b [u8],
 }
 
-/// Walks the records of a segment from `offset`, each chained to the one before, and ends at the first that does not fit.
+/// Iterates over chained records from `offset`, up to the first invalid one.
 #[derive(Debug)]
 pub(crate) struct Walk<'b> {
     pub(crate) bytes: &'b [u8],
@@ -205,13 +203,12 @@ impl<'b> BodyReader<'b> {
         self.0.split_off(..len)
     }
 
-    /// Ends the reading; trailing bytes are as wrong as missing ones.
+    /// Fails on trailing bytes.
     pub(crate) fn end<T>(self, value: T) -> Option<T> {
         self.0.is_empty().then_some(value)
     }
 }
 
-/// The kind of an intact record, or the damage that an unknown one is.
 pub(crate) fn known(kind: u8, record: u64) -> Result<Kind, Damage> {
     Kind::from_byte(kind).ok_or(Damage::Kind { record, kind })
 }

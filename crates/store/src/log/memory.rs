@@ -1,5 +1,4 @@
-//! The log's twin in memory: the same bookkeeping without files. What was submitted survives as long as the value does;
-//! callbacks are called by [`MemLog::drive`], in order, like those of the log on disk.
+//! An in-memory log. [`MemLog::drive`] invokes the callbacks in order, like the driver of the on-disk log.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -10,10 +9,10 @@ use super::view::{Hit, View};
 use crate::fault::Fault;
 use crate::limits::QUEUE_OPS_MAX;
 
-/// Largest entry that the twin takes, in bytes: that of the log on disk with segments of the default size, roughly.
+/// Largest entry, comparable to the on-disk log's default.
 const ENTRY_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// A log in memory, for tests of what stands on a log.
+/// An in-memory log for tests.
 #[derive(Debug)]
 pub struct MemLog {
     inner: Mutex<Inner>,
@@ -51,7 +50,7 @@ impl MemLog {
         count
     }
 
-    /// Forgets the callbacks that wait, as a process that ends does.
+    /// Drops pending callbacks, as a crash would.
     pub fn forget_waiting(&self) {
         self.lock().waiting.clear();
     }
@@ -79,7 +78,7 @@ impl LogStore for MemLog {
             .into_iter()
             .map(|hit| match hit {
                 Hit::Memory(record) => record,
-                Hit::Disk(..) => unreachable!("the twin never lets a payload go"),
+                Hit::Disk(..) => unreachable!("the in-memory log never evicts a payload"),
             })
             .collect())
     }

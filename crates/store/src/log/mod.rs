@@ -1,13 +1,11 @@
-//! The write-ahead log of one Raft group: entries, vote and committed index in one sequence of records, because Raft's
-//! promises about them are promises about their order.
+//! The write-ahead log of a Raft group. Entries, vote and committed index share one sequence, because Raft relies on their order.
 //!
 //! Start with [`open`], which returns the handle [`Log`] and the [`LogWriter`] that has to be driven. `segment` and
 //! `frame` know the bytes, `recovery` reads them back, `view` is what readers see, `pool` keeps space in reserve.
 //!
-//! - A truncation is a record, so it happens at once or not at all, and nothing is removed from the middle of a file.
-//! - A purge is a record too; segments are given back only after it is durable, oldest first, and what a crash left of
-//!   that is finished at the next opening.
-//! - A folder without segments is damage, never an empty log: a node that forgot its vote may vote twice.
+//! - A truncation is a record, so it is atomic and removes nothing from a file.
+//! - A purge is a record too. Once it is durable, segments are recycled oldest first; recovery finishes an interrupted purge.
+//! - A directory without segments is damage, never an empty log: a node that forgot its vote may vote twice.
 
 mod active;
 #[cfg(any(test, feature = "testing"))]
@@ -122,7 +120,7 @@ impl Drop for Guard {
     }
 }
 
-/// Creates an empty log in the existing, empty folder `dir`. Durable when it returns.
+/// Creates an empty log in the existing, empty directory `dir`. Durable when it returns.
 pub fn create(vfs: Arc<dyn Vfs>, dir: &Path, identity: &Identity, group: u64, options: &LogOptions) -> Result<(), Fault> {
     let files = Files::new(vfs, options.build);
     let segment_bytes = options.segment_bytes();
@@ -134,12 +132,10 @@ pub fn create(vfs: Arc<dyn Vfs>, dir: &Path, identity: &Identity, group: u64, op
     files.sync_dir(dir)
 }
 
-/// Opens the log in `dir`: reads it back, cuts a torn tail and finishes a purge that was cut short. Spare segments that
-/// are missing are made by the driver when it is idle, so that a node starts at once. A full disk does not prevent it as long
-/// as the log has room of its own.
+/// Opens the log, discards a torn tail and finishes an interrupted purge. Spare segments are created later, so startup is fast.
+/// It works on a full disk as long as preallocated space remains.
 ///
-/// `Damaged` names what was promised and is not there; `Foreign` a folder of somebody else; `Format` one of a newer
-/// build. Nothing is changed in these cases.
+/// Fails without changes with `Damaged` (durable data is lost), `Foreign` (another identity) or `Format` (a newer build).
 pub fn open(
     vfs: Arc<dyn Vfs>,
     dir: &Path,
@@ -156,8 +152,8 @@ pub fn open(
     let recovered = recovery::recover(&files, dir, &names, &header, options.cache_bytes)?;
     let pool = Pool::open(files.clone(), dir, &names, segment_bytes, options.spare_segments)?;
     let mut writer = assemble(files, dir, header, recovered, pool, options);
-    writer.begin_life()?;
-    writer.give_back()?;
+    writer.record_open()?;
+    writer.recycle()?;
     writer.publish_space();
     let log = Log { guard: Arc::new(Guard { shared: Arc::clone(&writer.shared) }) };
     Ok((log, writer))
@@ -207,18 +203,16 @@ fn assemble(files: Files, dir: &Path, header: Header, recovered: Recovered, pool
         low_mark: options.low_mark_segments,
         written,
         opens,
-        places: Vec::new(),
+        locations: Vec::new(),
         when_full: writer::WhenFull::Fail,
     }
 }
 
 impl LogWriter {
-    /// Makes what was read back durable, and says in the log that another life begins, so that nothing beyond the cut
-    /// tail can ever be taken for its continuation.
+    /// Syncs the recovered data and writes an `Opened` record, so that nothing beyond a torn tail can continue the chain.
     ///
-    /// What was read may be in the page cache alone: the last process was killed before its sync, or its sync failed. In
-    /// the latter case the system takes the pages for clean and another sync does nothing, so they are written again.
-    fn begin_life(&mut self) -> Result<(), Fault> {
+    /// Recovered data may exist only in the page cache. After a failed fsync those pages are marked clean, so they are rewritten.
+    fn record_open(&mut self) -> Result<(), Fault> {
         self.sync()?;
         self.opens += 1;
         self.put(Kind::Opened, &[&self.opens.to_le_bytes()])?;
@@ -227,14 +221,14 @@ impl LogWriter {
 }
 
 impl Log {
-    /// Waits for room in the queue, then does as [`LogStore::submit`].
+    /// Like [`LogStore::submit`], but waits for queue capacity.
     pub async fn submit_when_ready(&self, op: Op, done: Done) -> Result<(), OpError> {
-        let room = self.shared().room(&op).await;
-        self.shared().submit(op, done, room)
+        let permit = self.shared().permit(&op).await;
+        self.shared().submit(op, done, permit)
     }
 
-    /// Has what waits in the queue written now. A committed index waits for the next operation otherwise, and a process that is
-    /// killed in between forgets it.
+    /// Wakes the driver. Otherwise a queued committed index waits for the next operation and is lost in a crash.
+    // RENAME: flush_queued
     pub fn write_waiting(&self) {
         if self.shared().has_queued() {
             self.shared().wake();
@@ -257,22 +251,22 @@ impl Log {
         &self.guard.shared
     }
 
-    /// Reads one entry from disk. `None` if its segment was given back meanwhile.
-    fn read(&self, id: LogId, place: RecordLocation) -> Result<Option<LogRecord>, Fault> {
+    /// Reads an entry from disk; `None` if its segment was recycled meanwhile.
+    fn read(&self, id: LogId, location: RecordLocation) -> Result<Option<LogRecord>, Fault> {
         let shared = self.shared();
-        let Some(segment) = shared.lock().segments.get(&place.segment).cloned() else {
+        let Some(segment) = shared.lock().segments.get(&location.segment).cloned() else {
             return Ok(None);
         };
-        let mut bytes = vec![0; frame::HEADER + segment::ENTRY_HEAD + place.payload_len as usize];
-        let read = segment.file.read_at(u64::from(place.offset), &mut bytes);
-        if let Some(record) = read.is_ok().then(|| Self::decode(&shared.store, place.segment, id, &bytes)).flatten() {
+        let mut bytes = vec![0; frame::HEADER + segment::ENTRY_HEAD + location.payload_len as usize];
+        let read = segment.file.read_at(u64::from(location.offset), &mut bytes);
+        if let Some(record) = read.is_ok().then(|| Self::decode(&shared.store, location.segment, id, &bytes)).flatten() {
             return Ok(Some(record));
         }
-        if !shared.lock().view.is_at(id, place) {
+        if !shared.lock().view.is_at(id, location) {
             return Ok(None);
         }
         read.map_err(|e| Fault::io("reading", &segment.path, e))?;
-        Err(Fault::damaged(&segment.path, u64::from(place.offset), Damage::Entry { index: id.index }))
+        Err(Fault::damaged(&segment.path, u64::from(location.offset), Damage::Entry { index: id.index }))
     }
 
     fn decode(store: &[u8; 16], sequence: u64, id: LogId, bytes: &[u8]) -> Option<LogRecord> {
@@ -288,7 +282,7 @@ impl Log {
         for hit in hits {
             match hit {
                 Hit::Memory(record) => records.push(record),
-                Hit::Disk(id, place) => match self.read(id, place)? {
+                Hit::Disk(id, location) => match self.read(id, location)? {
                     Some(record) => records.push(record),
                     None => return Ok(None),
                 },
@@ -300,8 +294,8 @@ impl Log {
 
 impl LogStore for Log {
     fn submit(&self, op: Op, done: Done) -> Result<(), OpError> {
-        let room = self.shared().try_room(&op)?;
-        self.shared().submit(op, done, room)
+        let permit = self.shared().try_permit(&op)?;
+        self.shared().submit(op, done, permit)
     }
 
     fn get(&self, range: Range<u64>, bytes_max: u64) -> Result<Vec<LogRecord>, Fault> {
@@ -321,7 +315,7 @@ impl LogStore for Log {
     fn space(&self) -> Space {
         let space = self.shared().lock().space;
         if space.below_low_mark {
-            self.shared().look_again();
+            self.shared().request_space_check();
         }
         space
     }

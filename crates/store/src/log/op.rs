@@ -1,4 +1,4 @@
-//! What the log is asked and what it answers: ids, records, operations, and the port [`LogStore`].
+//! The log's interface: ids, records, operations and [`LogStore`].
 
 use std::ops::Range;
 
@@ -26,7 +26,7 @@ impl std::fmt::Display for LogId {
 /// One entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogRecord {
-    /// Its name.
+    /// Its id.
     pub id: LogId,
     /// Its content, opaque here.
     pub payload: Bytes,
@@ -68,11 +68,10 @@ impl Op {
     }
 }
 
-/// Called once when the operation is durable, or with what prevented it. Late at worst, never early; on the driver's
-/// thread, so it must not block.
+/// Called once, when the operation is durable or has failed. It runs on the driver's thread and must not block.
 pub type Done = Box<dyn FnOnce(Result<(), Fault>) + Send>;
 
-/// Where the log stands, counting everything submitted.
+/// The log's state, including all submitted operations.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogState {
     /// Last entry purged.
@@ -85,30 +84,29 @@ pub struct LogState {
     pub committed: Option<LogId>,
 }
 
-/// Room that the log has made sure of.
+/// The log's reserved disk space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Space {
     /// Segments ready to be written, besides the one in use.
     pub free_segments: u32,
-    /// Fewer are ready than the low mark, and the disk had no room for another: accept emergency commands only. Clears
-    /// itself when there is room again.
+    /// The reserve is low and the disk is full: accept emergency commands only. Clears when space is available.
     pub below_low_mark: bool,
-    /// The driver has nothing left to write to, and waits for room: what is queued is durable once there is some.
+    /// The driver is blocked on disk space; queued operations complete when there is some.
     pub is_waiting: bool,
 }
 
-/// Why an operation was not taken. Nothing of it happened.
+/// Why an operation was rejected, without any effect.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum OpError {
     /// The queue is at its bound.
     #[error("the log's queue is full")]
     Busy,
     /// An entry does not follow the last one.
-    #[error("entry {found} does not follow, {expected} must")]
+    #[error("expected entry {expected}, found {found}")]
     Gap {
         /// Index that must come next.
         expected: u64,
-        /// Index that came.
+        /// The submitted index.
         found: u64,
     },
     /// Entries that were purged cannot be truncated.
@@ -122,7 +120,7 @@ pub enum OpError {
     /// Larger than the bound.
     #[error("{what} of {bytes} bytes exceeds {max}")]
     TooLarge {
-        /// What it is.
+        /// The kind of value.
         what: &'static str,
         /// Its size.
         bytes: usize,
@@ -134,7 +132,7 @@ pub enum OpError {
     Stopped(#[source] Fault),
 }
 
-/// A Raft log: the one on disk ([`crate::Log`]) and its twin in memory (`log::MemLog`) under one conformance suite.
+/// A Raft log. One conformance suite tests [`crate::Log`] and the in-memory `log::MemLog`.
 pub trait LogStore: Send + Sync + 'static {
     /// Takes an operation: readers see it at once, and `done` is called when it is durable. `done` is dropped uncalled
     /// if the operation is refused, or if the driver disappears with it in the queue.
@@ -144,9 +142,9 @@ pub trait LogStore: Send + Sync + 'static {
     /// `bytes_max` (payload bytes) nor more than `limits::READ_ENTRIES_MAX`.
     fn get(&self, range: Range<u64>, bytes_max: u64) -> Result<Vec<LogRecord>, Fault>;
 
-    /// Where the log stands.
+    /// The current state.
     fn state(&self) -> LogState;
 
-    /// Room made sure of. While it is below the low mark, asking also makes the driver look again.
+    /// The reserved space. Below the low mark, a call also makes the driver retry allocation.
     fn space(&self) -> Space;
 }

@@ -1,8 +1,6 @@
-//! Segments made ready ahead of need: reserved on disk, filled with zeros and synced, so that an append overwrites blocks
-//! that exist and its sync has no file metadata to write, and so that a full disk is met here, in time, and not there.
+//! Preallocated, zeroed segments. Appends then sync no file metadata, and a full disk is detected early.
 //!
-//! Some file systems write to new places even so. There a ready segment is room only in so far as it can be removed, which
-//! [`Pool::give_up_one`] does.
+//! On copy-on-write file systems a spare provides space only by being deleted: see [`Pool::release_one`].
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -22,7 +20,7 @@ pub(crate) struct Spare {
 }
 
 #[derive(Debug)]
-struct Making {
+struct PartialSpare {
     spare: Spare,
     zeroed: u32,
 }
@@ -32,7 +30,7 @@ struct Making {
 enum Pace {
     /// In steps with a sync each, so that a group commit in between waits for one step only.
     Gentle,
-    /// With one sync: somebody waits for it.
+    /// With one sync, because a write is waiting.
     AtOnce,
 }
 
@@ -44,8 +42,8 @@ pub(crate) struct Pool {
     segment_bytes: u32,
     target: usize,
     ready: VecDeque<Spare>,
-    making: Option<Making>,
-    /// Given back and renamed; ready once the folder is synced.
+    making: Option<PartialSpare>,
+    /// Recycled and renamed; ready once the directory is synced.
     returned: Vec<Spare>,
     next_number: u64,
     is_starved: bool,
@@ -81,7 +79,7 @@ impl Pool {
     }
 
     fn keep_or_remove(&mut self, path: PathBuf) -> Result<(), Fault> {
-        let len = self.files.vfs.len(&path).map_err(|e| Fault::io("measuring", &path, e))?;
+        let len = self.files.vfs.len(&path).map_err(|e| Fault::io("reading the size of", &path, e))?;
         if len == u64::from(self.segment_bytes) && self.ready.len() < self.target {
             let file = self.files.open(&path, OpenMode::Write)?;
             self.ready.push_back(Spare { path, file });
@@ -94,7 +92,7 @@ impl Pool {
         self.ready.len()
     }
 
-    /// Whether the last attempt to make a spare found no room.
+    /// Whether the last allocation hit a full disk.
     pub(crate) fn is_starved(&self) -> bool {
         self.is_starved
     }
@@ -104,7 +102,7 @@ impl Pool {
         self.is_starved = false;
     }
 
-    /// Takes a spare, made on the spot if none is ready; `Full` if there is no room to make one.
+    /// Takes a spare, creating one if necessary; `Full` if that fails.
     pub(crate) fn take(&mut self) -> Result<Spare, Fault> {
         self.is_starved = false;
         while self.ready.is_empty() && !self.is_starved {
@@ -116,19 +114,18 @@ impl Pool {
         })
     }
 
-    /// Removes a ready segment, so that its room can be written to; says whether there was one. No other is made until
-    /// [`Pool::forget_starvation`].
-    pub(crate) fn give_up_one(&mut self) -> Result<bool, Fault> {
+    /// Deletes a spare to free disk space; false if there is none. Suspends allocation until [`Pool::forget_starvation`].
+    pub(crate) fn release_one(&mut self) -> Result<bool, Fault> {
         self.is_starved = true;
         let Some(spare) = self.ready.pop_back() else { return Ok(false) };
         self.files.remove(&spare.path)?;
-        // The room is free once nobody has the file open and the removal is durable.
+        // The space is freed once the file is closed and the removal is durable.
         drop(spare);
         self.files.sync_dir(&self.dir)?;
         Ok(true)
     }
 
-    /// Does a small part of what is needed to have all spares ready; says whether there is more to do.
+    /// Performs one preallocation step; true if more remain.
     pub(crate) fn step(&mut self) -> Result<bool, Fault> {
         self.step_towards(self.target, Pace::Gentle)
     }
@@ -150,12 +147,12 @@ impl Pool {
         }
     }
 
-    fn begin(&mut self) -> Result<Making, Fault> {
+    fn begin(&mut self) -> Result<PartialSpare, Fault> {
         let path = self.dir.join(format!("{:020}{UNFINISHED}", self.next_number));
         self.next_number += 1;
-        let file = self.files.create_anew(&path)?;
+        let file = self.files.recreate(&path)?;
         let reserved = file.allocate(u64::from(self.segment_bytes)).map_err(|e| Fault::io("allocating", &path, e));
-        let making = Making { spare: Spare { path, file }, zeroed: 0 };
+        let making = PartialSpare { spare: Spare { path, file }, zeroed: 0 };
         if let Err(fault) = reserved {
             // Frees whatever part of it the file system did reserve.
             self.files.remove(&making.spare.path)?;
@@ -164,7 +161,7 @@ impl Pool {
         Ok(making)
     }
 
-    fn zero_some(&mut self, mut making: Making, pace: Pace) -> Result<(), Fault> {
+    fn zero_some(&mut self, mut making: PartialSpare, pace: Pace) -> Result<(), Fault> {
         let left = self.segment_bytes - making.zeroed;
         let step = match pace {
             Pace::Gentle => left.min(ZERO_STEP_BYTES),
@@ -172,21 +169,22 @@ impl Pool {
         };
         let Spare { path, file } = &making.spare;
         let written = write_zeros(file.as_ref(), making.zeroed, step).map_err(|e| Fault::io("writing", path, e));
-        written.and_then(|()| file.sync_data().map_err(|e| Fault::io("syncing", path, e))).or_else(|f| self.unmake(path, f))?;
+        written
+            .and_then(|()| file.sync_data().map_err(|e| Fault::io("syncing", path, e)))
+            .or_else(|f| self.discard_if_full(path, f))?;
         making.zeroed += step;
         if making.zeroed < self.segment_bytes {
             self.making = Some(making);
             return Ok(());
         }
         let ready = making.spare.path.with_extension(&READY[1..]);
-        self.files.rename(&making.spare.path, &ready).or_else(|fault| self.unmake(&making.spare.path, fault))?;
-        self.files.sync_dir(&self.dir).or_else(|fault| self.unmake(&ready, fault))?;
+        self.files.rename(&making.spare.path, &ready).or_else(|fault| self.discard_if_full(&making.spare.path, fault))?;
+        self.files.sync_dir(&self.dir).or_else(|fault| self.discard_if_full(&ready, fault))?;
         self.ready.push_back(Spare { path: ready, file: making.spare.file });
         Ok(())
     }
 
-    /// Removes what cannot become a spare for want of room, which gives some back.
-    fn unmake(&self, path: &Path, fault: Fault) -> Result<(), Fault> {
+    fn discard_if_full(&self, path: &Path, fault: Fault) -> Result<(), Fault> {
         if fault.is_full() {
             self.files.remove(path)?;
         }
@@ -201,10 +199,8 @@ impl Pool {
         Ok(false)
     }
 
-    /// Gives segments that are needed no more back: as spares while there are too few, else to the file system. `segments`
-    /// come oldest first, and are worked off in that order, so that a crash leaves no hole among those that remain. Those
-    /// that are left after a fault can be given again.
-    pub(crate) fn give_back(&mut self, segments: &mut VecDeque<Spare>) -> Result<(), Fault> {
+    /// Reuses purged segments as spares, or deletes them. Proceeds oldest first, so that a crash leaves no gap. Retryable.
+    pub(crate) fn recycle(&mut self, segments: &mut VecDeque<Spare>) -> Result<(), Fault> {
         if segments.is_empty() && self.returned.is_empty() {
             return Ok(());
         }
@@ -220,7 +216,7 @@ impl Pool {
             }
             segments.pop_front();
         }
-        // Before one of them is written again: else a crash could bring the old name back over the new content.
+        // Sync before reuse, or a crash could restore the old name with new content.
         self.files.sync_dir(&self.dir)?;
         self.ready.extend(self.returned.drain(..));
         self.is_starved = false;
@@ -228,8 +224,7 @@ impl Pool {
     }
 }
 
-/// In small pieces: the system keeps a file in memory in the pieces that it was first written in, and walks through the
-/// whole piece for each batch that is later written into a part of it.
+/// Writes single pages: the page cache keeps the folio size of the first write, and each later write walks the entire folio.
 fn write_zeros(file: &dyn VfsFile, from: u32, count: u32) -> std::io::Result<()> {
     let zeros = [0; ZERO_WRITE_BYTES as usize];
     let mut written = 0;

@@ -1,9 +1,7 @@
-//! Reads a log folder back into a view: what was promised must be there, a tail that was never acknowledged is cut.
+//! Log recovery: acknowledged records must be intact; an unacknowledged tail is discarded.
 //!
-//! Segments are read oldest first. A segment that has a successor ended where the successor's state record says, and
-//! every record up to there must be intact. The newest may end in a torn tail, unless a record behind the first bad one
-//! proves that it had been synced. Segments before a hole in the sequence are what a purge had not finished giving
-//! back, if the ones behind the hole are complete without them.
+//! A sealed segment must be intact up to the end recorded by its successor. The newest may have a torn tail, unless a later
+//! record proves that it was synced. Segments before a gap are leftovers of a purge, provided the later ones are complete.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -31,15 +29,13 @@ pub(crate) struct Segment {
     pub(crate) max_index: Option<u64>,
 }
 
-/// What a folder said.
 #[derive(Debug)]
 pub(crate) struct Recovered {
     pub(crate) view: View,
-    /// Oldest first; the last is the one to go on writing.
+    /// Oldest first; the last becomes the active one.
     pub(crate) segments: Vec<Segment>,
-    /// Segments that a purge had not finished giving back, oldest first.
+    /// Segments left by an interrupted purge, oldest first.
     pub(crate) leftovers: Vec<Spare>,
-    /// Where the newest segment goes on.
     pub(crate) tail: Tail,
     /// How often the log was opened before.
     pub(crate) opens: u64,
@@ -68,7 +64,7 @@ struct Loaded {
 
 struct Replay {
     view: View,
-    /// Entries that the first state record speaks of and whose records lay in segments that are gone: first, last.
+    /// First and last entry that the first state record implies but whose segments are missing.
     absent: Option<(u64, u64)>,
     opens: u64,
     max_index: Option<u64>,
@@ -157,7 +153,7 @@ impl Replay {
         Self { view, absent, opens: state.opens, max_index: None }
     }
 
-    /// Replays a segment that has a successor: all of it must be there, up to where the successor says that it ended.
+    /// Replays a sealed segment, which must be intact up to the end recorded by its successor.
     fn sealed(&mut self, loaded: &Loaded, successor: &StateRecord) -> Result<(), Fault> {
         let end = successor.previous_end as usize;
         let mut walk = walk(&loaded.bytes, &loaded.header, loaded.chain);
@@ -174,7 +170,7 @@ impl Replay {
         Ok(())
     }
 
-    /// Replays the newest segment up to its end or its torn tail; returns where it goes on.
+    /// Replays the newest segment up to its end or torn tail.
     fn newest(&mut self, loaded: &Loaded) -> Result<Tail, Fault> {
         let mut walk = walk(&loaded.bytes, &loaded.header, loaded.chain);
         let mut record = 0;
@@ -231,7 +227,7 @@ impl Replay {
                 self.take(&Op::Purge { upto }).ok_or_else(content)
             }
             Kind::Opened => {
-                // The next life counts one more: a record that says there can be none was not written by us.
+                // Opening increments the counter, so the maximum is invalid.
                 let opens = reader.u64().and_then(|opens| reader.end(opens)).filter(|opens| *opens < u64::MAX);
                 self.opens = opens.ok_or_else(content)?;
                 Ok(())
@@ -239,7 +235,7 @@ impl Replay {
         }
     }
 
-    /// Takes an operation, and what it does to the entries that are absent; `None` if it could never have been written.
+    /// Applies an operation to the view and to `absent`; `None` if it is invalid.
     fn take(&mut self, op: &Op) -> Option<()> {
         self.view.check(op, usize::MAX).ok()?;
         self.view.take(op);
@@ -273,12 +269,12 @@ impl Replay {
         {
             return Err(damaged(Damage::Order { record, expected, found: id.index }));
         }
-        let place = RecordLocation {
+        let location = RecordLocation {
             segment: loaded.header.sequence,
             offset: offset_u32(found.offset),
             payload_len: offset_u32(payload.len()),
         };
-        self.view.push(id, Bytes::copy_from_slice(payload), Some(place));
+        self.view.push(id, Bytes::copy_from_slice(payload), Some(location));
         self.max_index = self.max_index.max(Some(id.index));
         Ok(())
     }

@@ -30,7 +30,6 @@ pub(crate) const FORMAT: u32 = 1;
 pub(crate) const RECORDS_START: u32 = 128;
 const CRC_AT: usize = 72;
 
-/// What the header of a segment says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Header {
     pub(crate) identity: Identity,
@@ -84,7 +83,7 @@ impl Header {
         reader.end(Self { identity: Identity { cluster, node, store }, group, segment_bytes, sequence })
     }
 
-    /// Says if the segment is not the one that is expected here.
+    /// Verifies identity, group and sequence number.
     pub(crate) fn check(&self, path: &Path, expected: &Self) -> Result<(), Fault> {
         self.identity.check(path, &expected.identity)?;
         if self.group != expected.group {
@@ -107,7 +106,7 @@ impl Header {
     }
 }
 
-/// Everything that earlier segments said and that still matters, repeated at the head of each segment.
+/// The state carried over from earlier segments.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StateRecord {
     pub(crate) purged: Option<LogId>,

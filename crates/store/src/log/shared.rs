@@ -12,12 +12,13 @@ use super::op::{Done, LogId, Op, OpError, Space};
 use super::view::{RecordLocation, View};
 use crate::fault::Fault;
 use crate::limits::{
-    COMMITTED_QUEUED_MAX, DRIVE_BYTES_MAX, DRIVE_OPS_MAX, QUEUE_BYTES_UNIT, QUEUE_BYTES_UNITS_MAX, QUEUE_OPS_MAX, ROOM_PAUSE,
+    COMMITTED_QUEUED_MAX, DRIVE_BYTES_MAX, DRIVE_OPS_MAX, QUEUE_BYTES_UNIT, QUEUE_BYTES_UNITS_MAX, QUEUE_OPS_MAX,
+    SPACE_POLL_INTERVAL,
 };
 
-/// The place in the queue that an operation takes; given back when it has been completed.
+/// An operation's share of the queue capacity, released on completion.
 #[derive(Debug)]
-pub(crate) struct Room {
+pub(crate) struct QueuePermit {
     _op: OwnedSemaphorePermit,
     _bytes: OwnedSemaphorePermit,
 }
@@ -25,24 +26,24 @@ pub(crate) struct Room {
 pub(crate) struct Queued {
     pub(crate) op: Op,
     pub(crate) done: Done,
-    room: Room,
+    permit: QueuePermit,
 }
 
 impl Queued {
     pub(crate) fn split(self) -> (Op, Waiter) {
-        (self.op, Waiter { done: self.done, room: self.room })
+        (self.op, Waiter { done: self.done, permit: self.permit })
     }
 }
 
-/// Whoever waits for an operation.
+/// An operation's completion callback.
 pub(crate) struct Waiter {
     done: Done,
-    room: Room,
+    permit: QueuePermit,
 }
 
 impl Waiter {
     pub(crate) fn complete(self, result: Result<(), Fault>) {
-        drop(self.room);
+        drop(self.permit);
         (self.done)(result);
     }
 }
@@ -58,9 +59,9 @@ pub(crate) struct Inner {
     pub(crate) segments: BTreeMap<u64, OpenSegment>,
     pub(crate) space: Space,
     queue: VecDeque<Queued>,
-    /// Whether a driver on a thread waits for work. While it writes it needs no call of the system to be told of more.
+    /// Whether the driver thread is parked. Otherwise the wake-up system call is skipped.
     is_awaited: bool,
-    looks_again: bool,
+    needs_space_check: bool,
     is_closed: bool,
     fault: Option<Fault>,
 }
@@ -83,12 +84,12 @@ impl std::fmt::Debug for Shared {
     }
 }
 
-/// What the driver finds when it looks.
+/// Why the driver woke.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Wake {
-    /// Operations, or a question about space.
+    /// Operations are queued, or a space check was requested.
     Work,
-    /// Nothing, and no handle is left that could bring any.
+    /// The queue is empty and all handles are dropped.
     Closed,
     /// Nothing yet.
     Wait,
@@ -109,7 +110,7 @@ impl Shared {
                 space,
                 queue: VecDeque::new(),
                 is_awaited: false,
-                looks_again: false,
+                needs_space_check: false,
                 is_closed: false,
                 fault: None,
             }),
@@ -131,24 +132,22 @@ impl Shared {
         u32::try_from(units).expect("bounded by QUEUE_BYTES_UNITS_MAX")
     }
 
-    /// Room in the queue, if there is some now.
-    pub(crate) fn try_room(&self, op: &Op) -> Result<Room, OpError> {
+    pub(crate) fn try_permit(&self, op: &Op) -> Result<QueuePermit, OpError> {
         let slot = Arc::clone(&self.ops).try_acquire_owned().map_err(|_| OpError::Busy)?;
         let bytes = Arc::clone(&self.bytes).try_acquire_many_owned(Self::units(op)).map_err(|_| OpError::Busy)?;
-        Ok(Room { _op: slot, _bytes: bytes })
+        Ok(QueuePermit { _op: slot, _bytes: bytes })
     }
 
-    /// Waits for room in the queue.
-    pub(crate) async fn room(&self, op: &Op) -> Room {
+    pub(crate) async fn permit(&self, op: &Op) -> QueuePermit {
         const OPEN: &str = "the queue's semaphores are never closed";
         let slot = Arc::clone(&self.ops).acquire_owned().await.expect(OPEN);
         let bytes = Arc::clone(&self.bytes).acquire_many_owned(Self::units(op)).await.expect(OPEN);
-        Room { _op: slot, _bytes: bytes }
+        QueuePermit { _op: slot, _bytes: bytes }
     }
 
-    /// Takes an operation into view and queue, in one step, so that both have the same order. A committed index alone wakes
-    /// nobody: it is written with what comes next, for it only saves the next start some work.
-    pub(crate) fn submit(&self, op: Op, done: Done, room: Room) -> Result<(), OpError> {
+    /// Adds an operation to view and queue atomically, so that their orders agree. A committed index does not wake the driver: it
+    /// only speeds up the next start.
+    pub(crate) fn submit(&self, op: Op, done: Done, permit: QueuePermit) -> Result<(), OpError> {
         let mut inner = self.lock();
         if let Some(fault) = &inner.fault {
             return Err(OpError::Stopped(fault.clone()));
@@ -156,7 +155,7 @@ impl Shared {
         inner.view.check(&op, self.entry_bytes_max)?;
         inner.view.take(&op);
         let can_wait = matches!(op, Op::SaveCommitted(_)) && inner.queue.len() < COMMITTED_QUEUED_MAX;
-        inner.queue.push_back(Queued { op, done, room });
+        inner.queue.push_back(Queued { op, done, permit });
         let is_awaited = inner.is_awaited;
         drop(inner);
         if can_wait {
@@ -193,24 +192,22 @@ impl Shared {
         !self.lock().queue.is_empty()
     }
 
-    /// Tells the driver that nothing more will come.
     pub(crate) fn close(&self) {
         self.lock().is_closed = true;
         self.wake();
     }
 
-    /// Asks the driver to look for space again.
-    pub(crate) fn look_again(&self) {
-        self.lock().looks_again = true;
+    pub(crate) fn request_space_check(&self) {
+        self.lock().needs_space_check = true;
         self.wake();
     }
 
-    pub(crate) fn take_look_again(&self) -> bool {
-        std::mem::take(&mut self.lock().looks_again)
+    pub(crate) fn take_space_check(&self) -> bool {
+        std::mem::take(&mut self.lock().needs_space_check)
     }
 
     fn peek(inner: &Inner) -> Wake {
-        if !inner.queue.is_empty() || inner.looks_again {
+        if !inner.queue.is_empty() || inner.needs_space_check {
             Wake::Work
         } else if inner.is_closed {
             Wake::Closed
@@ -234,10 +231,10 @@ impl Shared {
         }
     }
 
-    /// Blocks for a while, after which the disk may have room again. `Closed` if nobody waits for that any more.
-    pub(crate) fn wait_for_room(&self) -> Wake {
+    /// Sleeps for one poll interval; `Closed` if the log is closed.
+    pub(crate) fn wait_for_space(&self) -> Wake {
         let inner = self.lock();
-        let waited = self.condvar.wait_timeout_while(inner, ROOM_PAUSE, |inner| !inner.is_closed);
+        let waited = self.condvar.wait_timeout_while(inner, SPACE_POLL_INTERVAL, |inner| !inner.is_closed);
         let (inner, _) = waited.expect("no panic happens under this lock");
         if inner.is_closed { Wake::Closed } else { Wake::Work }
     }
@@ -254,15 +251,15 @@ impl Shared {
     }
 
     /// Notes where records were written.
-    pub(crate) fn locate(&self, places: &[(LogId, RecordLocation)]) {
+    pub(crate) fn locate(&self, locations: &[(LogId, RecordLocation)]) {
         let mut inner = self.lock();
-        for (id, place) in places {
-            inner.view.locate(*id, *place);
+        for (id, location) in locations {
+            inner.view.locate(*id, *location);
         }
         inner.view.evict();
     }
 
-    /// Stops the log: everything queued fails with `fault`, and whatever comes is refused with it.
+    /// Stops the log: queued and future operations fail with `fault`.
     pub(crate) fn stop(&self, fault: &Fault) {
         let queued = {
             let mut inner = self.lock();

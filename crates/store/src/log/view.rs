@@ -1,5 +1,4 @@
-//! The log as readers see it: every submitted operation at once, with the place of each entry on disk as soon as it has
-//! one, and the newest payloads in memory. Pure bookkeeping: no file is touched here.
+//! The readers' view of the log: all submitted operations, entry locations and a cache of recent payloads. No I/O.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -9,7 +8,6 @@ use bytes::Bytes;
 use super::op::{LogId, LogRecord, LogState, Op, OpError};
 use crate::limits::{READ_ENTRIES_MAX, VOTE_BYTES_MAX};
 
-/// Where an entry's record lies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RecordLocation {
     pub(crate) segment: u64,
@@ -22,7 +20,7 @@ struct Slot {
     term: u64,
     node: u64,
     /// `None` until the record is written.
-    place: Option<RecordLocation>,
+    location: Option<RecordLocation>,
 }
 
 /// One entry found by [`View::find`].
@@ -76,7 +74,7 @@ impl View {
         if self.slots.is_empty() { self.purged.map(|purged| purged.index.saturating_add(1)) } else { Some(self.end()) }
     }
 
-    /// Says why `op` cannot be taken, if so.
+    /// Validates an operation.
     pub(crate) fn check(&self, op: &Op, entry_bytes_max: usize) -> Result<(), OpError> {
         match op {
             Op::Append(records) => {
@@ -87,7 +85,7 @@ impl View {
                     {
                         return Err(OpError::Gap { expected, found: record.id.index });
                     }
-                    // The index after the last one must be a number too.
+                    // The next index must not overflow.
                     if record.id.index == u64::MAX {
                         return Err(OpError::Gap { expected: next.unwrap_or(0), found: u64::MAX });
                     }
@@ -109,7 +107,7 @@ impl View {
         }
     }
 
-    /// Takes an operation that [`View::check`] passed.
+    /// Applies an operation that passed [`View::check`].
     pub(crate) fn take(&mut self, op: &Op) {
         match op {
             Op::Append(records) => records.iter().for_each(|record| self.push(record.id, record.payload.clone(), None)),
@@ -120,12 +118,12 @@ impl View {
         }
     }
 
-    pub(crate) fn push(&mut self, id: LogId, payload: Bytes, place: Option<RecordLocation>) {
+    pub(crate) fn push(&mut self, id: LogId, payload: Bytes, location: Option<RecordLocation>) {
         if self.slots.is_empty() {
             self.first = id.index;
         }
         assert_eq!(id.index, self.end(), "entries are pushed in order: checked before");
-        self.slots.push_back(Slot { term: id.term, node: id.node, place });
+        self.slots.push_back(Slot { term: id.term, node: id.node, location });
         self.payload_bytes += payload.len();
         self.payloads.push_back(payload);
         self.evict();
@@ -153,20 +151,20 @@ impl View {
     }
 
     /// Notes where the record of `id` was written, unless the entry has gone since.
-    pub(crate) fn locate(&mut self, id: LogId, place: RecordLocation) {
+    pub(crate) fn locate(&mut self, id: LogId, location: RecordLocation) {
         let at = id.index.checked_sub(self.first).and_then(|at| usize::try_from(at).ok());
         if let Some(slot) = at.and_then(|at| self.slots.get_mut(at))
             && (slot.term, slot.node) == (id.term, id.node)
         {
-            slot.place = Some(place);
+            slot.location = Some(location);
         }
     }
 
-    /// Lets old payloads go until the bound is kept, but none whose record is not yet written.
+    /// Evicts old payloads down to the limit, except those not yet written.
     pub(crate) fn evict(&mut self) {
         while self.payload_bytes > self.payload_bytes_max && self.payloads.len() > 1 {
             let oldest = self.slots.len() - self.payloads.len();
-            if self.slots[oldest].place.is_none() {
+            if self.slots[oldest].location.is_none() {
                 return;
             }
             self.drop_oldest_payload();
@@ -192,9 +190,9 @@ impl View {
                 bytes += payload.len() as u64;
                 Hit::Memory(LogRecord { id, payload: payload.clone() })
             } else {
-                let place = slot.place.expect("a payload is let go only when its record has a place");
-                bytes += u64::from(place.payload_len);
-                Hit::Disk(id, place)
+                let location = slot.location.expect("a payload is evicted only after its record is written");
+                bytes += u64::from(location.payload_len);
+                Hit::Disk(id, location)
             };
             if !hits.is_empty() && (bytes > bytes_max || hits.len() >= READ_ENTRIES_MAX) {
                 break;
@@ -204,10 +202,9 @@ impl View {
         hits
     }
 
-    /// Whether the entry still lies at that place.
-    pub(crate) fn is_at(&self, id: LogId, place: RecordLocation) -> bool {
+    pub(crate) fn is_at(&self, id: LogId, location: RecordLocation) -> bool {
         let at = id.index.checked_sub(self.first).and_then(|at| usize::try_from(at).ok());
         at.and_then(|at| self.slots.get(at))
-            .is_some_and(|slot| (slot.term, slot.node, slot.place) == (id.term, id.node, Some(place)))
+            .is_some_and(|slot| (slot.term, slot.node, slot.location) == (id.term, id.node, Some(location)))
     }
 }

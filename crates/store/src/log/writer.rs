@@ -44,23 +44,23 @@ pub struct LogWriter {
     pub(crate) header: Header,
     pub(crate) active: Active,
     pub(crate) full: VecDeque<Full>,
-    /// Purged segments on their way back to the pool, oldest first.
+    /// Purged segments waiting to be recycled, oldest first.
     pub(crate) leaving: VecDeque<Spare>,
     pub(crate) pool: Pool,
     pub(crate) low_mark: u32,
     pub(crate) written: Written,
     pub(crate) opens: u64,
-    /// Records whose place readers do not know yet.
-    pub(crate) places: Vec<(LogId, RecordLocation)>,
+    /// Record locations not yet published to readers.
+    pub(crate) locations: Vec<(LogId, RecordLocation)>,
     pub(crate) when_full: WhenFull,
 }
 
-/// What a driver does that needs room when there is none.
+/// The driver's behaviour on a full disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WhenFull {
-    /// Fails, and the log with it: whoever drives by hand or inline cannot be kept waiting.
+    /// Stop the log: a manual or inline driver cannot block.
     Fail,
-    /// Waits until there is room, as a thread can.
+    /// Block until there is space.
     Wait,
 }
 
@@ -105,9 +105,9 @@ impl LogWriter {
         if needs_sync {
             self.sync()?
         } else {
-            self.with_room(|this| this.active.flush())?
+            self.retry_when_full(|this| this.active.flush())?
         }
-        self.shared.locate(&std::mem::take(&mut self.places));
+        self.shared.locate(&std::mem::take(&mut self.locations));
         Ok(())
     }
 
@@ -144,7 +144,7 @@ impl LogWriter {
     fn write_entry(&mut self, record: &LogRecord) -> Result<(), Fault> {
         let offset = self.put(Kind::Entry, &[&segment::entry_head(record.id), &record.payload])?;
         let payload_len = u32::try_from(record.payload.len()).expect("bounded by the segment");
-        self.places.push((record.id, RecordLocation { segment: self.active.sequence, offset, payload_len }));
+        self.locations.push((record.id, RecordLocation { segment: self.active.sequence, offset, payload_len }));
         self.active.max_index = self.active.max_index.max(Some(record.id.index));
         self.written.last_index = Some(record.id.index);
         Ok(())
@@ -156,7 +156,7 @@ impl LogWriter {
         }
         if self.files.build.purges_before_mark() {
             self.written.purged = Some(upto);
-            self.give_back()?;
+            self.recycle()?;
         }
         let mut body = Vec::new();
         segment::put_id(&mut body, Some(upto));
@@ -177,17 +177,16 @@ impl LogWriter {
 
     /// Makes all records durable.
     pub(crate) fn sync(&mut self) -> Result<(), Fault> {
-        self.with_room(|this| this.active.sync())
+        self.retry_when_full(|this| this.active.sync())
     }
 
-    /// Begins the next segment. Each step is durable before the one that relies on it: the old content, then the new
-    /// segment's beginning, then its name, then the seal that says that it must be there.
+    /// Starts the next segment. Syncs, in order: the old content, the new header, its name, and the seal that requires it.
     fn rotate(&mut self) -> Result<(), Fault> {
         let is_careless = self.files.build.leaves_rotation_unsynced();
         let finish = |this: &mut Self| if is_careless { this.active.flush() } else { this.active.sync() };
-        self.with_room(finish)?;
+        self.retry_when_full(finish)?;
         let header = Header { sequence: self.active.sequence + 1, ..self.header };
-        let Spare { path, file } = self.with_room(|this| this.pool.take())?;
+        let Spare { path, file } = self.retry_when_full(|this| this.pool.take())?;
         let state = StateRecord {
             purged: self.written.purged,
             last_index: self.written.last_index,
@@ -199,12 +198,12 @@ impl LogWriter {
         };
         let (bytes, chain) = segment::begin(&header, &state);
         let spare = Spare { path, file: Arc::clone(&file) };
-        self.with_room(|_| fill_segment(&spare, &bytes))?;
+        self.retry_when_full(|_| fill_segment(&spare, &bytes))?;
         let path = segment::path_of(&self.dir, header.sequence);
-        self.with_room(|this| this.files.rename(&spare.path, &path))?;
-        self.with_room(|this| this.files.sync_dir(&this.dir))?;
+        self.retry_when_full(|this| this.files.rename(&spare.path, &path))?;
+        self.retry_when_full(|this| this.files.sync_dir(&this.dir))?;
         self.active.put(Kind::Seal, &[]);
-        self.with_room(finish)?;
+        self.retry_when_full(finish)?;
 
         self.shared.lock().segments.insert(header.sequence, OpenSegment { path: path.clone(), file: Arc::clone(&file) });
         let tail = u32::try_from(bytes.len()).expect("a header and a state record are small");
@@ -216,10 +215,9 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Does a step that can be done again until there is room for it. A full disk is no fault: nothing is lost by waiting, and
-    /// nobody was told that it is durable. If waiting for a moment does not help, one ready segment after the other gives its
-    /// room: that is what they are for, and on a file system that writes to new places only, the only way to use it.
-    fn with_room<T>(&mut self, mut step: impl FnMut(&mut Self) -> Result<T, Fault>) -> Result<T, Fault> {
+    /// Retries an idempotent step while the disk is full; that is safe because nothing was acknowledged. If waiting does not
+    /// help, spares are deleted one by one, the only way to use them on a copy-on-write file system.
+    fn retry_when_full<T>(&mut self, mut step: impl FnMut(&mut Self) -> Result<T, Fault>) -> Result<T, Fault> {
         let mut failures = 0_u64;
         loop {
             let fault = match step(self) {
@@ -233,57 +231,56 @@ impl LogWriter {
             };
             failures += 1;
             if self.when_full == WhenFull::Fail {
-                if self.pool.give_up_one()? {
+                if self.pool.release_one()? {
                     continue;
                 }
                 return Err(fault);
             }
             self.publish_waiting(true);
-            if self.shared.wait_for_room() == Wake::Closed {
+            if self.shared.wait_for_space() == Wake::Closed {
                 return Err(fault);
             }
             if failures > 1 {
-                self.pool.give_up_one()?;
+                self.pool.release_one()?;
             }
         }
     }
 
     fn publish_waiting(&self, is_waiting: bool) {
         if std::mem::replace(&mut self.shared.lock().space.is_waiting, is_waiting) != is_waiting {
-            tracing::warn!(is_waiting, dir = %self.dir.display(), "log waits for room on the disk");
+            tracing::warn!(is_waiting, dir = %self.dir.display(), "log waits for disk space");
             self.publish_space();
         }
     }
 
-    /// What follows a batch and nobody waits for: segments are given back, and the batch is marked as durable.
+    /// After a batch is acknowledged: recycles segments and writes a durability mark.
     fn settle(&mut self) -> Result<(), Fault> {
         if !self.active.is_synced() {
             // The purge mark, if there is a new one, is not durable yet.
             return Ok(());
         }
-        self.give_back()?;
+        self.recycle()?;
         if !self.active.ends_marked() && self.active.fits(Kind::Mark, 0) && !self.shared.has_queued() {
-            // Not synced: it becomes durable sooner or later by itself, and lets damage to the last batch be told from a
-            // torn tail from then on.
+            // Not synced. Once written back, it distinguishes corruption of the last batch from a torn tail.
             self.active.put(Kind::Mark, &[]);
-            self.with_room(|this| this.active.flush())?;
+            self.retry_when_full(|this| this.active.flush())?;
         }
         Ok(())
     }
 
-    /// Gives back the oldest segments as long as all their entries are purged.
-    pub(crate) fn give_back(&mut self) -> Result<(), Fault> {
+    /// Recycles the oldest fully purged segments.
+    pub(crate) fn recycle(&mut self) -> Result<(), Fault> {
         let purged = self.written.purged.map(|purged| purged.index);
         while let Some(full) = self.full.pop_front_if(|full| full.max_index <= purged) {
             drop(self.shared.lock().segments.remove(&full.sequence));
             self.leaving.push_back(full.spare);
         }
-        self.with_room(|this| this.pool.give_back(&mut this.leaving))
+        self.retry_when_full(|this| this.pool.recycle(&mut this.leaving))
     }
 
-    /// Does a small part of the work that may wait: spare segments. Says whether there is more.
+    /// Performs one step of background preallocation; true if more remain.
     pub fn idle(&mut self) -> Result<bool, Fault> {
-        if self.shared.take_look_again() {
+        if self.shared.take_space_check() {
             self.pool.forget_starvation();
         }
         let result = self.pool.step();
@@ -301,8 +298,7 @@ impl LogWriter {
         inner.space = Space { free_segments, below_low_mark, ..inner.space };
     }
 
-    /// Drives until every handle is gone and the queue is empty, blocking this thread; or until a fault. Where there is no
-    /// room for another segment, it waits until there is.
+    /// Blocks until all handles are dropped and the queue is empty, or until a fault. Waits on a full disk.
     pub fn run(mut self) -> Result<(), Fault> {
         self.when_full = WhenFull::Wait;
         self.fill_idle_time()?;
@@ -338,7 +334,7 @@ impl LogWriter {
 }
 
 impl Drop for LogWriter {
-    /// Without its driver the log can keep no promise: whoever waits learns it, and nothing more is taken.
+    /// Fails all pending and future operations.
     fn drop(&mut self) {
         if self.shared.fault().is_none() {
             self.shared.stop(&Fault::Closed);
@@ -346,7 +342,7 @@ impl Drop for LogWriter {
     }
 }
 
-/// Writes the beginning of a segment into a spare, durably. It can be done again.
+/// Durably writes a segment's header into a spare. Idempotent.
 pub(crate) fn fill_segment(spare: &Spare, beginning: &[u8]) -> Result<(), Fault> {
     let Spare { path, file } = spare;
     file.write_at(0, beginning).map_err(|e| Fault::io("writing", path, e))?;

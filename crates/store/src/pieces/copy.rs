@@ -16,11 +16,11 @@ use crate::files::Files;
 use crate::sabotage::Build;
 
 impl PieceStore {
-    /// Opens a store without writing to it, so the folder may be read-only. A missing folder holds no file.
+    /// Opens a store without writing to it, so the directory may be read-only. A missing directory holds no file.
     #[must_use]
-    pub fn for_reading(vfs: Arc<dyn Vfs>, folder: &Path) -> Self {
+    pub fn for_reading(vfs: Arc<dyn Vfs>, directory: &Path) -> Self {
         let files = Files::new(vfs, Build::default());
-        Self { files, folder: folder.to_owned(), next: AtomicU64::new(0), unsynced: Mutex::default() }
+        Self { files, directory: directory.to_owned(), next: AtomicU64::new(0), unsynced: Mutex::default() }
     }
 
     /// The list of a file whose bytes are all here and match its SHA-256; `None` if anything is missing or corrupt.
@@ -60,8 +60,8 @@ impl PieceStore {
             return Ok(false);
         }
         // An interrupted run may have stored it without syncing its name: the next list has to do that.
-        let folder = self.piece_path(piece).parent().map(Path::to_owned);
-        self.unsynced.lock().unwrap_or_else(std::sync::PoisonError::into_inner).extend(folder);
+        let directory = self.piece_path(piece).parent().map(Path::to_owned);
+        self.unsynced.lock().unwrap_or_else(std::sync::PoisonError::into_inner).extend(directory);
         Ok(true)
     }
 
@@ -95,7 +95,7 @@ impl PieceStore {
         }
         go.iter().try_for_each(|file| self.remove_list(*file))?;
         // No list may outlive its pieces in a crash.
-        self.files.sync_dir(&self.folder.join("lists"))?;
+        self.files.sync_dir(&self.directory.join("lists"))?;
         self.pieces()?.into_iter().filter(|piece| !used.contains(piece)).try_for_each(|piece| self.remove(piece))?;
         Ok(go.len())
     }

@@ -1,4 +1,4 @@
-//! Which pieces make up a file.
+//! The piece list of a file.
 //!
 //! ```text
 //! magic "TGPIECES", format u32, SHA-256 of the file 32 bytes, its size u64, bytes of a piece u32, SHA-256 of each piece 32 bytes,
@@ -24,27 +24,27 @@ const HEAD_BYTES: usize = PRELUDE_BYTES + 32 + 8 + 4;
 pub struct PieceList {
     file: ContentId,
     size: u64,
-    /// Never 0, and `pieces` has as many as the size takes.
+    /// Invariant: non-zero, and `pieces.len()` is `size.div_ceil(piece_bytes)`.
     piece_bytes: u32,
     pieces: Vec<ContentId>,
 }
 
 impl PieceList {
-    /// A list, if there are as many pieces as the size takes.
+    /// `None` unless the number of pieces matches the size.
     #[must_use]
     pub fn new(file: ContentId, size: u64, piece_bytes: u32, pieces: Vec<ContentId>) -> Option<Self> {
-        let is_whole = piece_bytes > 0 && size > 0 && size.div_ceil(piece_bytes.into()) == pieces.len() as u64;
-        is_whole.then_some(Self { file, size, piece_bytes, pieces })
+        let is_complete = piece_bytes > 0 && size > 0 && size.div_ceil(piece_bytes.into()) == pieces.len() as u64;
+        is_complete.then_some(Self { file, size, piece_bytes, pieces })
     }
 
-    /// The same from the ids of the pieces as messages have them, one after the other.
+    /// Like [`PieceList::new`], from concatenated piece ids.
     #[must_use]
     pub fn from_ids(file: ContentId, size: u64, piece_bytes: u32, ids: &[u8]) -> Option<Self> {
         let (pieces, rest) = ids.as_chunks::<32>();
         if rest.is_empty() { Self::new(file, size, piece_bytes, pieces.iter().copied().map(ContentId).collect()) } else { None }
     }
 
-    /// The ids of the pieces, one after the other.
+    /// The concatenated piece ids.
     #[must_use]
     pub fn ids(&self) -> Vec<u8> {
         self.pieces.iter().flat_map(|piece| piece.0).collect()
@@ -81,14 +81,14 @@ impl PieceList {
         self.size.saturating_sub(begin).min(self.piece_bytes.into())
     }
 
-    /// The piece that a position lies in: its number, and the position in it.
+    /// Maps a file offset to a piece number and an offset within it.
     #[must_use]
     pub fn locate(&self, position: u64) -> (u32, u64) {
         let bytes = u64::from(self.piece_bytes);
         (u32::try_from(position / bytes).unwrap_or(u32::MAX), position % bytes)
     }
 
-    /// The bytes of the list, as files and messages have them.
+    /// The disk and wire encoding.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HEAD_BYTES + self.pieces.len() * 32 + 4);
@@ -100,10 +100,10 @@ impl PieceList {
         prelude::with_checksum(bytes)
     }
 
-    /// Reads what [`encode`](Self::encode) wrote; `path` is named if it cannot be read.
+    /// Decodes a list; `path` is for error messages.
     ///
     /// # Errors
-    /// The format is of a later build, or the bytes are not those of a list.
+    /// The format is newer, or the data is corrupt.
     pub fn decode(path: &Path, bytes: &[u8]) -> Result<Self, Fault> {
         let damaged = || Fault::damaged(path, 0, Damage::Header);
         prelude::take(path, &mut BodyReader(bytes), &MAGIC, FORMAT..=FORMAT)?;
@@ -112,7 +112,7 @@ impl PieceList {
         let file = reader.bytes(32).ok_or_else(damaged)?;
         let (size, piece_bytes) = (reader.u64().ok_or_else(damaged)?, reader.u32().ok_or_else(damaged)?);
         let ids = body.get(HEAD_BYTES..).ok_or_else(damaged)?;
-        let file = ContentId(file.try_into().expect("32 bytes were asked for"));
+        let file = ContentId(file.try_into().expect("32 bytes were requested"));
         Self::from_ids(file, size, piece_bytes, ids).ok_or_else(damaged)
     }
 }

@@ -1,13 +1,13 @@
-//! Files of any size, in pieces that are known by what is in them: a piece that two files share is there once.
+//! Content-addressed storage. Files are split into pieces, and shared pieces are stored once.
 //!
 //! ```text
 //! pieces/AB/ABCD...   the bytes of one piece, named by their SHA-256
 //! lists/ABCD...       which pieces make up a file, named by the SHA-256 of the whole
-//! incoming/           what is being written; emptied when the folder is opened
+//! incoming/           what is being written; emptied when the directory is opened
 //! ```
 //!
-//! A piece is written beside the others and renamed, so that each name stands for whole bytes. A list is written after everything that
-//! it names has become durable: whoever writes lists of whole files only finds, after any crash, whole files where there is a list.
+//! Pieces are renamed into place, so each is complete. A list is written after its pieces are durable: if callers write lists
+//! only for complete files, a list implies a complete file after any crash.
 
 mod copy;
 mod list;
@@ -27,14 +27,14 @@ use crate::sabotage::Build;
 
 pub use self::list::PieceList;
 
-const FOLDERS: [&str; 3] = ["incoming", "pieces", "lists"];
+const SUBDIRECTORIES: [&str; 3] = ["incoming", "pieces", "lists"];
 
-/// SHA-256 of some content, which is its name.
+/// The SHA-256 that identifies a piece or file.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ContentId(pub [u8; 32]);
 
 impl ContentId {
-    /// That of these bytes.
+    /// Hashes `bytes`.
     #[must_use]
     pub fn of(bytes: &[u8]) -> Self {
         Self(Sha256::digest(bytes).into())
@@ -59,40 +59,35 @@ impl std::fmt::Debug for ContentId {
     }
 }
 
-/// The folder. Every call blocks on the disk.
+/// A directory of pieces and lists. All methods block, and return a [`Fault`] on I/O errors.
 #[derive(Debug)]
 pub struct PieceStore {
     files: Files,
-    folder: PathBuf,
-    /// Names what is being written.
+    directory: PathBuf,
+    /// Counter for temporary file names.
     next: AtomicU64,
-    /// Folders with names that are not durable yet.
+    /// Directories with unsynced entries.
     unsynced: Mutex<BTreeSet<PathBuf>>,
 }
 
 impl PieceStore {
-    /// Opens the folder, which is made if it is not there. What was being written is forgotten.
-    ///
-    /// # Errors
-    /// The disk.
-    pub fn open(vfs: Arc<dyn Vfs>, folder: &Path) -> Result<Self, Fault> {
+    /// Opens or creates the store and removes incomplete writes.
+    pub fn open(vfs: Arc<dyn Vfs>, directory: &Path) -> Result<Self, Fault> {
         let files = Files::new(vfs, Build::default());
-        let incoming = folder.join("incoming");
+        let incoming = directory.join("incoming");
         if files.exists(&incoming)? {
             for name in files.read_dir(&incoming)? {
                 files.remove(&incoming.join(name))?;
             }
         }
-        FOLDERS.iter().try_for_each(|name| files.ensure_dir(&folder.join(name)))?;
-        Ok(Self { files, folder: folder.to_owned(), next: AtomicU64::new(0), unsynced: Mutex::default() })
+        SUBDIRECTORIES.iter().try_for_each(|name| files.ensure_dir(&directory.join(name)))?;
+        Ok(Self { files, directory: directory.to_owned(), next: AtomicU64::new(0), unsynced: Mutex::default() })
     }
 
-    /// Creates the subfolders again if somebody has deleted them while the store was open.
-    ///
-    /// # Errors
-    /// The disk.
+    /// Recreates subdirectories that were deleted while the store was open.
+    // RENAME: recreate_directories
     pub fn recreate_folders(&self) -> Result<(), Fault> {
-        for path in FOLDERS.map(|name| self.folder.join(name)) {
+        for path in SUBDIRECTORIES.map(|name| self.directory.join(name)) {
             if !self.files.exists(&path)? {
                 self.files.ensure_dir(&path)?;
             }
@@ -102,53 +97,47 @@ impl PieceStore {
 
     fn piece_path(&self, piece: ContentId) -> PathBuf {
         let name = piece.to_string();
-        self.folder.join("pieces").join(&name[..2]).join(name)
+        self.directory.join("pieces").join(&name[..2]).join(name)
     }
 
     fn list_path(&self, file: ContentId) -> PathBuf {
-        self.folder.join("lists").join(file.to_string())
+        self.directory.join("lists").join(file.to_string())
     }
 
-    /// Keeps a piece; its name is what the bytes hash to. The bytes are durable afterwards, the name once a list is written.
-    ///
-    /// # Errors
-    /// The disk; then nothing of the piece is left there.
+    /// Stores a piece. Its content is durable on return, its name after the next list is written. A failure leaves nothing.
     pub fn put(&self, bytes: &[u8]) -> Result<ContentId, Fault> {
         let piece = ContentId::of(bytes);
-        self.keep(piece, bytes)?;
+        self.store(piece, bytes)?;
         Ok(piece)
     }
 
-    /// The same for what is said to be this piece; false, and nothing is kept, if it is another.
-    ///
-    /// # Errors
-    /// As [`put`](Self::put).
+    /// Like [`put`](Self::put), but stores nothing and returns false unless `bytes` hashes to `piece`.
     pub fn put_as(&self, piece: ContentId, bytes: &[u8]) -> Result<bool, Fault> {
-        let is_it = ContentId::of(bytes) == piece;
-        if is_it {
-            self.keep(piece, bytes)?;
+        let matches = ContentId::of(bytes) == piece;
+        if matches {
+            self.store(piece, bytes)?;
         }
-        Ok(is_it)
+        Ok(matches)
     }
 
-    fn keep(&self, piece: ContentId, bytes: &[u8]) -> Result<(), Fault> {
+    fn store(&self, piece: ContentId, bytes: &[u8]) -> Result<(), Fault> {
         let path = self.piece_path(piece);
         if self.len(piece)? == Some(bytes.len() as u64) {
             return Ok(());
         }
         self.recreate_folders()?;
-        let folder = path.parent().expect("a piece lies in a folder");
-        if !self.files.exists(folder)? {
-            self.files.ensure_dir(folder)?;
+        let directory = path.parent().expect("a piece lies in a folder");
+        if !self.files.exists(directory)? {
+            self.files.ensure_dir(directory)?;
         }
-        let incoming = self.folder.join("incoming").join(self.next.fetch_add(1, Ordering::Relaxed).to_string());
+        let incoming = self.directory.join("incoming").join(self.next.fetch_add(1, Ordering::Relaxed).to_string());
         let written = self.write(&incoming, bytes).and_then(|()| self.files.rename(&incoming, &path));
         if written.is_err() {
-            // The room that it takes is wanted. What cannot be removed goes when the folder is opened again.
+            // Free the space. If this fails, the next `open` removes the file.
             let _is_removed = self.files.remove(&incoming).is_ok();
         }
         written?;
-        self.unsynced.lock().unwrap_or_else(PoisonError::into_inner).insert(folder.to_owned());
+        self.unsynced.lock().unwrap_or_else(PoisonError::into_inner).insert(directory.to_owned());
         Ok(())
     }
 
@@ -158,10 +147,7 @@ impl PieceStore {
         file.sync_data().map_err(|error| Fault::io("syncing", path, error))
     }
 
-    /// Fills `out` from a piece; false if the piece is not there.
-    ///
-    /// # Errors
-    /// The disk, or `out` goes beyond the end of the piece.
+    /// Fills `out` from a piece; false if it is missing. Reading past its end is an error.
     pub fn read(&self, piece: ContentId, offset: u64, out: &mut [u8]) -> Result<bool, Fault> {
         let path = self.piece_path(piece);
         let file = match self.files.vfs.open(&path, OpenMode::Read) {
@@ -173,60 +159,44 @@ impl PieceStore {
         Ok(true)
     }
 
-    /// Bytes of a piece; nothing if it is not there.
-    ///
-    /// # Errors
-    /// The disk.
+    /// A piece's size; `None` if it is missing.
     pub fn len(&self, piece: ContentId) -> Result<Option<u64>, Fault> {
         let path = self.piece_path(piece);
         match self.files.vfs.len(&path) {
             Ok(len) => Ok(Some(len)),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(Fault::io("measuring", &path, error)),
+            Err(error) => Err(Fault::io("reading the size of", &path, error)),
         }
     }
 
-    /// Compares a piece with its name: disks forget. One with other bytes is removed; `false` then.
-    ///
-    /// # Errors
-    /// The disk. The piece stays then: what cannot be read now may be read later.
+    /// Verifies a piece's hash; removes it and returns false on a mismatch. An I/O error may be transient and leaves it in place.
     pub fn check(&self, piece: ContentId) -> Result<bool, Fault> {
         let Some(bytes) = self.len(piece)? else { return Ok(true) };
         let mut content = vec![0; usize::try_from(bytes).unwrap_or(0)];
-        let is_right = !self.read(piece, 0, &mut content)? || ContentId::of(&content) == piece;
-        if !is_right {
+        let is_intact = !self.read(piece, 0, &mut content)? || ContentId::of(&content) == piece;
+        if !is_intact {
             self.remove(piece)?;
         }
-        Ok(is_right)
+        Ok(is_intact)
     }
 
-    /// Forgets a piece, if it is there.
-    ///
-    /// # Errors
-    /// The disk.
+    /// Removes a piece if it exists.
     pub fn remove(&self, piece: ContentId) -> Result<(), Fault> {
         let path = self.piece_path(piece);
         if self.files.exists(&path)? { self.files.remove(&path) } else { Ok(()) }
     }
 
-    /// All pieces.
-    ///
-    /// # Errors
-    /// The disk.
+    /// Lists all pieces.
     pub fn pieces(&self) -> Result<Vec<ContentId>, Fault> {
-        let folder = self.folder.join("pieces");
+        let directory = self.directory.join("pieces");
         let mut pieces = Vec::new();
-        for part in self.files.read_dir(&folder)? {
-            pieces.extend(self.files.read_dir(&folder.join(part))?.iter().filter_map(|name| ContentId::parse(name)));
+        for part in self.files.read_dir(&directory)? {
+            pieces.extend(self.files.read_dir(&directory.join(part))?.iter().filter_map(|name| ContentId::parse(name)));
         }
         Ok(pieces)
     }
 
-    /// Numbers of the pieces of a file that are not here, or not as long as they should be. One that the file has several times is
-    /// named once.
-    ///
-    /// # Errors
-    /// The disk.
+    /// The numbers of a file's missing or wrongly sized pieces, without duplicates.
     pub fn missing(&self, list: &PieceList) -> Result<Vec<u32>, Fault> {
         let (mut missing, mut seen) = (Vec::new(), BTreeSet::new());
         for (number, piece) in (0..).zip(list.pieces()) {
@@ -237,14 +207,11 @@ impl PieceStore {
         Ok(missing)
     }
 
-    /// Keeps the list of a file, durably, and with it the names of all pieces that were put before.
-    ///
-    /// # Errors
-    /// The disk.
+    /// Durably stores a list, after syncing the names of all pieces stored before.
     pub fn put_list(&self, list: &PieceList) -> Result<(), Fault> {
         let unsynced = std::mem::take(&mut *self.unsynced.lock().unwrap_or_else(PoisonError::into_inner));
-        for (number, folder) in unsynced.iter().enumerate() {
-            if let Err(fault) = self.files.sync_dir(folder) {
+        for (number, directory) in unsynced.iter().enumerate() {
+            if let Err(fault) = self.files.sync_dir(directory) {
                 // They are still not durable.
                 let mut left = self.unsynced.lock().unwrap_or_else(PoisonError::into_inner);
                 left.extend(unsynced.iter().skip(number).cloned());
@@ -254,10 +221,7 @@ impl PieceStore {
         self.files.replace(&self.list_path(list.file()), &list.encode())
     }
 
-    /// The list of a file, if it is here.
-    ///
-    /// # Errors
-    /// The disk, or the list is damaged.
+    /// A file's list, if stored. `Damaged` if it is corrupt.
     pub fn list(&self, file: ContentId) -> Result<Option<PieceList>, Fault> {
         let path = self.list_path(file);
         if !self.files.exists(&path)? {
@@ -267,21 +231,15 @@ impl PieceStore {
         if list.file() == file { Ok(Some(list)) } else { Err(Fault::damaged(&path, 0, crate::fault::Damage::Header)) }
     }
 
-    /// Forgets the list of a file, if it is here. Its pieces stay.
-    ///
-    /// # Errors
-    /// The disk.
+    /// Removes a file's list if it exists, but not its pieces.
     pub fn remove_list(&self, file: ContentId) -> Result<(), Fault> {
         let path = self.list_path(file);
         if self.files.exists(&path)? { self.files.remove(&path) } else { Ok(()) }
     }
 
-    /// All files with a list.
-    ///
-    /// # Errors
-    /// The disk.
+    /// All files that have a list.
     pub fn lists(&self) -> Result<Vec<ContentId>, Fault> {
-        Ok(self.files.read_dir(&self.folder.join("lists"))?.iter().filter_map(|name| ContentId::parse(name)).collect())
+        Ok(self.files.read_dir(&self.directory.join("lists"))?.iter().filter_map(|name| ContentId::parse(name)).collect())
     }
 }
 

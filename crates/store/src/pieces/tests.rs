@@ -58,7 +58,7 @@ fn a_piece_that_two_files_share_is_there_once() {
 
 /// Power is cut at each change in turn: where there is a list, there is the file.
 #[test]
-fn a_file_with_a_list_is_whole_after_any_power_loss() {
+fn a_file_with_a_list_is_complete_after_any_power_loss() {
     let bytes = content(7, 2_500);
     let changes = {
         let vfs = FaultVfs::new();

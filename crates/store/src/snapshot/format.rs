@@ -1,4 +1,4 @@
-//! The bytes of a snapshot file.
+//! The snapshot file format.
 //!
 //! ```text
 //! header   magic "TGSNAPSH", format u32, group u64, cluster id 16 bytes, epoch u64,
@@ -34,7 +34,7 @@ pub(crate) const TRAILER_BODY: usize = 8 + 32 + 4;
 /// Bytes of a record before its payload.
 pub(crate) const RECORD_HEAD: usize = 8;
 
-/// What a snapshot says about itself.
+/// Snapshot metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotHeader {
     /// Epoch of the cluster when it was taken.
@@ -74,7 +74,7 @@ pub(crate) fn header_rest(path: &Path, fixed: &[u8]) -> Result<usize, Fault> {
     Ok(len as usize + 4)
 }
 
-/// Reads a whole header, whose length [`header_rest`] told.
+/// Decodes a complete header; [`header_rest`] gives its length.
 pub(crate) fn decode_header(path: &Path, bytes: &[u8], cluster: &ClusterId, group: u64) -> Result<SnapshotHeader, Fault> {
     let damaged = || Fault::damaged(path, 0, Damage::Header);
     let body = prelude::verified(bytes).ok_or_else(damaged)?;
@@ -122,7 +122,7 @@ pub(crate) fn encode_trailer(count: u64, hash: &[u8; 32]) -> Vec<u8> {
     prelude::with_checksum(bytes)
 }
 
-/// Count and hash of the trailer whose body follows its mark; `None` if its checksum does not fit.
+/// Decodes count and hash; `None` on a checksum mismatch.
 pub(crate) fn decode_trailer(body: &[u8]) -> Option<(u64, [u8; 32])> {
     let (head, crc) = body.split_last_chunk::<4>()?;
     if crc32c::crc32c_append(crc32c::crc32c(&TRAILER.to_le_bytes()), head) != u32::from_le_bytes(*crc) {

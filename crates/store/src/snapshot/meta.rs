@@ -1,4 +1,4 @@
-//! What is known of a snapshot without reading it.
+//! Metadata of a stored snapshot.
 
 use std::path::{Path, PathBuf};
 
@@ -27,7 +27,7 @@ impl SnapshotMeta {
         name_of(self.last)
     }
 
-    /// Where it lies, for messages.
+    /// Its path, for messages.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path

@@ -1,8 +1,7 @@
 //! Snapshot files: the whole state at one log index, as length-delimited records.
 //!
-//! Start with [`Snapshots`]. A snapshot is written under a temporary name, synced, read back and verified, renamed, and
-//! the folder synced; so whatever has a snapshot's name is whole, and the log may be purged up to it. The one before
-//! stays until the next. `format` knows the bytes, `transfer` carries them to other nodes.
+//! Start with [`Snapshots`]. A snapshot is synced and verified before it is durably renamed, so any file with a snapshot's name
+//! is complete and the log may be purged up to it. Its predecessor is retained.
 
 pub(crate) mod format;
 mod meta;
@@ -20,7 +19,7 @@ use self::meta::name_of;
 use crate::fault::Fault;
 use crate::files::{Files, Temporary};
 use crate::identity::ClusterId;
-use crate::limits::SNAPSHOTS_KEPT;
+use crate::limits::SNAPSHOTS_RETAINED;
 use crate::sabotage::Build;
 
 pub use format::SnapshotHeader;
@@ -50,10 +49,10 @@ struct Inner {
 }
 
 impl Snapshots {
-    /// Opens the existing folder `dir`, and removes what attempts that never ended left there.
+    /// Opens `dir` and removes leftover temporary files.
     ///
-    /// Headers are read, not whole files: reading the state back verifies it. `Damaged`, `Format` or `Foreign` if the
-    /// newest snapshot's header says so; an older one like that is left out of the list and logged.
+    /// Only headers are read. A bad header fails with `Damaged`, `Format` or `Foreign` in the newest snapshot; an older snapshot
+    /// is logged and skipped.
     pub fn open(vfs: Arc<dyn Vfs>, dir: &Path, cluster: ClusterId, group: u64) -> Result<Self, Fault> {
         Self::open_built(Files::new(vfs, Build::default()), dir, cluster, group)
     }
@@ -88,7 +87,7 @@ impl Snapshots {
         for result in found {
             match result {
                 Ok(meta) => list.push(meta),
-                // Names sort as the snapshots do, so the name tells whether an unreadable one is the newest.
+                // Names sort in snapshot order, which shows whether an unreadable one is the newest.
                 Err((name, fault)) if newest_readable.as_ref().is_none_or(|newest| newest < &name) => return Err(fault),
                 Err((_, fault)) => tracing::warn!(%fault, "an old snapshot cannot be read"),
             }
@@ -121,14 +120,12 @@ impl Snapshots {
         Ok(Incoming::begin(self.temporary("incoming")?))
     }
 
-    /// Ends a snapshot: trailer, sync, verification by reading it back, name, sync of the folder. It is the newest one when this
-    /// returns, and older ones than the one before it are removed. On an error nothing has changed.
+    /// Syncs, verifies and publishes a snapshot, then removes all but it and its predecessor. On an error nothing has changed.
     pub fn finish(&self, writer: SnapshotWriter) -> Result<SnapshotMeta, Fault> {
         self.publish(writer.end()?)
     }
 
-    /// Ends a transfer: what came is synced, read back and verified, and only then becomes the newest snapshot, with the
-    /// guarantees of [`Snapshots::finish`].
+    /// Publishes a received snapshot, with the guarantees of [`Snapshots::finish`].
     pub fn install(&self, incoming: Incoming) -> Result<SnapshotMeta, Fault> {
         self.publish(incoming.end())
     }
@@ -192,7 +189,7 @@ impl Snapshots {
     fn collect(&self) -> Result<(), Fault> {
         let old: Vec<SnapshotMeta> = {
             let mut list = self.locked();
-            let kept = list.len().saturating_sub(SNAPSHOTS_KEPT);
+            let kept = list.len().saturating_sub(SNAPSHOTS_RETAINED);
             list.drain(..kept).collect()
         };
         for meta in &old {
@@ -204,7 +201,7 @@ impl Snapshots {
 
 fn describe(files: &Files, path: &Path, cluster: &ClusterId, group: u64) -> Result<SnapshotMeta, Fault> {
     let file = files.open(path, OpenMode::Read)?;
-    let bytes = file.len().map_err(|e| Fault::io("measuring", path, e))?;
+    let bytes = file.len().map_err(|e| Fault::io("reading the size of", path, e))?;
     let header = SnapshotReader::open(path, file, cluster, group)?.header().clone();
     Ok(SnapshotMeta { epoch: header.epoch, last: header.last, membership: header.membership, bytes, path: path.to_owned() })
 }

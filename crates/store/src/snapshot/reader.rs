@@ -11,8 +11,7 @@ use crate::fault::Fault;
 use crate::identity::ClusterId;
 use crate::records::{Records, Source};
 
-/// The records of a snapshot, in order. The last item is an error if count or hash of the whole file do not fit, so what
-/// is made of the records may be used only once the iterator has ended without one.
+/// Iterates over a snapshot's records. Count and hash are verified last, so use them only after iteration ends without an error.
 #[derive(Debug)]
 pub struct SnapshotReader {
     header: SnapshotHeader,
@@ -29,13 +28,13 @@ impl SnapshotReader {
         Ok(Self { header, records: Records::after(&bytes, source) })
     }
 
-    /// What the snapshot says about itself.
+    /// The snapshot's metadata.
     #[must_use]
     pub fn header(&self) -> &SnapshotHeader {
         &self.header
     }
 
-    /// Reads everything to the end and says what is wrong, if anything.
+    /// Verifies the remaining records and the trailer.
     pub fn verify(mut self) -> Result<SnapshotHeader, Fault> {
         self.records.verify()?;
         Ok(self.header)

@@ -1,4 +1,4 @@
-//! Snapshots on their way between nodes: the bytes of the file as they are, and on the other side all or nothing.
+//! Sends snapshot files verbatim, and receives them atomically.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,13 +18,13 @@ pub struct SnapshotBytes {
 }
 
 impl SnapshotBytes {
-    /// How many there are.
+    /// The size in bytes.
     #[must_use]
     pub fn len(&self) -> u64 {
         self.len
     }
 
-    /// Whether there are none; a snapshot has a header, so this is never so.
+    /// Always false, since a snapshot has a header.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
@@ -72,7 +72,7 @@ impl Incoming {
         Ok(())
     }
 
-    /// Makes what came durable, so that a disk without room for it is known before anybody relies on it.
+    /// Syncs the received bytes, to detect a full disk before the snapshot is relied on.
     pub fn sync(&self) -> Result<(), Fault> {
         self.temporary.sync()
     }

@@ -41,7 +41,7 @@ impl SnapshotWriter {
         Ok(())
     }
 
-    /// Writes what is left.
+    /// Writes the remaining records and the trailer.
     pub(crate) fn end(mut self) -> Result<Temporary, Fault> {
         self.flush()?;
         let hash = self.hash.clone().finalize().into();

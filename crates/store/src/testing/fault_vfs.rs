@@ -5,7 +5,7 @@
 //! torn; unsynced creations, renames and removals survive or not, each by itself. [`FaultVfs::kill`] ends only the
 //! process: everything written is there, and still not durable. The same calls with the same seeds give the same bytes.
 //!
-//! `disk` is the model; this file is the seam over it and the switches that tests turn.
+//! `disk` is the model; this file implements [`Vfs`] on it and injects faults.
 
 mod disk;
 
@@ -22,7 +22,7 @@ use self::disk::{Disk, NodeId};
 pub struct FileOp {
     /// Name of the call.
     pub call: &'static str,
-    /// The file or folder.
+    /// The file or directory.
     pub path: PathBuf,
     /// Offset, or new length, or 0.
     pub offset: u64,
@@ -109,8 +109,7 @@ impl FaultVfs {
         self.lock().capacity = bytes;
     }
 
-    /// From now on, what is written goes to new places, as on a copy-on-write file system: bytes that have room need as much
-    /// again to be written to.
+    /// Simulates copy-on-write from now on: overwriting allocated bytes needs free space too.
     pub fn copy_on_write(&self) {
         self.lock().is_copy_on_write = true;
     }
@@ -121,7 +120,7 @@ impl FaultVfs {
         self.lock().used()
     }
 
-    /// How many changing operations there were.
+    /// Number of mutating operations so far.
     #[must_use]
     pub fn changes(&self) -> u64 {
         self.lock().changes

@@ -49,7 +49,7 @@ pub fn log_records(bytes: &[u8]) -> Result<usize, Fault> {
     open_log(&forge::segment(&IDENTITY, SEGMENT_BYTES_MIN, &records))
 }
 
-/// Reads a snapshot file that is `bytes` to its end; returns what it says about itself.
+/// Verifies `bytes` as a snapshot and returns its header.
 pub fn snapshot(bytes: &[u8]) -> Result<SnapshotHeader, Fault> {
     let vfs = FaultVfs::new();
     vfs.create_dir_all(Path::new(SNAPSHOTS)).expect("a disk in memory takes everything");
@@ -70,7 +70,7 @@ pub fn snapshot_seed() -> Result<Vec<u8>, Fault> {
     snapshots.bytes(&meta)?.chunk(0, usize::MAX)
 }
 
-/// Reads a backup that is `bytes` to its end; returns what it says about itself, and its records.
+/// Reads `bytes` as a backup and returns its header and records.
 pub fn backup(bytes: &[u8]) -> Result<(BackupHeader, Vec<Vec<u8>>), Fault> {
     let vfs = FaultVfs::new();
     put(&vfs, Path::new(BACKUP), bytes);
@@ -86,7 +86,7 @@ pub fn backup_of(header: &BackupHeader, records: &[Vec<u8>]) -> Result<Vec<u8>, 
     Ok(encoder.finish())
 }
 
-/// What a small backup says about itself, to start from.
+/// A sample backup header.
 #[must_use]
 pub fn backup_header() -> BackupHeader {
     BackupHeader {

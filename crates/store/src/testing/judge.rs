@@ -1,9 +1,8 @@
-//! What must hold of a store that comes back, whatever ended its last life.
+//! The invariants of a store after any crash.
 //!
-//! A log must stand as after some prefix of the operations submitted, cut between two records, and the prefix must reach
-//! the last one acknowledged. (A saved committed index is acknowledged with the promise to be durable with the next
-//! operation, so it alone moves nothing.) The newest snapshot must be whole, must be at least the one acknowledged last,
-//! and must cover everything that was purged.
+//! The log must equal a prefix of the submitted records that includes the last acknowledged operation. (A saved committed index
+//! is durable only with the next operation.) The newest snapshot must be complete, no older than the last acknowledged one, and
+//! cover everything purged.
 
 use bytes::Bytes;
 
@@ -12,8 +11,7 @@ use crate::fault::Fault;
 use crate::log::{LogId, LogStore, Op};
 use crate::snapshot::{SnapshotHeader, Snapshots};
 
-/// Where `log` stands, given where it stood at `start` and the operations submitted since, of which the first `promised`
-/// were acknowledged as durable. Says what is wrong if it can stand nowhere.
+/// Finds the prefix of the operations since `start` that `log` matches. It must include the first `promised` ones.
 pub fn log(start: &Model, ops: &[Op], promised: usize, log: &dyn LogStore) -> Result<Model, String> {
     let mut model = start.clone();
     ops[..promised].iter().for_each(|op| model.apply(op));
@@ -38,7 +36,7 @@ pub fn log(start: &Model, ops: &[Op], promised: usize, log: &dyn LogStore) -> Re
     Err(format!("what was acknowledged is not there, or what was not is ({promised} of {count} promised): {difference}"))
 }
 
-/// Says what is wrong with the snapshots, given the newest acknowledged and up to where the log is purged.
+/// Checks the snapshots against the last acknowledged one and the purge mark.
 pub fn snapshots(snapshots: &Snapshots, acknowledged: Option<LogId>, purged: Option<LogId>) -> Result<(), String> {
     let latest = snapshots.latest();
     let index = |id: Option<LogId>| id.map(|id| id.index);

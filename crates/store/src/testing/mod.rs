@@ -1,5 +1,4 @@
-//! What tests of a store need: a file system that loses power, suites that every implementation must pass, and the rig
-//! that crashes a store until it breaks a promise.
+//! Test support: a file system that loses power, conformance suites and the crash rig.
 //!
 //! Never part of a release: behind the feature `testing`.
 

@@ -1,4 +1,4 @@
-//! What a log should hold: the plainest possible implementation, and the comparison with a real one.
+//! A reference model of the log.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub struct Model {
 }
 
 impl Model {
-    /// Does what the log should do.
+    /// Applies an operation.
     pub fn apply(&mut self, op: &Op) {
         match op {
             Op::Append(records) => self.entries.extend(records.iter().map(|record| (record.id.index, record.clone()))),
@@ -57,14 +57,14 @@ impl Model {
         }
     }
 
-    /// Where it stands.
+    /// The model's log state.
     #[must_use]
     pub fn state(&self) -> LogState {
         let last = self.entries.values().next_back().map(|record| record.id).or(self.purged);
         LogState { purged: self.purged, last, vote: self.vote.clone(), committed: self.committed }
     }
 
-    /// Says how `log` differs, entries included.
+    /// Describes any difference from `log`, including entries.
     pub fn compare(&self, log: &dyn LogStore) -> Result<(), String> {
         if log.state() != self.state() {
             return Err(format!("state is {:?}, expected {:?}", log.state(), self.state()));
@@ -81,7 +81,7 @@ impl Model {
         Ok(())
     }
 
-    /// Whether `log` stands where this does, with these entries.
+    /// Whether `log` has this state and these entries.
     #[must_use]
     pub fn equals(&self, log: &dyn LogStore) -> bool {
         self.compare(log).is_ok()

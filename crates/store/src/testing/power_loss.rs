@@ -1,7 +1,7 @@
-//! The crash rig: lives of a store that end in a power loss, a killed process or a failed sync, and the question after
-//! each whether anything that was acknowledged is missing, anything that never was has appeared, or it does not open.
+//! The crash rig. Each life (process lifetime) of a store ends in a power loss, a kill or a failed sync. The store must then
+//! open, with all acknowledged data and none that was never submitted.
 //!
-//! `judge` holds the questions.
+//! The checks are in `judge`.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -23,10 +23,10 @@ const HOME: &str = "/node";
 const LOG: &str = "/node/group-0/log";
 const SNAPSHOTS: &str = "/node/group-0/snapshots";
 const GROUP: u64 = 0;
-/// A life that no fault ended ends by itself.
+/// Bounds a life in which no fault fires.
 const STEPS_PER_LIFE: u64 = 1_500;
 
-/// What many lives showed.
+/// Statistics of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Report {
     /// Power losses.
@@ -41,7 +41,7 @@ pub struct Report {
     pub snapshots: u64,
 }
 
-/// A broken promise, with what is needed to see it again.
+/// A durability violation, with its seed.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("seed {seed}, life {life}: {what}")]
 pub struct Violation {
@@ -101,7 +101,7 @@ struct Rig {
     options: LogOptions,
     broken: Option<Sabotage>,
     workload: Workload,
-    /// Where the log stood when the life began.
+    /// The log's state at the start of this life.
     start: Model,
     /// What was submitted in it.
     ops: Vec<Op>,
@@ -250,7 +250,7 @@ impl Rig {
         })
     }
 
-    /// Opens the store after a life and judges what it finds.
+    /// Reopens the store and checks its invariants.
     fn open(&mut self) -> Result<Open, String> {
         let vfs: Arc<dyn Vfs> = Arc::new(self.vfs.clone());
         let home = DataDir::open(Arc::clone(&vfs), Path::new(HOME)).map_err(|fault| format!("home does not open: {fault}"))?;

@@ -43,7 +43,7 @@ impl Workload {
         self.rng.next_u64()
     }
 
-    /// The next step on a log that stands as `model` does.
+    /// The next step that is valid for `model`.
     pub fn next(&mut self, model: &Model) -> Step {
         let index_after = |id: LogId| id.index + 1;
         let first_free = model.committed.map(index_after).max(model.purged.map(index_after)).unwrap_or(0);

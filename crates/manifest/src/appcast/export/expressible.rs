@@ -18,37 +18,37 @@ pub fn check(release: &Release, bundle: &Bundle, version: &VersionText) -> Resul
     if full.is_none_or(|artifact| artifact.url.is_none()) && !is_read_only {
         return Err("its bundle has no file with a URL".to_owned());
     }
-    let has_link = || Notes::read(&release.notes).first(Part::Link).is_some_and(|link| address::whole(link, None).is_ok());
+    let has_link = || Notes::read(&release.notes).first(Part::Link).is_some_and(|link| address::resolve(link, None).is_ok());
     if matches!(release.install_mode, InstallMode::Info { .. }) && !has_link() {
-        return Err("it is only information, and a feed says so by a link (a line \"Link: ...\" in its notes)".to_owned());
+        return Err("it is informational, for which a feed needs a link (a line \"Link: ...\" in its notes)".to_owned());
     }
     if release.install_mode == (InstallMode::Ask { auto_from: None }) {
-        return Err("it always asks the user, and a feed can only name versions that go on by themselves".to_owned());
+        return Err("it always asks the user, and a feed can only name versions that update automatically".to_owned());
     }
     for requirement in [&bundle.requires, &release.requirement] {
         let is_arm = |(name, values): (&String, &std::collections::BTreeSet<String>)| {
             name == "arch" && values.len() == 1 && values.contains("arm64")
         };
         if !requirement.frameworks.is_empty() || !requirement.attributes.iter().all(is_arm) {
-            return Err("it asks for hardware or frameworks that a feed has no words for".to_owned());
+            return Err("it requires hardware or frameworks that a feed cannot express".to_owned());
         }
     }
     if release.version_requirement.is_some() && from(release, version).is_none() {
         let requirement = release.version_requirement.as_deref().unwrap_or_default();
         if requirement != format!("<{version}") {
-            return Err(format!("a feed has no words for the versions that may come to it, {requirement}"));
+            return Err(format!("a feed cannot express its version requirement {requirement}"));
         }
     }
     Ok(())
 }
 
-/// The lowest version that may come to it, out of `>=FROM, <OWN`.
+/// Extracts FROM from the version requirement `>=FROM, <OWN`.
 pub fn from<'r>(release: &'r Release, version: &VersionText) -> Option<&'r str> {
     let requirement = release.version_requirement.as_deref()?.strip_prefix(">=")?;
     requirement.strip_suffix(&format!(", <{version}"))
 }
 
-/// What bundle and release together ask of the operating system, and whether they ask for arm64.
+/// The combined OS requirement of bundle and release, and whether they require arm64.
 pub fn requirement(release: &Release, bundle: &Bundle) -> (Requirement, bool) {
     let (of_bundle, own) = (&bundle.requires, &release.requirement);
     let os_min = of_bundle.os_min.max(own.os_min);

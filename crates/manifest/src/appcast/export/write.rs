@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use tidegate_eligibility::Phasing;
 use tidegate_model::{Artifact, Bundle, CohortId, InstallMode, ProductId, Release, Urgency, VersionText};
 
-use super::super::cohorts::{SIGNATURE_KEY, stand_in};
+use super::super::cohorts::{SIGNATURE_KEY, placeholder_sha256};
 use super::super::date;
 use super::super::notes::{self, Notes, Part};
 use super::super::xml::{SPARKLE, TIDEGATE};
@@ -30,7 +30,7 @@ const ED25519_BASE64: usize = 88;
 
 /// Writes a feed.
 pub(super) fn feed(product: &ProductId, items: &[Item<'_>]) -> String {
-    let mut page = Page::default();
+    let mut page = XmlWriter::default();
     page.text += "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n";
     page.open("rss", &[("version", "2.0"), ("xmlns:sparkle", SPARKLE), ("xmlns:tidegate", TIDEGATE)]);
     page.open("channel", &[]);
@@ -45,7 +45,7 @@ pub(super) fn feed(product: &ProductId, items: &[Item<'_>]) -> String {
     page.text
 }
 
-fn item(page: &mut Page, item: &Item<'_>) {
+fn item(page: &mut XmlWriter, item: &Item<'_>) {
     let notes = Notes::read(&item.release.notes);
     if notes.first(Part::Title).is_none() {
         page.leaf("title", item.version.as_str());
@@ -58,7 +58,7 @@ fn item(page: &mut Page, item: &Item<'_>) {
     page.lines(&notes, Part::ShortVersion, "sparkle:shortVersionString");
     let is_for_others = item.artifacts.iter().any(|artifact| artifact.platform.is_some());
     if is_for_others && notes.first(Part::ShortVersion).is_none() {
-        // Readers for other systems than Apple's look for nothing else.
+        // Clients on non-Apple systems read only this element.
         page.leaf("sparkle:shortVersionString", item.version.as_str());
     }
     page.some("sparkle:channel", item.channel.map(CohortId::as_str));
@@ -93,19 +93,19 @@ fn item(page: &mut Page, item: &Item<'_>) {
     }
 }
 
-fn descriptions(page: &mut Page, notes: &Notes) {
+fn descriptions(page: &mut XmlWriter, notes: &Notes) {
     let format = notes.first(Part::DescriptionFormat);
     let own = notes.description.as_deref().map(|text| (notes.first(Part::DescriptionLanguage), text.to_owned()));
     let others = notes.all(Part::Description).map(|line| (line.language.as_deref(), notes::unescape(&line.value)));
     for (language, text) in own.into_iter().chain(others) {
         let language = language.map(|language| ("xml:lang", language));
         let attributes: Vec<_> = language.into_iter().chain(format.map(|format| ("sparkle:format", format))).collect();
-        page.told("description", &attributes, &text);
+        page.element("description", &attributes, &text);
     }
 }
 
-/// `has_file`: an item without one says by that alone that it is only information.
-fn install_mode(page: &mut Page, mode: &InstallMode, has_file: bool) {
+/// An item without a file is implicitly informational.
+fn install_mode(page: &mut XmlWriter, mode: &InstallMode, has_file: bool) {
     match mode {
         InstallMode::Auto | InstallMode::Ask { auto_from: None } => {}
         InstallMode::Ask { auto_from: Some(version) } => page.leaf("sparkle:minimumAutoupdateVersion", version.as_str()),
@@ -123,11 +123,11 @@ fn install_mode(page: &mut Page, mode: &InstallMode, has_file: bool) {
     }
 }
 
-fn enclosure(page: &mut Page, item: &Item<'_>, artifact: &Artifact, installation_type: Option<&str>) {
+fn enclosure(page: &mut XmlWriter, item: &Item<'_>, artifact: &Artifact, installation_type: Option<&str>) {
     let Some(url) = &artifact.url else { return };
     let key = format!("{SIGNATURE_KEY}{}", artifact.name);
     let signature = item.bundle.signatures.iter().find(|by| by.key == key).and_then(|by| by.signature.as_deref());
-    // The artifact may bear one for clients of another kind.
+    // The artifact's signature may be for another updater.
     let signature = signature.or_else(|| artifact.signature.as_deref().filter(|text| text.len() == ED25519_BASE64));
     let length = artifact.size.to_string();
     let mut attributes = vec![("url", url.as_str()), ("length", &length), ("type", "application/octet-stream")];
@@ -136,20 +136,19 @@ fn enclosure(page: &mut Page, item: &Item<'_>, artifact: &Artifact, installation
     attributes.extend(signature.map(|signature| ("sparkle:edSignature", signature)));
     let system = artifact.platform.as_deref().map(|platform| platform.split('-').next().unwrap_or_default());
     attributes.extend(system.map(|system| ("sparkle:os", if system == "darwin" { "macos" } else { system })));
-    if artifact.sha256 != stand_in(url, artifact.size, signature) {
+    if artifact.sha256 != placeholder_sha256(url, artifact.size, signature) {
         attributes.push(("tidegate:sha256", &artifact.sha256));
     }
     page.empty("enclosure", &attributes);
 }
 
-/// XML text in the making.
 #[derive(Default)]
-struct Page {
+struct XmlWriter {
     text: String,
     depth: usize,
 }
 
-impl Page {
+impl XmlWriter {
     fn open(&mut self, name: &str, attributes: &[(&str, &str)]) {
         self.tag(name, attributes, ">\n");
         self.depth += 1;
@@ -166,10 +165,10 @@ impl Page {
     }
 
     fn leaf(&mut self, name: &str, text: &str) {
-        self.told(name, &[], text);
+        self.element(name, &[], text);
     }
 
-    fn told(&mut self, name: &str, attributes: &[(&str, &str)], text: &str) {
+    fn element(&mut self, name: &str, attributes: &[(&str, &str)], text: &str) {
         self.tag(name, attributes, ">");
         let text = escape(text);
         self.put(format_args!("{text}</{name}>\n"));
@@ -179,7 +178,7 @@ impl Page {
     fn lines(&mut self, notes: &Notes, part: Part, name: &str) {
         for line in notes.all(part) {
             let language = line.language.as_deref().map(|language| ("xml:lang", language));
-            self.told(name, language.as_slice(), &line.value);
+            self.element(name, language.as_slice(), &line.value);
         }
     }
 
@@ -208,7 +207,7 @@ impl Page {
     }
 }
 
-/// Text as it stands in elements and attributes. What XML has no way to say is left out.
+/// Escapes text and attribute values. Drops characters that XML cannot represent.
 fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {

@@ -1,4 +1,4 @@
-//! The enclosures of an item: its whole file, and deltas.
+//! Parses an item's enclosures: the full file and its deltas.
 
 use roxmltree::Node;
 use tidegate_model::{Invalid, VersionText, limits::ARTIFACTS_MAX};
@@ -10,7 +10,7 @@ use super::reader::{Reader, shorten};
 use crate::{limits, scalar};
 
 impl<'n> Reader<'_, '_, 'n> {
-    /// The files, the whole one first. A delta that is not understood costs only itself: the whole file is there too.
+    /// The files, the full one first. An invalid delta is skipped, since clients can use the full file.
     pub(super) fn files(&mut self, enclosure: Option<Node<'n, 'n>>) -> Vec<File> {
         let mut files: Vec<File> = Vec::new();
         if let Some(node) = enclosure {
@@ -39,13 +39,13 @@ impl<'n> Reader<'_, '_, 'n> {
 
     fn file(&mut self, node: Node<'n, 'n>, others: &[File], delta_from: Option<VersionText>) -> Result<File, Invalid> {
         let written = node.attribute("url").unwrap_or_default();
-        let url = address::whole(written, self.feed_url).map_err(|why| Invalid::new("enclosure.url", written, why.rule()))?;
+        let url = address::resolve(written, self.feed_url).map_err(|why| Invalid::new("enclosure.url", written, why.rule()))?;
         let length = node.attribute("length").map(str::trim).unwrap_or_default();
         let length = scalar::number(length).unwrap_or_else(|| {
             let text = if length.is_empty() {
-                "enclosure.length is missing and taken as 0".to_owned()
+                "enclosure.length is missing and is treated as 0".to_owned()
             } else {
-                format!("enclosure.length: {:?} is no whole number of bytes and taken as 0", shorten(length))
+                format!("enclosure.length: {:?} is not an integer and is treated as 0", shorten(length))
             };
             self.warn(node, &text);
             0
@@ -64,7 +64,7 @@ impl<'n> Reader<'_, '_, 'n> {
     }
 }
 
-/// The last part of the path, unless another file of the item bears that name.
+/// The last path segment, with a suffix if needed to make it unique.
 fn file_name(url: &str, others: &[File]) -> String {
     let path = url.split(['?', '#']).next().unwrap_or_default();
     let last =

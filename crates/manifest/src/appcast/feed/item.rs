@@ -1,12 +1,11 @@
-//! One item, element by element. What is not understood costs the item, where its absence would let somebody in whom it keeps
-//! out; the rest only costs itself. Either way with a warning.
+//! Parses one item. An invalid element is ignored with a warning; if that would admit more devices, the item is skipped.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use roxmltree::Node;
 use tidegate_model::{DottedVersion, InstallMode, Requirement, Span, Timestamp, Urgency, VersionText};
 
-use super::super::address::{self, Unusable};
+use super::super::address::{self, UrlError};
 use super::super::xml::{self, SPARKLE};
 use super::super::{date, interval};
 use super::reader::{Reader, shorten};
@@ -39,7 +38,7 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
         let enclosure = self.plain("enclosure");
         let item = self.for_macs(enclosure).then(|| self.read(enclosure)).flatten();
         let Some((at, first)) = self.broken.first().cloned() else { return item };
-        self.report.leave_out(at, &self.name, first);
+        self.report.skip(at, &self.name, first);
         None
     }
 
@@ -48,7 +47,7 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
         self.name = format!("item {version}");
         for node in self.node.children().filter(|node| node.tag_name().namespace() == Some(SPARKLE)) {
             if !KNOWN.contains(&node.tag_name().name()) {
-                self.warn(node, &format!("sparkle:{} is not known and ignored", node.tag_name().name()));
+                self.warn(node, &format!("sparkle:{} is unknown and ignored", node.tag_name().name()));
             }
         }
         let urgency = self.urgency();
@@ -70,14 +69,14 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
         })
     }
 
-    /// Sparkle's clients take nothing but what is for `macos` or says nothing, and no delta without its whole file.
+    /// Sparkle accepts only items for `macos` or without an OS, and no delta without a full file.
     fn for_macs(&mut self, enclosure: Option<Node<'n, 'n>>) -> bool {
         let Some(enclosure) = enclosure else { return true };
         let name = enclosure.attribute((SPARKLE, "version")).map(str::to_owned).or(self.sparkle("version").map(xml::text));
         let name = name.map_or_else(|| self.name.clone(), |version| format!("item {version}"));
         let is_mac = |os: &str| ["macos", "osx", "macosx"].iter().any(|mac| os.trim().eq_ignore_ascii_case(mac));
         let why = match enclosure.attribute((SPARKLE, "os")).filter(|os| *os != "macos") {
-            Some(os) if is_mac(os) => format!("is for {os}, which Sparkle's clients do not take for macos: the item is left out"),
+            Some(os) if is_mac(os) => format!("is for {os}, which Sparkle's clients do not treat as macos: the item is left out"),
             Some(os) => format!("is for {os}: the item is left out"),
             None if enclosure.has_attribute((SPARKLE, "deltaFrom")) => "is a delta alone: the item is left out".to_owned(),
             None => return true,
@@ -106,21 +105,21 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
             Some((node, end.rsplit_once('.').map_or(end, |(version, _)| version).to_owned()))
         };
         let Some((node, text)) = enclosure.and_then(of_name) else {
-            self.refuse(self.node, "sparkle:version", "", "must be there: it is what versions are compared by");
+            self.refuse(self.node, "sparkle:version", "", "is required to order the items");
             return None;
         };
         self.warn(node, &format!("sparkle:version is missing and taken from the name of the file: {text:?}"));
         self.version(node, "sparkle:version", &text)
     }
 
-    /// The version in an element of Sparkle's, if there is one. An empty one asks for nothing.
+    /// The version in a Sparkle element; an empty element is no constraint.
     fn version_of(&mut self, name: &str) -> Option<VersionText> {
-        let (node, text) = self.asked(name)?;
+        let (node, text) = self.non_empty(name)?;
         self.version(node, &format!("sparkle:{name}"), &text)
     }
 
     /// An element of Sparkle's and its text, unless that is empty.
-    fn asked(&self, name: &str) -> Option<(Node<'n, 'n>, String)> {
+    fn non_empty(&self, name: &str) -> Option<(Node<'n, 'n>, String)> {
         let node = self.sparkle(name)?;
         Some((node, xml::text(node))).filter(|(_, text)| !text.is_empty())
     }
@@ -136,8 +135,8 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
         Some(name)
     }
 
-    /// The date, and the time between groups if there are any. Where Sparkle cannot read a date it phases nothing; here that
-    /// costs the item, unless it is for everybody at once anyway.
+    /// The date and phasing interval. An invalid date skips a phased, non-critical item, which Sparkle would offer to all
+    /// devices.
     fn phase(&mut self, is_critical: bool) -> (Option<Timestamp>, Option<Span>) {
         let phased = self.sparkle("phasedRolloutInterval");
         let Some(node) = self.plain("pubDate") else {
@@ -153,10 +152,10 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
             None if is_needed => {
                 self.refuse(node, "pubDate", &text, "must be a date such as Mon, 05 Oct 2015 19:20:11 +0000: the item is phased");
             }
-            None => self.warn(node, &format!("pubDate: {:?} is no whole date, or not understood, and ignored", shorten(&text))),
+            None => self.warn(node, &format!("pubDate: {:?} is incomplete or invalid, and is ignored", shorten(&text))),
             Some(date) if !date.is_exact => {
                 let text =
-                    format!("pubDate: {:?} names no time or no known zone and is taken as late as it can be", shorten(&text));
+                    format!("pubDate: {:?} lacks a time or a known time zone: the latest possible time is used", shorten(&text));
                 self.warn(node, &text);
             }
             Some(_) => {}
@@ -198,25 +197,25 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
         };
         match VersionText::new(text) {
             Ok(version) => Urgency::CriticalBelow(version),
-            // Nobody is below no version.
+            // No device is below an invalid version.
             Err(_) => {
                 self.warn(
                     node,
-                    &format!("sparkle:criticalUpdate: {:?} is no version: the item is critical for nobody", shorten(text)),
+                    &format!("sparkle:criticalUpdate: {:?} is not a version: the item is critical for nobody", shorten(text)),
                 );
                 Urgency::Normal
             }
         }
     }
 
-    /// The page to read on, whole. Only an item with one can be mere information.
+    /// The absolute link, which informational items require.
     fn link(&mut self, enclosure: Option<Node<'n, 'n>>) -> Option<String> {
         let node = self.plain("link")?;
         let text = xml::text(node);
-        match address::whole(&text, self.feed_url) {
+        match address::resolve(&text, self.feed_url) {
             Ok(link) => Some(link),
             Err(_) if text.is_empty() => None,
-            Err(why @ Unusable::Relative) if enclosure.is_none() || self.sparkle("informationalUpdate").is_some() => {
+            Err(why @ UrlError::Relative) if enclosure.is_none() || self.sparkle("informationalUpdate").is_some() => {
                 self.refuse(node, "link", &text, why.rule());
                 None
             }
@@ -231,7 +230,7 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
         let auto_from = self.version_of("minimumAutoupdateVersion");
         let informational = self.sparkle("informationalUpdate");
         if enclosure.is_none() && !has_link {
-            self.refuse(self.node, "enclosure", "", "must be there, or a link to say where to read on");
+            self.refuse(self.node, "enclosure", "", "is required unless the item has a link");
         }
         let is_information = enclosure.is_none() || informational.is_some() && has_link;
         if !is_information {
@@ -262,12 +261,12 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
         let os_min = self.os("minimumSystemVersion");
         let os_max = self.os("maximumSystemVersion");
         let mut attributes = BTreeMap::new();
-        if let Some((node, text)) = self.asked("hardwareRequirements") {
-            for asked in text.split(|c: char| c == ',' || c.is_whitespace()).filter(|asked| !asked.is_empty()) {
-                if asked.eq_ignore_ascii_case("arm64") {
+        if let Some((node, text)) = self.non_empty("hardwareRequirements") {
+            for required in text.split(|c: char| c == ',' || c.is_whitespace()).filter(|required| !required.is_empty()) {
+                if required.eq_ignore_ascii_case("arm64") {
                     attributes.insert("arch".to_owned(), BTreeSet::from(["arm64".to_owned()]));
                 } else {
-                    self.refuse(node, "sparkle:hardwareRequirements", asked, "must be arm64");
+                    self.refuse(node, "sparkle:hardwareRequirements", required, "must be arm64");
                 }
             }
         }
@@ -275,7 +274,7 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
     }
 
     fn os(&mut self, name: &str) -> Option<DottedVersion> {
-        let (node, text) = self.asked(name)?;
+        let (node, text) = self.non_empty(name)?;
         match DottedVersion::parse(&text) {
             Ok(version) => Some(version),
             Err(invalid) => {

@@ -1,24 +1,21 @@
-//! One item of a feed that is being read: its parts, and what is to be said of them.
+//! Element lookup and diagnostics for one item.
 
 use roxmltree::Node;
 use tidegate_model::{Invalid, VersionText};
 
 use super::super::xml::{self, Report};
 
-/// Reads one item.
 pub struct Reader<'r, 'a, 'n> {
     pub(super) report: &'r mut Report<'a>,
     pub(super) node: Node<'n, 'n>,
-    /// Address of the feed.
     pub(super) feed_url: Option<&'r str>,
-    // What warnings call it: its number until its version is known.
+    // Its name in warnings: the index until the version is known.
     pub(super) name: String,
-    // What costs it.
+    // Errors that cause the item to be skipped.
     pub(super) broken: Vec<(usize, Invalid)>,
 }
 
 impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
-    /// Of the item at this place in the feed.
     pub fn new(report: &'r mut Report<'a>, node: Node<'n, 'n>, feed_url: Option<&'r str>, index: usize) -> Self {
         Self { report, node, feed_url, name: format!("item[{index}]"), broken: Vec::new() }
     }
@@ -31,7 +28,7 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
         self.node.children().find(|node| xml::is_sparkle(*node, name))
     }
 
-    /// Costs the item.
+    /// Records an error; the item will be skipped.
     pub(super) fn refuse(&mut self, node: Node<'_, '_>, field: &str, value: &str, rule: impl Into<String>) {
         self.broken.push((xml::place(node), Invalid::new(field, value, rule)));
     }

@@ -1,4 +1,4 @@
-//! What an item says to people, and to Sparkle's installer.
+//! Collects an item's display texts and installer settings.
 
 use roxmltree::Node;
 use tidegate_model::VersionText;
@@ -8,10 +8,10 @@ use super::super::notes::{Notes, Part};
 use super::super::xml::{self, SPARKLE};
 use super::reader::{Reader, shorten};
 
-/// How Sparkle installs; it refuses items that name another way.
+/// The values that Sparkle accepts.
 const INSTALLATION_TYPES: [&str; 3] = ["application", "package", "interactive-package"];
 
-/// The notes of an item. `link` is its page, whole.
+/// The notes of an item. `link` is absolute.
 pub fn notes<'n>(
     reader: &mut Reader<'_, '_, 'n>,
     version: &VersionText,
@@ -35,7 +35,7 @@ pub fn notes<'n>(
     for (part, name) in [(Part::ReleaseNotes, "releaseNotesLink"), (Part::FullReleaseNotes, "fullReleaseNotesLink")] {
         for node in item.children().filter(|node| xml::is_sparkle(*node, name)) {
             let text = xml::text(node);
-            match address::whole(&text, reader.feed_url) {
+            match address::resolve(&text, reader.feed_url) {
                 Ok(address) => notes.add(part, xml::language(node), &address),
                 Err(_) if text.is_empty() => {}
                 Err(why) => reader.warn(node, &format!("sparkle:{name}: {:?} {}: it is left out", shorten(&text), why.rule())),
@@ -58,8 +58,8 @@ pub fn notes<'n>(
 }
 
 fn descriptions(reader: &mut Reader<'_, '_, '_>, notes: &mut Notes) {
-    let told = reader.node.children().filter(|node| xml::is_plain(*node, "description")).map(|node| (node, xml::text(node)));
-    for (node, text) in told.filter(|(_, text)| !text.is_empty()).collect::<Vec<_>>() {
+    let elements = reader.node.children().filter(|node| xml::is_plain(*node, "description")).map(|node| (node, xml::text(node)));
+    for (node, text) in elements.filter(|(_, text)| !text.is_empty()).collect::<Vec<_>>() {
         let format = node.attribute((SPARKLE, "format")).unwrap_or_default();
         if notes.description.is_some() {
             if notes.first(Part::DescriptionFormat).unwrap_or_default() != format {

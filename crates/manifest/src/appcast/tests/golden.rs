@@ -90,7 +90,7 @@ fn an_interval_without_a_date_admits_everybody_with_a_warning() {
 }
 
 #[test]
-fn a_date_or_interval_that_is_not_understood_costs_the_phased_item_and_no_other() {
+fn an_invalid_date_or_interval_skips_only_the_phased_item() {
     // G-32, but nobody is let in by what cannot be read.
     let phased_as = |date: &str, interval: &str| {
         let interval = format!("<sparkle:phasedRolloutInterval>{interval}</sparkle:phasedRolloutInterval>");

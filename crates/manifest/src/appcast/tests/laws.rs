@@ -60,8 +60,8 @@ fn feed_strategy() -> impl Strategy<Value = String> {
 /// The channels that have a cohort. One whose items are all held back is not written, and its hosts are then in none.
 fn channels(cluster: &Cluster) -> Vec<Option<&'static str>> {
     let cohorts: Vec<String> = cluster.state.catalog().cohorts().values().map(|cohort| cohort.body.id.to_string()).collect();
-    let is_there = |channel: &Option<&str>| channel.is_none_or(|name| cohorts.iter().any(|cohort| cohort == name));
-    [None, Some("beta"), Some("nightly")].into_iter().filter(is_there).collect()
+    let is_present = |channel: &Option<&str>| channel.is_none_or(|name| cohorts.iter().any(|cohort| cohort == name));
+    [None, Some("beta"), Some("nightly")].into_iter().filter(is_present).collect()
 }
 
 /// What hosts of all kinds are offered. (Why one is offered nothing may differ: what is held back is not written.)

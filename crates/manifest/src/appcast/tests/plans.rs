@@ -32,7 +32,7 @@ fn a_first_import() {
     check(
         &[feed(&items)],
         &expect![[r#"
-            new product app: dotted versions, open to unregistered devices, hears the groups that devices name
+            new product app: dotted versions, open to unregistered devices, accepts the groups that devices report
             new cohort stable
             new release 2.0: offered
             new release 3.0: offered, in 7 groups, one each 1d
@@ -101,7 +101,7 @@ fn a_ramp_that_is_over_completes_its_release() {
     let mut cluster = check(
         std::slice::from_ref(&text),
         &expect![[r#"
-        new product app: dotted versions, open to unregistered devices, hears the groups that devices name
+        new product app: dotted versions, open to unregistered devices, accepts the groups that devices report
         new cohort stable
         new release 2.0: offered, in 7 groups, one each 1d
     "#]],
@@ -119,7 +119,7 @@ fn what_was_stopped_by_hand_stays_so() {
     let mut cluster = check(
         std::slice::from_ref(&text),
         &expect![[r#"
-        new product app: dotted versions, open to unregistered devices, hears the groups that devices name
+        new product app: dotted versions, open to unregistered devices, accepts the groups that devices report
         new cohort stable
         new release 2.0: offered
         new release 3.0: offered, in 7 groups, one each 1d
@@ -130,8 +130,8 @@ fn what_was_stopped_by_hand_stays_so() {
     let plan = cluster.import(&text, day(2)).unwrap();
     assert!(plan.commands.is_empty());
     expect![[r#"
-        warning: 2.0: is disabled by hand and stays so
-        warning: 3.0: is paused by hand and stays so
+        warning: 2.0: was disabled manually and stays so
+        warning: 3.0: was paused manually and stays so
     "#]]
     .assert_eq(&shown(&plan));
 }
@@ -142,7 +142,7 @@ fn what_went_to_everybody_by_hand_is_not_phased_again() {
     let mut cluster = check(
         std::slice::from_ref(&text),
         &expect![[r#"
-        new product app: dotted versions, open to unregistered devices, hears the groups that devices name
+        new product app: dotted versions, open to unregistered devices, accepts the groups that devices report
         new cohort stable
         new release 3.0: offered, in 7 groups, one each 1d
     "#]],
@@ -151,7 +151,7 @@ fn what_went_to_everybody_by_hand_is_not_phased_again() {
     let plan = cluster.import(&text, day(2)).unwrap();
     assert!(plan.commands.is_empty());
     expect![[r#"
-        warning: 3.0: has gone to everybody here and stays so, although the feed phases it
+        warning: 3.0: is already fully rolled out and stays so, although the feed phases it
     "#]]
     .assert_eq(&shown(&plan));
 }
@@ -164,7 +164,7 @@ fn an_item_that_leaves_its_channel_for_everybody_stays_with_whoever_has_it() {
         &[before, after],
         &expect![[r#"
         new release 4.0@stable: offered, in 7 groups, one each 1d
-        warning: cohort beta follows stable but is no channel of the feed: it is left as it is
+        warning: cohort beta follows stable but is not a channel of the feed: it is unchanged
     "#]],
     );
     let beta = Host { channel: Some("beta"), group: Some(6), ..host("1.0") };
@@ -180,12 +180,12 @@ fn a_feed_as_it_is_found() {
     let mut cluster = Cluster::new();
     let plan = cluster.import(text, at).unwrap();
     expect![[r#"
-        new product app: dotted versions, open to unregistered devices, hears the groups that devices name
+        new product app: dotted versions, open to unregistered devices, accepts the groups that devices report
         new cohort stable
         new release 2950: offered
         new release 3007: offered
         new release 3104: offered, in 7 groups, one each 1d
-        warning: line 32: item 3007: sparkle:ignoreSkippedUpgradesBelowVersion is not known and ignored
+        warning: line 32: item 3007: sparkle:ignoreSkippedUpgradesBelowVersion is unknown and ignored
         warning: line 44: item 5: is for windows: the item is left out
     "#]]
     .assert_eq(&shown(&plan));
@@ -200,7 +200,7 @@ fn a_feed_as_it_is_found() {
 }
 
 #[test]
-fn deltas_name_what_they_are_against() {
+fn deltas_name_their_base() {
     let hash = "ab".repeat(32);
     let full = |version: &str, more: &str| {
         format!(
@@ -216,7 +216,7 @@ fn deltas_name_what_they_are_against() {
     let deltas = format!("<sparkle:deltas>{}{}</sparkle:deltas>", delta("1.0"), delta("0.5"));
     let mut cluster = Cluster::new();
     let plan = cluster.import(&feed(&[full("1.0", ""), full("2.0", &deltas)]), day(0)).unwrap();
-    assert_eq!(plan.warnings[0], "2.0: delta 0.5.delta is left out: it is against 0.5, which nothing is known of");
+    assert_eq!(plan.warnings[0], "2.0: delta 0.5.delta is left out: it is against 0.5, which is unknown");
     let bundle = cluster.state.catalog().bundles().values().find(|bundle| bundle.body.id.as_str() == "2.0").unwrap();
     let files: Vec<_> = bundle.body.artifacts.iter().map(|file| (file.name.as_str(), file.base_sha256.as_deref())).collect();
     assert_eq!(files, [("App-2.0.zip", None), ("1.0.delta", Some(hash.as_str()))]);

@@ -18,22 +18,19 @@ fn errors_name_line_item_field_value_and_rule() {
     for (item, expected) in [
         (item("abc", ""), "appcast.xml:4:1: item abc: sparkle:version: \"abc\" must be 1 to 16 numbers joined by dots"),
         (item("1.2b3", ""), "appcast.xml:4:1: item 1.2b3: sparkle:version: \"1.2b3\" must be 1 to 16 numbers joined by dots"),
-        (
-            "<item><title>x</title></item>".to_owned(),
-            "appcast.xml:4:1: item[0]: sparkle:version: must be there: it is what versions are compared by",
-        ),
-        (of(""), "appcast.xml:4:1: item 2.0: enclosure: must be there, or a link to say where to read on"),
+        ("<item><title>x</title></item>".to_owned(), "appcast.xml:4:1: item[0]: sparkle:version: is required to order the items"),
+        (of(""), "appcast.xml:4:1: item 2.0: enclosure: is required unless the item has a link"),
         (
             of("<enclosure length=\"1\"/>"),
-            "appcast.xml:4:45: item 2.0: enclosure.url: must be an address of 1 to 2048 bytes with an ASCII host and without control characters",
+            "appcast.xml:4:45: item 2.0: enclosure.url: must be a URL of 1 to 2048 bytes with an ASCII host and without control characters",
         ),
         (
             of("<enclosure url=\"App 2.zip\"/>"),
-            "appcast.xml:4:45: item 2.0: enclosure.url: \"App 2.zip\" must be a whole address: relative ones need that of the feed (--feed-url)",
+            "appcast.xml:4:45: item 2.0: enclosure.url: \"App 2.zip\" must be an absolute URL: a relative one needs the URL of the feed (--feed-url)",
         ),
         (
             of("<link>notes/2.html</link>"),
-            "appcast.xml:4:45: item 2.0: link: \"notes/2.html\" must be a whole address: relative ones need that of the feed (--feed-url)",
+            "appcast.xml:4:45: item 2.0: link: \"notes/2.html\" must be an absolute URL: a relative one needs the URL of the feed (--feed-url)",
         ),
         (
             item("2.0", "<sparkle:minimumSystemVersion>Catalina</sparkle:minimumSystemVersion>"),
@@ -67,7 +64,7 @@ fn of_two_items_with_one_version_the_first_counts() {
     let os = "<sparkle:minimumSystemVersion>13</sparkle:minimumSystemVersion>";
     assert_eq!(
         warnings(&[item("2.0", ""), item("2.0", os)]),
-        "line 5: item 2.0 is left out: sparkle:version: \"2.0\" must stand in a channel only once: the first item counts"
+        "line 5: item 2.0 is left out: sparkle:version: \"2.0\" must occur only once in a channel: the first item counts"
     );
     assert_eq!(
         warnings(&[item("2.0", ""), item("2", os)]),
@@ -81,7 +78,7 @@ fn of_two_items_with_one_version_the_first_counts() {
 }
 
 #[test]
-fn all_errors_are_told_at_once() {
+fn all_errors_are_reported_at_once() {
     let errors = refused(&feed(&[item("a", ""), item("b", "")]));
     assert_eq!(errors.lines().count(), 2, "{errors}");
 }
@@ -105,7 +102,7 @@ fn relative_addresses_are_those_of_the_feed() {
     let source = Source { name: "appcast.xml".to_owned(), text: feed(&[item.to_owned()]) };
     let target = Target { feed_url: Some("https://x.example/mac/appcast.xml".to_owned()), ..target() };
     let plan = import(&source, &target, &[], day(0)).unwrap();
-    assert!(plan.warnings[0].contains("\"1 MB\" is no whole number of bytes and taken as 0"), "{:?}", plan.warnings);
+    assert!(plan.warnings[0].contains("\"1 MB\" is not an integer and is treated as 0"), "{:?}", plan.warnings);
     let Some(Command::Apply(documents)) = plan.commands.first() else { panic!("{:?}", plan.commands) };
     let url = documents.iter().find_map(|document| match &document.spec {
         Spec::Bundle(bundle) => bundle.artifacts[0].url.clone(),
@@ -122,7 +119,7 @@ fn relative_addresses_are_those_of_the_feed() {
 }
 
 #[test]
-fn what_is_no_feed_is_refused() {
+fn other_documents_are_rejected() {
     for (text, expected) in [
         ("", "must be XML"),
         ("{\"items\": []}", "must be XML"),

@@ -1,14 +1,14 @@
-//! Numbers as JSON writes them, read digit by digit.
+//! Exact parsing of JSON numbers, without floats.
 
 use tidegate_model::Ppm;
 
 use crate::scalar;
 
-/// Digits before and after the point beyond which nobody writes numbers of streams.
+/// Largest accepted exponent.
 const SHIFT_MAX: i32 = 30;
 
-/// A whole number that is not negative, however it is written: `120`, `120.0`, `1.2e2`.
-pub fn whole(text: &str) -> Option<u64> {
+/// A non-negative integer in any notation: `120`, `120.0`, `1.2e2`.
+pub fn integer(text: &str) -> Option<u64> {
     let (is_negative, whole, part) = parts(text)?;
     let number = if whole.is_empty() { 0 } else { whole.parse().ok()? };
     (part.bytes().all(|digit| digit == b'0') && (!is_negative || number == 0)).then_some(number)
@@ -88,10 +88,10 @@ mod tests {
     #[test]
     fn whole_numbers_are_read_however_they_are_written() {
         for (text, number) in [("0", 0), ("2880", 2_880), ("2880.0", 2_880), ("1.6e9", 1_600_000_000), ("-0", 0), ("0.0", 0)] {
-            assert_eq!(whole(text), Some(number), "{text}");
+            assert_eq!(integer(text), Some(number), "{text}");
         }
         for text in ["1.5", "1e-1", "-5", "99999999999999999999", "0x10", ".nan", ""] {
-            assert_eq!(whole(text), None, "{text}");
+            assert_eq!(integer(text), None, "{text}");
         }
         assert!(is_negative("-5") && is_negative("-0.5") && !is_negative("-0") && !is_negative("5"));
     }

@@ -19,7 +19,7 @@ pub struct Cluster {
     pub seen: BTreeSet<String>,
 }
 
-/// How a device tells what it runs.
+/// How a device reports its installed software.
 #[derive(Clone, Copy, Debug)]
 pub enum Tells {
     Version,
@@ -154,7 +154,7 @@ impl Cluster {
                         release: first.as_deref().filter(|_| has_release),
                         ..Request::default()
                     };
-                    // A version that has no release yet (it was never offered) can only be told as such.
+                    // A version that was never offered has no release, so only the version can be reported.
                     if first.is_none() && !has_version {
                         continue;
                     }

@@ -31,7 +31,7 @@ fn releases(count: usize) -> Value {
 }
 
 #[test]
-fn a_large_stream_comes_in_by_parts_that_send_nobody_astray() {
+fn a_large_import_is_safe_after_each_entry() {
     let document = releases(400);
     let rules = Rules::of(&document);
     let mut cluster = Cluster::new();

@@ -217,8 +217,8 @@ fn dead_ends_have_a_stop_beside_them() {
     check(
         &[json!([dead_end("33.2"), full("33.3")]), json!([full("33.2"), full("33.3")])],
         &expect![[r#"
-        33.2: is no dead end, notes
-        33.2~stop: is no barrier
+        33.2: is no longer a dead end, notes
+        33.2~stop: is no longer a barrier
     "#]],
     );
 }
@@ -228,8 +228,8 @@ fn a_dead_end_elsewhere_does_not_keep_a_stop_closed() {
     check(
         &[json!([dead_end("33.2")]), json!([dead_end("33.1"), full("33.3")])],
         &expect![[r#"
-        33.2: is no dead end, is not offered
-        33.2~stop: is no barrier
+        33.2: is no longer a dead end, is not offered
+        33.2~stop: is no longer a barrier
         new release 33.3: offered
         new release 33.1: dead end
         new release 33.1~stop: barrier that nobody passes
@@ -285,19 +285,19 @@ fn what_was_stopped_by_hand_stays_stopped() {
         (
             [],
             [
-                "33.3: is disabled by hand and stays so",
+                "33.3: was disabled manually and stays so",
             ],
         )
     "#]]
     .assert_debug_eq(&(plan.commands, plan.warnings));
     cluster.run(by_hand("33.4", Verb::Pause), AT).expect("it can be paused");
     let refusal = cluster.plan(&stream(&json!([full("33.4"), ramp("33.5")]))).expect_err("it would go past the pause");
-    expect!["stream.json: release 33.4 is paused by hand and another one must follow it: resume or withdraw it first"]
+    expect!["stream.json: release 33.4 was paused manually and another one must follow it: resume or withdraw it first"]
         .assert_eq(&refusal);
 }
 
 #[test]
-fn what_is_not_understood_lets_nobody_through() {
+fn invalid_entries_admit_no_device() {
     let check = |text: &str, expected: &Expect| {
         let ids = (ProductId::new("p").expect("an id"), CohortId::new("c").expect("an id"));
         let shown = match import("s.json", text, &ids.0, &ids.1, &Known::default()) {
@@ -321,15 +321,15 @@ fn what_is_not_understood_lets_nobody_through() {
     check(
         text,
         &expect![[r#"
-            line 1: extra is not known and ignored
-            line 1: metadata.last-modified: "yesterday" must be an instant such as 2026-01-01T00:00:00Z: older ramps count as unfinished
+            line 1: extra is unknown and ignored
+            line 1: metadata.last-modified: "yesterday" must be a timestamp such as 2026-01-01T00:00:00Z: older ramps count as unfinished
             line 2: releases[0].version: "1.x" must be 1 to 16 numbers joined by dots: the release is left out
             line 3: releases[1].version: "33.10" must be text: the release is left out
             line 4: releases[2].metadata.rollout.start_percentage: "1.5" must be a share from 0 to 1 (0.5 is half), or 100 for everybody: the release is left out
             line 5: releases[3].metadata.rollout.start_percentage: "-0.1" must be a share from 0 to 1 (0.5 is half), or 100 for everybody: the release is left out
             line 6: releases[4].metadata.rollout.start_epoch: "soon" must be a whole number of at most 253402300799: the release is left out
-            line 8: releases[6].metadata.deadend.reason: "7" must be text of at most 2048 bytes: it stands without a reason
-            line 8: releases[6].version: "33.4.0" is there twice: the stricter of both counts
+            line 8: releases[6].metadata.deadend.reason: "7" must be text of at most 2048 bytes: the reason is dropped
+            line 8: releases[6].version: "33.4.0" occurs twice: the stricter entry applies
             line 9: releases[7].metadata: "[...]" must be a map: the release is left out
             line 10: releases[8].metadata.rollout.start_percentage: "50" must be a share from 0 to 1 (0.5 is half), or 100 for everybody: nobody passes the barrier
             33.6: is throttled but not the newest: nobody passes it until the stream offers it to everybody"#]],
@@ -341,10 +341,10 @@ fn what_is_not_understood_lets_nobody_through() {
     check(
         text,
         &expect![[r#"
-        line 2: releases[0].metadata.risk is not known and ignored
-        line 2: releases[0].metadata.rollout.pace is not known and ignored
+        line 2: releases[0].metadata.risk is unknown and ignored
+        line 2: releases[0].metadata.rollout.pace is unknown and ignored
         releases[0].metadata.rollout.start_percentage: 0.12345678 is rounded down to 12.3456 %
-        33.2: has a rollout but is a dead end: nobody is sent there"#]],
+        33.2: has a rollout but is a dead end: it is not offered"#]],
     );
     let both = r#"{"releases": [
   {"version": "33.4", "metadata": {"barrier": {"reason": "a"}, "deadend": {"reason": "b"}}},
@@ -354,7 +354,7 @@ fn what_is_not_understood_lets_nobody_through() {
     check(
         both,
         &expect![[r#"
-        s.json:2:35: releases[0].metadata: "{...}" must not be both barrier and deadend: nobody could ever go on
+        s.json:2:35: releases[0].metadata: "{...}" must not be both barrier and deadend: no device could update past it
         s.json:3:15: releases[1].version: "33.x" must be 1 to 16 numbers joined by dots"#]],
     );
     check(
@@ -369,7 +369,7 @@ fn what_is_not_understood_lets_nobody_through() {
         s.json:1:1: "[...]" must be a map
         s.json:1:1: releases: "[...]" must be a list"#]],
     );
-    check("", &expect!["s.json: 0 documents must be one"]);
+    check("", &expect!["s.json: 0 documents found, expected one"]);
     check("{}", &expect![[r#"s.json:1:1: releases: "{...}" must be a list"#]]);
     check(
         "{\"releases\": [",

@@ -1,12 +1,11 @@
-//! What an entry makes of the fields of its release.
+//! Derives a release's flags and notes from its stream entry.
 
 use tidegate_model::{Ramp, Release, ReleaseSpec};
 
 use super::super::entry::{Entry, Stream};
 use super::policy;
 
-/// How the notes of a release begin that the import has disabled. One that is disabled without it was disabled by hand,
-/// and an import does not undo that.
+/// Stored prefix of the notes of a release disabled by an import. Without it, the release was disabled manually and stays so.
 const MARK: &str = "not offered by the stream";
 
 /// Why an earlier attempt without notes of its own is disabled.
@@ -23,11 +22,11 @@ pub struct Flags {
     pub is_disabled: bool,
     /// The stream's reason, or why it is disabled.
     pub notes: String,
-    /// True if the stream sends devices to it, be it not all of them.
+    /// True if it is offered to at least some devices.
     pub is_offered: bool,
     /// True if the stream sends all devices to it.
     pub is_full: bool,
-    /// What of the entry cannot be said.
+    /// Set if the entry cannot be represented.
     pub warning: Option<String>,
 }
 
@@ -52,7 +51,7 @@ impl Flags {
         Self { required, ..Self::disabled(reason, Some(warning)) }
     }
 
-    /// Of an attempt that another one has followed.
+    /// For a superseded attempt.
     pub fn of_earlier_attempt(entry: Option<&Entry>) -> Self {
         let dead_end = entry.is_some_and(|entry| entry.dead_end.is_some());
         Self { dead_end, ..Self::disabled(SUPERSEDED, None) }
@@ -87,7 +86,7 @@ impl Flags {
         self
     }
 
-    /// Writes the fields into `spec`; returns what changes, in words.
+    /// Writes the fields into `spec` and describes the changes.
     pub fn write(&self, release: &Release, spec: &mut ReleaseSpec) -> Vec<String> {
         let mut changes = Vec::new();
         let mut note = |differs: bool, words: &str| {
@@ -95,18 +94,18 @@ impl Flags {
                 changes.push(words.to_owned());
             }
         };
-        note(release.required != self.required, if self.required { "is a barrier" } else { "is no barrier" });
-        note(release.dead_end != self.dead_end, if self.dead_end { "is a dead end" } else { "is no dead end" });
+        note(release.required != self.required, if self.required { "is a barrier" } else { "is no longer a barrier" });
+        note(release.dead_end != self.dead_end, if self.dead_end { "is a dead end" } else { "is no longer a dead end" });
         spec.required = self.required;
         spec.dead_end = self.dead_end;
-        let notes = if is_stopped_by_hand(release) {
+        let notes = if is_disabled_manually(release) {
             unmarked(&self.notes)
         } else {
             note(release.disabled != self.is_disabled, if self.is_disabled { "is not offered" } else { "is offered" });
             spec.disabled = Some(self.is_disabled);
             &self.notes
         };
-        // The notes of the import itself go with what they explain.
+        // The import's own marker is not listed as a separate change.
         note(release.notes != notes && !notes.starts_with(MARK) && !release.notes.starts_with(MARK), "notes");
         spec.notes = notes.to_owned();
         if changes.is_empty() && release.notes != notes {
@@ -115,7 +114,7 @@ impl Flags {
         changes
     }
 
-    /// In words, for a new release.
+    /// The summary of a new release.
     pub fn describe(&self, ramp: Option<&Ramp>) -> String {
         let what = match (self.dead_end, self.required, self.is_disabled) {
             (true, ..) => "dead end",
@@ -131,8 +130,7 @@ impl Flags {
     }
 }
 
-/// True if somebody else than an import has disabled it.
-pub fn is_stopped_by_hand(release: &Release) -> bool {
+pub fn is_disabled_manually(release: &Release) -> bool {
     release.disabled && !release.notes.starts_with(MARK)
 }
 

@@ -1,4 +1,4 @@
-//! Bundles and releases for what has to be linked.
+//! Plans new bundles and releases.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use super::flags::Flags;
 use super::{Planner, policy};
 use crate::limits;
 
-/// A new release, as far as it is known before its edges are.
+/// A new release before its edges are known.
 struct Named<'a> {
     index: NodeIndex,
     entry: &'a Entry,
@@ -27,7 +27,7 @@ struct Place {
     draft: Option<NodeIndex>,
     // The latest release as long as the draft is not published.
     latest_meanwhile: Option<NodeIndex>,
-    // For each node, those that lead to it.
+    // The predecessors of each node.
     leading: Vec<Vec<NodeIndex>>,
 }
 
@@ -42,7 +42,7 @@ impl<'a> Planner<'a> {
             let Node { version, role, .. } = self.graph.nodes[*index];
             let own = match role {
                 Role::Version => self.stream.entry(version),
-                // A stop bears the bundle of the dead end that it stands beside.
+                // A stop uses the bundle of its dead end.
                 Role::Stop => self.stream.entry_below(version),
             };
             let Some(entry) = own else { continue };
@@ -87,7 +87,7 @@ impl<'a> Planner<'a> {
         adopted.find(|index| self.graph.nodes[*index].role == Role::Version && next(*index).is_none())
     }
 
-    /// For each node, those that lead to it.
+    /// The predecessors of each node.
     fn leading(&self) -> Vec<Vec<NodeIndex>> {
         let mut leading = vec![Vec::new(); self.graph.nodes.len()];
         for (from, node) in self.graph.nodes.iter().enumerate() {
@@ -178,7 +178,7 @@ impl<'a> Planner<'a> {
         self.plan.summary.push(format!("new release {id}: {}", flags.describe(throttle.map(|(_, ramp)| ramp))));
         self.objects.releases.push(Spec::Release(Box::new(spec)));
         if let Some((_, ramp)) = throttle {
-            self.objects.policies.push(Spec::Policy(policy::of_ramp(&id, ramp, &self.stream.habits)));
+            self.objects.policies.push(Spec::Policy(policy::of_ramp(&id, ramp, &self.stream.defaults)));
             self.publish = Some(Command::Transition(Transition {
                 release: id,
                 expected_version: None,

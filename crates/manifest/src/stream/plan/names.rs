@@ -1,4 +1,4 @@
-//! Ids of what an import creates: the version where that is free, else the version at the cohort.
+//! Ids for imported objects: `VERSION` if unused, else `VERSION@COHORT`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -9,10 +9,10 @@ use super::super::entry::{Entry, Stream};
 use super::super::graph::{Graph, Node, Role};
 use super::super::known::Known;
 
-/// How the ids of stops end.
+/// Id suffix of stops.
 const STOP: &str = "~stop";
 
-/// Chooses ids that nobody has.
+/// Allocates unused ids.
 pub struct Names<'a> {
     product: &'a ProductId,
     cohort: &'a CohortId,
@@ -22,15 +22,13 @@ pub struct Names<'a> {
 }
 
 impl<'a> Names<'a> {
-    /// For one import.
     pub fn new(product: &'a ProductId, cohort: &'a CohortId, known: &'a Known) -> Self {
         let own = known.releases.iter().map(|release| release.id.clone());
         let releases = own.chain(known.foreign_releases.iter().cloned()).collect();
         Self { product, cohort, known, releases, new_bundles: BTreeSet::new() }
     }
 
-    /// The bundle of a version, and whether it is to be created: one that the product has, or one that was chosen
-    /// before, is not.
+    /// A version's bundle id, and whether the bundle still has to be created.
     pub fn bundle(&mut self, version: &VersionText) -> Result<(BundleId, bool), String> {
         for text in [version.to_string(), format!("{version}@{}", self.product)] {
             let id = BundleId::new(&text).map_err(|invalid| invalid.to_string())?;
@@ -47,7 +45,7 @@ impl<'a> Names<'a> {
         Err(format!("bundle ids {version} and {version}@{} are taken by other bundles", self.product))
     }
 
-    /// The release of the attempt after `earlier` ones, the first of which is named.
+    /// The id of the next attempt, given the first one's id and the number of earlier ones.
     pub fn attempt(&mut self, version: &VersionText, first: Option<&ReleaseId>, earlier: usize) -> Result<ReleaseId, String> {
         match first {
             None => {
@@ -58,7 +56,7 @@ impl<'a> Names<'a> {
         }
     }
 
-    /// The stop beside a dead end, whose release is named.
+    /// The id of a dead end's stop.
     pub fn stop(&mut self, dead_end: &str) -> Result<ReleaseId, String> {
         self.take([format!("{dead_end}{STOP}"), format!("{dead_end}@{}{STOP}", self.cohort)])
     }
@@ -72,7 +70,7 @@ impl<'a> Names<'a> {
             }
             last = text;
         }
-        Err(format!("release id {last} and the like are taken"))
+        Err(format!("release id {last} and its alternatives are taken"))
     }
 }
 
@@ -82,17 +80,15 @@ pub fn is_stop(release: &Release) -> bool {
     asks_for_one && release.id.as_str().ends_with(STOP)
 }
 
-/// Chooses the versions of stops: that of the dead end with so many parts more that no other version of the stream or the
-/// cohort can lie between.
+/// Chooses a stop's version: its dead end's, with enough extra components that no other version falls between them.
 pub struct Stops {
     // Most parts that a version of the stream or the cohort has.
     widest: usize,
-    // All versions of both, and whether a stop alone bears them.
+    // All versions, and whether only a stop uses each.
     versions: BTreeMap<DottedVersion, bool>,
 }
 
 impl Stops {
-    /// For one import.
     pub fn new(stream: &Stream, graph: &Graph) -> Self {
         let parts_of = |node: &Node| node.version.parts().iter().rposition(|part| *part != 0).map_or(1, |last| last + 1);
         let widest = stream.entries.iter().map(|entry| parts(&entry.text)).chain(graph.nodes.iter().map(parts_of)).max();

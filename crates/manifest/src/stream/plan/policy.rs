@@ -2,13 +2,13 @@
 
 use tidegate_model::{Exposure, Policy, Ramp, ReleaseId};
 
-use super::super::entry::Habits;
+use super::super::entry::Defaults;
 
 /// The policy of a new release.
-pub fn of_ramp(release: &ReleaseId, ramp: &Ramp, habits: &Habits) -> Policy {
+pub fn of_ramp(release: &ReleaseId, ramp: &Ramp, defaults: &Defaults) -> Policy {
     let mut policy = Policy {
-        auto_complete: habits.auto_complete,
-        interactive_bypasses_phase: habits.interactive_bypasses_phase,
+        auto_complete: defaults.auto_complete,
+        interactive_bypasses_phase: defaults.interactive_bypasses_phase,
         ..Policy::implicit(release.clone())
     };
     for stage in &mut policy.stages {
@@ -30,11 +30,10 @@ pub fn with_ramp(stored: Option<&Policy>, release: &ReleaseId, ramp: &Ramp) -> R
             stage.exposure = exposure;
             Ok(Some(policy))
         }
-        stages => Err(format!("its policy has {} stages by hand: the stream's ramp is not written", stages.len())),
+        stages => Err(format!("its policy has {} manually written stages: the stream's ramp is not applied", stages.len())),
     }
 }
 
-/// In words.
 pub fn describe(ramp: &Ramp) -> String {
     match ramp {
         Ramp::Linear { from, duration } => format!("from {from} % to everybody in {duration}"),

@@ -12,7 +12,7 @@ fn is_unusable(result: Result<(), JournalError>) -> bool {
 }
 
 #[test]
-fn without_room_nothing_is_added_nothing_lost_and_everything_read() {
+fn a_full_disk_blocks_appends_but_not_reads() {
     let disk = FlakyDisk::default();
     let journal = disk.journal();
     append(&journal, 1).unwrap();
@@ -26,7 +26,7 @@ fn without_room_nothing_is_added_nothing_lost_and_everything_read() {
 }
 
 #[test]
-fn a_journal_that_the_disk_failed_goes_on_from_what_was_written_out() {
+fn a_reopened_journal_resumes_from_the_last_flush() {
     let disk = FlakyDisk::default();
     let journal = disk.journal();
     append(&journal, 1).unwrap();
@@ -45,7 +45,7 @@ fn a_journal_that_the_disk_failed_goes_on_from_what_was_written_out() {
 }
 
 #[test]
-fn what_could_not_be_read_once_and_can_be_again_is_no_damage() {
+fn a_transient_read_error_is_not_corruption() {
     let disk = FlakyDisk::default();
     let journal = disk.journal();
     append(&journal, 1).unwrap();
@@ -58,7 +58,7 @@ fn what_could_not_be_read_once_and_can_be_again_is_no_damage() {
 }
 
 #[test]
-fn a_damaged_journal_lies_aside_until_another_holds_as_much() {
+fn a_corrupt_journal_is_quarantined_until_its_replacement_catches_up() {
     let disk = FlakyDisk::default();
     let journal = disk.journal();
     (1..=3).for_each(|index| append(&journal, index).unwrap());
@@ -80,7 +80,7 @@ fn a_damaged_journal_lies_aside_until_another_holds_as_much() {
 }
 
 #[test]
-fn a_folder_that_may_not_be_written_to_is_named_and_left_as_it_is() {
+fn an_unwritable_directory_is_reported_and_unchanged() {
     let guard = tempfile::tempdir().unwrap();
     let dir = guard.path().join("journal");
     std::fs::write(&dir, "no folder").unwrap();

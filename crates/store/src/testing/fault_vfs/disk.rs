@@ -1,4 +1,4 @@
-//! The model of a disk: what programs see, and beside it what a power loss would leave.
+//! A disk model: the visible state, and the state that survives a power loss.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
@@ -25,7 +25,7 @@ enum NameChange {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Folder {
+struct Directory {
     names: BTreeMap<String, NodeId>,
     durable: BTreeMap<String, NodeId>,
     pending: Vec<NameChange>,
@@ -44,7 +44,7 @@ struct Content {
 
 #[derive(Clone, Debug)]
 enum Node {
-    Folder(Folder),
+    Directory(Directory),
     File(Content),
 }
 
@@ -82,7 +82,7 @@ fn size(offset: u64) -> usize {
 
 impl Disk {
     pub(super) fn new() -> Self {
-        Self::with_nodes(BTreeMap::from([(ROOT, Node::Folder(Folder::default()))]), 1, None)
+        Self::with_nodes(BTreeMap::from([(ROOT, Node::Directory(Directory::default()))]), 1, None)
     }
 
     fn with_nodes(nodes: BTreeMap<NodeId, Node>, next_node: NodeId, capacity: Option<u64>) -> Self {
@@ -102,14 +102,14 @@ impl Disk {
         }
     }
 
-    /// Ends the life of `old`; everything it saw is seen, and no more durable than before.
+    /// Simulates a process crash: all writes stay visible, but no more durable than before.
     pub(super) fn after_kill(old: &mut Self) -> Self {
         old.is_off = true;
         let disk = Self::with_nodes(old.nodes.clone(), old.next_node, old.capacity);
         Self { is_copy_on_write: old.is_copy_on_write, ..disk }
     }
 
-    /// Ends the life of `old` and draws what it leaves.
+    /// Simulates a power loss, choosing at random which unsynced changes survive.
     pub(super) fn after_power_loss(old: &mut Self, seed: u64) -> Self {
         old.is_off = true;
         let mut rng = StdRng::seed_from_u64(seed);
@@ -128,14 +128,14 @@ impl Disk {
 
     fn survive(node: &Node, rng: &mut StdRng, share: f64) -> Node {
         match node {
-            Node::Folder(folder) => {
-                let mut names = folder.durable.clone();
-                for change in &folder.pending {
+            Node::Directory(directory) => {
+                let mut names = directory.durable.clone();
+                for change in &directory.pending {
                     if rng.random_bool(share) {
                         change.apply(&mut names);
                     }
                 }
-                Node::Folder(Folder { durable: names.clone(), names, pending: Vec::new() })
+                Node::Directory(Directory { durable: names.clone(), names, pending: Vec::new() })
             }
             Node::File(content) => Node::File(Self::survive_content(content, rng, share)),
         }
@@ -171,8 +171,7 @@ impl Disk {
         if self.is_off { Err(off()) } else { op(self) }
     }
 
-    /// Runs a changing operation. The one in whose middle the power ends happened, as far as the programs that are gone
-    /// are concerned; nothing of it is durable.
+    /// Runs a mutating operation. If the power fails during it, it takes effect but is not durable.
     pub(super) fn change<T>(&mut self, op: impl FnOnce(&mut Self) -> io::Result<T>) -> io::Result<T> {
         if self.is_off {
             return Err(off());
@@ -186,7 +185,7 @@ impl Disk {
         result
     }
 
-    /// Runs a sync. The one in whose middle the power ends has done nothing.
+    /// Runs a sync, which has no effect if the power fails during it.
     pub(super) fn sync<T>(&mut self, op: impl FnOnce(&mut Self) -> io::Result<T>) -> io::Result<T> {
         if self.is_off {
             return Err(off());
@@ -203,16 +202,16 @@ impl Disk {
         let mut at = ROOT;
         for component in path.components() {
             if let Component::Normal(name) = component {
-                let Some(Node::Folder(folder)) = self.nodes.get(&at) else { return None };
-                at = *folder.names.get(&name_of(name))?;
+                let Some(Node::Directory(directory)) = self.nodes.get(&at) else { return None };
+                at = *directory.names.get(&name_of(name))?;
             }
         }
         Some(at)
     }
 
-    fn folder(&mut self, node: NodeId) -> io::Result<&mut Folder> {
+    fn directory(&mut self, node: NodeId) -> io::Result<&mut Directory> {
         match self.nodes.get_mut(&node) {
-            Some(Node::Folder(folder)) => Ok(folder),
+            Some(Node::Directory(directory)) => Ok(directory),
             Some(Node::File(_)) => Err(error(io::ErrorKind::NotADirectory)),
             None => Err(error(io::ErrorKind::NotFound)),
         }
@@ -221,17 +220,17 @@ impl Disk {
     fn content(&mut self, node: NodeId) -> io::Result<&mut Content> {
         match self.nodes.get_mut(&node) {
             Some(Node::File(content)) => Ok(content),
-            Some(Node::Folder(_)) => Err(error(io::ErrorKind::IsADirectory)),
+            Some(Node::Directory(_)) => Err(error(io::ErrorKind::IsADirectory)),
             None => Err(error(io::ErrorKind::NotFound)),
         }
     }
 
-    /// The folder above `path`, and the last name.
+    /// Splits `path` into parent and file name.
     fn parent(&mut self, path: &Path) -> io::Result<(NodeId, String)> {
         let name = name_of(path.file_name().ok_or_else(|| error(io::ErrorKind::InvalidInput))?);
         let above = path.parent().unwrap_or(Path::new(""));
         let parent = self.find(above).ok_or_else(|| error(io::ErrorKind::NotFound))?;
-        self.folder(parent)?;
+        self.directory(parent)?;
         Ok((parent, name))
     }
 
@@ -239,7 +238,7 @@ impl Disk {
         let id = self.next_node;
         self.next_node += 1;
         self.nodes.insert(id, node);
-        self.folder(parent)?.apply(NameChange::Link { name, node: id });
+        self.directory(parent)?.apply(NameChange::Link { name, node: id });
         Ok(id)
     }
 
@@ -248,18 +247,18 @@ impl Disk {
         for component in path.components() {
             if let Component::Normal(name) = component {
                 let name = name_of(name);
-                at = match self.folder(at)?.names.get(&name) {
+                at = match self.directory(at)?.names.get(&name) {
                     Some(node) => *node,
-                    None => self.add(at, name, Node::Folder(Folder::default()))?,
+                    None => self.add(at, name, Node::Directory(Directory::default()))?,
                 };
             }
         }
-        self.folder(at).map(drop)
+        self.directory(at).map(drop)
     }
 
     pub(super) fn names(&mut self, path: &Path) -> io::Result<Vec<String>> {
         let node = self.find(path).ok_or_else(|| error(io::ErrorKind::NotFound))?;
-        Ok(self.folder(node)?.names.keys().cloned().collect())
+        Ok(self.directory(node)?.names.keys().cloned().collect())
     }
 
     pub(super) fn open(&mut self, path: &Path) -> io::Result<NodeId> {
@@ -280,10 +279,10 @@ impl Disk {
         let (from_parent, from) = self.parent(from)?;
         let (to_parent, to) = self.parent(to)?;
         if from_parent == to_parent {
-            self.folder(from_parent)?.apply(NameChange::Rename { from, to, node });
+            self.directory(from_parent)?.apply(NameChange::Rename { from, to, node });
         } else {
-            self.folder(to_parent)?.apply(NameChange::Link { name: to, node });
-            self.folder(from_parent)?.apply(NameChange::Unlink { name: from, node });
+            self.directory(to_parent)?.apply(NameChange::Link { name: to, node });
+            self.directory(from_parent)?.apply(NameChange::Unlink { name: from, node });
         }
         Ok(())
     }
@@ -291,15 +290,15 @@ impl Disk {
     pub(super) fn remove(&mut self, path: &Path) -> io::Result<()> {
         let node = self.find(path).ok_or_else(|| error(io::ErrorKind::NotFound))?;
         let (parent, name) = self.parent(path)?;
-        self.folder(parent)?.apply(NameChange::Unlink { name, node });
+        self.directory(parent)?.apply(NameChange::Unlink { name, node });
         Ok(())
     }
 
     pub(super) fn sync_dir(&mut self, path: &Path) -> io::Result<()> {
         let node = self.find(path).ok_or_else(|| error(io::ErrorKind::NotFound))?;
-        let folder = self.folder(node)?;
-        folder.durable = folder.names.clone();
-        folder.pending.clear();
+        let directory = self.directory(node)?;
+        directory.durable = directory.names.clone();
+        directory.pending.clear();
         self.forget_unreachable();
         Ok(())
     }
@@ -364,10 +363,10 @@ impl Disk {
 
     pub(super) fn used(&self) -> u64 {
         let mut seen = BTreeSet::new();
-        self.reach(ROOT, &mut seen, |folder| folder.names.values().copied().collect());
+        self.reach(ROOT, &mut seen, |directory| directory.names.values().copied().collect());
         let lens = seen.iter().map(|id| match &self.nodes[id] {
             Node::File(content) => content.bytes.len() as u64,
-            Node::Folder(_) => 0,
+            Node::Directory(_) => 0,
         });
         lens.sum()
     }
@@ -386,7 +385,7 @@ impl Disk {
         while let Some((path, id)) = folders.pop() {
             match &self.nodes[&id] {
                 Node::File(_) => files.push(path),
-                Node::Folder(folder) => folders.extend(folder.names.iter().map(|(name, id)| (path.join(name), *id))),
+                Node::Directory(directory) => folders.extend(directory.names.iter().map(|(name, id)| (path.join(name), *id))),
             }
         }
         files.sort();
@@ -410,29 +409,29 @@ impl Disk {
         Ok(*self.locks.entry(node).or_insert(handle) == handle)
     }
 
-    fn reach(&self, from: NodeId, seen: &mut BTreeSet<NodeId>, next: impl Fn(&Folder) -> Vec<NodeId>) {
+    fn reach(&self, from: NodeId, seen: &mut BTreeSet<NodeId>, next: impl Fn(&Directory) -> Vec<NodeId>) {
         let mut open = vec![from];
         while let Some(id) = open.pop() {
             if seen.insert(id)
-                && let Some(Node::Folder(folder)) = self.nodes.get(&id)
+                && let Some(Node::Directory(directory)) = self.nodes.get(&id)
             {
-                open.extend(next(folder));
+                open.extend(next(directory));
             }
         }
     }
 
-    /// Lets go of what neither a program nor a power loss could bring back.
+    /// Frees files that are unreachable even after a power loss.
     fn forget_unreachable(&mut self) {
         let mut seen: BTreeSet<NodeId> = self.handles.iter().map(|(node, _)| *node).collect();
-        let pending = |folder: &Folder| folder.pending.iter().map(NameChange::node).collect::<Vec<_>>();
-        self.reach(ROOT, &mut seen, |folder| {
-            folder.names.values().chain(folder.durable.values()).copied().chain(pending(folder)).collect()
+        let pending = |directory: &Directory| directory.pending.iter().map(NameChange::node).collect::<Vec<_>>();
+        self.reach(ROOT, &mut seen, |directory| {
+            directory.names.values().chain(directory.durable.values()).copied().chain(pending(directory)).collect()
         });
         self.nodes.retain(|id, _| seen.contains(id));
     }
 }
 
-impl Folder {
+impl Directory {
     fn apply(&mut self, change: NameChange) {
         change.apply(&mut self.names);
         self.pending.push(change);

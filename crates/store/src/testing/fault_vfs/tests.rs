@@ -119,7 +119,7 @@ fn bytes_under_a_failed_sync_stay_lost_until_they_are_written_again() {
 }
 
 #[test]
-fn a_full_disk_says_so_and_removing_makes_room() {
+fn a_full_disk_is_reported_and_removal_frees_space() {
     let vfs = with_folder();
     vfs.set_capacity(Some(10_000));
     let file = vfs.open(Path::new("/d/f"), OpenMode::CreateNew).unwrap();

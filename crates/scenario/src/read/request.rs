@@ -1,8 +1,8 @@
-//! The fields of a check request. Names are judged here, values when the step runs, as those of a device would be.
+//! Parses a check request. Field names are validated here, values when the step runs.
 
 use serde_json::{Map, Value};
 use tidegate_manifest::read::{Context, Fields};
-use tidegate_manifest::tree::{Data, Look, Node};
+use tidegate_manifest::tree::{Data, Node, ScalarType};
 
 use crate::script::CheckFields;
 
@@ -27,13 +27,13 @@ const FIELDS: [&str; 14] = [
 /// `check: {...}`.
 pub(super) fn check(context: &mut Context<'_>, node: &Node, path: &str) -> Option<CheckFields> {
     let mut fields = Fields::open(context, node, path)?;
-    let ask = ask(&mut fields);
+    let request = request(&mut fields);
     fields.finish();
-    Some(ask)
+    Some(request)
 }
 
 /// The fields of a check among those of a larger map.
-pub(super) fn ask(fields: &mut Fields<'_, '_, '_>) -> CheckFields {
+pub(super) fn request(fields: &mut Fields<'_, '_, '_>) -> CheckFields {
     let mut written = Map::new();
     for name in FIELDS {
         if let Some(value) = fields.optional(name, |_, node: &Node, _| Some(json(name, node))) {
@@ -48,11 +48,11 @@ fn json(name: &str, node: &Node) -> Value {
     let is_text = !matches!(name, "group" | "security_epoch" | "min_config_version" | "explain");
     match &node.data {
         Data::Scalar(scalar) if is_text => Value::String(scalar.text.clone()),
-        Data::Scalar(scalar) => match scalar.look() {
-            Look::Null => Value::Null,
-            Look::Bool(flag) => Value::Bool(flag),
-            Look::Number => serde_json::from_str(&scalar.text).unwrap_or_else(|_| Value::String(scalar.text.clone())),
-            Look::Text => Value::String(scalar.text.clone()),
+        Data::Scalar(scalar) => match scalar.scalar_type() {
+            ScalarType::Null => Value::Null,
+            ScalarType::Bool(flag) => Value::Bool(flag),
+            ScalarType::Number => serde_json::from_str(&scalar.text).unwrap_or_else(|_| Value::String(scalar.text.clone())),
+            ScalarType::Text => Value::String(scalar.text.clone()),
         },
         Data::List(items) => Value::Array(items.iter().map(|item| json(name, item)).collect()),
         Data::Map(fields) => fields.iter().map(|field| (field.name.clone(), json(name, &field.value))).collect(),

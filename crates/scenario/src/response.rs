@@ -1,14 +1,14 @@
-//! The answer to a check, field by field, and what a test expects of it.
+//! Compares a check's response with a test's expectation.
 
 use std::fmt;
 
 use tidegate_eligibility::{Decision, Entry};
-use tidegate_manifest::tree::{Data, Look, Node};
+use tidegate_manifest::tree::{Data, Node, ScalarType};
 use tidegate_model::{Artifact, Timestamp};
 
-/// Fields of the answer that can be expected.
+/// Response fields that a test can assert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AnswerField {
+pub(crate) enum ResponseField {
     Eligible,
     Reason,
     TargetRelease,
@@ -27,7 +27,7 @@ pub(crate) enum AnswerField {
     Nonce,
 }
 
-impl AnswerField {
+impl ResponseField {
     pub(crate) const ALL: [Self; 16] = [
         Self::Eligible,
         Self::Reason,
@@ -72,15 +72,15 @@ impl AnswerField {
 /// The node that tests run on.
 const NODE: &str = "test";
 
-/// What is expected of an answer: only these fields are compared.
+/// The expected response; only these fields are compared.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Expectation {
-    pub fields: Vec<(AnswerField, Value)>,
+    pub fields: Vec<(ResponseField, Value)>,
     /// Codes that must all occur in the trace.
     pub trace_has: Vec<String>,
 }
 
-/// A value of the answer, as it is expected.
+/// An expected value.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Value {
     Nothing,
@@ -92,7 +92,6 @@ pub(crate) enum Value {
     Artifacts(Node),
 }
 
-/// A value of the answer, as it came.
 enum ActualValue<'a> {
     Nothing,
     Flag(bool),
@@ -102,60 +101,60 @@ enum ActualValue<'a> {
     Artifacts(&'a [Artifact]),
 }
 
-/// What a device heard.
+/// The response to a check.
 #[derive(Clone, Copy)]
-pub(crate) struct Heard<'s> {
-    /// As the device may hear it.
+pub(crate) struct Response<'s> {
+    /// The public form, as a device receives it.
     pub decision: Decision<'s>,
     pub now: Timestamp,
     pub nonce: Option<&'s str>,
 }
 
-impl<'s> Heard<'s> {
+impl<'s> Response<'s> {
     /// The release that is offered; `None` also for an offer without one.
     pub(crate) fn offered_release(&self) -> Option<&'s str> {
         let target = self.decision.target.filter(|_| self.decision.is_offer())?;
         target.release.map(|release| release.as_str())
     }
 
-    fn value(&self, field: AnswerField) -> ActualValue<'s> {
+    fn value(&self, field: ResponseField) -> ActualValue<'s> {
         let Self { decision, now, nonce } = self;
         let target = decision.target.as_ref();
         let text = |text: Option<&'s str>| text.map_or(ActualValue::Nothing, ActualValue::Text);
         let instant = |at: Option<Timestamp>| at.map_or(ActualValue::Nothing, ActualValue::Instant);
         match field {
-            AnswerField::Eligible => ActualValue::Flag(decision.is_offer()),
-            AnswerField::Reason => ActualValue::Text(decision.reason.as_str()),
-            AnswerField::TargetRelease => text(target.and_then(|target| target.release).map(|id| id.as_str())),
-            AnswerField::TargetBundle => text(target.map(|target| target.bundle.id.as_str())),
-            AnswerField::Version => text(target.and_then(|target| target.version).map(|version| version.as_str())),
-            AnswerField::Artifacts => ActualValue::Artifacts(target.map_or(&[], |target| target.bundle.artifacts.as_slice())),
-            AnswerField::Urgency => text(target.map(|_| decision.urgency.as_str())),
-            AnswerField::InstallMode => text(target.map(|_| decision.install_mode.as_str())),
-            AnswerField::Source => text(decision.source.map(tidegate_eligibility::Source::as_str)),
-            AnswerField::ConfigVersion => ActualValue::Number(decision.config_version),
-            AnswerField::StalenessMs => ActualValue::Number(0),
-            AnswerField::Node => ActualValue::Text(NODE),
-            AnswerField::RetryAfterS => ActualValue::Number(decision.retry_after.as_millis() / 1_000),
-            AnswerField::NextEligibleAt => instant(decision.next_eligible_at),
-            AnswerField::ExpiresAt => instant(decision.is_offer().then(|| now.plus(decision.retry_after))),
-            AnswerField::Nonce => text(*nonce),
+            ResponseField::Eligible => ActualValue::Flag(decision.is_offer()),
+            ResponseField::Reason => ActualValue::Text(decision.reason.as_str()),
+            ResponseField::TargetRelease => text(target.and_then(|target| target.release).map(|id| id.as_str())),
+            ResponseField::TargetBundle => text(target.map(|target| target.bundle.id.as_str())),
+            ResponseField::Version => text(target.and_then(|target| target.version).map(|version| version.as_str())),
+            ResponseField::Artifacts => ActualValue::Artifacts(target.map_or(&[], |target| target.bundle.artifacts.as_slice())),
+            ResponseField::Urgency => text(target.map(|_| decision.urgency.as_str())),
+            ResponseField::InstallMode => text(target.map(|_| decision.install_mode.as_str())),
+            ResponseField::Source => text(decision.source.map(tidegate_eligibility::Source::as_str)),
+            ResponseField::ConfigVersion => ActualValue::Number(decision.config_version),
+            ResponseField::StalenessMs => ActualValue::Number(0),
+            ResponseField::Node => ActualValue::Text(NODE),
+            ResponseField::RetryAfterS => ActualValue::Number(decision.retry_after.as_millis() / 1_000),
+            ResponseField::NextEligibleAt => instant(decision.next_eligible_at),
+            ResponseField::ExpiresAt => instant(decision.is_offer().then(|| now.plus(decision.retry_after))),
+            ResponseField::Nonce => text(*nonce),
         }
     }
 
-    /// True if the fields that are named came as expected; the trace is not looked at.
-    pub(crate) fn fits(&self, expected: &Expectation) -> bool {
+    /// True if the expected fields match. Ignores the trace.
+    pub(crate) fn matches(&self, expected: &Expectation) -> bool {
         expected.fields.iter().all(|(field, value)| is_equal(value, &self.value(*field)))
     }
 
-    /// The fields that are named, as they came.
+    /// Formats the actual values of the expected fields.
     pub(crate) fn named(&self, expected: &Expectation) -> String {
         let all = expected.fields.iter().map(|(field, _)| format!("{}: {}", field.name(), self.value(*field)));
         all.collect::<Vec<_>>().join(", ")
     }
 }
 
-impl fmt::Display for Heard<'_> {
+impl fmt::Display for Response<'_> {
     /// The reason, and what is offered.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.decision.reason.as_str())?;
@@ -177,16 +176,18 @@ pub(crate) fn trace_has(trace: &[Entry<'_>], codes: &[String]) -> bool {
     codes.iter().all(|code| trace.iter().any(|entry| entry.code().is_some_and(|reason| reason.as_str() == code)))
 }
 
-fn is_equal(expected: &Value, came: &ActualValue<'_>) -> bool {
-    match (expected, came) {
+fn is_equal(expected: &Value, actual: &ActualValue<'_>) -> bool {
+    match (expected, actual) {
         (Value::Nothing, ActualValue::Nothing) => true,
         (Value::Nothing, ActualValue::Artifacts(artifacts)) => artifacts.is_empty(),
-        (Value::Flag(expected), ActualValue::Flag(came)) => expected == came,
-        (Value::Number(expected), ActualValue::Number(came)) => expected == came,
-        (Value::Text(expected), ActualValue::Text(came)) => expected == came,
-        (Value::Instant(expected), ActualValue::Instant(came)) => expected == came,
-        (Value::Artifacts(node), ActualValue::Artifacts(came)) => match &node.data {
-            Data::List(items) => items.len() == came.len() && items.iter().zip(*came).all(|(item, came)| is_artifact(item, came)),
+        (Value::Flag(expected), ActualValue::Flag(actual)) => expected == actual,
+        (Value::Number(expected), ActualValue::Number(actual)) => expected == actual,
+        (Value::Text(expected), ActualValue::Text(actual)) => expected == actual,
+        (Value::Instant(expected), ActualValue::Instant(actual)) => expected == actual,
+        (Value::Artifacts(node), ActualValue::Artifacts(actual)) => match &node.data {
+            Data::List(items) => {
+                items.len() == actual.len() && items.iter().zip(*actual).all(|(item, actual)| is_artifact(item, actual))
+            }
             Data::Scalar(_) | Data::Map(_) => false,
         },
         _ => false, // Two kinds of values are never equal.
@@ -194,18 +195,18 @@ fn is_equal(expected: &Value, came: &ActualValue<'_>) -> bool {
 }
 
 /// True if the artifact has every field that is named.
-fn is_artifact(expected: &Node, came: &Artifact) -> bool {
+fn is_artifact(expected: &Node, actual: &Artifact) -> bool {
     let Data::Map(fields) = &expected.data else { return false };
-    let optional = |node: &Node, came: &Option<String>| match came {
-        Some(came) => node.quote() == came,
+    let optional = |node: &Node, actual: &Option<String>| match actual {
+        Some(actual) => node.quote() == actual,
         None => node.is_null(),
     };
     fields.iter().all(|field| match field.name.as_str() {
-        "name" => field.value.quote() == came.name,
-        "size" => matches!(&field.value.data, Data::Scalar(s) if s.look() == Look::Number && s.text == came.size.to_string()),
-        "sha256" => field.value.quote() == came.sha256,
-        "base_sha256" => optional(&field.value, &came.base_sha256),
-        "url" => optional(&field.value, &came.url),
+        "name" => field.value.quote() == actual.name,
+        "size" => matches!(&field.value.data, Data::Scalar(s) if s.scalar_type() == ScalarType::Number && s.text == actual.size.to_string()),
+        "sha256" => field.value.quote() == actual.sha256,
+        "base_sha256" => optional(&field.value, &actual.base_sha256),
+        "url" => optional(&field.value, &actual.url),
         _ => false, // The reader refuses other names.
     })
 }

@@ -1,4 +1,4 @@
-//! Checks: from the fields of a step to a decision, the way a device's request goes.
+//! Executes `check` steps through the same code as device requests.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,13 @@ use tidegate_controller::Sighting;
 use tidegate_eligibility::{Decision, Entry, InstallMode, Reason, Request, Snapshot, Urgency, decide, decide_traced};
 use tidegate_model::{DeviceKey, ProductId, Span, Timestamp};
 
-use crate::answer::{Expectation, Heard, trace_has};
 use crate::report::Mismatch;
+use crate::response::{Expectation, Response, trace_has};
 use crate::script::{CheckFields, Expected};
 use crate::world::World;
 
 impl CheckFields {
-    /// The request; the product is the only one there is, unless it is given.
+    /// Builds the request. `product` is optional if there is only one.
     pub(super) fn request(&self, world: &World) -> Result<CheckRequest, BadRequest> {
         let mut body = self.fields.clone();
         let products = world.catalog().products();
@@ -26,7 +26,7 @@ impl CheckFields {
         request_from_json(Value::Object(body).to_string().as_bytes())
     }
 
-    /// What tells the request from others, for humans.
+    /// A short description for reports.
     pub(super) fn named(&self) -> String {
         let named = ["device", "release", "bundle", "version", "tags", "attributes", "mode"].iter();
         let named = named.filter_map(|name| self.fields.get(*name).map(|value| format!("{name} {}", plain(value))));
@@ -38,13 +38,13 @@ fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// A request as decisions take it.
-pub(super) struct Question<'r> {
+/// A request in the form that `decide` takes.
+pub(super) struct PreparedCheck<'r> {
     pub request: &'r CheckRequest,
     borrowed: BorrowedRequest<'r>,
 }
 
-impl<'r> Question<'r> {
+impl<'r> PreparedCheck<'r> {
     pub(super) fn new(request: &'r CheckRequest) -> Self {
         Self { request, borrowed: request.into() }
     }
@@ -53,20 +53,19 @@ impl<'r> Question<'r> {
         Request { device, ..self.borrowed.as_request() }
     }
 
-    /// What a device of this key hears.
-    pub(super) fn ask<'s>(&'s self, snapshot: &'s Snapshot, device: Option<&str>, now: Timestamp) -> Heard<'s> {
+    pub(super) fn decide<'s>(&'s self, snapshot: &'s Snapshot, device: Option<&str>, now: Timestamp) -> Response<'s> {
         let decision = decide(snapshot, &self.borrowed(device), now).public();
-        Heard { decision, now, nonce: self.request.nonce.as_deref() }
+        Response { decision, now, nonce: self.request.nonce.as_deref() }
     }
 
-    /// The same with what led to it.
+    /// The decision trace.
     pub(super) fn explain<'s>(&self, snapshot: &'s Snapshot, device: Option<&str>, now: Timestamp) -> Vec<Entry<'s>> {
         let mut trace = Vec::new();
-        let _heard: Decision<'s> = decide_traced(snapshot, &self.borrowed(device), now, &mut trace);
+        let _decision: Decision<'s> = decide_traced(snapshot, &self.borrowed(device), now, &mut trace);
         trace
     }
 
-    /// The device becomes known to the controller, if it has a key.
+    /// Records a sighting, if the device has a key.
     pub(super) fn sight(&self, world: &mut World, device: Option<&str>) {
         let sighted = device.and_then(|key| DeviceKey::new(key).ok()).zip(ProductId::new(&self.request.product).ok());
         let Some((device, product)) = sighted else { return };
@@ -83,55 +82,53 @@ impl<'r> Question<'r> {
     }
 }
 
-/// True for the answers that are errors of the request.
 pub(super) fn is_error(reason: Reason) -> bool {
     matches!(reason, Reason::InvalidRequest | Reason::UnknownProduct)
 }
 
 /// `check`.
-pub(super) fn check(world: &mut World, ask: &CheckFields, expected: &Expected) -> Result<String, Mismatch> {
-    let request = match ask.request(world) {
+pub(super) fn check(world: &mut World, fields: &CheckFields, expected: &Expected) -> Result<String, Mismatch> {
+    let request = match fields.request(world) {
         Ok(request) => request,
-        Err(bad) => return judge_error(expected, Reason::InvalidRequest, &bad.to_string(), world.now()),
+        Err(bad) => return verify_error(expected, Reason::InvalidRequest, &bad.to_string(), world.now()),
     };
-    let question = Question::new(&request);
+    let prepared = PreparedCheck::new(&request);
     let device = request.device.as_deref();
-    let came = {
+    let actual = {
         let (snapshot, now) = (world.snapshot(), world.now());
-        let heard = question.ask(snapshot, device, now);
-        if is_error(heard.decision.reason) {
+        let response = prepared.decide(snapshot, device, now);
+        if is_error(response.decision.reason) {
             let detail = format!("product {:?}", request.product);
-            return judge_error(expected, heard.decision.reason, &detail, now);
+            return verify_error(expected, response.decision.reason, &detail, now);
         }
-        judge(expected, &heard, &question.explain(snapshot, device, now))?
+        verify(expected, &response, &prepared.explain(snapshot, device, now))?
     };
-    question.sight(world, device);
-    Ok(came)
+    prepared.sight(world, device);
+    Ok(actual)
 }
 
-fn judge(expected: &Expected, heard: &Heard<'_>, trace: &[Entry<'_>]) -> Result<String, Mismatch> {
+fn verify(expected: &Expected, response: &Response<'_>, trace: &[Entry<'_>]) -> Result<String, Mismatch> {
     match expected {
-        Expected::Nothing => Ok(heard.to_string()),
-        Expected::Error(code) => Err(wrong(format!("error {code}"), heard.to_string(), trace)),
-        Expected::Answer(expectation) if heard.fits(expectation) && trace_has(trace, &expectation.trace_has) => {
-            Ok(heard.to_string())
+        Expected::Nothing => Ok(response.to_string()),
+        Expected::Error(code) => Err(wrong(format!("error {code}"), response.to_string(), trace)),
+        Expected::Response(expectation) if response.matches(expectation) && trace_has(trace, &expectation.trace_has) => {
+            Ok(response.to_string())
         }
-        Expected::Answer(expectation) => Err(wrong(expectation.to_string(), came(heard, expectation), trace)),
+        Expected::Response(expectation) => Err(wrong(expectation.to_string(), actual(response, expectation), trace)),
     }
 }
 
-/// The answer and the fields that were asked for.
-pub(super) fn came(heard: &Heard<'_>, expectation: &Expectation) -> String {
-    format!("{} ({heard})", heard.named(expectation))
+/// Formats the asserted fields and the response.
+pub(super) fn actual(response: &Response<'_>, expectation: &Expectation) -> String {
+    format!("{} ({response})", response.named(expectation))
 }
 
-pub(super) fn wrong(expected: String, came: String, trace: &[Entry<'_>]) -> Mismatch {
-    Mismatch { expected, came, trace: trace.iter().map(ToString::to_string).collect() }
+pub(super) fn wrong(expected: String, actual: String, trace: &[Entry<'_>]) -> Mismatch {
+    Mismatch { expected, actual, trace: trace.iter().map(ToString::to_string).collect() }
 }
 
-/// The request itself is refused. An `expect` meets that only if it names the code: what else it asks of a negative answer
-/// is true of every error.
-fn judge_error(expected: &Expected, reason: Reason, detail: &str, now: Timestamp) -> Result<String, Mismatch> {
+/// Verifies a rejected request. An `expect` must name the code, because any error would match its other fields.
+fn verify_error(expected: &Expected, reason: Reason, detail: &str, now: Timestamp) -> Result<String, Mismatch> {
     let decision = Decision {
         reason,
         target: None,
@@ -143,19 +140,19 @@ fn judge_error(expected: &Expected, reason: Reason, detail: &str, now: Timestamp
         retry_after: Span::ZERO,
         flatten: false,
     };
-    let heard = Heard { decision, now, nonce: None };
-    let told = format!("error {}: {detail}", reason.as_str());
+    let response = Response { decision, now, nonce: None };
+    let summary = format!("error {}: {detail}", reason.as_str());
     match expected {
-        Expected::Error(code) if code == reason.as_str() => Ok(told),
-        Expected::Error(code) => Err(Mismatch::new(format!("error {code}"), told)),
-        Expected::Answer(expectation) if expectation.names_reason() && heard.fits(expectation) => Ok(told),
-        Expected::Answer(expectation) => Err(Mismatch::new(expectation.to_string(), told)),
-        Expected::Nothing => Err(Mismatch::new("an answer", told)),
+        Expected::Error(code) if code == reason.as_str() => Ok(summary),
+        Expected::Error(code) => Err(Mismatch::new(format!("error {code}"), summary)),
+        Expected::Response(expectation) if expectation.names_reason() && response.matches(expectation) => Ok(summary),
+        Expected::Response(expectation) => Err(Mismatch::new(expectation.to_string(), summary)),
+        Expected::Nothing => Err(Mismatch::new("a response", summary)),
     }
 }
 
 impl Expectation {
     fn names_reason(&self) -> bool {
-        self.fields.iter().any(|(field, _)| *field == crate::answer::AnswerField::Reason) && self.trace_has.is_empty()
+        self.fields.iter().any(|(field, _)| *field == crate::response::ResponseField::Reason) && self.trace_has.is_empty()
     }
 }

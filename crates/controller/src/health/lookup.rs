@@ -1,4 +1,4 @@
-//! What is remembered of one device, for protocols whose clients do not say it with each request.
+//! Device state for protocols whose clients do not send it with each request.
 
 use tidegate_model::{BundleId, DeviceKey, ProductId};
 
@@ -6,7 +6,7 @@ use super::Health;
 use crate::event::Sighting;
 
 impl Health {
-    /// What the device said of itself last, and what it runs; `None` if it was never seen.
+    /// The device's latest sighting, if any.
     #[must_use]
     pub fn last_sighting(&self, product: &ProductId, device: &DeviceKey) -> Option<Sighting> {
         let seen = self.seen.get(product)?.get(device)?;
@@ -20,7 +20,7 @@ impl Health {
         })
     }
 
-    /// Whether the last attempt of the device at this bundle ended badly, and nobody has forgiven that.
+    /// Whether the device's last attempt at this bundle failed and has not been cleared.
     #[must_use]
     pub fn has_failed(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool {
         let own = self.trials.values().filter(|trials| trials.product == *product && trials.bundle == *bundle);
@@ -51,7 +51,7 @@ mod tests {
         };
         let mut health = Health::new();
         assert_eq!((health.last_sighting(&product, &device), health.has_failed(&product, &device, &bundle)), (None, false));
-        let mut tell = |kind, number: i64| {
+        let mut report = |kind, number: i64| {
             let event = Event {
                 event_id: number.to_string(),
                 product: product.clone(),
@@ -68,9 +68,9 @@ mod tests {
             health.record(&event, Some(&about), Timestamp::from_secs(number));
             health.has_failed(&product, &device, &bundle)
         };
-        assert!(tell(EventKind::Failed, 1));
-        assert!(!tell(EventKind::Succeeded, 2));
-        assert!(tell(EventKind::RolledBackLocally, 3));
+        assert!(report(EventKind::Failed, 1));
+        assert!(!report(EventKind::Succeeded, 2));
+        assert!(report(EventKind::RolledBackLocally, 3));
         health.clear(&product, &device, &bundle);
         assert!(!health.has_failed(&product, &device, &bundle));
         let seen = health.last_sighting(&product, &device).unwrap();

@@ -1,15 +1,14 @@
-//! What editors, chats and web pages put into YAML that looks like something else: the parser stumbles over it later, and
-//! then names what it met there. Looked for only where something is wrong already.
+//! Diagnoses typos and copy-and-paste artifacts after a parse error, which the parser often reports at a later position.
 
 use super::mark::Mark;
 
-/// Lines above the one where the parser gave up in which the cause is looked for.
+/// Lines searched above the error.
 const LINES_ABOVE: usize = 2;
 
-/// Quotes as word processors write them; in YAML they are letters.
+/// Typographic quotes, which YAML treats as content.
 const QUOTES: [char; 8] = ['“', '”', '„', '‟', '‘', '’', '‚', '‛'];
 
-/// The nearest slip at or above the line where the parser gave up, and what to do about it.
+/// The nearest typo at or above `line`, with a fix.
 pub fn above(text: &str, line: usize) -> Option<(Mark, String)> {
     // Between brackets a tab is as good as a space.
     let is_json = text.trim_start().starts_with(['{', '[']);
@@ -17,22 +16,22 @@ pub fn above(text: &str, line: usize) -> Option<(Mark, String)> {
     let near: Vec<_> = (1..).zip(text.lines()).skip(first - 1).take(line + 1 - first).collect();
     let comment = text.lines().next().filter(|first| first.trim_start().starts_with("//"));
     if comment.is_some() {
-        return Some((Mark { line: 1, column: 1 }, "is no comment here: write # before it".to_owned()));
+        return Some((Mark { line: 1, column: 1 }, "is not a YAML comment: write # before it".to_owned()));
     }
     near.into_iter().rev().find_map(|(line, text)| {
-        let (column, rule) = slip(text, is_json)?;
+        let (column, rule) = typo(text, is_json)?;
         Some((Mark { line, column }, rule))
     })
 }
 
-/// The first slip of a line, with its column.
-fn slip(line: &str, is_json: bool) -> Option<(usize, String)> {
+/// The first typo of a line, with its column.
+fn typo(line: &str, is_json: bool) -> Option<(usize, String)> {
     let column = |at: usize| line[..at].chars().count() + 1;
     if line.trim_start().starts_with("```") {
         return Some((1, "is the fence of a code block: remove the line".to_owned()));
     }
     if ["<<<<<<<", "=======", ">>>>>>>"].iter().any(|mark| line.starts_with(mark)) {
-        return Some((1, "is the mark of an unfinished merge".to_owned()));
+        return Some((1, "is a merge conflict marker".to_owned()));
     }
     let indent = line.find(|c: char| !c.is_whitespace()).unwrap_or(line.len());
     if let Some(at) = line[..indent].find('\t').filter(|_| !is_json && indent < line.len()) {
@@ -42,9 +41,9 @@ fn slip(line: &str, is_json: bool) -> Option<(usize, String)> {
         let is_structure = *at < indent || line[..*at].ends_with([':', '-', ',']);
         is_structure && c.is_whitespace() && !c.is_ascii()
     }) {
-        return Some((column(at), format!("has a space that is none here (U+{:04X}): write a plain one", u32::from(space))));
+        return Some((column(at), format!("has a non-ASCII space (U+{:04X}): write a plain one", u32::from(space))));
     }
-    // Within plain quotes they are letters like others.
+    // Inside ASCII quotes they are legitimate.
     let is_outside =
         |at: &usize| line[..*at].matches('"').count().is_multiple_of(2) && !line[..*at].ends_with(char::is_alphanumeric);
     if let Some(at) = line.find(QUOTES).filter(is_outside) {
@@ -56,11 +55,11 @@ fn slip(line: &str, is_json: bool) -> Option<(usize, String)> {
     is_joined.then(|| (column(line.find(':').unwrap_or(0)), "needs a space after the colon".to_owned()))
 }
 
-/// What is wrong with a text that stands where a map should, or that was to be the name of a field.
+/// Detects `key:value` without a space.
 pub fn colon(text: &str) -> Option<&'static str> {
     let (name, after) = text.split_once(':')?;
-    let is_slip = is_word(name) && after.chars().next().is_some_and(|c| !c.is_ascii_whitespace() && c != '/');
-    is_slip.then_some("needs a plain space after the colon")
+    let is_typo = is_word(name) && after.chars().next().is_some_and(|c| !c.is_ascii_whitespace() && c != '/');
+    is_typo.then_some("needs a plain space after the colon")
 }
 
 fn is_word(text: &str) -> bool {
@@ -72,7 +71,7 @@ pub fn unquoted(text: &str) -> Option<&str> {
     text.starts_with(QUOTES).then(|| text.trim_matches(QUOTES)).filter(|_| text.ends_with(QUOTES))
 }
 
-/// A plain scalar without the white space around it that YAML does not know as such: no-break spaces, marks without width.
+/// Trims white space that YAML does not recognize: no-break and zero-width characters.
 pub fn trimmed(text: &str) -> &str {
     text.trim_matches(|c: char| c.is_whitespace() || "\u{200b}\u{200e}\u{200f}\u{2060}\u{feff}".contains(c))
 }
@@ -82,16 +81,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slip_is_found_where_it_stands() {
+    fn typos_are_located() {
         for (text, line, expected) in [
             ("a:\n\tb: 1\n", 2, Some((2, 1, "is indented with a tab"))),
-            ("a:\n\u{a0} b: 1\nc: 1", 3, Some((2, 1, "has a space that is none here (U+00A0)"))),
-            ("a:\u{a0}1\nb: 2\n", 2, Some((1, 3, "has a space that is none here"))),
+            ("a:\n\u{a0} b: 1\nc: 1", 3, Some((2, 1, "has a non-ASCII space (U+00A0)"))),
+            ("a:\u{a0}1\nb: 2\n", 2, Some((1, 3, "has a non-ASCII space"))),
             ("```yaml\na: 1\n", 1, Some((1, 1, "is the fence"))),
-            ("a: 1\n<<<<<<< HEAD\nb: 1", 3, Some((2, 1, "is the mark of an unfinished merge"))),
+            ("a: 1\n<<<<<<< HEAD\nb: 1", 3, Some((2, 1, "is a merge conflict marker"))),
             ("a: “x\n", 1, Some((1, 4, "has typographic quotes"))),
             ("a:1\nb: 2\n", 2, Some((1, 2, "needs a space after the colon"))),
-            ("// all\n{\n\"a\": 1\n\n\n}", 6, Some((1, 1, "is no comment here"))),
+            ("// all\n{\n\"a\": 1\n\n\n}", 6, Some((1, 1, "is not a YAML comment"))),
             ("{\n\t\"a\": 1", 2, None),
             ("a:1\n\n\n\n\nb: }", 6, None),
             ("", 1, None),

@@ -123,7 +123,7 @@ pub fn suggestion<'k>(name: &str, candidates: &[&'k str]) -> Option<&'k str> {
     candidates
         .iter()
         .map(|candidate| (strsim::osa_distance(&name, candidate), *candidate))
-        .filter(|(distance, _)| *distance <= (name.len() / 3).max(1))
+        .filter(|(distance, _)| *distance <= (name.chars().count() / 3).max(1))
         .min_by_key(|(distance, _)| *distance)
         .map(|(_, candidate)| candidate)
 }

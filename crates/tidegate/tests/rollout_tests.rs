@@ -72,7 +72,7 @@ fn what_is_no_test_exits_with_2() {
     let output = tidegate(&[slip.to_str().expect("text")]);
     let printed = text(&output.stdout);
     assert_eq!(output.status.code(), Some(2), "{printed}");
-    assert!(printed.contains("slip.yaml:6:1: stesp: \"stesp\" is no field; did you mean steps?"), "{printed}");
+    assert!(printed.contains("slip.yaml:6:1: stesp: \"stesp\" is not a field; did you mean steps?"), "{printed}");
     for missing in ["nothing-there.yaml", "empty"] {
         std::fs::create_dir_all(folder.path().join("empty")).expect("a folder");
         let output = tidegate(&[folder.path().join(missing).to_str().expect("text")]);

@@ -1,4 +1,4 @@
-//! What a device hears, written as JSON.
+//! The response to a check, and its JSON encoding.
 
 use tidegate_eligibility::Reason;
 use tidegate_model::{Artifact, Timestamp};
@@ -6,20 +6,20 @@ use tidegate_model::{Artifact, Timestamp};
 use crate::json_writer as json;
 use crate::trace::TraceLine;
 
-/// The answer to a check, as plain borrowed data.
+/// The response to a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckAnswer<'a> {
     /// Whether there is an offer.
     pub eligible: bool,
     /// Reason code.
     pub reason: Reason,
-    /// Release offered; named by no negative answer but NEEDS_USER.
+    /// Release offered. NEEDS_USER is the only negative response that names one.
     pub target_release: Option<&'a str>,
     /// Bundle offered.
     pub target_bundle: Option<&'a str>,
     /// Version offered.
     pub version: Option<&'a str>,
-    /// What to fetch.
+    /// Files to download.
     pub artifacts: &'a [Artifact],
     /// `normal` or `critical`; only with an offer.
     pub urgency: Option<&'a str>,
@@ -27,30 +27,30 @@ pub struct CheckAnswer<'a> {
     pub install_mode: Option<&'a str>,
     /// `release`, `override` or `revert`; only with an offer.
     pub source: Option<&'a str>,
-    /// Config version of the snapshot that answers.
+    /// Config version of the snapshot.
     pub config_version: u64,
     /// Epoch of the cluster; not in JSON.
     pub epoch: u64,
     /// Proven age of that snapshot in milliseconds; absent if nothing is proven.
     pub staleness_ms: Option<u64>,
-    /// Name of the node that answers.
+    /// Name of the responding node.
     pub node: &'a str,
-    /// When to ask again, in seconds, with jitter.
+    /// Seconds until the next check, with jitter.
     pub retry_after_s: u64,
     /// When there may be an offer, if that is known.
     pub next_eligible_at: Option<Timestamp>,
-    /// Until when an offer holds.
+    /// When the offer expires.
     pub expires_at: Option<Timestamp>,
-    /// Echo of the request's.
+    /// The request's nonce.
     pub nonce: Option<&'a str>,
-    /// True if the answer is for another instant than now.
+    /// Whether the check was evaluated for a time other than now.
     pub hypothetical: bool,
     /// Every candidate and step, if the request asked for it.
     pub trace: Vec<TraceLine>,
 }
 
 impl CheckAnswer<'_> {
-    /// The whole answer as one JSON object, all fields present, `hypothetical` only when true.
+    /// Encodes all fields; `hypothetical` only when true.
     #[must_use]
     pub fn to_json(&self) -> String {
         let mut out = String::with_capacity(1024);
@@ -58,7 +58,7 @@ impl CheckAnswer<'_> {
         out
     }
 
-    /// Appends the whole answer to `out`.
+    /// Appends the JSON object to `out`.
     pub fn write_json(&self, out: &mut String) {
         self.write_decision(out);
         json::field(out, "staleness_ms");

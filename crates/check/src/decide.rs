@@ -1,8 +1,7 @@
-//! The order of a check, which is what makes its answer safe: decide on a snapshot, apply the stop list, and only **then** read how
-//! old the snapshot is.
+//! The steps of a check: decide on a snapshot, apply the stop list, and only **then** read the snapshot's age.
 //!
-//! A process that is stopped anywhere in between makes the answer older, never falsely fresh. Beyond the bound the answer is
-//! `SNAPSHOT_STALE`, whatever was decided: no update is always safe, and a wrong one is not.
+//! A process stall between these steps makes the response look older, never fresher. Beyond the staleness bound the response is
+//! `SNAPSHOT_STALE`, whatever was decided: no update is always safe, a wrong one is not.
 
 use std::time::Duration;
 
@@ -14,16 +13,15 @@ use crate::limits::RETRY_SOON_MS;
 use crate::offer::Offer;
 use crate::trace::{Trace, TraceLine};
 
-/// A snapshot that is held for one check, with what the process around it knows.
+/// Pins a snapshot for one check, with its stop list and proof of freshness.
 pub trait Held {
     /// The snapshot to decide on.
     fn snapshot(&self) -> &Snapshot;
 
-    /// Whether an offer of this release and bundle is to be refused although the snapshot allows it. It can only deny.
+    /// Looks up a release and its bundle in the stop list.
     fn stopped(&self, release: Option<&str>, bundle: &str) -> Option<Stop>;
 
-    /// The bound on the snapshot's age; a product may ask for a tighter one. `None` if the age does not matter, because the answer is
-    /// hypothetical.
+    /// The staleness bound, which a product may tighten. `None` for hypothetical checks.
     fn max_staleness(&self) -> Option<Duration>;
 
     /// Age of the snapshot: reads the clock at the moment of the call. `None` means unknown, and counts as too old.
@@ -39,28 +37,28 @@ pub enum Stop {
     Withdrawn,
 }
 
-/// Why there is no decision to tell.
+/// Why a check has no decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoDecision {
     /// A field of the request is over a limit.
     InvalidRequest,
     /// There is no such product.
     UnknownProduct,
-    /// There is nothing to decide on yet.
+    /// There is no snapshot yet.
     NotReady,
 }
 
-/// A decided check with the age of what it was decided on.
+/// A decision and the age of its snapshot.
 pub struct Decided<'s> {
     decision: Decision<'s>,
     trace: Vec<Entry<'s>>,
-    /// Which state it was decided on.
+    /// Identifies the snapshot.
     pub stamp: Stamp,
-    /// The instant that it was decided for.
+    /// The decision time.
     pub now: Timestamp,
     /// Age of the snapshot after the decision; `None` is unknown.
     pub staleness: Option<Duration>,
-    /// The bound that holds for this product.
+    /// The staleness bound for this product.
     pub max_staleness: Option<Duration>,
 }
 
@@ -82,7 +80,7 @@ pub fn decide<'s>(held: &'s (impl Held + ?Sized), request: &Request<'_>, now: Ti
     let decision = if explain {
         tidegate_eligibility::decide_traced(snapshot, request, now, &mut trace)
     } else {
-        // Whoever reads a request finishes it, and leaves its texts so.
+        // `CheckRequest::finish` has already normalized the strings.
         tidegate_eligibility::decide_plain(snapshot, request, now)
     };
     conclude(held, request.product, decision, trace.entries, now)
@@ -106,7 +104,7 @@ fn conclude<'s>(
 ) -> Decided<'s> {
     let decision = apply_stops(held, decision);
     let max_staleness = staleness_bound(held, product);
-    // Nothing may move below this line: the clock is read once the decision is there.
+    // Must come last: the clock is read after the decision.
     let staleness = held.staleness();
     Decided { decision, trace, stamp: held.snapshot().stamp(), now, staleness, max_staleness }
 }
@@ -134,7 +132,7 @@ fn apply_stops<'s>(held: &(impl Held + ?Sized), decision: Decision<'s>) -> Decis
 }
 
 impl<'s> Decided<'s> {
-    /// Whether the snapshot was too old for an answer.
+    /// Whether the snapshot exceeded the staleness bound.
     #[must_use]
     pub fn is_stale(&self) -> bool {
         exceeds(self.staleness, self.max_staleness)
@@ -146,11 +144,11 @@ impl<'s> Decided<'s> {
             .then(|| Decision { retry_after: Span::from_millis(RETRY_SOON_MS), ..denied(self.decision, Reason::SnapshotStale) })
     }
 
-    /// The answer as the device may hear it. `retry_after_s` makes seconds of the time after which it is to ask again. An offer holds
-    /// until then; nothing else expires.
+    /// Builds the response to the device. `retry_after_s` converts the poll interval to seconds. An offer expires after that
+    /// interval.
     ///
     /// # Errors
-    /// There is no decision.
+    /// See [`NoDecision`].
     pub fn answer<'a>(
         &'a self,
         node: &'a str,
@@ -185,10 +183,10 @@ impl<'s> Decided<'s> {
     }
 }
 
-/// A decision as the device may hear it.
+/// Removes from a decision what the device must not see.
 ///
 /// # Errors
-/// It is none: the request was refused, or there was nothing to decide on.
+/// The reason code is an error, not a decision.
 pub fn told(decision: Decision<'_>) -> Result<Decision<'_>, NoDecision> {
     match decision.reason {
         Reason::InvalidRequest => Err(NoDecision::InvalidRequest),
@@ -211,7 +209,7 @@ fn denied(decision: Decision<'_>, reason: Reason) -> Decision<'_> {
     }
 }
 
-/// Whole milliseconds, rounded up: an answer never claims to be fresher than it is.
+/// Rounds up to milliseconds, so that a response never understates its age.
 #[must_use]
 pub fn whole_ms(age: Duration) -> u64 {
     u64::try_from(age.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)

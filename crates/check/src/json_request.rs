@@ -1,4 +1,4 @@
-//! What a device asks, read from JSON in one pass: no tree is built, unknown fields are skipped where they stand.
+//! Parses a JSON check request in one pass, without building a tree.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -9,15 +9,15 @@ use crate::names::{Field, Named, Seen};
 use crate::request::{BadRequest, CheckRequest, check_size};
 use crate::value::Written;
 
-/// Reads the body of `POST /v1/check`. Unknown fields are ignored, `null` is the same as left out.
+/// Parses the body of `POST /v1/check`. Unknown fields are ignored, and `null` means omitted.
 ///
 /// # Errors
-/// [`BadRequest`] naming the first thing that is wrong.
+/// The first invalid field.
 pub fn request_from_json(body: &[u8]) -> Result<CheckRequest, BadRequest> {
     check_size(body.len())?;
     let mut request = CheckRequest::default();
     let wrong = Wrong::default();
-    // Not every writer leaves out the mark that says how a file is encoded.
+    // Skip a byte order mark.
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     let mut deserializer = serde_json::Deserializer::from_slice(body);
     let read = Body { request: &mut request, wrong: &wrong }.deserialize(&mut deserializer).and_then(|()| deserializer.end());
@@ -28,10 +28,10 @@ pub fn request_from_json(body: &[u8]) -> Result<CheckRequest, BadRequest> {
     request.finish()
 }
 
-/// Which rule was broken where the reader stopped: its own errors cannot say.
+/// Carries the typed error past serde, whose errors are only text.
 type Wrong = RefCell<Option<BadRequest>>;
 
-/// Leaves word of what is wrong, and stops the reader.
+/// Stores the error and aborts parsing.
 fn stop<E: serde::de::Error>(wrong: &Wrong, bad: BadRequest) -> E {
     let error = E::custom(&bad);
     wrong.replace(Some(bad));
@@ -62,7 +62,7 @@ impl<'de> Visitor<'de> for Body<'_> {
         let (request, wrong) = (self.request, self.wrong);
         let mut seen = Seen::default();
         while let Some(key) = map.next_key_seed(Name { seen: &mut seen, wrong })? {
-            // A list or map in place of a single value is found by the reader itself.
+            // Serde itself rejects a value of the wrong shape, so set the error in advance.
             let misfit = |field: Field| *wrong.borrow_mut() = Some(BadRequest::of(field.name(), field.rule()));
             match key {
                 Key::Unknown => {
@@ -89,7 +89,7 @@ impl<'de> Visitor<'de> for Body<'_> {
     }
 }
 
-/// Reads the value of an attribute. One without a value is no attribute: who guards by it would miss the device without a word.
+/// Parses an attribute value. `null` is rejected: a hold on that attribute would silently miss the device.
 fn attribute<E: serde::de::Error>(
     wrong: &Wrong,
     name: String,
@@ -102,14 +102,14 @@ fn attribute<E: serde::de::Error>(
     Ok((name, text))
 }
 
-/// What the name of a field means.
+/// A parsed object key.
 enum Key {
     Field(Field),
     Attribute(String),
     Unknown,
 }
 
-/// Reads the name of a field, keeping it only if it is that of an attribute.
+/// Parses an object key without allocating for known fields.
 struct Name<'a> {
     seen: &'a mut Seen,
     wrong: &'a Wrong,
@@ -142,8 +142,7 @@ impl Visitor<'_> for Name<'_> {
     }
 }
 
-/// Steps over a value that nobody asked for. Unlike serde's `IgnoredAny` it looks at what it skips: text must be UTF-8,
-/// and the reader's bound on depth holds.
+/// Skips an unknown value. Unlike serde's `IgnoredAny`, it validates UTF-8 and enforces the depth limit.
 struct Skipped;
 
 impl<'de> Deserialize<'de> for Skipped {
@@ -227,7 +226,6 @@ impl<'de> Visitor<'de> for Attributes<'_> {
     }
 }
 
-/// Reads tags.
 struct Tags<'a> {
     request: &'a mut CheckRequest,
     wrong: &'a Wrong,

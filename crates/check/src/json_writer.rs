@@ -1,33 +1,33 @@
-//! Writes JSON into a string, piece by piece: what the answers of checks and printed manifests share.
+//! A streaming JSON writer, for check responses and printed manifests.
 
 use std::fmt::Write;
 
 use jiff::fmt::temporal::DateTimePrinter;
 use tidegate_model::Timestamp;
 
-/// Begins an object with its first field; names of fields are ours and need no escapes.
+/// Opens an object with its first key, which must need no escaping.
 pub fn open(out: &mut String, name: &'static str) {
     out.push_str("{\"");
     out.push_str(name);
     out.push_str("\":");
 }
 
-/// Goes on with another field.
+/// Writes a further key.
 pub fn field(out: &mut String, name: &'static str) {
     out.push_str(",\"");
     out.push_str(name);
     out.push_str("\":");
 }
 
-/// Whether a byte stands for itself in a string.
+/// Whether a byte needs no escaping.
 fn is_plain(byte: u8) -> bool {
     (byte >= 0x20) & (byte != b'"') & (byte != b'\\')
 }
 
-/// A string with everything escaped that JSON wants escaped.
+/// An escaped string.
 pub fn text(out: &mut String, text: &str) {
     out.push('"');
-    // All bytes are looked at, so that many are at once: hardly any text has one to escape.
+    // No early exit, so that the loop vectorizes. Few strings need escaping.
     if text.bytes().fold(true, |all, byte| all & is_plain(byte)) {
         out.push_str(text);
         out.push('"');
@@ -53,19 +53,19 @@ pub fn text(out: &mut String, text: &str) {
     out.push('"');
 }
 
-/// A whole number.
+/// An integer.
 pub fn number(out: &mut String, number: u64) {
     out.push_str(itoa::Buffer::new().format(number));
 }
 
-/// An instant in RFC 3339.
+/// An RFC 3339 timestamp.
 pub fn instant(out: &mut String, at: Timestamp) {
     out.push('"');
     write_instant(out, at);
     out.push('"');
 }
 
-/// Appends an instant as RFC 3339 in UTC; what lies beyond the calendar's ends is written as the end.
+/// Appends an RFC 3339 timestamp in UTC, clamped to the supported range.
 pub fn write_instant(out: &mut String, at: Timestamp) {
     static PRINTER: DateTimePrinter = DateTimePrinter::new();
     let last = if at.as_millis() < 0 { jiff::Timestamp::MIN } else { jiff::Timestamp::MAX };

@@ -1,13 +1,11 @@
-//! One update check, whichever way it comes: the request with its bounds, the order in which it is decided, and the answer.
+//! The update check, independent of transport: request validation, decision and response.
 //!
-//! HTTP, gRPC and the admin API are thin over this crate: they turn what they receive into a [`CheckRequest`], give [`decide`] the
-//! snapshot that they hold, and write the [`CheckAnswer`] in their own format. Requests and answers as JSON are here too. Start with
-//! [`decide()`]: its order is what makes an answer safe.
+//! HTTP, gRPC and the admin API build a [`CheckRequest`], call [`decide()`] with their snapshot, and encode the
+//! [`CheckResponse`]. Start with [`decide()`]: the order of its steps makes a response safe.
 //!
 //! Other updaters' protocols translate an [`Offer`] or a [`Feed`], which only this crate can create.
 //!
-//! Pure: it reads no clock itself but asks whoever holds the snapshot for its age, and at the right moment. Nothing panics on hostile
-//! input. Every bound is in [`limits`].
+//! Pure: the snapshot's age comes from the caller's guard. No input causes a panic. All limits are in [`limits`].
 
 mod answer;
 mod decide;

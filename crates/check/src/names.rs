@@ -1,4 +1,4 @@
-//! The fields of a request, and the names by which people and programs call them.
+//! Request fields and their accepted spellings.
 
 use tidegate_eligibility::spelling::trimmed;
 
@@ -23,20 +23,19 @@ pub(crate) enum Field {
     Explain,
 }
 
-/// What a name of a request means.
+/// A parsed field name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Named<'n> {
     Field(Field),
-    /// One attribute by itself: `attributes.model`, `attr.model` as in device lists, `attributes[model]`.
+    /// A single attribute: `attributes.model`, `attr.model` or `attributes[model]`.
     Attribute(&'n str),
 }
 
-/// How the names of single attributes begin: in requests, and in lists of devices.
+/// Prefixes of single attributes, as in requests and in device lists.
 const ATTRIBUTE_PREFIXES: [&str; 2] = ["attributes", "attr"];
 
 impl<'n> Named<'n> {
-    /// `None` for a name that is unknown here, which is ignored. A known one may be written in capitals, with hyphens for
-    /// underlines or without either, as programs derive names from their own.
+    /// Ignores case and word separators, since clients derive names from their own identifiers. `None` for an unknown name.
     pub(crate) fn parse(name: &'n str) -> Option<Self> {
         if let Some(field) = Field::ALL.into_iter().find(|field| field.name() == name) {
             return Some(Self::Field(field));
@@ -49,12 +48,12 @@ impl<'n> Named<'n> {
         if ATTRIBUTE_PREFIXES.iter().any(|known| is_same(list, known)) {
             return Some(item).filter(|item| !item.is_empty()).map(Self::Attribute);
         }
-        // Programs number the items of a list, or only say that it is one.
+        // `tags[0]` or `tags[]`.
         let is_tag = is_same(list, "tags") && item.bytes().all(|byte| byte.is_ascii_digit());
         is_tag.then_some(Self::Field(Field::Tags))
     }
 
-    /// The same for the parameters of an address, each of which holds one tag or one attribute: the command line calls them so.
+    /// Also accepts `tag` and `attr`, the names of the CLI flags.
     pub(crate) fn parse_parameter(name: &'n str) -> Option<Self> {
         let is_called = |known| is_same(trimmed(name), known);
         let tag = || is_called("tag").then_some(Self::Field(Field::Tags));
@@ -63,7 +62,7 @@ impl<'n> Named<'n> {
     }
 }
 
-/// Which fields have been there, and those of their names that are not the usual ones.
+/// Detects duplicate fields, and remembers unusual spellings for the error message.
 #[derive(Debug, Default)]
 pub(crate) struct Seen {
     fields: [bool; Field::ALL.len()],
@@ -71,10 +70,7 @@ pub(crate) struct Seen {
 }
 
 impl Seen {
-    /// Notes a field under the name that it has here.
-    ///
-    /// # Errors
-    /// If it has been there before: nobody knows which of the two counts.
+    /// Records a field, or rejects it as a duplicate.
     pub(crate) fn note(&mut self, field: Field, name: &str) -> Result<(), BadRequest> {
         if !std::mem::replace(&mut self.fields[field as usize], true) {
             if name != field.name() {
@@ -90,7 +86,7 @@ impl Seen {
     }
 }
 
-/// True if a name is the known one but for capitals and what joins its words.
+/// Compares names, ignoring case and word separators.
 fn is_same(name: &str, known: &str) -> bool {
     let letters = name.bytes().filter(|byte| !matches!(byte, b'_' | b'-' | b' ')).map(|byte| byte.to_ascii_lowercase());
     letters.eq(known.bytes().filter(|byte| *byte != b'_'))
@@ -133,7 +129,7 @@ impl Field {
         }
     }
 
-    /// What a value of the wrong type breaks.
+    /// The error message for a value of the wrong type.
     pub(crate) const fn rule(self) -> &'static str {
         match self {
             Self::Product | Self::Device | Self::Release | Self::Bundle | Self::Version | Self::Pending | Self::Nonce => {

@@ -3,7 +3,7 @@
 use crate::json_writer as json;
 use crate::request::BadRequest;
 
-/// An error as its caller sees it.
+/// An error response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem<'a> {
     /// HTTP status.
@@ -12,13 +12,13 @@ pub struct Problem<'a> {
     pub code: &'a str,
     /// One short sentence that is the same for every problem of this code.
     pub title: &'a str,
-    /// What is wrong this time; empty if the title says it all.
+    /// Details of this occurrence; may be empty.
     pub detail: &'a str,
-    /// Fields that break a rule.
+    /// Invalid fields.
     pub fields: &'a [ProblemField<'a>],
 }
 
-/// A field that breaks a rule.
+/// An invalid field.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProblemField<'a> {
     /// Its name.

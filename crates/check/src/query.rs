@@ -1,14 +1,14 @@
-//! What a device asks, read from the query of `GET /v1/check`: the same names as in JSON. Attributes are written
-//! `attributes.NAME=VALUE`, `attr.NAME=VALUE` or `attributes=NAME=VALUE`, several tags as several `tags` or with commas between them.
+//! Parses the query of `GET /v1/check`, which has the same fields as the JSON body. Attributes are `attributes.NAME=VALUE`,
+//! `attr.NAME=VALUE` or `attributes=NAME=VALUE`. Tags are repeated or comma-separated.
 
 use crate::names::{Field, Named, Seen};
 use crate::request::{BadRequest, CheckRequest, check_size};
 use crate::value::Written;
 
-/// Reads the part of the address after `?`. Unknown parameters are ignored, an empty value is the same as left out.
+/// Parses a query string. Unknown parameters are ignored, and an empty value means omitted.
 ///
 /// # Errors
-/// [`BadRequest`] naming the first thing that is wrong.
+/// The first invalid parameter.
 pub fn request_from_query(query: &str) -> Result<CheckRequest, BadRequest> {
     check_size(query.len())?;
     let mut request = CheckRequest::default();
@@ -21,7 +21,7 @@ pub fn request_from_query(query: &str) -> Result<CheckRequest, BadRequest> {
         match named {
             Named::Attribute(attribute) => request.attributes.push((attribute.to_owned(), value)),
             Named::Field(field) => {
-                // Each holds one attribute or tag.
+                // These two may be repeated.
                 if !matches!(field, Field::Attributes | Field::Tags) {
                     seen.note(field, &name)?;
                 }
@@ -34,7 +34,7 @@ pub fn request_from_query(query: &str) -> Result<CheckRequest, BadRequest> {
     request.finish()
 }
 
-/// Resolves `%XX` and `+`.
+/// Decodes `%XX` and `+`, and rejects malformed escapes.
 fn decode(text: &str) -> Result<String, &'static str> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.bytes();

@@ -1,4 +1,4 @@
-//! What a device asks, and the rules that every request keeps, whichever way it came.
+//! The check request and its validation, shared by all transports.
 
 use std::borrow::Cow;
 
@@ -9,11 +9,10 @@ use tidegate_model::limits::{ATTRIBUTE_BYTES_MAX, DEVICE_KEY_BYTES_MAX, ID_BYTES
 
 use crate::limits;
 
-/// A check request within all bounds. Whether its ids name anything is not known here; a malformed release, bundle or
-/// version is for the decision to ignore.
+/// A validated check request. Ids are not resolved here, and the decision ignores a malformed release, bundle or version.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct CheckRequest {
-    /// Product; the only field that must be there.
+    /// Product id, the only required field.
     pub product: String,
     /// Device key. The empty key is no key.
     pub device: Option<String>,
@@ -27,26 +26,26 @@ pub struct CheckRequest {
     pub attributes: Vec<(String, String)>,
     /// Tags, sorted, unique.
     pub tags: Vec<String>,
-    /// Who asks.
+    /// Whether a user started the check.
     pub mode: Mode,
-    /// Group 0 to 6; heard only by client-phased products.
+    /// Group 0 to 6; only used by client-phased products.
     pub group: Option<u8>,
-    /// Greatest security epoch that the device knows of itself.
+    /// Highest security epoch that the device has seen.
     pub security_epoch: Option<u64>,
-    /// Config version below which no answer will do.
+    /// Lowest acceptable config version.
     pub min_config_version: Option<u64>,
     /// Release that was offered earlier and is about to be installed.
     pub pending: Option<String>,
     /// Echoed.
     pub nonce: Option<String>,
-    /// Whether the answer is to carry a trace.
+    /// Whether to include a trace in the response.
     pub explain: bool,
 }
 
 /// Why a request is refused before anything is decided.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum BadRequest {
-    /// More bytes than a request may have.
+    /// The request exceeds the size limit.
     #[error("request of {bytes} bytes must have at most {max}")]
     TooLarge {
         /// Its size.
@@ -57,10 +56,10 @@ pub enum BadRequest {
     /// Not JSON, or not a query.
     #[error("{rule}")]
     Malformed {
-        /// What is wrong, with its place.
+        /// The syntax error and its position.
         rule: String,
     },
-    /// A field breaks a rule.
+    /// A field is invalid.
     #[error("{field}: {rule}")]
     Field {
         /// Name of the field.
@@ -80,7 +79,7 @@ impl BadRequest {
         }
     }
 
-    /// The field that breaks a rule, if it is one field.
+    /// The invalid field, if any.
     #[must_use]
     pub fn field(&self) -> Option<&str> {
         match self {
@@ -89,7 +88,7 @@ impl BadRequest {
         }
     }
 
-    /// A field that breaks a rule.
+    /// An error about one field.
     #[must_use]
     pub fn of(field: impl Into<String>, rule: impl Into<Cow<'static, str>>) -> Self {
         Self::Field { field: field.into(), rule: rule.into() }
@@ -109,17 +108,16 @@ impl CheckRequest {
         Some(&self.attributes[found].1)
     }
 
-    /// True if the device bears the tag.
+    /// Whether the device has the tag.
     #[must_use]
     pub fn has_tag(&self, tag: &str) -> bool {
         self.tags.binary_search_by(|own| own.as_str().cmp(tag)).is_ok()
     }
 
-    /// Brings texts and lists into the form in which they are compared, and checks all bounds. Every reader ends here, and whoever
-    /// fills the fields by hand should.
+    /// Normalizes and validates the request. Every parser calls this, and so must code that sets the fields directly.
     ///
     /// # Errors
-    /// [`BadRequest`] naming the first field that breaks a rule.
+    /// The first invalid field.
     pub fn finish(mut self) -> Result<Self, BadRequest> {
         tidy(&mut self.product);
         for text in [&mut self.release, &mut self.bundle, &mut self.version, &mut self.pending] {
@@ -176,7 +174,7 @@ impl CheckRequest {
         Ok(())
     }
 
-    /// A text that lists several tags stands for each of them, and for itself: there may be a tag of that name.
+    /// A list of tags in one string counts as each item and as the full string, which may itself be a tag.
     fn finish_tags(&mut self) -> Result<(), BadRequest> {
         if self.tags.iter().any(|tag| tag.is_empty() || tag.len() > ATTRIBUTE_BYTES_MAX) {
             return Err(BadRequest::of("tags", "must be of 1 to 256 bytes each"));
@@ -195,7 +193,6 @@ impl CheckRequest {
     }
 }
 
-/// Brings a text into the form in which it is compared.
 fn tidy(text: &mut String) {
     if !is_plain(text) {
         *text = plain(text);
@@ -206,7 +203,7 @@ fn bound(field: &str, value: Option<&String>, max: usize, rule: &'static str) ->
     if value.is_some_and(|value| value.len() > max) { Err(BadRequest::of(field, rule)) } else { Ok(()) }
 }
 
-/// A request with its lists in the form that decisions borrow.
+/// Adapts a [`CheckRequest`] to the borrowed [`Request`].
 pub struct BorrowedRequest<'r> {
     request: &'r CheckRequest,
     attributes: Vec<(&'r str, &'r str)>,
@@ -224,7 +221,7 @@ impl<'r> From<&'r CheckRequest> for BorrowedRequest<'r> {
 }
 
 impl BorrowedRequest<'_> {
-    /// The request as decisions take it.
+    /// The input of a decision.
     #[must_use]
     pub fn as_request(&self) -> Request<'_> {
         let request = self.request;

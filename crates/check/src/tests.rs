@@ -1,4 +1,4 @@
-//! Requests of all kinds, hostile ones among them, and the bytes of answers.
+//! Request parsing, including malformed input, and response encoding.
 
 use expect_test::{Expect, expect};
 use proptest::prelude::*;

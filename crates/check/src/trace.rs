@@ -1,4 +1,4 @@
-//! The steps of a decision, kept within a bound and told in words.
+//! A bounded, readable trace of a decision.
 
 use tidegate_eligibility::{Entry, TraceSink};
 
@@ -24,13 +24,13 @@ impl<'s> TraceSink<'s> for Trace<'s> {
 pub struct TraceLine {
     /// Step of the decision, such as `position` or `candidate`.
     pub step: &'static str,
-    /// What it is about: a release, a cohort, a hold, an override, a field; empty if there is nothing.
+    /// The release, cohort, hold, override or field concerned; may be empty.
     pub subject: String,
-    /// The same if it is a release.
+    /// The subject, if it is a release.
     pub release: Option<String>,
-    /// Code of what came out; empty if there is none.
+    /// Resulting reason code; may be empty.
     pub code: &'static str,
-    /// For humans.
+    /// Human-readable description.
     pub detail: String,
 }
 

@@ -1,5 +1,4 @@
-//! Single values of a request: what was written, and what a field makes of it. One that can only mean one thing is read, in
-//! quotes or without; for any other the field says what it takes.
+//! Converts scalar values to request fields. Unambiguous values are accepted with or without quotes.
 
 use std::fmt;
 
@@ -10,7 +9,7 @@ use tidegate_eligibility::spelling::trimmed;
 use crate::names::Field;
 use crate::request::{BadRequest, CheckRequest};
 
-/// One value as it was written.
+/// A JSON scalar or a query value.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Written {
     Nothing,
@@ -21,11 +20,11 @@ pub(crate) enum Written {
     Text(String),
 }
 
-/// Greatest number below which a program that knows fractions only still counts one by one.
+/// 2^53: an `f64` represents all smaller integers exactly.
 const COUNTED_MAX: f64 = 9_007_199_254_740_992.0;
 
 impl Written {
-    /// Text. A number is none: 1.10 and 1.1 are the same number, but not the same version.
+    /// Rejects numbers: 1.10 and 1.1 are the same number, but different versions.
     pub(crate) fn text(self) -> Result<Option<String>, &'static str> {
         match self {
             Self::Nothing => Ok(None),
@@ -35,7 +34,7 @@ impl Written {
         }
     }
 
-    /// A whole number, also as text and where a program writes 3.0 for 3.
+    /// Accepts `3`, `"3"` and `3.0`.
     fn whole(&self) -> Option<u64> {
         match self {
             Self::Whole(number) => Some(*number),
@@ -57,7 +56,7 @@ impl Written {
     fn mode(&self) -> Option<Mode> {
         let Self::Text(text) = self else { return None };
         let text = trimmed(text).to_ascii_lowercase();
-        // As protobuf's own JSON names it.
+        // Also accept the protobuf JSON name.
         match text.strip_prefix("mode_").unwrap_or(&text) {
             "background" => Some(Mode::Background),
             "interactive" => Some(Mode::Interactive),
@@ -67,7 +66,7 @@ impl Written {
 }
 
 impl CheckRequest {
-    /// Takes the value of a field in. Nothing at all is the same as a field that is left out.
+    /// Sets a field. `null` means omitted.
     pub(crate) fn set(&mut self, field: Field, value: Written) -> Result<(), BadRequest> {
         if value == Written::Nothing {
             return Ok(());

@@ -14,7 +14,7 @@ pub fn select_artifact<'a>(artifacts: &'a [Artifact], protocol: Protocol, system
     artifacts.iter().filter(is_usable).filter(fits).min_by_key(|artifact| has_platform && artifact.platform.is_none())
 }
 
-/// Hexadecimal digits as base64 of the bytes that they stand for; empty if they are none.
+/// Re-encodes hex as base64; empty for invalid hex.
 pub(crate) fn base64_of_hex(digits: &str) -> String {
     use base64::Engine as _;
     let value = |digit: u8| char::from(digit).to_digit(16).and_then(|value| u8::try_from(value).ok());
@@ -30,7 +30,7 @@ pub(crate) mod testing {
     use super::Artifact;
     use crate::Offer;
 
-    /// One file with everything that any protocol asks for.
+    /// A file with the fields of every protocol.
     pub(crate) fn artifact() -> Artifact {
         Artifact {
             name: "app.AppImage".to_owned(),

@@ -1,5 +1,5 @@
-//! Cincinnati: a graph of versions, of which a device is shown its own node and where it may go now. Both forms are spoken, that of Fedora
-//! CoreOS (`stream`, `basearch`) and that of OpenShift (`channel`).
+//! Cincinnati: an update graph. A device sees only its own node and its current target. Supports the variants of Fedora CoreOS
+//! (`stream`, `basearch`) and OpenShift (`channel`).
 
 use serde_json::json;
 use tidegate_check::json_writer::text;
@@ -12,19 +12,19 @@ use crate::select_artifact;
 
 const FCOS: &str = "org.fedoraproject.coreos.";
 
-/// Whose form of the graph is wanted.
+/// The protocol variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
-    /// Zincati's: own node and targets are found by their payload.
+    /// Zincati, which identifies nodes by their payload.
     FedoraCoreos,
-    /// The cluster version operator's.
+    /// The cluster version operator.
     OpenShift,
 }
 
-/// What was asked.
+/// A graph request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Asked {
-    /// Whose form.
+    /// The protocol variant.
     pub form: Form,
     /// Stream or channel: the cohort.
     pub cohort: String,
@@ -35,13 +35,13 @@ pub struct Asked {
     attributes: Vec<(String, String)>,
 }
 
-/// An answer that is no graph: `kind` is one of few words, which clients count.
+/// An error body. Clients use `kind` as a metric label, so it comes from a fixed set.
 #[must_use]
 pub fn error(kind: &str, value: &str) -> String {
     json!({"kind": kind, "value": value}).to_string()
 }
 
-/// Reads the query.
+/// Parses the query string.
 ///
 /// # Errors
 /// The parameter that is missing.
@@ -68,7 +68,7 @@ pub fn ask(query: &str) -> Result<Asked, String> {
 }
 
 impl Asked {
-    /// The question that it is to this product.
+    /// The equivalent check request.
     ///
     /// # Errors
     /// A parameter is over its limit.
@@ -84,7 +84,7 @@ impl Asked {
         .finish()
     }
 
-    /// The graph that the device sees: where it is, and an edge to where it may go. `dead_end` says why there is none for good.
+    /// The device's node, and an edge to the offer if there is one. `dead_end` is the reason why there will never be one.
     #[must_use]
     pub fn answer(&self, offer: Option<&Offer<'_>>, dead_end: Option<&str>) -> String {
         let Some(version) = self.version.as_deref() else { return self.graph("", "") };
@@ -109,7 +109,7 @@ impl Asked {
         }
     }
 
-    /// Metadata are texts, whatever they mean.
+    /// All metadata values are strings.
     fn node(&self, out: &mut String, version: &str, payload: &str, age: &str, dead_end: Option<&str>) {
         out.push_str("{\"version\":");
         text(out, version);

@@ -1,8 +1,7 @@
-//! hawkBit's direct device integration (DDI), as SWUpdate, RAUC's updater and others speak it.
+//! hawkBit's Direct Device Integration API (DDI), used by SWUpdate, rauc-hawkbit-updater and others.
 //!
-//! A device polls and is linked to what is to be done. What it is offered becomes an *action* with a number; the device says how it gets
-//! on until the action is closed. hawkBit's devices do not say what they run, so how far each has come is kept between its requests
-//! ([`DdiDevice`]); [`action`] says how that changes.
+//! A device polls and follows links. An offer becomes a numbered *action*, on which the device sends feedback until it is closed.
+//! Polls carry no version, so the server stores each device's state ([`DdiDevice`]). [`action`] has the transitions.
 
 pub mod action;
 mod deployment;
@@ -19,49 +18,49 @@ pub use self::feedback::{ConfigData, Confirmation, Feedback, Mode, message_of, r
 pub use self::request::check_request;
 pub use self::write::{Links, action_body, artifacts, auto_confirm, cancel, error, poll};
 
-/// What a request is about.
+/// A DDI resource. Numbers are action ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Resource {
     /// The poll.
     Root,
-    /// What is to be installed.
+    /// The software to install.
     Deployment(u32),
-    /// How that gets on.
+    /// Installation progress.
     DeploymentFeedback(u32),
-    /// What is to be left.
+    /// A cancellation.
     Cancel(u32),
-    /// Whether it was.
+    /// The result of a cancellation.
     CancelFeedback(u32),
-    /// What is installed.
+    /// The installed action.
     Installed(u32),
-    /// The device says by itself what is installed.
+    /// A version that was installed outside an action.
     InstalledByName,
-    /// What the device is.
+    /// The device's attributes.
     ConfigData,
-    /// Whether updates are confirmed by themselves.
+    /// The auto-confirmation status.
     Confirmations,
-    /// What waits for a confirmation.
+    /// An action that awaits confirmation.
     Confirmation(u32),
-    /// Whether it is confirmed.
+    /// Confirms or denies an action.
     ConfirmationFeedback(u32),
-    /// Updates are to be confirmed by themselves from now on, or not any more.
+    /// Turns auto-confirmation on or off.
     AutoConfirm(bool),
     /// Files of an action.
     Artifacts(u32),
-    /// One of them.
+    /// One file, by name.
     Artifact(u32, String),
 }
 
-/// An address, taken apart.
+/// A parsed DDI path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address<'p> {
     /// The product, which hawkBit calls the tenant.
     pub product: String,
     /// Key of the device.
     pub device: String,
-    /// Where the resources of this device begin, as it was written.
+    /// The path up to and including the device, still percent-encoded.
     pub base: &'p str,
-    /// What is asked for.
+    /// The requested resource.
     pub resource: Resource,
 }
 

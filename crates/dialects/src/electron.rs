@@ -64,7 +64,7 @@ pub fn answer(request: &CheckRequest, offer: Option<&Offer<'_>>) -> String {
     )
 }
 
-/// The file that this client can take.
+/// The file for this client's platform.
 #[must_use]
 pub fn artifact<'a>(asked: &CheckRequest, artifacts: &'a [Artifact]) -> Option<&'a Artifact> {
     let asked_for = |name: &str| asked.attribute(name).unwrap_or_default();

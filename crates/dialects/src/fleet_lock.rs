@@ -1,4 +1,4 @@
-//! FleetLock: machines of a group ask before they reboot, so that only so many do at once.
+//! FleetLock: a semaphore that limits concurrent reboots in a group of machines.
 
 use serde_json::Value;
 
@@ -6,21 +6,21 @@ pub use tidegate_proto::storage::v1::{RebootGroup, RebootHolder};
 
 pub use crate::cincinnati::error;
 
-/// Most slots of a group.
+/// Maximum slots per group.
 pub const SLOTS_MAX: u32 = 10_000;
 /// Longest id of a machine, and name of a group.
 const NAME_BYTES_MAX: usize = 256;
 
-/// Who asks.
+/// The requesting machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Client {
     /// Its group.
     pub group: String,
-    /// Its own name.
+    /// Its id.
     pub id: String,
 }
 
-/// Whether a group can be called so.
+/// Whether a group name is valid.
 #[must_use]
 pub fn is_group(name: &str) -> bool {
     (1..=NAME_BYTES_MAX).contains(&name.len())
@@ -28,7 +28,7 @@ pub fn is_group(name: &str) -> bool {
 }
 
 impl Client {
-    /// Reads a request; its content type is of no interest.
+    /// Parses a request body, regardless of its content type.
     ///
     /// # Errors
     /// The field that is missing or wrong.
@@ -67,7 +67,7 @@ pub fn lock(group: &mut RebootGroup, id: &str, now_ms: i64) -> Result<(), String
     Ok(())
 }
 
-/// Takes the slot back; whoever has none is fine, too.
+/// Releases the machine's slot, if it has one.
 pub fn unlock(group: &mut RebootGroup, id: &str) {
     group.holders.retain(|holder| holder.id != id);
 }
@@ -104,7 +104,6 @@ mod tests {
             let _read = Client::read(&body).is_ok();
         }
 
-        /// Whatever comes in whatever order, nobody beyond the slots may reboot.
         #[test]
         fn there_are_never_more_holders_than_slots(slots in 1u32..4, steps in proptest::collection::vec((0u8..6, proptest::bool::ANY), 0..40)) {
             let mut group = RebootGroup { slots, holders: Vec::new() };

@@ -1,8 +1,7 @@
-//! Protocols of other updaters, over the one decision that the product makes: what a device asks in one of them becomes a check
-//! request, and what was decided becomes an answer that its client reads.
+//! Translates the protocols of other updaters: their requests into check requests, and decisions into their responses.
 //!
-//! What a protocol cannot say (a hold, a stage, a node that is too far behind) becomes what its clients take for "nothing now, ask
-//! again", never an error that makes them give up or start over. Whatever a client sends is read as far as it can be.
+//! What a protocol cannot express (a hold, a stage, a stale node) becomes its "no update" response, never an error that makes
+//! clients give up or start over. Parsers are lenient.
 //!
 //! Pure: it opens nothing, reads no clock and decides nothing. A response can name software only through an [`Offer`], which this crate
 //! cannot create. Start with [`Route`]; each protocol has a file.

@@ -1,7 +1,7 @@
 //! Omaha 3, in XML (update_engine and its relatives) and in JSON with client update protocol (CUP).
 //!
-//! A request names apps; each gets an answer, in the order in which they were named. Whatever keeps a device from an update is `noupdate`:
-//! clients take an error for a reason to report a failure. What they report in the same request counts before they are answered.
+//! A request lists apps, and the response has one entry for each, in order. Every negative decision is `noupdate`, because
+//! clients report an error as a failed update. Events in a request are ingested before it is decided.
 
 mod cup;
 mod events;
@@ -15,17 +15,17 @@ pub use events::{Happened, Reported};
 
 use crate::Offer;
 
-/// Everything that one request says.
+/// A parsed request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OmahaRequest {
-    /// In their order.
+    /// In request order.
     pub apps: Vec<App>,
 }
 
-/// One app, as its client writes it.
+/// One app of a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct App {
-    /// As it was written: answers echo it.
+    /// Verbatim, because the response echoes it.
     pub appid: String,
     version: String,
     device: String,
@@ -33,43 +33,43 @@ pub struct App {
     has_ping: bool,
     has_updatecheck: bool,
     events: Vec<Reported>,
-    /// Of the process or the boot that reports: the same events in another one are others.
+    /// Session or boot id, which distinguishes otherwise equal events.
     session: String,
 }
 
-/// What is answered for one app.
+/// The response for one app.
 #[derive(Clone, Copy, Debug)]
 pub enum AppAnswer<'a> {
-    /// Nobody speaks for this app here.
+    /// No product with this id serves Omaha.
     Unknown,
     /// Nothing to install now.
     Nothing {
-        /// After so many seconds the client may ask again.
+        /// Seconds until the next check.
         retry_after_s: u64,
     },
     /// An update.
     Update {
-        /// What it is.
+        /// The offer.
         offer: &'a Offer<'a>,
-        /// After so many seconds the client may ask again.
+        /// Seconds until the next check.
         retry_after_s: u64,
     },
 }
 
-/// Which form the request has, and so the answer.
+/// The encoding of request and response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
-    /// Of update_engine.
+    /// Used by update_engine.
     Xml,
-    /// Of omaha-client.
+    /// Used by omaha-client.
     Json,
 }
 
 impl Form {
-    /// Reads a request as far as it can be read.
+    /// Parses a request leniently.
     ///
     /// # Errors
-    /// It is none, not even in part.
+    /// No app could be parsed.
     pub fn read(self, body: &[u8]) -> Result<OmahaRequest, String> {
         let request = match self {
             Self::Xml => xml::read(&String::from_utf8_lossy(body)),
@@ -78,7 +78,7 @@ impl Form {
         if request.apps.is_empty() { Err("the request names no app".to_owned()) } else { Ok(request) }
     }
 
-    /// The answer to all apps of a request.
+    /// Encodes the response.
     #[must_use]
     pub fn write(self, request: &OmahaRequest, answers: &[AppAnswer<'_>]) -> String {
         let pairs = || request.apps.iter().zip(answers);
@@ -88,7 +88,7 @@ impl Form {
         }
     }
 
-    /// Media type of the answer.
+    /// Media type of the response.
     #[must_use]
     pub fn media_type(self) -> &'static str {
         match self {
@@ -99,38 +99,38 @@ impl Form {
 }
 
 impl App {
-    /// The id without braces around it: that of a product, in letters of either case.
+    /// The case-insensitive product id: the app id without braces.
     #[must_use]
     pub fn product(&self) -> &str {
         let id = self.appid.trim();
         id.strip_prefix('{').and_then(|id| id.strip_suffix('}')).unwrap_or(id)
     }
 
-    /// Whether an update is asked for.
+    /// Whether the app requests an update check.
     #[must_use]
     pub fn asks(&self) -> bool {
         self.has_updatecheck
     }
 
-    /// Whether anything is reported.
+    /// Whether the app reports events.
     #[must_use]
     pub fn reports(&self) -> bool {
         !self.events.is_empty()
     }
 
-    /// Key of the device; empty if it does not say.
+    /// The device key; may be empty.
     #[must_use]
     pub fn device(&self) -> &str {
         &self.device
     }
 
-    /// The version that it runs now.
+    /// The installed version.
     #[must_use]
     pub fn version(&self) -> &str {
         &self.version
     }
 
-    /// The question that it is to this product.
+    /// The equivalent check request.
     ///
     /// # Errors
     /// A value is over its limit.
@@ -145,13 +145,13 @@ impl App {
         .finish()
     }
 
-    /// What became of an update, as far as the reports say. Those that say nothing of it are acknowledged all the same.
+    /// The events that concern an update. Others are only acknowledged.
     #[must_use]
     pub fn happened(&self) -> Vec<Happened> {
         self.events.iter().enumerate().filter_map(|(number, event)| event.happened(&self.session, number)).collect()
     }
 
-    /// Adds an attribute unless it is empty or there.
+    /// Adds an attribute unless it is empty or already set.
     fn say(&mut self, name: &str, value: &str) {
         if !value.is_empty() && self.attributes.iter().all(|(known, _)| known != name) {
             self.attributes.push((name.to_owned(), value.to_owned()));
@@ -159,7 +159,7 @@ impl App {
     }
 }
 
-/// Address and name of a file: clients put them together again, some with a slash between them and some without.
+/// Splits a URL into codebase and file name. Clients join them again, with or without a slash.
 fn split(url: &str) -> (&str, &str) {
     let path = url.find(['?', '#']).unwrap_or(url.len());
     url.split_at(url[..path].rfind('/').map_or(0, |slash| slash + 1))

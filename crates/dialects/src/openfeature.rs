@@ -1,9 +1,9 @@
-//! OpenFeature's remote evaluation (OFREP): "may this one have release R" as a flag that is on or off.
+//! OpenFeature Remote Evaluation Protocol (OFREP). Each release is a boolean flag, which is on for eligible devices.
 
 use serde_json::{Map, Value, json};
 use tidegate_check::{BadRequest, CheckRequest, Offer};
 
-/// Who is asked about.
+/// The evaluation context.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Subject {
     device: String,
@@ -11,21 +11,21 @@ pub struct Subject {
     attributes: Vec<(String, String)>,
 }
 
-/// Why nobody can be asked about, as the protocol has it.
+/// An OFREP error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// The body is no JSON object.
+    /// The body is not a JSON object.
     Parse,
-    /// The context is none.
+    /// The context is not an object.
     Context,
-    /// Nobody is named.
+    /// The targeting key is missing.
     TargetingKey,
     /// There is no such flag.
     FlagNotFound,
 }
 
 impl Fault {
-    /// Status and body of the answer; `flag` is echoed if one was asked for.
+    /// Status and body of the response, which echoes `flag`.
     #[must_use]
     pub fn answer(self, flag: Option<&str>) -> (u16, String) {
         let (status, code, details) = match self {
@@ -42,10 +42,10 @@ impl Fault {
     }
 }
 
-/// Reads the body of both calls.
+/// Parses the body of a single or bulk evaluation.
 ///
 /// # Errors
-/// What the protocol calls what is wrong.
+/// The body has no valid context.
 pub fn subject(body: &[u8]) -> Result<Subject, Fault> {
     let Ok(Value::Object(mut body)) = serde_json::from_slice(body) else { return Err(Fault::Parse) };
     let Some(Value::Object(context)) = body.remove("context") else { return Err(Fault::Context) };
@@ -68,7 +68,7 @@ fn attributes(context: &Map<String, Value>) -> Vec<(String, String)> {
 }
 
 impl Subject {
-    /// The question whether the subject may have the release after `before`. Without a release before it the version decides.
+    /// The check request of a subject that runs the release `before`. Without one, the context's version is used.
     ///
     /// # Errors
     /// The context is over a limit.
@@ -86,7 +86,7 @@ impl Subject {
     }
 }
 
-/// One flag as both calls answer it; `reason` is the product's own.
+/// One evaluated flag. `reason` is Tidegate's reason code.
 #[must_use]
 pub fn flag(release: &str, offer: Option<&Offer<'_>>, reason: &str) -> Value {
     let is_on = offer.and_then(Offer::release) == Some(release);
@@ -99,7 +99,7 @@ pub fn flag(release: &str, offer: Option<&Offer<'_>>, reason: &str) -> Value {
     })
 }
 
-/// The answer to the call that asks for all flags.
+/// The response to a bulk evaluation.
 #[must_use]
 pub fn bulk(flags: Vec<Value>) -> String {
     json!({"flags": flags}).to_string()

@@ -1,8 +1,8 @@
-//! Parts of an address.
+//! Parses URL paths and queries.
 
 use percent_encoding::percent_decode_str;
 
-/// The segments of a path, with their escapes resolved; `None` if there are not exactly so many, or one is no text.
+/// The percent-decoded segments of a path; `None` unless there are exactly `N`, all non-empty UTF-8.
 #[must_use]
 pub fn segments<const N: usize>(path: &str) -> Option<[String; N]> {
     let path = path.trim_matches('/');
@@ -11,7 +11,7 @@ pub fn segments<const N: usize>(path: &str) -> Option<[String; N]> {
     segments?.try_into().ok().filter(|segments: &[String; N]| segments.iter().all(|segment| !segment.is_empty()))
 }
 
-/// The value of a parameter of a query, with its escapes resolved.
+/// The decoded value of a query parameter.
 pub(crate) fn parameter(query: &str, name: &str) -> Option<String> {
     let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
     let value = pairs.filter(|(given, _)| *given == name).map(|(_, value)| value.replace('+', " ")).next()?;

@@ -1,6 +1,6 @@
-//! What a file is for. Every updater has other names for systems and processors.
+//! Matches platforms. Each updater has its own names for operating systems and architectures.
 
-/// One name for a system that has several.
+/// The canonical name of an operating system.
 fn system(name: &str) -> String {
     let name = name.trim().to_ascii_lowercase();
     match name.as_str() {
@@ -10,7 +10,7 @@ fn system(name: &str) -> String {
     }
 }
 
-/// Likewise for processors.
+/// The canonical name of an architecture.
 fn processor(name: &str) -> String {
     let name = name.trim().to_ascii_lowercase();
     match name.as_str() {
@@ -22,7 +22,7 @@ fn processor(name: &str) -> String {
     }
 }
 
-/// Whether a file for `platform`, such as `linux-x86_64` or `macos`, fits. What a client does not say is no obstacle.
+/// Whether a file for `platform`, such as `linux-x86_64` or `macos`, suits the client. Empty values match anything.
 pub(crate) fn fits(platform: &str, asked_system: &str, asked_processor: &str) -> bool {
     let (own_system, own_processor) = platform.split_once('-').unwrap_or((platform, ""));
     let (own_processor, asked_processor) = (processor(own_processor), processor(asked_processor));

@@ -1,4 +1,4 @@
-//! The updaters of Tauri and cargo-packager: an address with everything in it, and 204 or a small JSON object.
+//! The updaters of Tauri and cargo-packager. The path has all parameters; the response is 204 or a JSON object.
 
 use serde_json::json;
 use tidegate_check::{BadRequest, CheckRequest};
@@ -7,7 +7,7 @@ use tidegate_model::Protocol;
 use crate::Offer;
 use crate::select_artifact;
 
-/// Reads `{product}/{target}/{arch}/{current_version}`. Clients can be told to send the key of their device.
+/// Parses `{product}/{target}/{arch}/{current_version}`. The device key comes from an optional header.
 ///
 /// # Errors
 /// A part is over its limit.
@@ -16,7 +16,7 @@ pub fn ask([product, target, arch, version]: [String; 4], device: Option<&str>) 
     CheckRequest { product, device: device.map(str::to_owned), version: Some(version), attributes, ..Default::default() }.finish()
 }
 
-/// The answer with an update; `None` stands for 204.
+/// The response body; `None` means 204.
 #[must_use]
 pub fn answer(asked: &CheckRequest, offer: &Offer<'_>) -> Option<String> {
     let asked_for = |name: &str| asked.attribute(name).unwrap_or_default();
@@ -27,13 +27,13 @@ pub fn answer(asked: &CheckRequest, offer: &Offer<'_>) -> Option<String> {
         "pub_date": offer.published_at().map(|at| at.to_string()),
         "url": artifact.url,
         "signature": artifact.signature,
-        // cargo-packager wants to know what it has fetched; Tauri does not mind.
+        // Required by cargo-packager, ignored by Tauri.
         "format": format(artifact.url.as_deref().unwrap_or_default()),
     });
     Some(answer.to_string())
 }
 
-/// How cargo-packager calls a kind of file.
+/// cargo-packager's name for the file format.
 fn format(url: &str) -> &'static str {
     let name = url.split(['?', '#']).next().unwrap_or_default().to_ascii_lowercase();
     let name = name.trim_end_matches(".tar.gz").trim_end_matches(".zip");

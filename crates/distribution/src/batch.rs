@@ -1,4 +1,4 @@
-//! The newest changes with their content, as followers and watchers are given them.
+//! Recent catalog changes, for followers and watchers.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -8,21 +8,21 @@ use tidegate_model::{Catalog, CatalogChange, ProductId};
 use crate::limits::{RECENT_CHANGES_MAX, ROOTS_EVERY};
 use crate::roots::Roots;
 
-/// All changes of one config version, with the content they brought.
+/// The changes of one config version.
 #[derive(Clone, Debug)]
 pub struct Batch {
     /// The config version.
     pub config_version: u64,
-    /// One per object, in an order in which a catalog can be brought forward.
+    /// One per object, in apply order.
     pub changes: Arc<[CatalogChange]>,
-    /// One per change, where they are known: only those know who saw the catalog before and after.
+    /// The product of each change. Unknown for batches read from history.
     products: Option<Arc<[Option<ProductId>]>>,
-    /// What the catalog hashed to after them.
+    /// The catalog's root hashes after the batch.
     roots: Option<Roots>,
 }
 
 impl Batch {
-    /// The changes that led to `after`; `replaced` are the products of what each of them took the place of.
+    /// The changes that led to `after`. `replaced` has the product of each object before its change.
     #[must_use]
     pub fn after<'p>(
         config_version: u64,
@@ -38,7 +38,7 @@ impl Batch {
         Self { config_version, changes, products: Some(products), roots: None }
     }
 
-    /// The same with the catalog before at hand, and vouched for. Also gives the roots of `after`.
+    /// The changes from `before` to `after`, with root hashes. Also returns the roots of `after`.
     #[must_use]
     pub fn between(
         config_version: u64,
@@ -61,12 +61,12 @@ impl Batch {
         self.products.iter().flat_map(|products| products.iter())
     }
 
-    /// Notes what the catalog hashed to after these changes, for whoever follows up to here.
+    /// Sets the root hashes against which followers verify this batch.
     pub fn vouch(&mut self, roots: Roots) {
         self.roots = Some(roots);
     }
 
-    /// Changes of which nothing else is known, as they come out of a history.
+    /// A batch from history, without products or roots.
     #[must_use]
     pub fn bare(config_version: u64, changes: Arc<[CatalogChange]>) -> Self {
         Self { config_version, changes, products: None, roots: None }
@@ -89,26 +89,25 @@ impl Batch {
 
 /// The newest batches, so that followers need not reconstruct them.
 ///
-/// Roots are kept with the newest one, which whoever follows reaches, and with one now and then for those who are far behind
-/// (see [`ROOTS_EVERY`]): they take several times the room of a change.
+/// Roots are several times larger than a change, so only the newest batch and one in [`ROOTS_EVERY`] retain them.
 #[derive(Debug, Default)]
 pub struct Recent {
     batches: VecDeque<Batch>,
     changes: usize,
-    /// Batches since the one before the newest that keeps its roots.
+    /// Batches since the last one that retained its roots.
     unvouched: usize,
     /// Everything after this config version is in `batches`.
     floor: u64,
 }
 
 impl Recent {
-    /// Nothing is known of what led to this config version.
+    /// An empty buffer that starts at this config version.
     #[must_use]
     pub fn from(floor: u64) -> Self {
         Self { floor, ..Self::default() }
     }
 
-    /// Adds the next batches, in order; the oldest ones go when there are too many changes.
+    /// Appends batches, and evicts the oldest beyond the limit.
     pub fn extend(&mut self, batches: impl IntoIterator<Item = Batch>) {
         for batch in batches {
             self.changes += batch.changes.len();
@@ -122,7 +121,7 @@ impl Recent {
         }
     }
 
-    /// The newest batch is not the newest any more.
+    /// Drops the roots of the last batch, unless it is due to retain them.
     fn forget_roots(&mut self) {
         let Some(last) = self.batches.back_mut() else { return };
         if last.roots.is_some() && self.unvouched + 1 >= ROOTS_EVERY {
@@ -154,7 +153,7 @@ impl Recent {
 mod tests {
     use super::*;
 
-    /// Config versions from 1 on, every one of them vouched for when it is the newest, unless it is in `bare`.
+    /// Config versions from 1 on, each added with roots unless it is `bare`.
     fn recent(count: u64, bare: impl Fn(u64) -> bool) -> Recent {
         let mut recent = Recent::from(0);
         for config_version in 1..=count {

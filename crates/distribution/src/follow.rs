@@ -1,4 +1,4 @@
-//! The loop around [`Replica`]: connects, probes, hands over what is new, and comes back after a pause when a stream breaks.
+//! Drives a [`Replica`]: connects, probes, delivers updates, and reconnects with backoff.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -20,22 +20,22 @@ use crate::stops::Stop;
 use crate::upstream::{StreamError, Upstreams};
 use crate::upstream_backoff::{StreamEnd, UpstreamBackoff, lagging_age};
 
-/// Takes what a follower learns. The freshness of it is proven after these calls have returned, not before.
+/// Receives a follower's updates. They count as fresh only after the call returns.
 pub trait Sink: Send + 'static {
-    /// There is another catalog, unrelated to the one before. May take as long as compiling it takes.
+    /// A full snapshot replaced the catalog. The call may take long enough to compile it.
     fn replaced(&mut self, held: &VerifiedCatalog) -> impl Future<Output = ()> + Send;
 
-    /// The catalog went on by these batches.
+    /// These batches were applied to the catalog.
     fn advanced(&mut self, held: &VerifiedCatalog, batches: Vec<Batch>);
 
-    /// These are not to be offered any more.
+    /// New entries for the stop list.
     fn stopped(&mut self, stops: Vec<Stop>);
 
-    /// Something happened that is worth a number or a line.
+    /// An event to log or count.
     fn happened(&mut self, event: Event<'_>);
 }
 
-/// What happens to a follower.
+/// A connection event.
 #[derive(Debug)]
 pub enum Event<'a> {
     /// A stream is open.
@@ -43,7 +43,7 @@ pub enum Event<'a> {
         /// The upstream, `host:port`.
         upstream: &'a str,
     },
-    /// The stream ended, or none came about.
+    /// The stream ended or could not be opened.
     Disconnected {
         /// The upstream, `host:port`.
         upstream: &'a str,
@@ -52,41 +52,41 @@ pub enum Event<'a> {
         /// Time until the next attempt.
         pause: Duration,
     },
-    /// A probe was answered; whether that proves anything.
+    /// A probe response arrived.
     Probed {
-        /// It does not if the upstream did not know its own age.
+        /// False if the upstream did not know its own staleness.
         is_proven: bool,
     },
 }
 
 /// A follower of one catalog.
 pub struct Following<S> {
-    /// Where to follow.
+    /// The upstreams to follow.
     pub upstreams: Upstreams,
     /// Clock and randomness.
     pub platform: Platform,
-    /// What is held, at the start perhaps from an earlier life.
+    /// The catalog, possibly loaded from disk.
     pub replica: Replica,
-    /// What is proven about it.
+    /// Its proof of freshness.
     pub freshness: Freshness,
-    /// Who takes what is new.
+    /// Receives updates.
     pub sink: S,
     /// Interval of the probes.
     pub probe_interval: Duration,
 }
 
-/// What an upstream's answers say about its age, and how long what is held has been held.
+/// Tracks the upstream's staleness during one stream.
 struct Ages {
-    /// An answer proved something new enough.
+    /// A probe response proved freshness.
     was_proven: bool,
-    /// Since when every answer has been too old.
+    /// Since when all probe responses have been stale.
     lagging_since: Option<Instant>,
-    /// When something else was held last.
+    /// When the local catalog last changed.
     changed_at: BootTime,
 }
 
-/// What a refusal means, if what is held had been held for so long when the stream was opened. An upstream that is younger than that
-/// has all that its cluster had then: what it lacks, its cluster never had.
+/// Distinguishes a lagging upstream from a diverged one. `held_for` is the local catalog's age when the stream opened: an
+/// upstream that is fresher than this but has an older version belongs to a cluster that never had ours.
 fn judged(refused: ReplicaError, held_for: Duration) -> StreamError {
     match refused {
         ReplicaError::Older { theirs, ours, age, .. } if age.is_none_or(|age| age >= held_for) => {
@@ -101,7 +101,7 @@ struct Session {
     questions: mpsc::Sender<edge::FollowRequest>,
     answers: Streaming<edge::FollowResponse>,
     opened: BootTime,
-    /// Probes under way, by nonce.
+    /// Probes in flight, by nonce.
     probes: BTreeMap<u64, Question>,
     heard_at: Instant,
 }
@@ -113,7 +113,7 @@ impl<S: Sink> Following<S> {
         // Followers that start together spread over the upstreams.
         let mut number = usize::try_from(self.platform.random.u64() % 64).unwrap_or(0) % self.upstreams.addresses.len();
         let mut backoff = UpstreamBackoff::new(self.upstreams.addresses.len());
-        // What comes from an earlier life has been held since then at least.
+        // A catalog from disk is at least this old.
         let mut changed_at = self.platform.clock.boot();
         loop {
             let mut ages = Ages { was_proven: false, lagging_since: None, changed_at };
@@ -166,7 +166,7 @@ impl<S: Sink> Following<S> {
                         Ok(None) => return StreamError::StreamEnd,
                         Err(status) => return status.into(),
                     };
-                    // A kind of message that this build does not know is none of its business.
+                    // Ignore message types of newer builds.
                     if let Some(message) = message {
                         if let Err(broken) = self.take(&mut session, message, ages).await {
                             return broken;
@@ -175,7 +175,7 @@ impl<S: Sink> Following<S> {
                             return StreamError::Lagging { age_max: lagging_age(self.freshness.max_staleness()) };
                         }
                     }
-                    // After the message is taken in: compiling a large catalog is no silence.
+                    // Set after processing, so that compile time does not count as silence.
                     session.heard_at = Instant::now();
                 }
                 _ = ticks.tick() => self.probe(&mut session),
@@ -195,13 +195,13 @@ impl<S: Sink> Following<S> {
         Ok(Session { questions, answers: answers.into_inner(), opened, probes: BTreeMap::new(), heard_at: Instant::now() })
     }
 
-    /// Sends one probe, unless too many are under way. Each has a nonce of its own: a repeated probe is a new probe.
+    /// Sends a probe with a new nonce, unless too many are in flight.
     fn probe(&self, session: &mut Session) {
         if session.probes.len() >= PROBES_MAX {
             return;
         }
         let nonce = self.platform.random.u64();
-        // The clock before the question: everything acknowledged before it is part of the answer.
+        // Read the clock first: the response covers everything acknowledged before then.
         let asked = self.freshness.ask();
         let probe = edge::FollowRequest { message: Some(edge::follow_request::Message::Probe(edge::FollowProbe { nonce })) };
         if session.questions.try_send(probe).is_ok() {
@@ -209,7 +209,7 @@ impl<S: Sink> Following<S> {
         }
     }
 
-    /// Takes one message in and hands over what it brought, and notes what an answer says about the upstream's age.
+    /// Applies a message, notifies the sink, and updates freshness.
     async fn take(&mut self, session: &mut Session, message: Message, ages: &mut Ages) -> Result<(), StreamError> {
         let step = self.replica.take(message).map_err(|refused| judged(refused, session.opened.since(ages.changed_at)))?;
         let held = self.replica.held();
@@ -229,7 +229,7 @@ impl<S: Sink> Following<S> {
                 if !advanced.is_empty() {
                     self.sink.advanced(held, advanced);
                 }
-                // An answer to nothing that was asked on this stream proves nothing.
+                // A response with an unknown nonce proves nothing.
                 let Some(asked) = session.probes.remove(&nonce) else { return Ok(()) };
                 let staleness = staleness_ms.map(Duration::from_millis);
                 self.freshness.note_time(&asked, decision_time_ms);

@@ -3,10 +3,10 @@
 /// Why a follower is not served.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FollowError {
-    /// Nothing may be shown now.
+    /// There is no catalog to serve.
     #[error("nothing is served here now")]
     NotReady,
-    /// What is here is older than what the caller has.
+    /// The follower's catalog is newer.
     #[error("config version {here} of epoch {epoch} is older than what the caller has")]
     Behind {
         /// The epoch here.
@@ -14,33 +14,33 @@ pub enum FollowError {
         /// The config version here.
         here: u64,
     },
-    /// All places are taken.
+    /// The follower limit is reached.
     #[error("too many follow already")]
     Busy,
-    /// The changes asked for are no longer kept, or the follower did not read in time: it comes back and starts anew.
+    /// The changes are no longer retained, or the follower was too slow. It must reconnect.
     #[error("changes from {from} on are no longer kept, must be >= {floor}")]
     Gone {
-        /// What was asked for.
+        /// The requested config version.
         from: u64,
         /// The oldest config version to resume from.
         floor: u64,
     },
-    /// A field of the request breaks a rule.
+    /// A request field is invalid.
     #[error("{field}: {value:?} {rule}")]
     Field {
-        /// Which.
+        /// Its name.
         field: &'static str,
-        /// What it was.
+        /// Its value.
         value: String,
-        /// What it must be.
+        /// The violated rule.
         rule: String,
     },
-    /// Another reason, with the stable code that belongs to it.
+    /// Any other error.
     #[error("{message}")]
     Other {
         /// The code.
         code: String,
-        /// What happened.
+        /// The description.
         message: String,
     },
 }

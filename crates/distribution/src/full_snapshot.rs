@@ -1,4 +1,4 @@
-//! A whole catalog as messages: header, records of bounded size, trailer. On the wire and on an edge's disk alike.
+//! Encodes a full catalog as header, size-limited records and trailer, for the wire and for an edge's disk copy.
 
 use std::iter::Peekable;
 use std::time::Duration;
@@ -17,8 +17,7 @@ use crate::limits::{STREAM_BYTES_MAX, STREAM_OBJECTS_MAX};
 use crate::origin::StampedCatalog;
 use crate::scope::Scope;
 
-/// The messages, in order. Objects are listed once, which costs a pointer each, and turned into messages when they are
-/// asked for.
+/// Iterates over the messages. It collects one pointer per object, and encodes lazily.
 pub struct FullSnapshot {
     header: Option<edge::SnapshotHeader>,
     objects: Peekable<std::vec::IntoIter<Object>>,
@@ -26,7 +25,7 @@ pub struct FullSnapshot {
 }
 
 impl FullSnapshot {
-    /// What `scope` has of the catalog.
+    /// The part of the catalog in `scope`.
     #[must_use]
     pub fn of(cluster_id: u128, present: StampedCatalog, scope: &Scope) -> Self {
         let objects: Vec<Object> = scope.objects(&present.catalog).collect();
@@ -62,7 +61,7 @@ impl FullSnapshot {
     }
 }
 
-/// What comes before so many objects of the catalog at this stamp.
+/// The header of a snapshot with this many objects.
 pub(crate) fn header(cluster_id: u128, stamp: Stamp, objects: u64) -> edge::SnapshotHeader {
     let stamp = edge::Stamp {
         epoch: stamp.epoch,

@@ -94,7 +94,7 @@ pub(crate) fn release(id: &str, of_bundle: &str, state: RolloutState) -> Object 
     Object::Release(stored(1, body))
 }
 
-/// Every catalog that there was, and what led from one to the next.
+/// Successive catalogs, and the batches between them.
 #[derive(Clone)]
 pub(crate) struct History {
     pub(crate) points: Vec<StampedCatalog>,
@@ -128,7 +128,7 @@ impl History {
         Self { points, batches }
     }
 
-    /// Where the catalog of this config version lies.
+    /// The catalog at this config version.
     pub(crate) fn at(&self, config_version: u64) -> Option<&StampedCatalog> {
         self.points.iter().find(|point| point.stamp.config_version == config_version)
     }

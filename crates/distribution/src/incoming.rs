@@ -1,5 +1,4 @@
-//! The admin listener of nodes and edges: from a listener of the network seam to a gRPC server for each connection, in the
-//! worker that it was given.
+//! The admin listener of nodes and edges. It runs one gRPC server per connection, on that connection's worker.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -20,11 +19,11 @@ use tower::util::BoxCloneSyncService;
 
 use crate::limits::{ADMIN_PING, ADMIN_STREAMS_MAX};
 
-/// An accepted connection with its place among those that are allowed at once.
+/// An accepted connection with its permit.
 struct AdminIo {
     io: Box<dyn Io>,
     _slot: OwnedSemaphorePermit,
-    /// Tells the server of this connection that it is over.
+    /// Dropping it stops this connection's server.
     _over: oneshot::Sender<Infallible>,
 }
 
@@ -66,19 +65,19 @@ impl AsyncWrite for AdminIo {
     }
 }
 
-/// What answers the calls of an admin listener.
+/// The service behind an admin listener.
 pub type AdminCalls = BoxCloneSyncService<Request<Body>, Response<Body>, Infallible>;
 
-/// What an admin listener speaks.
+/// The protocols of an admin listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocols {
     /// gRPC alone.
     Grpc,
-    /// HTTP/1.1 as well: it has pages for programs that speak no gRPC.
+    /// Also HTTP/1.1, for clients without gRPC.
     Http1Too,
 }
 
-/// Puts them in the place of a server's own routes, so that there is one kind of server for all.
+/// Replaces tonic's routes, so that all callers share one server type.
 #[derive(Clone)]
 struct Instead(AdminCalls);
 
@@ -94,7 +93,7 @@ impl Layer<Routes> for Instead {
 /// accepted.
 ///
 /// # Errors
-/// The listener failed for good; connections that were accepted go on until `stop`.
+/// The listener failed permanently. Accepted connections continue until `stop`.
 pub async fn serve(
     mut listener: Box<dyn Listener>,
     calls: AdminCalls,
@@ -110,7 +109,7 @@ pub async fn serve(
         .http2_keepalive_timeout(Some(ADMIN_PING));
     let router = server.layer(Instead(calls)).add_routes(Routes::default());
     let slots = Arc::new(Semaphore::new(connections_max));
-    // Held by every connection: when the last is gone, all are.
+    // Each connection holds a receiver, so `closed` resolves after the last one.
     let (all_gone, present) = watch::channel(());
     loop {
         let accepting = async {
@@ -125,7 +124,7 @@ pub async fn serve(
         let Accepted { io, worker, .. } = accepted?;
         let (over, is_over) = oneshot::channel::<Infallible>();
         let io = Ok::<_, std::io::Error>(AdminIo { io, _slot: slot, _over: over });
-        // One connection, and no end before it is over: at the end of what comes in, a server ends its connections.
+        // Tonic closes its connections when the incoming stream ends, so keep the stream open until this one is dropped.
         let nothing =
             tokio_stream::once(is_over).then(|is_over| is_over).filter_map(|over| over.ok().map(|never| match never {}));
         let incoming = tokio_stream::once(io).chain(nothing);

@@ -1,11 +1,7 @@
-//! The catalog on its way out of the cluster: both ends of `tidegate.edge.v1`.
+//! Replicates the catalog to edges: server and client of `tidegate.edge.v1`.
 //!
-//! Serving ([`serve`]) is the same code on a cluster node and on an edge: it knows its process only as an [`Origin`], which
-//! has a published catalog, the newest changes and a proof of age. Following ([`follow`]) keeps a copy of what an origin
-//! has: [`Replica`] decides alone what to make of each message, without I/O, and the loop around it connects, probes and
-//! hands over. It must know neither consensus nor the gateway: what a node or an edge does with a catalog is theirs.
-//!
-//! Start with [`Replica`] for what is believed and what is not, with [`Following`] for the loop around it.
+//! [`serve`] runs on nodes and edges, which implement [`Origin`]. On the client side, [`Replica`] verifies messages without I/O,
+//! and [`Following`] connects and probes. Start with those two. This crate must know neither consensus nor the gateway.
 
 pub mod batch;
 pub mod follow;

@@ -1,4 +1,4 @@
-//! What serving needs to know of the process around it.
+//! The snapshot service's interface to the node or edge that hosts it.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -20,81 +20,80 @@ use crate::roots::Roots;
 use crate::scope::Scope;
 use crate::stops::Stop;
 
-/// The catalog at one stamp. A clone shares everything.
+/// The catalog at one stamp. Cheap to clone.
 #[derive(Clone)]
 pub struct StampedCatalog {
-    /// Which state it is.
+    /// Its epoch and config version.
     pub stamp: Stamp,
     /// All objects that the origin has.
     pub catalog: Catalog,
-    /// What they hash to.
+    /// Its root hashes.
     pub roots: Roots,
 }
 
-/// Has a catalog to give: a node of the cluster, or an edge that follows one.
+/// A node or an edge that can be followed.
 pub trait Origin: Send + Sync + 'static {
-    /// The cluster that the catalog is of.
+    /// The catalog's cluster.
     fn cluster_id(&self) -> u128;
 
-    /// What there is to follow here.
+    /// The products available here.
     fn scope(&self) -> &Scope;
 
     /// The newest catalog.
     ///
     /// # Errors
-    /// Nothing may be shown to others now.
+    /// The origin is not ready.
     fn present(&self) -> Result<StampedCatalog, FollowError>;
 
     /// The newest changes after `config_version`, oldest first, if all of them are in memory. Does not wait.
     fn recent(&self, config_version: u64) -> Option<Vec<Batch>>;
 
-    /// The changes after `config_version`, oldest first, from wherever they are; none if there are none yet. May be a part:
-    /// what follows is asked for again.
+    /// The changes after `config_version`, oldest first, from memory or history. May return only a prefix.
     ///
     /// # Errors
-    /// [`FollowError::Gone`] if they are no longer kept.
+    /// [`FollowError::Gone`] if they are no longer retained.
     fn since(&self, config_version: u64) -> impl Future<Output = Result<Vec<Batch>, FollowError>> + Send;
 
-    /// Follows (epoch, config version) of [`present`](Self::present).
+    /// Watches the epoch and config version of the catalog.
     fn versions(&self) -> watch::Receiver<(u64, u64)>;
 
-    /// Stops that this origin has heard of and does not hold yet; an edge passes on what it was told.
+    /// Stops received from upstream that the catalog does not include yet.
     fn stops(&self) -> watch::Receiver<Arc<[Stop]>>;
 
-    /// Turns true when this process stops: streams end then, and those who follow go elsewhere.
+    /// Turns true at shutdown, which ends all streams.
     fn closing(&self) -> watch::Receiver<bool>;
 
-    /// Proven age, now, of whatever [`present`](Self::present) gives after this call.
+    /// The proven age of any catalog that is loaded after this call.
     fn staleness(&self) -> Option<Duration>;
 
-    /// The time that decisions are made at here, in milliseconds since the Unix epoch.
+    /// The decision time, in Unix milliseconds.
     fn decision_time_ms(&self) -> i64;
 
-    /// Takes in what devices told somebody who follows. The answer to events says that they are safe.
+    /// Ingests a follower's events and sightings. Success means that the events are durable.
     ///
     /// # Errors
-    /// What the caller is told. `INVALID_ARGUMENT`: an event breaks a rule, and would anywhere.
+    /// `INVALID_ARGUMENT` means that a retry cannot succeed anywhere.
     fn report(&self, report: ReportRequest) -> impl Future<Output = Result<ReportResponse, Status>> + Send;
 
-    /// Answers what a device asked somebody below who knows the catalog only.
+    /// Handles a stateful device request for a follower.
     ///
     /// # Errors
-    /// Nobody can now.
+    /// No node is reachable.
     fn relay(&self, request: RelayRequest) -> impl Future<Output = Result<RelayResponse, Status>> + Send;
 
-    /// Which pieces make up a file that the cluster keeps.
+    /// The piece list of a hosted file.
     ///
     /// # Errors
-    /// `NOT_FOUND`: nobody here has it; or nobody can say that now.
+    /// The file does not exist (`NOT_FOUND`), or storage is unavailable.
     fn piece_list(&self, request: FetchPieceListRequest) -> impl Future<Output = Result<FetchPieceListResponse, Status>> + Send;
 
-    /// Some bytes of a piece.
+    /// A byte range of a piece.
     ///
     /// # Errors
     /// As for [`piece_list`](Self::piece_list).
     fn piece(&self, request: FetchPieceRequest) -> impl Future<Output = Result<FetchPieceResponse, Status>> + Send;
 
-    /// A place among those who follow, held until dropped.
+    /// Acquires a permit for one follower.
     ///
     /// # Errors
     /// [`FollowError::Busy`] if all are taken.
@@ -103,6 +102,6 @@ pub trait Origin: Send + Sync + 'static {
     /// Starts tasks.
     fn spawner(&self) -> &dyn Spawner;
 
-    /// What the caller is told.
+    /// Maps an error to a gRPC status.
     fn status(&self, refused: FollowError) -> Status;
 }

@@ -1,8 +1,7 @@
-//! What a follower believes: messages in, a verified catalog out. No I/O, no clock.
+//! Builds a verified catalog from upstream messages, without I/O or a clock.
 //!
-//! The invariant: [`Replica::held`] is a catalog that hashes to what an upstream said it must hash to at its stamp, and
-//! stamps never go back. A message that does not fit is refused whole, and so is the stream that it came on; what is held
-//! stays what it was. [`ReplicaError::remedy`] says how to go on.
+//! Invariant: [`Replica::verified`] matches the root hashes that an upstream sent for its stamp, and stamps never decrease. An
+//! invalid message ends the stream and leaves the catalog unchanged; [`ReplicaError::recovery`] says how to continue.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,39 +19,39 @@ use crate::sabotage::Breakage;
 use crate::scope::Scope;
 use crate::stops::Stop;
 
-/// A verified catalog. A clone shares everything.
+/// A verified catalog. Cheap to clone.
 #[derive(Clone)]
 pub struct VerifiedCatalog {
-    /// The cluster that it is of.
+    /// Its cluster.
     pub cluster_id: u128,
-    /// Which state it is.
+    /// Its epoch and config version.
     pub stamp: Stamp,
     /// Its objects.
     pub catalog: Catalog,
-    /// What they hash to.
+    /// Its root hashes.
     pub roots: Roots,
 }
 
 impl VerifiedCatalog {
-    /// The same, as an origin gives it.
+    /// The catalog without its cluster id.
     #[must_use]
     pub fn present(&self) -> StampedCatalog {
         StampedCatalog { stamp: self.stamp, catalog: self.catalog.clone(), roots: self.roots.clone() }
     }
 }
 
-/// What came of one message.
+/// The effect of one message.
 #[derive(Debug)]
 pub enum Step {
     /// Nothing to act on yet, or nothing new.
     Nothing,
-    /// [`Replica::held`] is another catalog: compile it from nothing.
+    /// A full snapshot replaced the catalog.
     Replaced,
-    /// [`Replica::held`] went on by these batches.
+    /// These batches were applied.
     Advanced(Vec<Batch>),
-    /// These are not to be offered any more.
+    /// New entries for the stop list.
     Stopped(Vec<Stop>),
-    /// A probe is answered, and what came before the answer is held; these batches with it, if there are any.
+    /// A probe response arrived, and everything before it is verified.
     Answered {
         /// The probe's nonce.
         nonce: u64,
@@ -60,43 +59,43 @@ pub enum Step {
         staleness_ms: Option<u64>,
         /// The upstream's decision time.
         decision_time_ms: i64,
-        /// Batches that the answer vouched for.
+        /// Batches that the response verified.
         advanced: Vec<Batch>,
     },
 }
 
-/// How to go on after a refusal.
+/// How to continue after an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Remedy {
-    /// Ask again, from nothing: what is held cannot be brought forward.
+    /// Request a full snapshot.
     Anew,
-    /// Ask another upstream: this one is not to be believed, or not now.
+    /// Try another upstream.
     Elsewhere,
 }
 
-/// Why a message is not believed.
+/// Why a message was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplicaError {
-    /// It is of another cluster.
+    /// It belongs to another cluster.
     #[error("the upstream is of cluster {theirs:032x}, must be of {ours:032x}")]
     OtherCluster {
-        /// What is held, or was followed before.
+        /// The local cluster id.
         ours: u128,
-        /// What came.
+        /// The received cluster id.
         theirs: u128,
     },
-    /// It would go back.
+    /// It is older than the local catalog.
     #[error("config version {theirs} of epoch {epoch} must not be older than {ours} of epoch {our_epoch}, which is held")]
     Older {
-        /// What came.
+        /// The received config version.
         theirs: u64,
         /// Its epoch.
         epoch: u64,
-        /// What is held.
+        /// The local config version.
         ours: u64,
         /// Its epoch.
         our_epoch: u64,
-        /// Age of what came, by the upstream's word; absent: not known.
+        /// The staleness that the upstream reports, if known.
         age: Option<Duration>,
     },
     /// The same stamp with other content.
@@ -105,29 +104,29 @@ pub enum ReplicaError {
         /// The config version of both.
         config_version: u64,
     },
-    /// A change of something that is not held.
+    /// A delta does not start at the local config version.
     #[error("a change from config version {base} on must be of {held}, which is held")]
     MissingBase {
         /// Where it starts.
         base: u64,
-        /// What is held; 0: nothing.
+        /// The local config version, or 0.
         held: u64,
     },
-    /// The content does not hash to what was said with it.
+    /// The content does not match its root hashes.
     #[error("the content at config version {config_version} does not hash to the roots named")]
     Unvouched {
         /// The config version.
         config_version: u64,
     },
-    /// This build hashes otherwise.
+    /// The upstream uses another canonical encoding.
     #[error("roots are of canonical encoding {theirs}, this build knows {ours}")]
     Schema {
-        /// What came.
+        /// The received schema number.
         theirs: u32,
-        /// What is known.
+        /// This build's schema number.
         ours: u32,
     },
-    /// The message breaks the order or a bound of the protocol, or holds something that this build cannot read.
+    /// The message is out of order, exceeds a limit, or cannot be decoded.
     #[error("{what}")]
     Malformed {
         /// What is wrong.
@@ -136,7 +135,7 @@ pub enum ReplicaError {
 }
 
 impl ReplicaError {
-    /// How to go on.
+    /// How to continue.
     #[must_use]
     pub fn remedy(&self) -> Remedy {
         match self {
@@ -154,7 +153,7 @@ impl ReplicaError {
     }
 }
 
-/// A snapshot of which not everything has come.
+/// A snapshot that is still being received.
 struct PartialSnapshot {
     stamp: Stamp,
     announced: u64,
@@ -162,7 +161,7 @@ struct PartialSnapshot {
     catalog: Catalog,
 }
 
-/// Changes taken in that no message with roots has vouched for yet.
+/// Changes that await a message with root hashes.
 struct UnverifiedChanges {
     held: VerifiedCatalog,
     changes: usize,
@@ -172,25 +171,25 @@ struct UnverifiedChanges {
 /// One follower's copy.
 pub struct Replica {
     scope: Scope,
-    /// Set by the first stamp, or from outside, and the same ever after.
+    /// Set by the caller or the first stamp, and then fixed.
     cluster_id: Option<u128>,
     held: Option<VerifiedCatalog>,
     whole: Option<PartialSnapshot>,
     ahead: Option<UnverifiedChanges>,
-    /// Whether the next stream is to begin from nothing.
+    /// Whether the next stream must start with a full snapshot.
     asks_anew: bool,
     breakage: Breakage,
 }
 
 impl Replica {
-    /// A copy that has nothing yet; with `cluster_id`, of no other cluster.
+    /// An empty replica, optionally pinned to a cluster.
     #[must_use]
     pub fn new(scope: Scope, cluster_id: Option<u128>) -> Self {
         let breakage = Breakage::default();
         Self { scope, cluster_id, held: None, whole: None, ahead: None, asks_anew: false, breakage }
     }
 
-    /// The same, broken on purpose: it loses a change now and then and verifies nothing.
+    /// Injects a fault: the replica drops some changes and verifies nothing.
     #[cfg(any(test, feature = "testing"))]
     #[must_use]
     pub fn careless(self) -> Self {
@@ -203,13 +202,13 @@ impl Replica {
         self.held.as_ref()
     }
 
-    /// Which products it is of.
+    /// The followed products.
     #[must_use]
     pub fn scope(&self) -> &Scope {
         &self.scope
     }
 
-    /// What to open a stream with. Whatever an earlier stream left half done is forgotten.
+    /// The first message of a new stream. Discards unverified data.
     #[must_use]
     pub fn open(&mut self) -> edge::FollowOpen {
         (self.whole, self.ahead) = (None, None);
@@ -218,10 +217,10 @@ impl Replica {
         edge::FollowOpen { products: self.scope.names(), have }
     }
 
-    /// Takes one message in.
+    /// Applies one message.
     ///
     /// # Errors
-    /// See [`ReplicaError`]; what is held is as before, and the stream must not be read on.
+    /// The catalog is unchanged, and the caller must close the stream.
     pub fn take(&mut self, message: Message) -> Result<Step, ReplicaError> {
         let step = self.judge(message);
         if let Err(refused) = &step {
@@ -339,7 +338,7 @@ impl Replica {
         }
     }
 
-    /// What is ahead becomes what is held, if it is what it has to be.
+    /// Commits the pending changes if they match the expected roots.
     fn vouch(&mut self, told: &edge::Roots) -> Result<Vec<Batch>, ReplicaError> {
         let Some(ahead) = self.ahead.take() else { return Ok(Vec::new()) };
         if !self.is_vouched(&ahead.held.roots, told) {
@@ -368,7 +367,7 @@ impl Replica {
             (Some(told), None, Some(held)) if !self.is_vouched(&held.roots, told) => {
                 return Err(ReplicaError::Differs { config_version: stamp.config_version });
             }
-            // Nothing vouches for what came before this answer: it proves nothing.
+            // Without roots the pending changes stay unverified, so the response proves nothing.
             (None, Some(_), _) => return Ok(Step::Nothing),
             (Some(_) | None, None, _) => Vec::new(),
         };
@@ -376,7 +375,7 @@ impl Replica {
         Ok(Step::Answered { nonce: answer.nonce, staleness_ms, decision_time_ms, advanced })
     }
 
-    /// Reads a stamp; the first one says which cluster is followed.
+    /// Decodes a stamp. The first one pins the cluster id.
     fn stamp(&mut self, stamp: Option<edge::Stamp>) -> Result<Stamp, ReplicaError> {
         let stamp = stamp.ok_or_else(|| ReplicaError::malformed("a stamp must be set"))?;
         let theirs = <[u8; 16]>::try_from(&stamp.cluster_id[..]).map(u128::from_be_bytes);

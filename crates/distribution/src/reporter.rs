@@ -1,4 +1,4 @@
-//! Passes on what devices told or asked, to whichever upstream takes it in.
+//! Unary calls from an edge to its upstreams: reports, relayed requests and file pieces.
 
 use tidegate_proto::edge::v1::snapshot_service_client::SnapshotServiceClient;
 use tidegate_proto::edge::v1::{
@@ -13,30 +13,29 @@ use tonic::{Code, Request, Response, Status};
 use crate::limits::{REPORT_CONNECTION_AGE_MAX, REPORT_WAIT_MAX};
 use crate::upstream::{StreamError, Upstreams};
 
-/// Why nobody took a report in.
+/// Why a call failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReportError {
-    /// An event breaks a rule: it would be refused anywhere and at any time.
+    /// An event is invalid, so a retry cannot succeed.
     #[error("{reason}")]
     Invalid {
-        /// What an upstream said.
+        /// The upstream's message.
         reason: String,
     },
-    /// There is no such thing.
+    /// The file or piece does not exist.
     #[error("it is not there")]
     NotFound,
-    /// Too many are on their way.
+    /// The upstream is overloaded.
     #[error("too many events are on their way")]
     Busy,
-    /// No upstream took it in; it may have done so all the same, and counts once.
+    /// No upstream responded. The call may have succeeded; retried events are deduplicated.
     #[error("no upstream takes events in: {reason}")]
     CutOff {
-        /// What was heard last.
+        /// The last error.
         reason: String,
     },
 }
 
-/// That there is nothing is an answer.
 fn found<T>(result: Result<T, ReportError>) -> Result<Option<T>, ReportError> {
     match result {
         Err(ReportError::NotFound) => Ok(None),
@@ -44,14 +43,14 @@ fn found<T>(result: Result<T, ReportError>) -> Result<Option<T>, ReportError> {
     }
 }
 
-/// The upstream that took in what was reported last, as long as it does.
+/// The upstream in use until it fails.
 struct Current {
     number: usize,
     /// The connection, and when the name was last resolved.
     client: Option<(SnapshotServiceClient<Channel>, Instant)>,
 }
 
-/// See the module text.
+/// Calls one upstream, and fails over to the next.
 pub struct Reporter {
     upstreams: Upstreams,
     current: Mutex<Current>,
@@ -64,7 +63,7 @@ impl Reporter {
         Self { upstreams, current: Mutex::new(Current { number: 0, client: None }) }
     }
 
-    /// Has an upstream take in what devices told.
+    /// Forwards install events and sightings.
     ///
     /// # Errors
     /// See [`ReportError`].
@@ -72,7 +71,7 @@ impl Reporter {
         self.ask(report, |mut client, report| async move { client.report(report).await }).await
     }
 
-    /// Has an upstream answer what a device asked.
+    /// Relays a device request.
     ///
     /// # Errors
     /// See [`ReportError`].
@@ -80,7 +79,7 @@ impl Reporter {
         self.ask(request, |mut client, request| async move { client.relay(request).await }).await
     }
 
-    /// The pieces of a file that the cluster keeps; nothing if there is no such file.
+    /// The piece list of a hosted file; `None` if it does not exist.
     ///
     /// # Errors
     /// See [`ReportError`].
@@ -88,7 +87,7 @@ impl Reporter {
         found(self.ask(request, |mut client, request| async move { client.fetch_piece_list(request).await }).await)
     }
 
-    /// Some bytes of a piece; nothing if nobody upstream has it.
+    /// A byte range of a piece; `None` if it does not exist.
     ///
     /// # Errors
     /// See [`ReportError`].
@@ -149,7 +148,7 @@ impl Reporter {
         Ok((number, client))
     }
 
-    /// Goes to the next upstream, unless somebody has.
+    /// Switches to the next upstream, unless another call already has.
     async fn leave(&self, number: usize) {
         let mut current = self.current.lock().await;
         if current.number == number {

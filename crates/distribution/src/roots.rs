@@ -1,4 +1,4 @@
-//! What a catalog hashes to, product by product, kept beside it so that a change costs what it touches.
+//! The root hashes of a catalog by product, updated incrementally.
 
 use std::sync::{Arc, OnceLock};
 
@@ -6,11 +6,11 @@ use imbl::OrdMap;
 use tidegate_model::catalog::roots_hash;
 use tidegate_model::{Catalog, Digest, ProductId};
 
-/// The roots of all products that have objects; cluster-wide objects stand under `None`. A clone shares everything.
+/// The roots of all products with objects; `None` keys cluster-wide objects. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct Roots {
     products: OrdMap<Option<ProductId>, Digest>,
-    /// Worked out when somebody asks.
+    /// Computed lazily.
     digest: Arc<OnceLock<Digest>>,
 }
 
@@ -22,8 +22,8 @@ impl Roots {
         Self { products, digest: Arc::default() }
     }
 
-    /// Makes them those of `catalog`, which differs from the one that they belong to in objects of `touched` only.
-    /// Costs a hash for each branch that changed since somebody asked last, so rather once for many changes.
+    /// Updates the roots of the `touched` products, which must be the only changed ones. It rehashes every changed branch, so
+    /// call it once for many changes.
     pub fn bring_to<'a>(&mut self, catalog: &Catalog, touched: impl IntoIterator<Item = &'a Option<ProductId>>) {
         let empty = Catalog::default().product_root(None);
         for product in touched {
@@ -46,7 +46,7 @@ impl Roots {
         *self.digest.get_or_init(|| roots_hash(pairs()))
     }
 
-    /// The root of one product; that of nothing if it has no objects.
+    /// The root of one product; the empty root if it has no objects.
     #[must_use]
     pub fn root(&self, product: Option<&ProductId>) -> Digest {
         let root = self.products.get(&product.cloned()).copied();

@@ -1,10 +1,9 @@
-//! A follower that loses changes and verifies nothing, so that tests can prove they would notice. Compiled in with the
-//! feature `testing` only; without it both questions below are answered `false` by a constant.
+//! Fault injection, to prove that tests notice a follower that drops changes. Inert without the `testing` feature.
 
-/// One change in so many is lost.
+/// One in this many changes is dropped.
 const LOST_EVERY: u64 = 5;
 
-/// The breakage chosen at start, none in every real build.
+/// The injected fault; none in the product.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Breakage {
     #[cfg(any(test, feature = "testing"))]
@@ -12,7 +11,7 @@ pub(crate) struct Breakage {
 }
 
 impl Breakage {
-    /// Whether a change is taken without what it is a change of, and a content without what it must hash to.
+    /// Whether delta bases and root hashes go unchecked.
     #[cfg(any(test, feature = "testing"))]
     pub(crate) fn verifies_nothing(self) -> bool {
         self.is_careless
@@ -24,7 +23,7 @@ impl Breakage {
         false
     }
 
-    /// Whether the change that leads to this config version is lost, though the version is taken for reached.
+    /// Whether to drop the changes of this config version, but still advance to it.
     pub(crate) fn loses(self, config_version: u64) -> bool {
         self.verifies_nothing() && config_version.is_multiple_of(LOST_EVERY)
     }

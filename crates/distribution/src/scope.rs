@@ -1,4 +1,4 @@
-//! Which products somebody follows, and what that leaves of a catalog and its changes.
+//! Filters a catalog and its changes by product.
 
 use std::collections::BTreeSet;
 
@@ -11,15 +11,15 @@ use crate::follow_error::FollowError;
 use crate::limits::PRODUCTS_MAX;
 use crate::roots::Roots;
 
-/// Which products are followed; none named: everything. Cluster-wide objects always are.
+/// The followed products; empty means all. Cluster-wide objects are always included.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scope(BTreeSet<ProductId>);
 
 impl Scope {
-    /// Reads the names of a request, and narrows them to what the sender itself has.
+    /// Parses the requested products, which must be within the origin's `own` scope.
     ///
     /// # Errors
-    /// Too many, one that is no id, or one that the sender does not have.
+    /// Too many products, an invalid id, or a product outside `own`.
     pub fn read(names: &[String], own: &Self) -> Result<Self, FollowError> {
         if names.len() > PRODUCTS_MAX {
             let rule = format!("must name <= {PRODUCTS_MAX} products");
@@ -70,8 +70,7 @@ impl Scope {
         catalog.objects().filter(|object| self.is_all() || self.admits(catalog.product_of(object).as_ref()))
     }
 
-    /// The changes of a batch that belong to it. Where the product of one is not known, `now` is asked; one that is not
-    /// known there either is passed on rather than missed.
+    /// The changes in scope. An unknown product is looked up in `now`; if that fails, the change is included.
     pub(crate) fn changes<'b>(&'b self, batch: &'b Batch, now: &'b Catalog) -> impl Iterator<Item = &'b CatalogChange> + 'b {
         let admits = move |change: &CatalogChange, known: Option<Option<&ProductId>>| match (known, change) {
             (Some(product), _) => self.admits(product),
@@ -81,7 +80,7 @@ impl Scope {
         batch.with_products().filter(move |(change, known)| admits(change, *known)).map(|(change, _)| change)
     }
 
-    /// What a follower has to find: the digest if it follows everything, else the roots of what it follows.
+    /// The hashes that a follower verifies: the catalog digest, or the roots of its products.
     pub(crate) fn roots(&self, roots: &Roots) -> edge::Roots {
         if self.is_all() {
             return edge::Roots { digest: wire(&roots.digest()), products: Vec::new() };
@@ -94,7 +93,7 @@ impl Scope {
         edge::Roots { digest: Bytes::new(), products }
     }
 
-    /// Whether a catalog with these roots is what `told` says, and nothing beyond the scope is in it.
+    /// Whether `roots` match the expected hashes and include nothing outside the scope.
     pub(crate) fn is_vouched(&self, roots: &Roots, told: &edge::Roots) -> bool {
         if self.is_all() {
             return told.digest[..] == roots.digest().0;

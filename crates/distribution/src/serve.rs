@@ -1,7 +1,7 @@
-//! The serving end: the catalog for those who decide by themselves, whole or followed.
+//! The snapshot service: streams the catalog and its changes.
 //!
-//! One follower is one task that sends in one order: catalog or changes, then what it was asked. Everything known when a
-//! probe arrives is sent before its answer; the age is read before the catalog that it is about.
+//! Each follower has one task, which sends in order. Every change known when a probe arrives precedes its response, and staleness
+//! is read before the catalog that it describes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,7 +56,7 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
                     Message::Header(header) => fetch::Message::Header(header),
                     Message::Records(records) => fetch::Message::Records(records),
                     Message::Trailer(trailer) => fetch::Message::Trailer(trailer),
-                    // A whole catalog consists of nothing else.
+                    // Not part of a full snapshot.
                     Message::Delta(_) | Message::ProbeAnswer(_) | Message::StopList(_) => continue,
                 };
                 if !sender.send(edge::FetchSnapshotResponse { message: Some(message) }).await {
@@ -134,7 +134,7 @@ struct Follower<O> {
     at: u64,
     /// Stops up to this config version have been sent, as part of changes or ahead of them.
     looked: u64,
-    /// What the origin itself was told.
+    /// Stops that the origin received from its own upstream.
     told: watch::Receiver<Arc<[Stop]>>,
 }
 
@@ -159,7 +159,7 @@ impl<O: Origin> Follower<O> {
                 changed = self.told.changed() => if changed.is_ok() { self.pass_on_told().await? },
                 message = asked.message() => match message.ok().flatten().and_then(|request| request.message) {
                     Some(edge::follow_request::Message::Probe(probe)) => self.answer(probe).await?,
-                    // Only the first message opens; an end of the questions is the end of the stream.
+                    // `open` is only valid as the first message.
                     Some(edge::follow_request::Message::Open(_)) => {
                         let rule = "must come once".to_owned();
                         return Err(FollowError::Field { field: "message", value: "open".to_owned(), rule });
@@ -170,7 +170,7 @@ impl<O: Origin> Follower<O> {
         }
     }
 
-    /// Brings the follower to where changes can go on from.
+    /// Resumes at the follower's version, or sends a full snapshot.
     async fn begin(
         &mut self,
         have: Option<edge::Stamp>,
@@ -183,7 +183,7 @@ impl<O: Origin> Follower<O> {
         let own = have.filter(|have| have.cluster_id[..] == self.origin.cluster_id().to_be_bytes());
         let Some(have) = own else { return self.whole(present).await };
         if (have.epoch, have.config_version) > (now.epoch, now.config_version) {
-            // What is here, and how old it can be: whoever follows can tell a node that lags from a cluster that never had that.
+            // With our version and staleness, the follower can distinguish a lagging node from a diverged cluster.
             let header = full_snapshot::header(self.origin.cluster_id(), now, 0);
             let staleness_ms = staleness.map(tidegate_platform::freshness::whole_ms_up);
             self.send(Message::Header(edge::SnapshotHeader { staleness_ms, ..header })).await?;
@@ -194,7 +194,7 @@ impl<O: Origin> Follower<O> {
             self.looked = have.config_version;
             return Ok(());
         }
-        // It may be deciding on what it has until all of this has come.
+        // The follower may serve its old catalog until the snapshot is complete.
         self.stop(&stops::in_catalog(&present.catalog, now.epoch, now.config_version)).await?;
         self.whole(present).await
     }
@@ -204,7 +204,7 @@ impl<O: Origin> Follower<O> {
         if is_sent { Ok(()) } else { Err(FollowError::Gone { from: self.at, floor: self.at }) }
     }
 
-    /// Sends everything. How old it is, probes tell.
+    /// Sends a full snapshot. Probes prove its freshness later.
     async fn whole(&mut self, present: &StampedCatalog) -> Result<(), FollowError> {
         for message in FullSnapshot::of(self.origin.cluster_id(), present.clone(), &self.scope) {
             self.stops_since().await?;
@@ -213,7 +213,7 @@ impl<O: Origin> Follower<O> {
         Ok(())
     }
 
-    /// Sends what has changed up to a config version at least, the stops in it first if much lies before them.
+    /// Sends changes up to at least `until`. If they are large, their stops go first.
     async fn changes(&mut self, until: u64) -> Result<(), FollowError> {
         loop {
             let present = self.origin.present()?;
@@ -258,7 +258,7 @@ impl<O: Origin> Follower<O> {
         delta(self.origin.cluster_id(), base, batch, present, &self.scope)
     }
 
-    /// Stops that came about while something long is being sent overtake what is left of it.
+    /// Sends new stops in the middle of a long transfer.
     async fn stops_since(&mut self) -> Result<(), FollowError> {
         if self.told.has_changed().unwrap_or(false) {
             self.pass_on_told().await?;
@@ -273,7 +273,7 @@ impl<O: Origin> Follower<O> {
         self.stop(&stops).await
     }
 
-    /// The stops in these changes. The catalog is looked at after them, so that it holds them all.
+    /// The stops in these batches. The catalog is loaded afterwards, so it includes them all.
     fn stops_in(&self, batches: &[Batch]) -> Result<Vec<Stop>, FollowError> {
         Ok(stops::ahead_of(batches, &self.origin.present()?.catalog, self.epoch))
     }
@@ -291,7 +291,7 @@ impl<O: Origin> Follower<O> {
         self.send(Message::StopList(edge::StopList { stops })).await
     }
 
-    /// Everything known when the probe arrived is sent before its answer.
+    /// Sends all known changes, then the probe response.
     async fn answer(&mut self, probe: edge::FollowProbe) -> Result<(), FollowError> {
         // The proof of age before the catalog that it is about.
         let staleness = self.origin.staleness();
@@ -315,7 +315,7 @@ impl<O: Origin> Follower<O> {
     }
 }
 
-/// One batch as a message; `present` is what the origin has now.
+/// Encodes a batch. `current` is the origin's newest catalog.
 pub(crate) fn delta(cluster_id: u128, base: u64, batch: &Batch, present: &StampedCatalog, scope: &Scope) -> edge::Delta {
     let changes: Vec<types::Change> = scope.changes(batch, &present.catalog).map(Into::into).collect();
     let is_present = present.stamp.config_version == batch.config_version;
@@ -333,9 +333,9 @@ pub(crate) fn delta(cluster_id: u128, base: u64, batch: &Batch, present: &Stampe
     edge::Delta { base: Some(base), stamp: Some(stamp), changes, roots }
 }
 
-/// What there is now, and its age before it was looked at.
+/// The current catalog and its staleness.
 fn begun<O: Origin>(origin: &O) -> Result<(StampedCatalog, Option<Duration>), FollowError> {
-    // The proof of age before the snapshot that it is about.
+    // Staleness first, so that it covers the catalog.
     let staleness = origin.staleness();
     Ok((origin.present()?, staleness))
 }

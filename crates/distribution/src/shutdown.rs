@@ -1,5 +1,4 @@
-//! Streams that would go on for ever end when their listener is told to stop, so that nobody holds up a drain by listening,
-//! and everybody learns soon that it is time to go elsewhere.
+//! Ends long-lived streams at shutdown, so that they do not delay the drain and clients fail over promptly.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -13,14 +12,14 @@ use tonic::Status;
 use tonic::body::Body;
 use tower::{Layer, Service};
 
-/// A layer that ends the answers of some calls when a listener stops.
+/// Ends the response streams of some calls at shutdown.
 #[derive(Clone)]
 pub struct ShutdownLayer {
-    /// Paths of the calls whose answers have no end of their own.
+    /// Paths of the long-lived calls.
     pub endless: &'static [&'static str],
-    /// Turns true when they are to end.
+    /// Turns true at shutdown.
     pub closing: watch::Receiver<bool>,
-    /// What they end with.
+    /// The final status.
     pub status: fn() -> Status,
 }
 
@@ -32,7 +31,7 @@ impl<S> Layer<S> for ShutdownLayer {
     }
 }
 
-/// The service behind an [`ShutdownLayer`].
+/// The service of a [`ShutdownLayer`].
 #[derive(Clone)]
 pub struct ShutdownService<S> {
     told: ShutdownLayer,
@@ -87,7 +86,7 @@ impl http_body::Body for InterruptibleBody {
 
     fn poll_frame(mut self: Pin<&mut Self>, context: &mut TaskContext<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let Some(closed) = &mut self.closed else { return Poll::Ready(None) };
-        // First: a stream that always has something to say would otherwise never end.
+        // Polled first, or a busy stream would never end.
         let Poll::Ready(status) = closed.as_mut().poll(context) else {
             return Pin::new(&mut self.body).poll_frame(context);
         };
@@ -115,7 +114,7 @@ mod tests {
 
     use super::*;
 
-    /// Something that never ends and never pauses.
+    /// An infinite body that is always ready.
     struct Chatter;
 
     impl http_body::Body for Chatter {

@@ -10,7 +10,7 @@ use tonic::Status;
 
 use crate::limits::STALL_MAX;
 
-/// The receiving side; it is what a call answers with.
+/// The response stream.
 pub struct StatusStream<T> {
     receiver: mpsc::Receiver<T>,
     fate: Arc<OnceLock<Status>>,
@@ -32,7 +32,7 @@ pub fn status_stream<T>(buffer: usize) -> (StatusSender<T>, StatusStream<T>) {
 }
 
 impl<T> StatusSender<T> {
-    /// False if the other side is gone or does not read.
+    /// False if the receiver is gone or stalled.
     pub async fn send(&self, message: T) -> bool {
         self.sender.send_timeout(message, STALL_MAX).await.is_ok()
     }

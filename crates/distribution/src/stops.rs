@@ -1,7 +1,7 @@
-//! The stop list: what may not be offered any more, told ahead of the changes that say so.
+//! The stop list: releases and bundles that must not be offered, sent ahead of the catalog changes.
 //!
-//! It can only deny, and only until the snapshot holds the stop itself; so the snapshot stays the snapshot of one config
-//! version, and a lost or superfluous entry costs at most an offer that would have been right.
+//! An entry can only deny, and expires once the snapshot includes the stop. So the snapshot remains that of one config version,
+//! and a superfluous entry at worst delays an offer.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use tidegate_proto::edge::v1 as edge;
 use crate::batch::Batch;
 use crate::limits::STOPS_MAX;
 
-/// What is not to be offered.
+/// What is stopped.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
     /// A release, by id.
@@ -20,10 +20,10 @@ pub enum Subject {
     Bundle(String),
 }
 
-/// Why it is not.
+/// Why it is stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StopCode {
-    /// Its rollout was paused, or it was disabled: it may come back.
+    /// Paused or disabled.
     Paused,
     /// It was withdrawn, or its bundle recalled.
     Withdrawn,
@@ -32,7 +32,7 @@ pub enum StopCode {
 /// One entry of a stop list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stop {
-    /// What is not to be offered.
+    /// What is stopped.
     pub subject: Subject,
     /// Why.
     pub code: StopCode,
@@ -42,8 +42,7 @@ pub struct Stop {
     pub config_version: u64,
 }
 
-/// What is stopped once all of `batches` are taken in, in `catalog` at the latest. Something that is stopped and let go again within
-/// them is not.
+/// The stops that remain in force after `batches`. `catalog` must include the batches.
 pub(crate) fn ahead_of(batches: &[Batch], catalog: &Catalog, epoch: u64) -> Vec<Stop> {
     let mut stops: BTreeMap<Subject, (StopCode, u64)> = BTreeMap::new();
     for batch in batches {
@@ -54,7 +53,7 @@ pub(crate) fn ahead_of(batches: &[Batch], catalog: &Catalog, epoch: u64) -> Vec<
                 None => {
                     stops.remove(&subject);
                 }
-                // The first one holds: from there on the snapshot says so itself.
+                // Keep the first config version: from there on the snapshot includes the stop.
                 Some(code) => {
                     stops.entry(subject).and_modify(|stop| stop.0 = code).or_insert((code, batch.config_version));
                 }
@@ -65,7 +64,7 @@ pub(crate) fn ahead_of(batches: &[Batch], catalog: &Catalog, epoch: u64) -> Vec<
     listed(stops, epoch)
 }
 
-/// A release that is paused stops its copies, of which no change may say anything.
+/// A pause also stops a release's copies, which have no change of their own.
 fn with_copies(stops: &mut BTreeMap<Subject, (StopCode, u64)>, catalog: &Catalog) {
     if !stops.values().any(|(code, _)| *code == StopCode::Paused) {
         return;
@@ -78,7 +77,7 @@ fn with_copies(stops: &mut BTreeMap<Subject, (StopCode, u64)>, catalog: &Catalog
     }
 }
 
-/// Everything that is stopped in `catalog`, for whoever has something older and is about to get all of it.
+/// All stops in `catalog`, to send ahead of a full snapshot.
 pub(crate) fn in_catalog(catalog: &Catalog, epoch: u64, config_version: u64) -> Vec<Stop> {
     let releases = catalog.releases().values().cloned().map(Object::Release);
     let bundles = catalog.bundles().values().cloned().map(Object::Bundle);
@@ -96,7 +95,7 @@ fn listed(stops: BTreeMap<Subject, (StopCode, u64)>, epoch: u64) -> Vec<Stop> {
     stops.into_iter().map(entry).take(STOPS_MAX).collect()
 }
 
-/// What the object could be stopped as, and whether it is.
+/// The subject for a release or bundle, with a code if it is stopped.
 fn judged(object: &Object) -> Option<(Subject, Option<StopCode>)> {
     match object {
         Object::Release(release) => Some((Subject::Release(release.body.id.to_string()), of_release(&release.body))),
@@ -132,7 +131,7 @@ impl From<&Stop> for edge::Stop {
 }
 
 impl Stop {
-    /// Reads an entry; `None` if it names nothing. A code that this build does not know denies all the same.
+    /// Decodes an entry; `None` without a subject. An unknown code still denies.
     pub(crate) fn read(stop: edge::Stop) -> Option<Self> {
         let subject = match stop.subject? {
             edge::stop::Subject::Release(id) => Subject::Release(id),

@@ -14,22 +14,22 @@ use tonic::{Code, Request, Status};
 use crate::limits::{CONNECT_WAIT_MAX, MESSAGE_BYTES_MAX, PING_INTERVAL, PING_WAIT_MAX, SILENCE_MAX};
 use crate::replica;
 
-/// Where to follow: any of these will do.
+/// Interchangeable upstreams.
 pub struct Upstreams {
-    /// Speaks TLS if the upstreams do.
+    /// Uses TLS if the upstreams do.
     pub network: Arc<dyn Network>,
     /// `host:port` of each, at least one.
     pub addresses: Vec<String>,
-    /// The `authorization` to show.
+    /// The credentials to send.
     pub authorization: Authorization,
 }
 
-/// What is shown as `authorization`, if anything. Clones show the same, also once it is changed.
+/// A replaceable `authorization` header, shared between clones.
 #[derive(Clone, Default)]
 pub struct Authorization(watch::Sender<Option<Arc<MetadataValue<Ascii>>>>);
 
 impl Authorization {
-    /// Shows `value` from the next call on; nothing, if it is absent.
+    /// Sets or clears the value for future calls.
     pub fn set(&self, value: Option<MetadataValue<Ascii>>) {
         let value = value.map(Arc::new);
         self.0.send_if_modified(|current| std::mem::replace(current, value) != *current);
@@ -44,7 +44,7 @@ impl Authorization {
         }
     }
 
-    /// What is shown now.
+    /// The current value.
     #[must_use]
     pub fn get(&self) -> Option<Arc<MetadataValue<Ascii>>> {
         self.0.borrow().clone()
@@ -57,45 +57,45 @@ pub enum StreamError {
     /// No connection.
     #[error("no connection: {reason}")]
     Connect {
-        /// What the system said.
+        /// The cause.
         reason: String,
     },
     /// The upstream ended it, or it was lost.
     #[error("{}", said(.0))]
     Status(Box<Status>),
-    /// The upstream ended it without a reason, as one that stops does.
+    /// The upstream closed it normally, as at shutdown.
     #[error("the upstream ended the stream")]
     StreamEnd,
     /// The follower has a new token, and reconnects with it.
     #[error("the token was replaced")]
     TokenReplaced,
-    /// Nothing came although it was asked.
+    /// The upstream did not respond to probes.
     #[error("nothing was heard for {SILENCE_MAX:?}")]
     Silent,
-    /// It answers and does not know that what it has is new enough; another upstream may.
+    /// The upstream responds, but is stale.
     #[error("what the upstream has is older than {age_max:?}, or of unknown age")]
     Lagging {
-        /// The age at which another one is looked for.
+        /// The staleness threshold.
         age_max: Duration,
     },
-    /// It has not come yet to what is held here.
+    /// The upstream has not caught up with the local catalog yet.
     #[error("the upstream has config version {theirs} and will have {ours}, which is held, in a moment")]
     Behind {
-        /// What it has.
+        /// Its config version.
         theirs: u64,
-        /// What is held.
+        /// The local config version.
         ours: u64,
     },
-    /// What came is not believed.
+    /// A message failed verification.
     #[error(transparent)]
     Refused(#[from] replica::ReplicaError),
 }
 
-/// What it means that nobody there knows the call.
+/// Explains `UNIMPLEMENTED`.
 const NOT_FOLLOWED: &str = "nothing can be followed there: it is the port for devices or for other nodes, or of an older build; \
                             a catalog is followed at the admin port (`listen.admin`)";
 
-/// What an upstream says, with the likely mistake where it does not know what it is asked.
+/// Formats a status, with a hint for common misconfigurations.
 fn said(status: &Status) -> String {
     match (status.code(), status.message()) {
         (Code::Unimplemented, _) => NOT_FOLLOWED.to_owned(),
@@ -114,13 +114,13 @@ impl From<Status> for StreamError {
 }
 
 impl Upstreams {
-    /// A client of one of them.
+    /// Connects to one upstream.
     pub(crate) async fn connect(&self, number: usize) -> Result<SnapshotServiceClient<Channel>, StreamError> {
         let failed = |error: &(dyn std::error::Error + 'static)| StreamError::Connect { reason: causes(error) };
         let address = &self.addresses[number % self.addresses.len()];
         let network = Arc::clone(&self.network);
         let target = address.clone();
-        // The network speaks TLS where it must; for gRPC the stream is plain either way.
+        // The network handles TLS, so tonic always sees plaintext.
         let connector = tower::service_fn(move |_uri: http::Uri| {
             let (network, target) = (Arc::clone(&network), target.clone());
             async move { network.connect(&target).await.map(TokioIo::new) }

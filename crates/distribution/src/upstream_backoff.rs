@@ -1,5 +1,4 @@
-//! How long a follower bears with an upstream: when it is left, how long one stays where all are alike, and the pause before
-//! the next attempt. Only arithmetic: the loop in [`crate::follow`] has the clock and the dice.
+//! Timeouts and delays for upstream failover. Pure: [`crate::follow`] supplies time and randomness.
 
 use std::time::Duration;
 
@@ -10,13 +9,13 @@ use crate::limits::{
 /// How a stream ended, as far as the next one depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StreamEnd {
-    /// The upstream answers, and its content is too old.
+    /// The upstream responds, but is stale.
     Lagging,
     /// Anything else.
     Broken,
 }
 
-/// What the streams so far say about the next one.
+/// The failure history of a follower.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct UpstreamBackoff {
     upstreams: u32,
@@ -26,19 +25,18 @@ pub(crate) struct UpstreamBackoff {
     laggards: u32,
 }
 
-/// Age of an upstream's content beyond which it is left for another, so that a follower of it is still of use for
-/// `max_staleness` when it gets there. Above what an election costs, in which all upstreams are equally old.
+/// The upstream staleness that triggers failover: early enough to stay within `max_staleness`, but longer than an election,
+/// during which all upstreams are equally stale.
 pub(crate) fn lagging_age(max_staleness: Duration) -> Duration {
     max_staleness * LAGGING_AGE_TENTHS / 10
 }
 
 impl UpstreamBackoff {
-    /// With so many upstreams to choose from.
     pub(crate) fn new(upstreams: usize) -> Self {
         Self { upstreams: u32::try_from(upstreams).unwrap_or(u32::MAX), failures: 0, laggards: 0 }
     }
 
-    /// How long to stay with the next upstream if it lags: not at all as long as one is untried, then longer with every tour.
+    /// How long to tolerate a stale upstream: zero while one is untried, then longer with each round.
     pub(crate) fn stay(&self, random: u64) -> Duration {
         if self.laggards + 1 < self.upstreams {
             return Duration::ZERO;
@@ -48,14 +46,14 @@ impl UpstreamBackoff {
         stay / 2 + full_jitter(stay, random)
     }
 
-    /// How long the next upstream may take until it has taken the follower in.
+    /// The timeout for opening the next stream.
     pub(crate) fn taken_in_within(&self) -> Duration {
         TAKEN_IN_WAIT_MIN.saturating_mul(2_u32.saturating_pow(self.failures.min(16))).min(TAKEN_IN_WAIT_MAX)
     }
 
-    /// Notes how a stream ended, and whether it proved anything new enough before. Returns the pause before the next.
+    /// Records the end of a stream, and whether it had proved freshness. Returns the reconnect delay.
     pub(crate) fn ended(&mut self, ended: StreamEnd, was_proven: bool, random: u64) -> Duration {
-        // Who answers has not failed, however old the answer.
+        // A stale upstream is still reachable, so it does not count as a failure.
         self.failures = if was_proven || ended == StreamEnd::Lagging { 0 } else { self.failures.saturating_add(1) };
         if was_proven {
             self.laggards = 0;
@@ -68,7 +66,7 @@ impl UpstreamBackoff {
     }
 }
 
-/// Anything from nothing to `ceiling`.
+/// A uniform delay from zero to `ceiling`.
 fn full_jitter(ceiling: Duration, random: u64) -> Duration {
     let nanos = u128::from(u64::try_from(ceiling.as_nanos()).unwrap_or(u64::MAX));
     Duration::from_nanos(u64::try_from((nanos * u128::from(random)) >> 64).unwrap_or(0))
@@ -82,7 +80,7 @@ mod tests {
     const BOUND: Duration = Duration::from_secs(5);
     /// The default interval of an edge's probes.
     const PROBE_INTERVAL: Duration = Duration::from_millis(200);
-    /// What connecting, and an answer, take at most where the machine is not held up.
+    /// Upper bound for a connect and a round trip.
     const HOP: Duration = Duration::from_millis(20);
     const SEEDS: u64 = 20_000;
 

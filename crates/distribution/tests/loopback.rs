@@ -1,4 +1,4 @@
-//! Both ends over loopback: a follower keeps what an origin has, with its age, through breaks, restores and lies.
+//! Server and follower over loopback, through disconnects, restores and wrong upstreams.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::collections::BTreeSet;
@@ -58,7 +58,7 @@ struct Book {
     staleness: Mutex<Option<Duration>>,
     slots: Arc<Semaphore>,
     closing: watch::Sender<bool>,
-    /// What a report is answered with.
+    /// The response to reports.
     reports: Mutex<Code>,
 }
 
@@ -165,7 +165,7 @@ impl Origin for Book {
     }
 }
 
-/// A served book; nothing is accepted any more once it is dropped, and its streams end.
+/// A running server, stopped on drop.
 struct Served {
     address: SocketAddr,
     _stop: watch::Sender<bool>,
@@ -191,7 +191,7 @@ async fn serve(book: &Arc<Book>) -> Served {
     Served { address, _stop: stop, task }
 }
 
-/// What a follower was handed, in order.
+/// A call that the sink received.
 #[derive(Clone, Debug, PartialEq)]
 enum Note {
     Replaced(u64),

@@ -1,7 +1,7 @@
-//! The admin listener of an edge: the snapshot service for edges below, and health.
+//! The admin listener of an edge: the snapshot service for downstream edges, and health.
 //!
-//! An edge knows no tokens of the cluster: these do not leave it. Whoever wants to follow here shows the token that this edge
-//! shows upstream, or a certificate that the listener asks for; so nobody learns salts here who could not learn them there.
+//! API tokens are not replicated to edges. A follower must present this edge's own upstream token, and a client certificate if
+//! one is required. So only callers that could read the salts upstream can read them here.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -24,16 +24,16 @@ use crate::limits::ADMIN_CONNECTIONS_MAX;
 use crate::origin::Catalogs;
 use crate::shared::Shared;
 
-/// Calls of this prefix need no credentials: load balancers ask without, and learn nothing but "serving".
+/// Unauthenticated, for load balancers.
 const HEALTH: &str = "/grpc.health.v1.Health/";
 
-/// Calls whose answers go on for as long as somebody listens. Followers are told by their origin.
+/// Streams to end at shutdown. The snapshot service ends its own.
 const ENDLESS: &[&str] = &["/grpc.health.v1.Health/Watch"];
 
-/// Serves those below until `stop` turns true and running calls have ended; streams without an end of their own end then.
+/// Serves until `stop` turns true and running calls have ended.
 ///
 /// # Errors
-/// The listener failed for good.
+/// The listener failed permanently.
 pub(crate) async fn serve<H>(
     listener: Box<dyn Listener>,
     shared: Arc<Shared>,
@@ -54,10 +54,10 @@ where
     incoming::serve(listener, AdminCalls::new(calls), Protocols::Grpc, ADMIN_CONNECTIONS_MAX, spawner, stop).await
 }
 
-/// Puts the door before a service.
+/// Requires the edge's token.
 #[derive(Clone)]
 struct AuthLayer {
-    /// What the `authorization` header must be; nothing: anything.
+    /// The expected `authorization` header; if unset, every caller is admitted.
     wanted: Authorization,
 }
 
@@ -69,7 +69,6 @@ impl<S> Layer<S> for AuthLayer {
     }
 }
 
-/// The service behind the door.
 #[derive(Clone)]
 struct AuthService<S> {
     wanted: Authorization,
@@ -121,12 +120,12 @@ where
 mod tests {
     use super::*;
 
-    /// Whether a call with this header gets through a door that wants this one.
+    /// Whether a call with the `presented` header is admitted.
     async fn is_let_in(wanted: Option<&str>, path: &str, compiled: Option<&str>) -> bool {
         let behind = tower::service_fn(|_: Request<()>| async { Ok::<_, Infallible>(Response::new(Body::empty())) });
         let authorization = Authorization::default();
         let mut door = AuthLayer { wanted: authorization.clone() }.layer(behind);
-        // What is asked for is what is shown upstream now, not what was at the start.
+        // The current token applies, not the one at startup.
         authorization.set(wanted.map(|text| text.parse().unwrap()));
         let mut request = Request::builder().uri(path);
         if let Some(compiled) = compiled {

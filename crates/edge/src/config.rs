@@ -1,4 +1,4 @@
-//! What an edge is told at its start. Nothing here reads flags, files or the environment.
+//! Edge settings and their validation. The caller reads flags, files and the environment.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -10,33 +10,33 @@ use tonic::metadata::{Ascii, MetadataValue};
 
 use crate::limits;
 
-/// Certificate, key and, for the admin listener, whose client certificates count.
+/// The TLS files of a listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFiles {
     /// PEM certificate chain.
     pub cert: PathBuf,
     /// PEM private key.
     pub key: PathBuf,
-    /// PEM authorities of client certificates; whoever shows none of theirs is refused. Absent: nobody is asked.
+    /// PEM CA bundle. If set, client certificates are required.
     pub client_ca: Option<PathBuf>,
 }
 
-/// Everything that an edge is told.
+/// The settings of an edge.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// What answers call this process.
+    /// The node name in responses.
     pub name: String,
     /// Admin listeners to follow, `host:port`: nodes of one cluster, or edges of it.
     pub upstreams: Vec<String>,
-    /// The `authorization` that is shown upstream, and that edges below have to show here; absent: none.
+    /// The `authorization` header sent upstream and required from downstream edges.
     pub authorization: Option<String>,
     /// Products to follow; none: all.
     pub products: BTreeSet<ProductId>,
-    /// Folder of the disk copy.
+    /// Directory of the disk copy, event queue and file cache.
     pub data_dir: PathBuf,
     /// Where devices are served.
     pub listen_device: SocketAddr,
-    /// Where edges below are served.
+    /// Where downstream edges are served.
     pub listen_admin: SocketAddr,
     /// Where the dashboard, its data and the metrics are served; absent: where devices are.
     pub listen_status: Option<SocketAddr>,
@@ -48,21 +48,21 @@ pub struct Config {
     pub tls_status: Option<TlsFiles>,
     /// Whether listeners without TLS may be on other addresses than loopback.
     pub is_insecure: bool,
-    /// Whether products that name no protocol of other updaters speak all of them.
+    /// Whether products that list no protocols serve all of them.
     pub speaks_all: bool,
-    /// Folder with the keys that answers to Omaha clients are signed by.
+    /// Directory of the keys that sign Omaha responses.
     pub cup_keys: Option<PathBuf>,
-    /// Bytes of files that are kept for devices; those that were asked for last.
+    /// Size of the LRU cache for hosted files.
     pub payload_bytes: u64,
-    /// Oldest snapshot that a check may be answered from.
+    /// The staleness bound for checks.
     pub max_staleness: Duration,
     /// Interval of the freshness probe.
     pub probe_interval: Duration,
-    /// Longest wait for running calls at the stop.
+    /// Grace period for running calls at shutdown.
     pub drain: Duration,
 }
 
-/// A setting that breaks a rule.
+/// An invalid setting.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{setting} = {value:?}: {rule}")]
 pub struct Problem {
@@ -75,7 +75,7 @@ pub struct Problem {
 }
 
 impl Config {
-    /// All rules that are broken.
+    /// Lists all invalid settings.
     #[must_use]
     pub fn problems(&self) -> Vec<Problem> {
         let mut problems = Vec::new();
@@ -152,7 +152,7 @@ mod tests {
         }
     }
 
-    /// The settings that are found at fault, in the order of the report.
+    /// The names of the invalid settings.
     fn at_fault(edit: impl FnOnce(&mut Config)) -> Vec<&'static str> {
         let mut config = good();
         edit(&mut config);

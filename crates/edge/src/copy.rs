@@ -1,10 +1,11 @@
 //! The disk copy: the last good catalog of an edge, so that a restart pulls changes and not everything.
 //!
-//! It is never believed for its age, only for its content: an edge that starts from it offers nothing until an upstream has
-//! vouched for it. The file is written beside the old one, synced, renamed, and the folder synced; so one of the two is
-//! there after any crash. Format `copy/v1`: eight bytes of magic, then records of a length (4 bytes, little endian) and that
-//! many bytes of `tidegate.edge.v1.FollowResponse` (header, records, trailer), a length of zero, and the SHA-256 of all of
-//! it. What does not hash to it, or to the roots in the trailer, is set aside under another name and pulled anew.
+//! It proves no freshness: after loading it, an edge offers nothing until an upstream confirms it. The file is replaced
+//! atomically (write, sync, rename, sync the directory).
+//!
+//! Format `copy/v1`: 8 magic bytes; `tidegate.edge.v1.FollowResponse` messages (header, records, trailer), each prefixed with a
+//! 4-byte little-endian length; a zero length; the SHA-256 of all that. A file that fails its checksum or root hashes is renamed,
+//! and the catalog is fetched again.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -24,7 +25,7 @@ pub(crate) const NAME: &str = "catalog.copy";
 const TEMPORARY: &str = "catalog.copy.new";
 const ASIDE: &str = "catalog.copy.damaged";
 
-/// The folder of one edge.
+/// Reads and writes the disk copy.
 #[derive(Clone)]
 pub struct Copy {
     vfs: Arc<dyn Vfs>,
@@ -34,15 +35,15 @@ pub struct Copy {
 /// Why a copy cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum CopyError {
-    /// The disk.
+    /// An I/O error.
     #[error("{} cannot be read or written", path.display())]
     Io {
         /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The cause.
         source: io::Error,
     },
-    /// The bytes are not those that were written.
+    /// The file is corrupt.
     #[error("{} is damaged: {what}", path.display())]
     Damaged {
         /// The file.
@@ -50,7 +51,7 @@ pub enum CopyError {
         /// What is wrong with it.
         what: String,
     },
-    /// The content is not what this edge may begin with.
+    /// The catalog failed verification.
     #[error("{} holds no catalog for this edge", path.display())]
     ReplicaError {
         /// The file.
@@ -61,21 +62,21 @@ pub enum CopyError {
 }
 
 impl Copy {
-    /// The copy in `folder`, which is created if it is not there.
+    /// Creates `directory` if needed.
     ///
     /// # Errors
-    /// The folder cannot be created.
+    /// The directory cannot be created.
     pub fn open(vfs: Arc<dyn Vfs>, folder: &Path) -> Result<Self, CopyError> {
         vfs.create_dir_all(folder).map_err(|source| CopyError::Io { path: folder.to_owned(), source })?;
         vfs.make_private(folder, &|name| name.starts_with(NAME) || name == "edge.lock");
         Ok(Self { vfs, folder: folder.to_owned() })
     }
 
-    /// A replica that holds what is on the disk; one that holds nothing if there is no copy, or none that can be used: then the
-    /// second value says why. A damaged one is set aside; one that the disk does not hand out stays where it is.
+    /// Loads the copy. The replica is empty if the file is missing or unusable; the second value then says why it is unusable. A
+    /// corrupt file is renamed, an unreadable one stays.
     ///
     /// # Errors
-    /// A damaged copy cannot be set aside.
+    /// A corrupt file cannot be renamed.
     pub fn load(&self, scope: &Scope) -> Result<(Replica, Option<CopyError>), CopyError> {
         let path = self.folder.join(NAME);
         let failed = |source| CopyError::Io { path: path.clone(), source };
@@ -122,15 +123,15 @@ impl Copy {
         if is_whole { Ok(replica) } else { Err(damaged("it ends before the trailer".to_owned())) }
     }
 
-    /// Writes the catalog in the place of the one before, durably.
+    /// Replaces the copy durably.
     ///
     /// # Errors
-    /// The disk; the copy before is still there then.
+    /// An I/O error. The previous copy remains.
     pub fn write(&self, held: &VerifiedCatalog, scope: &Scope) -> Result<(), CopyError> {
         let (path, temporary) = (self.folder.join(NAME), self.folder.join(TEMPORARY));
         let failed = |source| CopyError::Io { path: path.clone(), source };
         self.fill(&temporary, held, scope).map_err(|source| {
-            // The room that it has taken is wanted, or there was none. What cannot be removed the next one removes.
+            // Free the disk space. If that fails, the next write removes the file.
             let _is_removed = self.vfs.remove_file(&temporary).is_ok();
             failed(source)
         })?;
@@ -139,7 +140,7 @@ impl Copy {
     }
 
     fn fill(&self, path: &Path, held: &VerifiedCatalog, scope: &Scope) -> io::Result<()> {
-        // What a crash left half written is of no use.
+        // Left over from a crash.
         if self.vfs.exists(path)? {
             self.vfs.remove_file(path)?;
         }
@@ -186,16 +187,13 @@ impl Writer<'_> {
     }
 }
 
-/// Why something was not read.
 enum ReadError {
-    /// The disk does not hand it out.
     Disk(io::Error),
-    /// It is not what was written.
     Damaged(String),
 }
 
 impl ReadError {
-    /// A file that ends early is damaged; whatever else the system says is about the disk.
+    /// Truncation counts as corruption, anything else as an I/O error.
     fn of(what: &str, error: io::Error) -> Self {
         match error.kind() {
             io::ErrorKind::UnexpectedEof => Self::Damaged(format!("{what} cannot be read: {error}")),
@@ -219,7 +217,7 @@ impl Reader<'_> {
         Ok(bytes)
     }
 
-    /// The next record; `None` at the mark of the end.
+    /// The next record; `None` at the end marker.
     fn record(&mut self) -> Result<Option<Vec<u8>>, ReadError> {
         let at = self.offset;
         let broken = |error: io::Error| ReadError::of(&format!("the record at byte {at}"), error);
@@ -232,7 +230,7 @@ impl Reader<'_> {
         if length == 0 { Ok(None) } else { self.take(length).map(Some).map_err(broken) }
     }
 
-    /// The hash of all that was read must follow, and nothing else.
+    /// Verifies the checksum, which must end the file.
     fn end(self) -> Result<(), ReadError> {
         let mut written = [0; 32];
         self.file.read_at(self.offset, &mut written).map_err(|error| ReadError::of("its hash", error))?;

@@ -1,4 +1,4 @@
-//! One edge from its start to its end.
+//! Starts and stops an edge.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -35,8 +35,8 @@ pub struct Edge {
 }
 
 impl Edge {
-    /// Starts an edge: its disk copy first, then the listeners, then the follower. `upstream` is the network on which
-    /// upstreams are reached; it speaks TLS if they do.
+    /// Loads the disk copy, then starts the listeners and the follower. `upstream` is the network for reaching upstreams, with
+    /// TLS if they use it.
     ///
     /// # Errors
     /// See [`StartFailure`]; nothing keeps running.
@@ -44,7 +44,7 @@ impl Edge {
         Self::start_with(config, platform, upstream, std::convert::identity).await
     }
 
-    /// The same, broken on purpose: see [`Replica::careless`].
+    /// Starts an edge with an injected fault: see [`Replica::without_verification`].
     ///
     /// # Errors
     /// See [`StartFailure`]; nothing keeps running.
@@ -93,7 +93,7 @@ impl Edge {
         Ok(edge)
     }
 
-    /// Starts the listeners and what keeps their figures.
+    /// Starts the listeners and the metrics refresh.
     fn serve(&self, listeners: Listeners, mut registry: Registry, cup_keys: CupKeys) {
         let shared = &self.shared;
         let gateway_metrics = tidegate_gateway::Metrics::register(&mut registry);
@@ -116,7 +116,7 @@ impl Edge {
     /// Starts the follower and the writer of the disk copy.
     fn follow(&self, replica: Replica, copy: Copy, upstream: Arc<dyn Network>) {
         let shared = &self.shared;
-        // Before anything is followed: what was read from the disk need not be written, all else must be.
+        // Read before the follower starts: only the version loaded from disk needs no write.
         let versions = shared.snapshots.versions();
         let written = *versions.borrow();
         let authorization = shared.authorization.clone();
@@ -142,7 +142,7 @@ impl Edge {
         self.device_addr
     }
 
-    /// Where edges below are served.
+    /// Where downstream edges are served.
     #[must_use]
     pub fn admin_addr(&self) -> SocketAddr {
         self.admin_addr
@@ -154,27 +154,24 @@ impl Edge {
         self.status_addr
     }
 
-    /// Reads the certificates of all listeners anew, for the connections that come. Those that cannot be used are named in the
-    /// log, and the former ones stay.
+    /// Reloads the listeners' certificates for new connections. An unusable one is logged, and the old one stays.
     pub fn reload_certificates(&self) {
         self.networks.reload(|_| (None, None));
     }
 
-    /// Reconnects upstream with another `authorization`, and requires it from followers. Text that no header can hold
-    /// changes nothing.
+    /// Reconnects upstream with a new `authorization`, and requires it from followers. Ignores an invalid header value.
     pub fn set_authorization(&self, authorization: &str) {
         if let Ok(value) = authorization.parse() {
             self.shared.authorization.set(Some(value));
         }
     }
 
-    /// Waits until the edge cannot go on.
+    /// Waits until a listener fails.
     pub async fn failed(&mut self) -> ListenerFailure {
         self.shell.failed().await
     }
 
-    /// Stops in order: closed for traffic, running calls finished (no longer than the drain time), the last catalog on the
-    /// disk.
+    /// Shuts down gracefully: becomes unready, drains running calls, and writes the disk copy.
     pub async fn shutdown(self) {
         let drain = self.shared.config.drain;
         self.shared.close();
@@ -197,7 +194,7 @@ impl Process for Edge {
     }
 }
 
-/// Writes the disk copy after changes, not more often than [`COPY_INTERVAL`], and once more at the stop.
+/// Writes the disk copy after changes, at most once per [`COPY_INTERVAL`], and at shutdown.
 async fn keep_copy(
     shared: Arc<Shared>,
     copy: Copy,
@@ -244,7 +241,7 @@ async fn keep_copy(
     }
 }
 
-/// Takes the data folder for this process.
+/// Locks the data directory.
 fn lock(config: &Config, platform: &Platform) -> Result<Arc<dyn VfsFile>, StartFailure> {
     let folder = config.data_dir.display().to_string();
     let failed = |source| StartFailure::Lock { folder: folder.clone(), source };

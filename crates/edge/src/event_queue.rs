@@ -1,4 +1,4 @@
-//! Install events that wait for an upstream, on this edge's own disk.
+//! A durable queue for install events, used while no upstream is reachable.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,26 +12,24 @@ use tokio::sync::{Mutex, oneshot};
 
 use crate::limits::{QUEUE_BYTES_MAX, QUEUE_READ_BYTES, QUEUE_SEGMENT_BYTES};
 
-/// The folder has one log.
+/// The directory has one log.
 const GROUP: u64 = 0;
 
-/// Requests in the order in which they came.
+/// A FIFO queue of reports.
 pub(crate) struct EventQueue {
     log: Log,
-    /// Held while an entry gets its number.
+    /// Serializes index assignment.
     order: Mutex<()>,
     bytes: AtomicU64,
-    /// Holds the lock of the folder.
+    /// Holds the directory lock.
     _home: DataDir,
 }
 
-/// Why a request was not kept.
+/// Why a report was not queued.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum QueueError {
-    /// As much waits as may.
     #[error("{QUEUE_BYTES_MAX} bytes of events wait already, or the disk is full")]
     Full,
-    /// The disk does not keep it.
     #[error("events cannot be kept: {reason}")]
     Disk { reason: String },
 }
@@ -43,7 +41,7 @@ impl QueueError {
 }
 
 impl EventQueue {
-    /// Opens the queue in `folder`, made if it is missing. Blocks on the disk.
+    /// Opens or creates the queue. Blocks on disk I/O.
     pub(crate) fn open(folder: &Path, platform: &Platform) -> Result<Self, Fault> {
         let mut options = LogOptions::production();
         options.segment_bytes = QUEUE_SEGMENT_BYTES;
@@ -54,7 +52,7 @@ impl EventQueue {
         if home.identity().is_none() {
             let mut uuid = [0; 16];
             platform.random.fill(&mut uuid);
-            // It belongs to this folder alone.
+            // The queue belongs to no cluster.
             let identity = Identity { cluster: ClusterId(uuid), node: 1, store: StoreUuid(uuid) };
             home.initialize(identity, 1, GROUP, &options)?;
         }
@@ -77,7 +75,7 @@ impl EventQueue {
         }
     }
 
-    /// Keeps a request; returns when it is on the disk.
+    /// Appends a report, and returns once it is durable.
     pub(crate) async fn push(&self, report: &ReportRequest) -> Result<(), QueueError> {
         let payload = report.encode_to_vec();
         let bytes = payload.len() as u64;
@@ -97,29 +95,29 @@ impl EventQueue {
     async fn submit(&self, op: Op) -> Result<oneshot::Receiver<Result<(), Fault>>, QueueError> {
         let (done, kept) = oneshot::channel();
         let done = Box::new(move |result| {
-            // Who waits may have gone.
+            // The caller may have been canceled.
             let _is_wanted = done.send(result).is_ok();
         });
         self.log.submit_when_ready(op, done).await.map_err(QueueError::disk)?;
         Ok(kept)
     }
 
-    /// The oldest requests, with their numbers.
+    /// The oldest reports, with their indexes.
     pub(crate) fn oldest(&self) -> Result<Vec<(u64, ReportRequest)>, Fault> {
         let records = self.log.get(0..u64::MAX, QUEUE_READ_BYTES as u64)?;
-        // What was written is what is read, or the log would have said so.
+        // The log verifies checksums, so decoding cannot fail.
         let request = |record: LogRecord| (record.id.index, ReportRequest::decode(record.payload).unwrap_or_default());
         Ok(records.into_iter().map(request).collect())
     }
 
-    /// Forgets the requests up to this number.
+    /// Removes the reports up to this index.
     pub(crate) async fn pop(&self, upto: u64, bytes: u64) -> Result<(), QueueError> {
         let _written_with_the_next = self.submit(Op::Purge { upto: LogId { term: 1, node: 1, index: upto } }).await?;
         self.bytes.fetch_sub(bytes, Ordering::Relaxed);
         Ok(())
     }
 
-    /// Bytes that wait.
+    /// Queued bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
     }
@@ -148,7 +146,7 @@ mod tests {
         queue.pop(1, report(1).encoded_len() as u64).await.unwrap();
         queue.push(&report(4)).await.unwrap();
         let bytes = queue.bytes();
-        // What a process that was killed leaves.
+        // A copy of the open directory simulates a crash.
         let copy = tempfile::tempdir().unwrap();
         copy_all(folder.path(), copy.path());
         let again = EventQueue::open(copy.path(), &platform).unwrap();

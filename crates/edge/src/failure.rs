@@ -11,7 +11,7 @@ use crate::copy::CopyError;
 /// Why an edge does not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartFailure {
-    /// Settings break rules; all of them.
+    /// Invalid settings.
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
     Config(Vec<Problem>),
     /// Certificates of a listener cannot be used.
@@ -22,30 +22,30 @@ pub enum StartFailure {
         /// Why.
         source: Box<TlsError>,
     },
-    /// A key that answers are to be signed by cannot be used.
+    /// A CUP signing key is unusable.
     #[error(transparent)]
     CupKey(#[from] CupKeyError),
     /// An address cannot be bound.
     #[error(transparent)]
     Listen(#[from] BindError),
-    /// The disk copy cannot be read, nor set aside.
+    /// The disk copy can be neither read nor renamed.
     #[error(transparent)]
     Copy(#[from] CopyError),
-    /// The folder with the files of bundles cannot be used.
+    /// The file cache cannot be opened.
     #[error("cannot open the files of bundles")]
     PieceCache(#[from] tidegate_store::Fault),
-    /// The folder cannot be locked.
+    /// The data directory cannot be locked.
     #[error("folder {folder} cannot be locked")]
     Lock {
-        /// The folder.
+        /// The directory.
         folder: String,
-        /// What the system said.
+        /// The cause.
         source: io::Error,
     },
-    /// Another process has the folder.
+    /// Another process has locked the data directory.
     #[error("folder {folder} is in use by another process")]
     InUse {
-        /// The folder.
+        /// The directory.
         folder: String,
     },
 }

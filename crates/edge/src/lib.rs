@@ -1,10 +1,10 @@
-//! The edge: a process outside the cluster that follows the catalog and answers devices from it.
+//! The edge: a process outside the cluster that follows the catalog and serves devices.
 //!
-//! It decides with the same code as a node, on a copy whose age it proves through whoever it follows; what it cannot prove
-//! it does not offer. Edges may follow edges: the ages add up. It takes no writes, keeps nothing but the last good catalog
-//! (`copy`), and must not know consensus or the state machine.
+//! It decides with the same code as a node, and offers nothing unless its upstream proves the catalog fresh. Edges may follow
+//! edges; their staleness adds up. It stores a copy of the catalog, queued install events and cached files. It must not know
+//! consensus or the state machine.
 //!
-//! Start with [`Edge::start`]; `snapshots` holds what is followed, `source` shows it to devices, `origin` to edges below.
+//! Start with [`Edge::start`]. `snapshot_store` holds the catalog; `source` serves it to devices, `origin` to downstream edges.
 
 pub mod config;
 pub mod copy;

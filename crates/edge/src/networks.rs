@@ -6,7 +6,7 @@ use tidegate_process::Networks;
 use crate::config::{Config, TlsFiles};
 use crate::failure::StartFailure;
 
-/// Those of all listeners, with their certificates.
+/// Loads the certificates of all listeners.
 pub(crate) fn networks(config: &Config, platform: &Platform) -> Result<Networks, StartFailure> {
     let mut networks = Networks::plain(platform);
     for (listener, files, protocols) in [

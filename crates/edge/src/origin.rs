@@ -1,4 +1,4 @@
-//! This edge as what edges below follow.
+//! Serves downstream edges.
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use tonic::Status;
 use crate::limits::PIECE_PART_BYTES;
 use crate::shared::Shared;
 
-/// The catalogs of this edge, one after the other.
+/// This edge as an [`Origin`].
 pub(crate) struct Catalogs {
     pub(crate) shared: Arc<Shared>,
     pub(crate) closing: watch::Receiver<bool>,
@@ -27,7 +27,7 @@ pub(crate) struct Catalogs {
 
 impl Origin for Catalogs {
     fn cluster_id(&self) -> u128 {
-        // Without a catalog nothing is served, and nobody asks.
+        // Never used before there is a catalog.
         self.shared.snapshots.load().map_or(0, |compiled| compiled.held.cluster_id)
     }
 

@@ -1,4 +1,4 @@
-//! Files that the cluster keeps: an edge fetches what its devices ask for, and keeps as much of it as it may.
+//! Fetches hosted files from upstream for the edge's cache.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use tidegate_store::{ContentId, PieceList};
 use crate::limits::PIECE_PART_BYTES;
 use crate::reports::Reports;
 
-/// Whoever this edge follows, as the place where it gets files.
+/// The upstream as a source of files.
 pub(crate) struct Upstream(pub(crate) Arc<Reports>);
 
 fn id(content: ContentId) -> Bytes {

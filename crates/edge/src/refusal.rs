@@ -1,4 +1,4 @@
-//! Why an upstream is not believed, in words that say what to do about it.
+//! Explains to the operator why an upstream was rejected.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use tidegate_distribution::replica::ReplicaError;
 
 use crate::copy;
 
-/// What is wrong with the upstream. `cluster_id` is that of the catalog held, `folder` that of its disk copy.
+/// The cause and the fix. `cluster_id` and `directory` are those of the local catalog.
 pub(crate) fn explain(refused: &ReplicaError, cluster_id: Option<u128>, folder: &Path) -> String {
     let cluster = cluster_id.map_or_else(|| "its cluster".to_owned(), |id| format!("cluster {id:032x}"));
     let what = match refused {

@@ -1,6 +1,6 @@
-//! What devices report to this edge: passed on at once, or kept on its disk while no upstream takes it in.
+//! Forwards install events upstream, or queues them on disk while no upstream is reachable.
 //!
-//! An event may reach the cluster twice that way; it counts once. Which devices ask is passed on, too, and may be lost.
+//! Events are delivered at least once, and the cluster deduplicates them. Sightings are best-effort.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -21,15 +21,15 @@ use tokio::time::MissedTickBehavior;
 use crate::event_queue::{EventQueue, QueueError};
 use crate::limits::DELIVERY_INTERVAL;
 
-/// See the module text.
+/// The edge's outgoing events and sightings.
 pub(crate) struct Reports {
     reporter: Reporter,
     platform: Platform,
     folder: PathBuf,
-    /// Made when it is needed first.
+    /// Opened on first use.
     queue: OnceCell<Arc<EventQueue>>,
     is_cut_off: AtomicBool,
-    /// Devices that asked here and are not told of yet.
+    /// Sightings to forward.
     pub(crate) sightings: Sightings,
 }
 
@@ -45,7 +45,7 @@ impl Reports {
         }
     }
 
-    /// Has events taken in.
+    /// Forwards or queues events.
     pub(crate) async fn record(&self, report: ReportRequest) -> Result<TakenIn, EventsRefused> {
         if !self.is_cut_off.load(Ordering::Relaxed) {
             match self.reporter.report(&report).await {
@@ -74,7 +74,7 @@ impl Reports {
         Ok(TakenIn { queued, ..TakenIn::default() })
     }
 
-    /// Has a node answer what a device asked.
+    /// Relays a device request to a node.
     pub(crate) async fn relay(&self, request: &RelayRequest) -> Result<RelayResponse, EventsRefused> {
         self.reporter.relay(request).await.map_err(|error| {
             tracing::debug!(%error, "nobody answers a device for this edge");
@@ -111,7 +111,7 @@ impl Reports {
         self.queue.get_or_try_init(open).await
     }
 
-    /// Passes on what waits here, again and again, until `stop` turns true.
+    /// Forwards queued events until `stop` turns true.
     pub(crate) async fn deliver(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
         if self.platform.vfs.exists(&self.folder).unwrap_or(false)
             && let Err(error) = self.queue().await
@@ -125,7 +125,7 @@ impl Reports {
                 () = tokio::time::sleep(DELIVERY_INTERVAL) => {}
             }
             let Some(queue) = self.queue.get().filter(|queue| queue.bytes() > 0) else {
-                // Nothing waits that would find out whether an upstream is there again: whatever comes next does.
+                // With an empty queue, the next report must try the upstream again.
                 self.is_cut_off.store(false, Ordering::Relaxed);
                 continue;
             };
@@ -141,7 +141,7 @@ impl Reports {
         }
     }
 
-    /// Passes on the oldest requests together; if one of them is refused, each alone.
+    /// Forwards the oldest reports as one batch, or one by one if the batch is invalid.
     async fn deliver_some(&self, queue: &EventQueue) -> Result<usize, String> {
         let mut together = Vec::new();
         let mut count = 0;
@@ -181,7 +181,7 @@ impl Reports {
         Ok(count)
     }
 
-    /// Tells upstream which devices ask here, until `stop` turns true.
+    /// Forwards sightings until `stop` turns true.
     pub(crate) async fn tell_sightings(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
         let mut ticks = tokio::time::interval(SIGHTINGS_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -218,7 +218,7 @@ mod tests {
 
     use super::*;
 
-    /// A network without anybody in it; counts who is looked for.
+    /// Refuses all connections, and counts the attempts.
     #[derive(Default)]
     struct Nobody(AtomicUsize);
 
@@ -242,7 +242,7 @@ mod tests {
             addresses: vec!["upstream:1".to_owned()],
             authorization: Authorization::default(),
         };
-        // No folder can be made below a file.
+        // A directory cannot be created inside a file.
         let reports = Arc::new(Reports::new(upstreams, Platform::system(), file.path().join("events")));
         let (_running, stop) = watch::channel(false);
         let delivering = tokio::spawn(Arc::clone(&reports).deliver(stop));

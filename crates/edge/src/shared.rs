@@ -1,4 +1,4 @@
-//! What all parts of one edge share: what it follows, what it has, and whether it answers.
+//! State shared by the tasks of an edge, and its readiness.
 
 use std::collections::BTreeMap;
 use std::mem::{Discriminant, discriminant};
@@ -22,14 +22,13 @@ use crate::refusal::explain;
 use crate::reports::Reports;
 use crate::snapshot_store::SnapshotStore;
 
-/// What all parts of one edge share.
 pub(crate) struct Shared {
     pub(crate) config: Config,
     pub(crate) scope: Scope,
     pub(crate) platform: Platform,
     pub(crate) snapshots: SnapshotStore,
     pub(crate) freshness: Freshness,
-    /// Shown upstream, and asked for by the admin listener.
+    /// Sent upstream, and required by the admin listener.
     pub(crate) authorization: Authorization,
     pub(crate) followers: Arc<Semaphore>,
     pub(crate) metrics: Metrics,
@@ -37,13 +36,12 @@ pub(crate) struct Shared {
     pub(crate) payloads: Arc<PieceCache>,
     is_open: AtomicBool,
     is_connected: AtomicBool,
-    /// Upstreams that are not believed and why, until one proves an age.
+    /// Rejected upstreams with the reason, until a probe succeeds.
     refusals: Mutex<BTreeMap<String, (Discriminant<ReplicaError>, String)>>,
 }
 
 impl Shared {
-    /// # Errors
-    /// The disk.
+    /// Fails if the file cache cannot be opened.
     pub(crate) fn new(
         config: Config,
         scope: Scope,
@@ -78,24 +76,24 @@ impl Shared {
 
     /// Forwards or queues install events. The node that receives them verifies their device tokens.
     pub(crate) async fn record(&self, report: ReportRequest) -> Result<TakenIn, EventsRefused> {
-        // Without a catalog nobody can be told apart here.
+        // Validation needs a catalog.
         let compiled = self.snapshots.load().ok_or(EventsRefused::Unavailable)?;
         event_rules::check_senders(&compiled.held.catalog, &report.events)?;
         drop(compiled);
         self.reports.record(report).await
     }
 
-    /// Wants no more traffic.
+    /// Starts draining.
     pub(crate) fn close(&self) {
         self.is_open.store(false, Ordering::Release);
     }
 
-    /// Whether this edge wants traffic.
+    /// False while draining.
     pub(crate) fn is_open(&self) -> bool {
         self.is_open.load(Ordering::Acquire)
     }
 
-    /// Whether it would answer a check now.
+    /// Whether the edge is open and fresh.
     pub(crate) fn is_ready(&self) -> bool {
         self.is_open() && self.freshness.current_staleness().is_some_and(|age| age <= self.config.max_staleness)
     }
@@ -108,7 +106,7 @@ impl Shared {
         self.is_connected.store(is_connected, Ordering::Relaxed);
     }
 
-    /// Notes why an upstream is not believed. The reason in words, if it was not known yet.
+    /// Records a rejected upstream. Returns the explanation if the reason is new.
     pub(crate) fn refuse(&self, upstream: &str, refused: &ReplicaError) -> Option<String> {
         let cluster_id = self.snapshots.load().map(|compiled| compiled.held.cluster_id);
         let (kind, why) = (discriminant(refused), explain(refused, cluster_id, &self.config.data_dir));
@@ -121,12 +119,11 @@ impl Shared {
         self.refusals.lock().expect("no panic happens under this lock").contains_key(upstream)
     }
 
-    /// An upstream is believed again.
     pub(crate) fn believe(&self) {
         self.refusals.lock().expect("no panic happens under this lock").clear();
     }
 
-    /// Why this edge answers no checks now; nothing if it does.
+    /// Why the edge is not ready, if it is not.
     pub(crate) fn unready(&self) -> Option<String> {
         if !self.is_open() {
             return Some("draining".to_owned());
@@ -146,7 +143,7 @@ impl Shared {
         })
     }
 
-    /// What somebody should act on, one line each.
+    /// Active alarms, one line each.
     pub(crate) fn alarms(&self) -> Vec<String> {
         let refusals = self.refusals.lock().expect("no panic happens under this lock");
         let refused = refusals.iter().map(|(upstream, (_, why))| format!("{upstream} is not believed: {why}"));
@@ -160,7 +157,6 @@ impl Shared {
 }
 
 impl Shared {
-    /// Brings the gauges up to date.
     pub(crate) fn refresh_metrics(&self) {
         let metrics = &self.metrics;
         let compiled = self.snapshots.load();

@@ -1,4 +1,4 @@
-//! What the follower brings, into the snapshot store and to the writer of the disk copy.
+//! Applies the follower's updates to the snapshot store, and logs connection events.
 
 use std::sync::Arc;
 
@@ -8,7 +8,6 @@ use tokio::sync::oneshot;
 
 use crate::shared::Shared;
 
-/// The follower's hand into this edge.
 pub(crate) struct CatalogSink(pub(crate) Arc<Shared>);
 
 impl Sink for CatalogSink {
@@ -57,7 +56,7 @@ impl Sink for CatalogSink {
                     self.0.metrics.refused.inc();
                     match self.0.refuse(upstream, refused) {
                         Some(why) => tracing::error!(upstream, why, "what the upstream sent is not believed"),
-                        // Said once; the metric counts every time.
+                        // Already logged; the metric counts every occurrence.
                         None => tracing::debug!(upstream, %refused, ?pause, "what the upstream sent is still not believed"),
                     }
                 } else {

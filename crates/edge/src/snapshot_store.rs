@@ -1,4 +1,4 @@
-//! What an edge has: the newest snapshot, the changes that led to it, and the stops that it does not hold yet.
+//! An edge's current snapshot, recent changes and stop list.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -18,14 +18,14 @@ pub(crate) struct CompiledCatalog {
 
 type StopMap = BTreeMap<Subject, Stop>;
 
-/// Where the newest [`CompiledCatalog`] lies. One writer, the follower; readers never block it nor each other.
+/// Holds the newest [`CompiledCatalog`]. The follower is the only writer, and reads are lock-free.
 pub(crate) struct SnapshotStore {
     compiled: ArcSwapOption<CompiledCatalog>,
     recent: Mutex<Recent>,
     version: watch::Sender<(u64, u64)>,
-    /// For the checks, which ask by name.
+    /// For lookups by checks.
     stops: ArcSwap<StopMap>,
-    /// The same, for edges below.
+    /// The same stops, for downstream edges.
     told: watch::Sender<Arc<[Stop]>>,
 }
 
@@ -45,13 +45,13 @@ impl SnapshotStore {
         self.compiled.load_full()
     }
 
-    /// Shows another catalog. What led to it is not known, so those below start anew.
+    /// Publishes a full snapshot. Downstream edges then need one too.
     pub(crate) fn replace(&self, held: VerifiedCatalog, snapshot: Snapshot) {
         *self.recent() = Recent::from(held.stamp.config_version);
         self.show(held, snapshot);
     }
 
-    /// Shows the catalog that came about by these batches.
+    /// Compiles the batches incrementally and publishes the result.
     pub(crate) fn advance(&self, held: VerifiedCatalog, batches: Vec<Batch>) {
         let before = self.load().map_or_else(Snapshot::empty, |compiled| compiled.snapshot.clone());
         let changes: Vec<CatalogChange> = batches.iter().flat_map(|batch| batch.changes.iter().cloned()).collect();
@@ -68,11 +68,11 @@ impl SnapshotStore {
         self.keep_stops(|_| ());
     }
 
-    /// Takes in what is not to be offered any more.
+    /// Adds entries to the stop list.
     pub(crate) fn stop(&self, stops: Vec<Stop>) {
         self.keep_stops(|kept| {
             for stop in stops {
-                // Of two entries the later one holds longer. A full list takes no further ones.
+                // The later entry expires later. A full list accepts no new subjects.
                 let is_later = kept.get(&stop.subject).is_none_or(|known| order(known) < order(&stop));
                 if is_later && (kept.len() < STOPS_MAX || kept.contains_key(&stop.subject)) {
                     kept.insert(stop.subject.clone(), stop);
@@ -81,7 +81,7 @@ impl SnapshotStore {
         });
     }
 
-    /// Edits the stop list, without what the snapshot holds by itself.
+    /// Edits the stop list, and drops entries that the snapshot includes.
     fn keep_stops(&self, edit: impl FnOnce(&mut StopMap)) {
         let before = self.stops.load();
         let mut stops: StopMap = StopMap::clone(&before);

@@ -1,4 +1,4 @@
-//! What devices are shown: the newest snapshot, with the proof of its age.
+//! Connects the gateway to this edge.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use crate::snapshot_store::CompiledCatalog;
 /// This edge as the gateway sees it.
 pub(crate) struct Source(pub(crate) Arc<Shared>);
 
-/// A catalog held for one check, with the proof that was there before it was loaded.
+/// A catalog pinned for one check, with the proof of freshness read before it.
 struct HeldCatalog<'a> {
     shared: &'a Shared,
     proof: Option<Proof>,
@@ -70,7 +70,7 @@ impl SnapshotSource for Source {
 
     fn ensure_fresh(&self, bound: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            // Whether it worked is read from the clock afterwards.
+            // The caller checks staleness again.
             let _is_fresh = self.0.freshness.ensure_fresh(bound).await.is_ok();
         })
     }

@@ -1,4 +1,4 @@
-//! The body of an answer: one piece of bytes, the stream that gRPC writes, or a file as it is read.
+//! The response body: a buffer, a gRPC stream or a file download.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -10,9 +10,9 @@ use http_body_util::Full;
 use crate::connection_tracker::Busy;
 use crate::payload::Download;
 
-/// Body of every answer of this crate.
+/// The body of every response.
 pub enum Body {
-    /// Everything at once.
+    /// A buffer in memory.
     Whole(Full<Bytes>),
     /// Messages and trailers of a gRPC call.
     Grpc(tonic::body::Body),
@@ -21,12 +21,11 @@ pub enum Body {
 }
 
 impl Body {
-    /// A body of these bytes.
     pub(crate) fn whole(bytes: impl Into<Bytes>) -> Self {
         Self::Whole(Full::new(bytes.into()))
     }
 
-    /// Keeps a connection from counting as idle for as long as a file is read from this body.
+    /// Keeps the connection from counting as idle during a download.
     pub(crate) fn keep_busy(&mut self, busy: Busy) {
         if let Self::Download(download) = self {
             download.keep_busy(busy);

@@ -1,5 +1,4 @@
-//! Counts of answered checks, kept by each thread for itself and added up when somebody looks: processors that count in one
-//! place wait for each other with every check.
+//! Check metrics, sharded by thread and summed at scrape time. Shared counters would be contended on every check.
 
 use std::cell::Cell;
 use std::fmt;
@@ -13,10 +12,9 @@ use tidegate_eligibility::Reason;
 
 use crate::times;
 
-/// Rows of counts. More threads than these share one, which is slower and as right.
+/// Further threads share shards, which is slower but correct.
 const ROWS: usize = 16;
 
-/// How a check came in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 pub(crate) enum Transport {
     Http,
@@ -34,11 +32,11 @@ pub(crate) struct Answered {
     pub(crate) reason: &'static str,
 }
 
-/// What the threads have counted. Clones count together.
+/// Clones share the counters.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CheckCounters(Arc<[ThreadCounters; ROWS]>);
 
-/// The counts of one thread, on cache lines of their own.
+/// One shard, aligned to prevent false sharing.
 #[derive(Debug)]
 #[repr(align(128))]
 struct ThreadCounters {
@@ -58,7 +56,7 @@ impl Default for ThreadCounters {
     }
 }
 
-/// The row of this thread.
+/// The shard of this thread.
 fn row() -> usize {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
     thread_local!(static OWN: Cell<Option<usize>> = const { Cell::new(None) });
@@ -72,13 +70,12 @@ fn row() -> usize {
 }
 
 impl CheckCounters {
-    /// Counts a decision and how long it took.
+    /// Records a decision and its latency.
     pub(crate) fn decided(&self, transport: Transport, reason: Reason, took: Duration) {
         self.0[row()].decided[transport as usize][reason as usize].fetch_add(1, Ordering::Relaxed);
         self.took(took);
     }
 
-    /// Counts how long something took.
     pub(crate) fn took(&self, took: Duration) {
         let nanos = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
         let row = &self.0[row()];
@@ -105,7 +102,7 @@ impl CheckCounters {
     }
 }
 
-/// How long checks took, as a histogram over a [`CheckCounters`].
+/// Exposes the latencies in [`CheckCounters`] as a histogram.
 #[derive(Debug)]
 pub(crate) struct DurationHistogram(pub(crate) CheckCounters);
 

@@ -1,4 +1,4 @@
-//! Update checks on the snapshots of this process, for every transport. How one is decided, and in which order, is in `tidegate-check`.
+//! Runs `tidegate-check` on this process's snapshots, for every transport.
 
 use std::future::{Ready, ready};
 use std::sync::Arc;
@@ -19,8 +19,8 @@ use crate::request_origin::RequestOrigin;
 use crate::snapshot_view::SnapshotView;
 use crate::source::SnapshotSource;
 
-/// A check that is decided, or waits for a younger snapshot. Hardly any waits, so all that it needs for that lies apart: an answer on
-/// its way is moved about several times.
+/// A check that is decided, or waits for a fresher snapshot. Waiting is rare and boxed, because the future is moved several
+/// times.
 pub(crate) type Checking<'a, T> = Either<Ready<Result<T, Refusal>>, BoxFuture<'a, Result<T, Refusal>>>;
 
 /// Decides checks.
@@ -31,7 +31,7 @@ pub(crate) struct CheckService {
     metrics: Metrics,
 }
 
-/// What `/readyz`, `/v1/snapshot` and their gRPC twin tell about the snapshot.
+/// The data of `/readyz`, `/v1/snapshot` and `GetSnapshotInfo`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SnapshotInfo {
     pub(crate) stamp: Stamp,
@@ -54,8 +54,8 @@ impl CheckService {
         &self.metrics
     }
 
-    /// Decides one check and has the answer written while the snapshot is held. If it is too old, the shared probe gets one chance, and
-    /// the check is decided anew on what it brought.
+    /// Decides a check and encodes the response with `write`. On a stale snapshot it waits for one shared probe and decides
+    /// again.
     pub(crate) fn check<'a, T: Send + 'a>(
         &'a self,
         request: CheckRequest,
@@ -78,7 +78,7 @@ impl CheckService {
         }))
     }
 
-    /// Takes the snapshot, decides, and has `then` make something of it while the snapshot is held.
+    /// Decides, and calls `then` while the snapshot is pinned.
     fn decided<T>(
         &self,
         request: &CheckRequest,
@@ -112,8 +112,8 @@ impl CheckService {
         Ok(written)
     }
 
-    /// Has `work` done on one snapshot, for protocols whose one answer takes several decisions. If it is too old, the shared probe gets
-    /// one chance; what is decided on one that still is, is a refusal.
+    /// Pins a snapshot for protocols that need several decisions per response. If it is stale, waits for one shared probe; if it
+    /// stays stale, all decisions are negative.
     pub(crate) async fn with_snapshot<T: Send>(
         &self,
         origin: RequestOrigin<'_>,
@@ -143,7 +143,7 @@ impl CheckService {
         Refusal::NotReady { why: self.source.unready(), retry_after_s: self.retry_soon_s() }
     }
 
-    /// When a client that was refused for the moment should come back.
+    /// The retry delay after a transient error.
     pub(crate) fn retry_soon_s(&self) -> u64 {
         self.jitter.retry_after_s(RETRY_SOON_MS)
     }

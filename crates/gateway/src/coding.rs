@@ -1,6 +1,4 @@
-//! Compressed bodies.
-//!
-//! A check without `Content-Encoding` pays for one look at its headers, and nothing else of this.
+//! Decompresses request bodies. An uncompressed request costs one header lookup.
 
 use std::io::Read;
 
@@ -11,23 +9,20 @@ use http::header::CONTENT_ENCODING;
 
 use crate::problem::Refusal;
 
-/// How the bytes of a body are to be read.
+/// The `Content-Encoding` of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Coding {
-    /// As they are.
     Identity,
-    /// Compressed.
     Gzip,
 }
 
 impl Coding {
-    /// What the headers say about the body that follows them.
     pub(crate) fn of(headers: &HeaderMap) -> Result<Self, Refusal> {
         let mut coding = Self::Identity;
         for value in headers.get_all(CONTENT_ENCODING) {
             for name in String::from_utf8_lossy(value.as_bytes()).split(',').map(str::trim) {
                 let is = |known: &str| name.eq_ignore_ascii_case(known);
-                // A character set is often put here by mistake: it says nothing about compression.
+                // Clients often put a charset here by mistake.
                 if name.is_empty() || is("identity") || is("utf-8") || is("utf8") {
                     continue;
                 }
@@ -40,9 +35,9 @@ impl Coding {
         Ok(coding)
     }
 
-    /// The body itself, within the bound that holds for a plain one.
+    /// Decompresses the body to at most `max` bytes.
     pub(crate) fn decoded(self, body: Bytes, max: usize) -> Result<Bytes, Refusal> {
-        // Something on the way may have decompressed it and left the header: what is no gzip is read as it is.
+        // A proxy may have decompressed it and left the header.
         if self == Self::Identity || !body.starts_with(&[0x1f, 0x8b]) {
             return Ok(body);
         }
@@ -59,7 +54,7 @@ impl Coding {
     }
 }
 
-/// All values of the header, no longer than anybody wants to read.
+/// The header's values, truncated for an error message.
 fn shown(headers: &HeaderMap) -> String {
     let values: Vec<_> =
         headers.get_all(CONTENT_ENCODING).iter().map(|value| String::from_utf8_lossy(value.as_bytes())).collect();

@@ -1,8 +1,7 @@
-//! Who is connected, and the two ends that a connection may be told to come to: by the clock, or because the process drains.
+//! Tracks open connections, and closes them on idle timeout or drain.
 //!
-//! A check costs a few microseconds, so a connection must not set a timer for each request, nor look at a channel each time
-//! that it is woken. It is tracked: one clock for all of them looks twice a second at how long each has been idle, and
-//! wakes those that have to end.
+//! A check takes microseconds, so a timer per request or a channel poll per wakeup would be too costly. Instead one task sweeps
+//! all connections twice a second and wakes those that must close.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
@@ -13,15 +12,14 @@ use futures_util::task::AtomicWaker;
 
 use crate::limits::{DOWNLOAD_STALL_MAX, HEAD_WAIT_MAX, SEATS_LOOK};
 
-/// What a connection is to do.
+/// What a connection must do. It only ever escalates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub(crate) enum Order {
-    /// Go on.
     Serve = 0,
-    /// Finish what runs, then end.
+    /// Finish running requests, then close.
     Drain = 1,
-    /// End now.
+    /// Close immediately.
     Cut = 2,
 }
 
@@ -38,7 +36,7 @@ fn stalled_looks_max() -> u64 {
 /// All open connections.
 #[derive(Default)]
 pub(crate) struct ConnectionTracker {
-    /// Counts looks: the time of this module.
+    /// The number of sweeps, which is this module's clock.
     looks: Arc<AtomicU64>,
     connections: Mutex<Connections>,
 }
@@ -49,23 +47,23 @@ struct Connections {
     tracker: BTreeMap<u64, Arc<State>>,
 }
 
-/// What a connection and the clock know of each other.
+/// Shared between a connection and the sweeper.
 struct State {
     looks: Arc<AtomicU64>,
     order: AtomicU8,
     waker: AtomicWaker,
-    /// Look at which the connection began, or began or ended its last request.
+    /// The tick of the last activity.
     active_at: AtomicU64,
-    /// Requests under way.
+    /// Requests in flight.
     running: AtomicUsize,
-    /// Those of them whose answer is a file that is being sent.
+    /// Downloads among them.
     sending: AtomicUsize,
-    /// Whether the protocol sees to idle connections by itself, as HTTP/2 does with pings.
+    /// HTTP/2 detects dead connections with pings, so it has no idle timeout.
     is_kept_by_protocol: AtomicBool,
 }
 
 impl ConnectionTracker {
-    /// Tracks a connection until the connection has ended.
+    /// Tracks a connection until the result is dropped.
     pub(crate) fn enter(self: &Arc<Self>) -> TrackedConnection {
         let state = Arc::new(State {
             looks: Arc::clone(&self.looks),
@@ -83,7 +81,7 @@ impl ConnectionTracker {
         TrackedConnection { tracker: Arc::clone(self), number, state }
     }
 
-    /// Goes on to the next look: who has been idle for too long is cut.
+    /// Advances the clock and closes idle or stalled connections.
     pub(crate) fn look(&self) {
         let now = self.looks.fetch_add(1, Ordering::Relaxed) + 1;
         for state in self.lock().tracker.values() {
@@ -97,7 +95,7 @@ impl ConnectionTracker {
         }
     }
 
-    /// Tells everybody who is here now.
+    /// Signals all open connections.
     pub(crate) fn tell(&self, order: Order) {
         self.lock().tracker.values().for_each(|state| state.tell(order));
     }
@@ -115,7 +113,7 @@ impl State {
     }
 }
 
-/// The place of one connection.
+/// A connection's entry in the tracker.
 pub(crate) struct TrackedConnection {
     tracker: Arc<ConnectionTracker>,
     number: u64,
@@ -123,7 +121,7 @@ pub(crate) struct TrackedConnection {
 }
 
 impl TrackedConnection {
-    /// What to do now; whoever polls is woken when that changes.
+    /// The current directive. Wakes the task when it changes.
     pub(crate) fn order(&self, cx: &Context<'_>) -> Order {
         self.state.waker.register(cx.waker());
         match self.state.order.load(Ordering::Acquire) {
@@ -133,13 +131,12 @@ impl TrackedConnection {
         }
     }
 
-    /// A request begins; it ends with the value.
+    /// Counts a request as in flight until the guard is dropped.
     pub(crate) fn begin(&self) -> Busy {
         self.state.running.fetch_add(1, Ordering::AcqRel);
         Busy(Arc::clone(&self.state))
     }
 
-    /// The protocol sees to an idle connection by itself from now on.
     pub(crate) fn leave_to_protocol(&self) {
         self.state.is_kept_by_protocol.store(true, Ordering::Release);
     }
@@ -151,22 +148,22 @@ impl Drop for TrackedConnection {
     }
 }
 
-/// A request under way.
+/// A request in flight.
 pub(crate) struct Busy(Arc<State>);
 
 impl Busy {
-    /// What is left to do is to send a file, for as long as the client takes it.
+    /// Turns the request into a download, to which the stall timeout applies.
     pub(crate) fn into_sending(self) -> Sending {
         self.0.sending.fetch_add(1, Ordering::AcqRel);
         Sending(self)
     }
 }
 
-/// A file on its way to the client.
+/// A download in progress.
 pub(crate) struct Sending(Busy);
 
 impl Sending {
-    /// The client has taken something.
+    /// Restarts the stall timeout.
     pub(crate) fn go_on(&self) {
         let state = &self.0.0;
         state.active_at.store(state.looks.load(Ordering::Relaxed), Ordering::Relaxed);

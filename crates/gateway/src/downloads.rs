@@ -1,7 +1,7 @@
-//! `GET` and `HEAD /v1/payloads/SHA256`: files that the cluster keeps, whole or in part, for whoever knows their name.
+//! `GET` and `HEAD /v1/payloads/SHA256`: unauthenticated downloads of hosted files, with range requests.
 //!
-//! The name is what is in them, so an answer never changes, and a client may go on at any node where it was cut off at another. With
-//! `/pieces` behind it, it names the pieces of the file: whoever gets it from a neighbour can tell at once whether it is right.
+//! Files are content-addressed, so a client can resume at any node. `/pieces` lists the hashes of a file's pieces, with which a
+//! client verifies what it downloads from peers.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -23,10 +23,10 @@ use crate::neighbours::{NEIGHBOURS, Neighbours, Sharing};
 use crate::payload::{Download, Payload, PayloadUnavailable};
 use crate::problem::Refusal;
 
-/// Files that bundles name, by their SHA-256.
+/// Files that bundles reference, by SHA-256.
 type Names = HashMap<String, NamedFile>;
 
-/// What the catalog says about a file.
+/// A file's metadata from the catalog.
 #[derive(Clone)]
 struct NamedFile {
     name: String,
@@ -52,10 +52,10 @@ fn unreadable(checks: &CheckService, error: &PayloadUnavailable) -> Refusal {
     unavailable(checks, "the file storage is unavailable")
 }
 
-/// What is needed to send files.
+/// Serves hosted files.
 pub(crate) struct Downloads {
     places: Arc<Semaphore>,
-    /// Made anew with each version of the catalog that is asked about.
+    /// Cached for one epoch and config version.
     names: Mutex<(u64, u64, Arc<Names>)>,
     neighbours: Neighbours,
 }
@@ -81,7 +81,7 @@ fn names(catalog: &Catalog) -> Names {
 }
 
 impl Downloads {
-    /// The name of a file that may be fetched.
+    /// Looks up a downloadable file.
     fn name(&self, checks: &CheckService, sha256: &str) -> Result<Option<NamedFile>, Refusal> {
         let held = checks.source().current().ok_or_else(|| checks.not_ready())?;
         let stamp = held.snapshot().stamp();
@@ -106,7 +106,6 @@ impl Downloads {
         Ok((file, payload))
     }
 
-    /// Answers a request for a file.
     pub(crate) async fn answer(
         &self,
         checks: &CheckService,
@@ -134,7 +133,7 @@ impl Downloads {
             let headers = response.headers_mut();
             headers.insert(ETAG, text(&tag));
             headers.insert(ACCEPT_RANGES, HeaderValue::from_static("bytes"));
-            // A bundle may be recalled at any time: whoever keeps a copy has to ask.
+            // A bundle may be recalled at any time, so caches must revalidate.
             headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
             headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
             headers.insert(HeaderName::from_static("x-content-type-options"), HeaderValue::from_static("nosniff"));
@@ -176,7 +175,7 @@ impl Downloads {
     }
 }
 
-/// What a file consists of, and who has it.
+/// The piece list of a file, and peers that have it.
 fn pieces(payload: &dyn Payload, neighbours: &[SocketAddr]) -> Response<Body> {
     let (piece_bytes, pieces) = payload.pieces();
     let list = serde_json::json!({"size": payload.size(), "piece_bytes": piece_bytes, "pieces": pieces});
@@ -193,19 +192,19 @@ fn text(value: &str) -> HeaderValue {
     HeaderValue::from_str(value).expect("made of digits, plain words and percent signs")
 }
 
-/// A name as headers may have it, whatever is in it.
+/// Percent-encodes a file name for `Content-Disposition`.
 fn encoded(name: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$&+-.^_`|~".contains(&byte);
     name.bytes().map(|byte| if is_plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
 }
 
-/// What a `Range` asks for.
+/// A parsed `Range` header.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Asked {
-    /// Also if it cannot be read, or names several parts, as RFC 9110 lets a server do.
+    /// Also for malformed or multiple ranges, which RFC 9110 lets a server ignore.
     Whole,
     Part(Range<u64>),
-    /// It begins behind the end.
+    /// The range starts past the end.
     Nothing,
 }
 
@@ -214,7 +213,7 @@ fn asked(range: &str, size: u64) -> Asked {
     let Some((first, last)) = range.trim().split_once('-') else { return Asked::Whole };
     let number = |text: &str| {
         let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-        // More than fits is more than any file has.
+        // A number that overflows is past the end of any file.
         is_number.then(|| text.parse::<u64>().unwrap_or(u64::MAX))
     };
     if !unit.trim().eq_ignore_ascii_case("bytes") {

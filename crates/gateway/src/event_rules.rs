@@ -1,4 +1,4 @@
-//! What install events have to be like, whichever way they come.
+//! Validates install events, for every transport.
 
 use tidegate_model::limits::{INSTANT_MS_MAX, INSTANT_MS_MIN};
 use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId};
@@ -6,10 +6,10 @@ use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
 use crate::limits::{EVENT_TEXT_BYTES_MAX, EVENTS_MAX};
 
-/// Judges the events of one request.
+/// Validates the events of one request.
 ///
 /// # Errors
-/// The first rule that is broken, with the number of the event.
+/// The first invalid field, with the index of its event.
 pub fn check(events: &[InstallEvent]) -> Result<(), Invalid> {
     if events.is_empty() || events.len() > EVENTS_MAX {
         return Err(Invalid {
@@ -24,7 +24,7 @@ pub fn check(events: &[InstallEvent]) -> Result<(), Invalid> {
 /// Checks that each event names a product, and a device that it serves. Tokens are a matter of [`admit`](crate::admission::admit).
 ///
 /// # Errors
-/// The first event that nobody may send.
+/// The first event with an unknown product or device.
 pub fn check_senders(catalog: &Catalog, events: &[InstallEvent]) -> Result<(), Invalid> {
     events.iter().enumerate().try_for_each(|(number, event)| within(number, check_sender(catalog, event)))
 }

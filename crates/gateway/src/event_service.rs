@@ -1,4 +1,4 @@
-//! Install events, whichever way they come: places of their own, so that no check waits for them, and what became of them.
+//! Ingests install events from every transport. They have their own concurrency limit, so that they never delay a check.
 
 use std::sync::Arc;
 
@@ -12,7 +12,6 @@ use crate::limits::EVENTS_IN_FLIGHT_MAX;
 use crate::problem::Refusal;
 use crate::source::{EventsRefused, TakenIn};
 
-/// Has events taken in.
 pub(crate) struct EventService {
     check_service: Arc<CheckService>,
     places: Semaphore,
@@ -23,12 +22,12 @@ impl EventService {
         Self { check_service, places: Semaphore::new(EVENTS_IN_FLIGHT_MAX) }
     }
 
-    /// A place for one request, before its body is read.
+    /// Admits one request. Call it before reading the body.
     pub(crate) fn place(&self) -> Result<SemaphorePermit<'_>, Refusal> {
         self.places.try_acquire().map_err(|_| self.refused(EventsRefused::Busy))
     }
 
-    /// Has the events taken in.
+    /// Validates and ingests the events.
     pub(crate) async fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> Result<TakenIn, Refusal> {
         if let Err(invalid) = event_rules::check(&events) {
             return Err(self.refused(invalid.into()));

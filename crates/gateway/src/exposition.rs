@@ -1,4 +1,4 @@
-//! `/metrics`, in the format that is asked for: OpenMetrics, or Prometheus' older text format, which most tools read.
+//! `/metrics`, as OpenMetrics or in the Prometheus text format, depending on `Accept`.
 
 use std::fmt::Write as _;
 
@@ -22,8 +22,7 @@ pub(crate) fn page(registry: &Registry, headers: &HeaderMap) -> Response<Body> {
     }
 }
 
-/// Who names OpenMetrics gets it, unless plain text is named as better. So does who names nothing at all: readers that do not say
-/// what they take expect what this page is by itself.
+/// OpenMetrics is served without an `Accept` header, or if that lists it and does not prefer plain text.
 fn is_open_metrics_wanted(headers: &HeaderMap) -> bool {
     let (mut open, mut plain, mut is_named) = (0.0, 0.0, false);
     for value in headers.get_all(ACCEPT) {
@@ -42,8 +41,7 @@ fn is_open_metrics_wanted(headers: &HeaderMap) -> bool {
     !is_named || (open > 0.0 && open >= plain)
 }
 
-/// The same metrics in the older format. There a counter is called as its samples are, `_total` included, and there are no units
-/// and no end.
+/// Converts to the Prometheus text format, where counter names include `_total` and there is no `UNIT` or `EOF`.
 fn plain(open: &str) -> String {
     let mut out = String::with_capacity(open.len());
     let mut help = "";

@@ -1,4 +1,4 @@
-//! One request in, one answer out: routes, admission, and nothing about connections.
+//! Dispatches requests and sheds load. It knows nothing about connections.
 
 use std::future::poll_fn;
 use std::net::SocketAddr;
@@ -39,14 +39,14 @@ use crate::request_origin::RequestOrigin;
 use crate::source::SnapshotSource;
 use crate::{exposition, install_events, limits, pages};
 
-/// Bounds that a deployment may set; see [`limits`] for what happens at them.
+/// Gateway settings; see [`limits`] for what happens at each limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
-    /// Checks that wait for something at one moment.
+    /// Concurrent waiting checks.
     pub checks_in_flight_max: usize,
     /// Open connections.
     pub connections_max: usize,
-    /// Whether products that name no protocol of other updaters speak all of them.
+    /// Whether products that list no protocols serve all of them.
     pub speaks_all: bool,
     /// Whether devices reach it by `https`.
     pub has_tls: bool,
@@ -63,10 +63,9 @@ impl Default for Bounds {
     }
 }
 
-/// What a gateway answers. Probes, the snapshot's description and the API document are everywhere.
+/// Which routes a gateway serves. Health probes, snapshot info and the OpenAPI document are in every scope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Scope {
-    /// Devices, and whoever wants to see the node.
     Everything,
     /// Devices only.
     Devices,
@@ -74,13 +73,13 @@ enum Scope {
     Status,
 }
 
-/// Answers device requests from what a [`SnapshotSource`] supplies.
+/// Serves device requests from a [`SnapshotSource`].
 pub struct Gateway {
     scope: Scope,
     check_service: Arc<CheckService>,
     event_service: Arc<EventService>,
     grpc: DeviceServiceServer<DeviceApi>,
-    /// The same for events: they may be larger.
+    /// The same service with a higher message size limit.
     grpc_events: DeviceServiceServer<DeviceApi>,
     overviews: Overviews,
     appcasts: AppcastCache,
@@ -90,11 +89,11 @@ pub struct Gateway {
     clock: Arc<dyn Clock>,
     bounds: Bounds,
     in_flight: AtomicUsize,
-    /// How often it is said that somebody speaks TLS to a listener without.
+    /// Limits warnings about TLS handshakes on a plaintext listener.
     tls_told: RateLimit,
 }
 
-/// A place among the checks that wait; given back when dropped.
+/// Counts a waiting check until dropped.
 struct WaitingSlot<'a>(&'a AtomicUsize);
 
 impl Drop for WaitingSlot<'_> {
@@ -104,8 +103,7 @@ impl Drop for WaitingSlot<'_> {
 }
 
 impl Gateway {
-    /// A gateway over `source`. `registry` is what `/metrics` prints: `metrics` and whatever else the process has
-    /// entered in it. Clock and randomness come from `platform`.
+    /// Creates a gateway. `/metrics` exposes `registry`, in which `metrics` must be registered.
     #[must_use]
     pub fn new(
         source: impl SnapshotSource,
@@ -139,27 +137,26 @@ impl Gateway {
         }
     }
 
-    /// The same with keys that answers to Omaha clients are signed by.
+    /// Sets the keys that sign Omaha responses.
     #[must_use]
     pub fn signing(self, keys: CupKeys) -> Self {
         Self { cup_keys: Arc::new(keys), ..self }
     }
 
-    /// Two gateways of one, for a node that shows itself on a listener of its own: the first answers devices, the second has the
-    /// dashboard, its data and the metrics.
+    /// Splits into a gateway for devices and one for a separate status listener, with the dashboard and metrics.
     #[must_use]
     pub fn split(self) -> (Self, Self) {
         let status = self.beside(Scope::Status);
         (Self { scope: Scope::Devices, ..self }, status)
     }
 
-    /// Another one that answers devices, for requests that come by way of edges.
+    /// A gateway for device requests that edges relay.
     #[must_use]
     pub fn for_relays(&self) -> Self {
         self.beside(Scope::Devices)
     }
 
-    /// Answers what an edge was asked and cannot answer itself; nothing else is served here.
+    /// Handles a request that an edge relayed. Only stateful routes are served.
     pub async fn answer_relayed(&self, request: Relayed) -> Relayed {
         relay::answer(self, request).await
     }
@@ -191,15 +188,13 @@ impl Gateway {
         self.bounds.connections_max
     }
 
-    /// Says in the log, now and then, that a client speaks TLS here where nobody does.
     pub(crate) fn tell_of_tls(&self, peer: SocketAddr) {
         if let Some(left_out) = self.tls_told.admit(self.clock.boot()) {
             tracing::warn!(%peer, left_out, "TLS came to a listener without TLS: it takes http:// only");
         }
     }
 
-    /// Answers one request, whatever it is. What is returned is moved about several times with each request, so it is kept small: the
-    /// request lies in it once, and what is large or rare lies apart.
+    /// Handles one request. The future is moved several times, so large or rare branches are boxed to keep it small.
     pub fn handle<B>(&self, mut request: Request<B>) -> impl Future<Output = Response<Body>> + Send + use<'_, B>
     where
         B: HttpBody<Data = Bytes> + Unpin + Send + 'static,
@@ -269,7 +264,7 @@ impl Gateway {
         checking.await
     }
 
-    /// Answers a request in the protocol of another updater.
+    /// Handles a request in the protocol of another updater.
     async fn speak<B>(&self, request: &mut Request<B>) -> Result<Response<Body>, Refusal>
     where
         B: HttpBody<Data = Bytes> + Unpin + Send,
@@ -344,8 +339,8 @@ impl Gateway {
         }
     }
 
-    /// Does `work` if there is a place for it. Work that is done without waiting needs none: there are only as many at one
-    /// moment as there are threads, and counting them would cost more than it tells.
+    /// Runs `work` unless too many checks are waiting. Work that completes on its first poll is not counted: the number of
+    /// threads limits it already, and the shared counter is costly.
     async fn admitted<T>(&self, mut work: Pin<&mut impl Future<Output = T>>) -> Result<T, Refusal> {
         if self.in_flight.load(Ordering::Relaxed) >= self.bounds.checks_in_flight_max {
             return Err(self.shed());

@@ -1,4 +1,4 @@
-//! `tidegate.device.v1` on the device listener: the same questions, the same decision, the same answers as JSON.
+//! `tidegate.device.v1` over gRPC, with the same decisions as the JSON API.
 
 use std::borrow::Cow;
 use std::sync::Arc;

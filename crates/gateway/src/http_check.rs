@@ -18,21 +18,21 @@ use crate::limits;
 use crate::problem::Refusal;
 use crate::request_origin::RequestOrigin;
 
-/// What was decided, and how it is said.
+/// A response with its reason code, for the metrics.
 pub(crate) type Decided = (Reason, Response<Body>);
 
-/// Reads a whole body within its bounds of length and time.
+/// Reads a body, subject to a size limit and a timeout.
 pub(crate) async fn read_body<B>(body: &mut B, max: usize) -> Result<Bytes, Refusal>
 where
     B: HttpBody<Data = Bytes> + Unpin + Send,
     B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
 {
-    // What the head announces.
+    // `Content-Length`.
     if body.size_hint().lower() > max as u64 {
         return Err(Refusal::BodyTooLarge { max });
     }
     let mut reading = std::pin::pin!(Limited::new(body, max).collect());
-    // Mostly it is there, and a timer is not worth its while.
+    // The body has usually arrived, which saves the timer.
     let read = match reading.as_mut().now_or_never() {
         Some(read) => Ok(read),
         None => Box::pin(tokio::time::timeout(limits::BODY_WAIT_MAX, reading)).await,
@@ -45,7 +45,7 @@ where
     }
 }
 
-/// Answers `POST /v1/check`. No 304 and no 412 here: the headers for them are not looked at.
+/// Handles `POST /v1/check`, ignoring conditional headers.
 pub(crate) fn post<'a>(
     check_service: &'a CheckService,
     body: &[u8],
@@ -59,8 +59,7 @@ pub(crate) fn post<'a>(
     Ok(decide(check_service, asked, Tagging::Never, origin))
 }
 
-/// Whether JSON nests beyond [`limits::BODY_DEPTH_MAX`]. The reader skips unknown fields without recursion, so depth does
-/// it no harm; but nothing that a device has to say is nested like that.
+/// Whether JSON nests beyond [`limits::BODY_DEPTH_MAX`], which no valid request does.
 fn is_too_deep(body: &[u8]) -> bool {
     let mut depth = 0_usize;
     let mut bytes = body.iter();
@@ -78,7 +77,7 @@ fn is_too_deep(body: &[u8]) -> bool {
     false
 }
 
-/// Goes to the end of a text whose opening quote has been read.
+/// Skips to the closing quote of a string.
 fn skip_text(bytes: &mut std::slice::Iter<'_, u8>) {
     while let Some(byte) = bytes.next() {
         match byte {
@@ -91,7 +90,7 @@ fn skip_text(bytes: &mut std::slice::Iter<'_, u8>) {
     }
 }
 
-/// Answers `GET /v1/check`.
+/// Handles `GET /v1/check`.
 pub(crate) fn get<'a>(
     check_service: &'a CheckService,
     query: &str,
@@ -101,7 +100,7 @@ pub(crate) fn get<'a>(
         return Err(Refusal::QueryTooLong { max: limits::QUERY_BYTES_MAX });
     }
     let asked = tidegate_check::request_from_query(query).map_err(refusal)?;
-    // A nonce asks for an answer of this moment, so there is nothing to compare with. A trace is for people.
+    // A nonce or a trace needs a new response.
     let tagging = if asked.nonce.is_some() || asked.explain { Tagging::Never } else { Tagging::Compare(origin.headers) };
     Ok(decide(check_service, asked, tagging, origin))
 }
@@ -168,8 +167,8 @@ fn finish(mut response: Response<Body>, tag: Option<HeaderValue>) -> Response<Bo
     response
 }
 
-/// A weak tag over what was decided: not over the age, the node, or the times at which to ask again and at which the
-/// offer ends, all of which differ from one answer to the next. The same decision has the same tag on every node.
+/// A weak ETag of the decision, equal on all nodes. It excludes the fields that vary per response: staleness, node, retry delay
+/// and expiry.
 fn entity_tag(answer: &CheckAnswer<'_>) -> String {
     let mut covered = String::with_capacity(512);
     CheckAnswer { expires_at: None, ..answer.clone() }.write_decision(&mut covered);

@@ -1,6 +1,6 @@
 //! `POST /v1/events`: install events as JSON.
 //!
-//! A batch is taken in whole or not at all, and what is wrong with it is named with the number of the event.
+//! A batch is accepted or rejected atomically. Errors name the index of the event.
 
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderValue, Response, StatusCode};
@@ -15,7 +15,7 @@ use crate::source::TakenIn;
 /// Reads the events of a body.
 pub(crate) fn from_json(body: &[u8]) -> Result<Vec<InstallEvent>, Refusal> {
     let malformed = |rule: String| Refusal::InvalidRequest { field: None, rule };
-    // Not every writer leaves out the mark that says how a file is encoded.
+    // Skip a byte order mark.
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     let read = serde_json::from_slice(body).map_err(|error| malformed(format!("body is no JSON object: {error}")))?;
     let Value::Object(mut fields) = read else { return Err(malformed("body must be an object with events".to_owned())) };
@@ -27,7 +27,7 @@ fn wrong(field: impl Into<String>, rule: impl Into<String>) -> Refusal {
     Refusal::InvalidRequest { field: Some(field.into()), rule: rule.into() }
 }
 
-/// One event; names of fields are read without regard to capitals and to what joins their words.
+/// The fields of one event. Names ignore case and word separators.
 struct Fields {
     number: usize,
     by_name: Map<String, Value>,
@@ -74,7 +74,7 @@ impl Fields {
     fn kind(&mut self) -> Result<InstallEventKind, Refusal> {
         let kind = self.text("kind")?.unwrap_or_default();
         let name = trimmed(&kind).to_ascii_uppercase().replace(['-', ' '], "_");
-        // As protobuf's own JSON names it.
+        // Also accept the protobuf JSON name.
         let name = if name.starts_with("INSTALL_EVENT_KIND_") { name } else { format!("INSTALL_EVENT_KIND_{name}") };
         let kind = InstallEventKind::from_str_name(&name).filter(|kind| *kind != InstallEventKind::Unspecified);
         let rule = "must be offered, downloading, installing, rebooting, succeeded, failed, rolled_back_locally, deferred, running, crashed or restarted";
@@ -90,14 +90,14 @@ impl Fields {
         minutes.ok_or_else(|| self.wrong("run_minutes", "must be a whole number of minutes"))
     }
 
-    /// When it happened: as text, or as milliseconds since 1970 under the name that gRPC has for it.
+    /// Reads `at` (RFC 3339) or, as in gRPC, `at_ms` (Unix milliseconds).
     fn instant(&mut self) -> Result<Option<i64>, Refusal> {
         let rule = "must be an instant such as 2026-01-31T12:00:00Z";
         let written = match self.take("at") {
             Value::Null => match self.take("at_ms") {
                 Value::Null => return Ok(None),
                 Value::Number(ms) => return ms.as_i64().map(Some).ok_or_else(|| self.wrong("at_ms", "must be a whole number")),
-                // Protobuf's own JSON writes large numbers as text.
+                // Protobuf JSON quotes 64-bit integers.
                 Value::String(ms) => return ms.parse().map(Some).map_err(|_| self.wrong("at_ms", "must be a whole number")),
                 Value::Bool(_) | Value::Array(_) | Value::Object(_) => return Err(self.wrong("at_ms", "must be a whole number")),
             },
@@ -109,7 +109,7 @@ impl Fields {
     }
 }
 
-/// The answer to events that were taken in.
+/// The 202 response.
 pub(crate) fn accepted(taken_in: TakenIn) -> Response<Body> {
     let mut body = match taken_in.queued {
         0 => json!({"accepted": taken_in.accepted, "duplicates": taken_in.duplicates}),

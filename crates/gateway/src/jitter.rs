@@ -1,11 +1,10 @@
-//! Spreads the times at which clients come back, so that a fleet that was answered at once does not return at once.
+//! Randomizes retry delays, to prevent a thundering herd.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tidegate_platform::Random;
 
-/// A cheap stream of numbers, seeded once from the randomness seam: drawing from the operating system for every check
-/// would cost more than the decision.
+/// A cheap generator, seeded once: OS randomness for every check would cost more than the decision.
 #[derive(Debug)]
 pub(crate) struct Jitter(AtomicU64);
 
@@ -21,7 +20,7 @@ impl Jitter {
         ((half.saturating_add(spread)).saturating_add(500) / 1_000).max(1)
     }
 
-    /// SplitMix64: a counter whose every value is mixed.
+    /// SplitMix64.
     fn next(&self) -> u64 {
         const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
         let mut z = self.0.fetch_add(STEP, Ordering::Relaxed).wrapping_add(STEP);

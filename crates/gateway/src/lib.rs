@@ -1,9 +1,7 @@
-//! What devices talk to: update checks over HTTP and gRPC, readiness, metrics and the dashboard.
+//! The device port: update checks, install events, downloads, other updaters' protocols, health, metrics and the dashboard.
 //!
-//! It asks a [`SnapshotSource`] for the snapshot, has `tidegate-check` decide, and answers over HTTP or gRPC.
-//! It writes nothing, anywhere, and must not
-//! know consensus, storage or the admin vocabulary: the server and the edges implement the source, each in its own way.
-//! Start with [`gateway::Gateway`], which answers one request, and [`serve::serve`], which feeds it from a listener.
+//! All state comes from a [`SnapshotSource`], which nodes and edges implement. This crate must not know consensus, storage or the
+//! admin API. Start with [`routes`], [`Gateway`], which handles one request, and [`serve::serve`], the accept loop.
 
 pub mod admission;
 pub mod body;

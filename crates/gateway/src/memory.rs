@@ -1,49 +1,49 @@
-//! What nodes remember of devices between their requests, for protocols whose clients do not say everything each time.
+//! Per-device state that nodes store for stateful protocols, and the messages by which edges relay such requests.
 
 use bytes::Bytes;
 use tidegate_model::{BundleId, DeviceKey, ProductId, ReleaseId};
 use tidegate_proto::edge::v1::{RelayRequest, RelayResponse};
 
-/// What is remembered, as it was at one moment.
+/// A point-in-time view of per-device state.
 pub trait Memory: Send + Sync {
-    /// The release that a device runs, as far as anybody has said.
+    /// The last reported release of a device.
     fn runs(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId>;
 
-    /// Whether its last attempt at a bundle ended badly, and nobody has forgiven that.
+    /// Whether the device failed to install the bundle, and the failure was not cleared.
     fn has_failed(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool;
 
-    /// A register: its revision and its value, or 0 and nothing.
+    /// The revision and value of a register; 0 and empty if it does not exist.
     fn register(&self, key: &str) -> (u64, Bytes);
 }
 
-/// How fresh a memory has to be.
+/// The consistency of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Recall {
-    /// As devices need it, which ask again after seconds.
+    /// May be slightly stale, which is enough for polling devices.
     Recent,
-    /// With everything that was acknowledged until now.
+    /// Includes every acknowledged write.
     Exact,
 }
 
-/// A register that is to be set if it is still as it was read.
+/// A compare-and-set on a register.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegisterWrite {
-    /// Its name.
+    /// The register.
     pub key: String,
-    /// What was read.
+    /// The revision that was read.
     pub expected_revision: u64,
-    /// What it is to be; empty: it is taken away.
+    /// The new value; empty deletes the register.
     pub value: Bytes,
 }
 
-/// An HTTP request that is answered elsewhere, or the answer to it.
+/// A relayed HTTP request or response.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Relayed {
     /// Method of a request.
     pub method: String,
     /// Path of a request, with its query.
     pub path: String,
-    /// Status of an answer.
+    /// Status of a response.
     pub status: u16,
     /// Headers, names in lower case.
     pub headers: Vec<(String, String)>,

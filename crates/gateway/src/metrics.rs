@@ -14,7 +14,7 @@ use tidegate_eligibility::Reason;
 use crate::check_counters::{Answered, CheckCounters, DurationHistogram, Transport};
 use crate::source::TakenIn;
 
-/// Checks answered: decisions from the counters, and refusals, which are few.
+/// Combines the sharded decision counters with the rare errors.
 #[derive(Debug)]
 struct Checks {
     counters: CheckCounters,
@@ -44,14 +44,14 @@ pub struct Metrics {
     connections_refused: Counter,
 }
 
-/// What became of install events: `accepted`, `duplicate`, `queued`, `discarded`, or the code with which a request of them was refused.
+/// `accepted`, `duplicate`, `queued`, `discarded`, or the error code of a rejected request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct EventOutcome {
     outcome: &'static str,
 }
 
 impl Metrics {
-    /// Makes the metrics and enters them in `registry`.
+    /// Creates and registers the metrics.
     #[must_use]
     pub fn register(registry: &mut Registry) -> Self {
         let this = Self {
@@ -90,12 +90,10 @@ impl Metrics {
         this
     }
 
-    /// A check was decided.
     pub(crate) fn check_decided(&self, transport: Transport, reason: Reason, took: Duration) {
         self.counters.decided(transport, reason, took);
     }
 
-    /// A check was refused.
     pub(crate) fn check_refused(&self, transport: Transport, code: &'static str, took: Duration) {
         self.refused.get_or_create(&Answered { transport, reason: code }).inc();
         self.counters.took(took);
@@ -109,7 +107,6 @@ impl Metrics {
         self.shed.inc();
     }
 
-    /// Install events were taken in.
     pub(crate) fn events_taken_in(&self, taken_in: TakenIn) {
         let count = |outcome, events: u32| self.events.get_or_create(&EventOutcome { outcome }).inc_by(events.into());
         count("accepted", taken_in.accepted);
@@ -118,7 +115,6 @@ impl Metrics {
         count("discarded", taken_in.discarded);
     }
 
-    /// A request with install events was refused.
     pub(crate) fn events_refused(&self, code: &'static str) {
         self.events.get_or_create(&EventOutcome { outcome: code }).inc();
     }

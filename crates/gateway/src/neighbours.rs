@@ -1,8 +1,7 @@
-//! Devices that share the files that they have with others of their site.
+//! The tracker for peer-to-peer downloads within a site.
 //!
-//! A device that shares says so with each request for a file, by the name of its site and the address where it serves others. It hears
-//! which others of the site have that file. Once it has the file itself, it says so with `HEAD`. Nothing of it is known on other nodes, or
-//! after a restart: then a device fetches from here.
+//! A sharing device sends its site and address with each file request, and receives peers that have the file. It announces its
+//! own copy with `HEAD`. The tracker is local and in memory; a device without peers downloads from the server.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
@@ -18,7 +17,7 @@ const SHARES: HeaderName = HeaderName::from_static("tidegate-shares");
 /// Response header: `ADDRESS:PORT, ...`.
 pub(crate) const NEIGHBOURS: HeaderName = HeaderName::from_static("tidegate-neighbours");
 
-/// A device that shares.
+/// A device that shares files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Sharing {
     site: String,
@@ -26,7 +25,7 @@ pub(crate) struct Sharing {
 }
 
 impl Sharing {
-    /// What a request says of it. Only addresses of private networks count: nobody is to be sent anywhere else, nor to himself.
+    /// Parses the header. Only private addresses are accepted, so that devices cannot be directed to the internet or to loopback.
     pub(crate) fn of(headers: &HeaderMap) -> Option<Self> {
         let (site, address) = headers.get(SHARES)?.to_str().ok()?.trim().rsplit_once(' ')?;
         let address: SocketAddr = address.parse().ok()?;
@@ -39,15 +38,15 @@ impl Sharing {
     }
 }
 
-/// Devices that have a file, and when they said so; whoever said so last comes last.
+/// Peers that have a file, with the time of their announcement.
 type Devices = VecDeque<(SocketAddr, Instant)>;
 
-/// Who has what, by the site and the SHA-256 of the file.
+/// Peers by site and file SHA-256.
 #[derive(Debug, Default)]
 pub(crate) struct Neighbours(Mutex<HashMap<(String, String), Devices>>);
 
 impl Neighbours {
-    /// A device has a file, and shares it.
+    /// Records that a peer has a file.
     pub(crate) fn add(&self, sha256: &str, sharing: Sharing) {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (sharing.site, sha256.to_owned());
@@ -65,7 +64,7 @@ impl Neighbours {
         }
     }
 
-    /// Others of the same site that have a file. Who is named comes last the next time, so that all have their share of the work.
+    /// Other peers of the site that have the file, in round-robin order to spread the load.
     pub(crate) fn others(&self, sha256: &str, sharing: &Sharing) -> Vec<SocketAddr> {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(devices) = known.get_mut(&(sharing.site.clone(), sha256.to_owned())) else { return Vec::new() };

@@ -1,4 +1,4 @@
-//! `/v1/status`: the cluster and its rollouts, for the dashboard. Read-only, and for anybody: what is not published is not in it.
+//! `/v1/status`: the cluster and its rollouts, for the dashboard. It is unauthenticated, so it omits drafts.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -14,7 +14,7 @@ use crate::pages::to_json;
 use crate::source::SnapshotSource;
 use crate::status::Status;
 
-/// The last overview, kept for [`limits::OVERVIEW_AGE_MAX`].
+/// Caches the overview for [`limits::OVERVIEW_AGE_MAX`].
 #[derive(Default)]
 pub(crate) struct Overviews(Mutex<Option<(BootTime, Bytes)>>);
 
@@ -42,13 +42,13 @@ struct RolloutLine {
     /// Number of the current stage, from 1.
     stage_number: Option<u32>,
     stages: usize,
-    /// Share that the current stage admits now, where one number can say it; paused, it stands where it was paused.
+    /// The share that the current stage admits, if it is a percentage. A pause freezes it.
     share_ppm: Option<u32>,
     latest: bool,
     required: bool,
     disabled: bool,
     dead_end: bool,
-    /// What became of the devices that tried it, by the stage in which each began.
+    /// Install outcomes, by the stage in which each attempt began.
     outcomes: Vec<StageOutcomes>,
 }
 
@@ -61,9 +61,8 @@ struct StageOutcomes {
 }
 
 impl Overviews {
-    /// The overview of this moment, or of the last second.
     pub(crate) fn current(&self, source: &dyn SnapshotSource, boot: BootTime) -> Bytes {
-        // Held while it is made, so that a crowd of readers makes one.
+        // Rendered under the lock, so that concurrent readers share one result.
         let mut kept = self.0.lock().expect("no panic happens under this lock");
         if let Some((made, bytes)) = kept.as_ref()
             && boot.since(*made) < limits::OVERVIEW_AGE_MAX
@@ -94,12 +93,11 @@ fn overview(source: &dyn SnapshotSource) -> Overview<'_> {
     }
 }
 
-/// The releases that have left the state of a draft.
 fn published(catalog: &Catalog) -> impl Iterator<Item = &Stored<Release>> {
     catalog.releases().values().map(AsRef::as_ref).filter(|stored| stored.body.rollout.state != RolloutState::Draft)
 }
 
-/// The products that have something published: the name of another would tell what is being prepared.
+/// Products with a published release. Other names could reveal unannounced products.
 fn products(catalog: &Catalog) -> Vec<String> {
     let ids: BTreeSet<&ProductId> = published(catalog).map(|stored| &stored.body.product).collect();
     ids.into_iter().map(ToString::to_string).collect()

@@ -1,4 +1,4 @@
-//! The pages beside the check: liveness, readiness, what snapshot there is, and the dashboard.
+//! Liveness, readiness, snapshot info and the dashboard.
 
 use bytes::Bytes;
 use http::header::{CACHE_CONTROL, CONTENT_LENGTH, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName};
@@ -14,18 +14,18 @@ use crate::problem::Refusal;
 const OPEN_API: &str = include_str!("../assets/openapi.json");
 const DASHBOARD: &str = include_str!("../assets/dashboard.html");
 
-/// Which snapshot this node answers from.
+/// Describes the current snapshot.
 #[derive(Serialize)]
 struct SnapshotPage<'a> {
     config_version: u64,
     epoch: u64,
     applied_index: u64,
     digest: String,
-    /// Absent: not known, which counts as too old.
+    /// `None` is unknown, which counts as stale.
     staleness_ms: Option<u64>,
     max_staleness_ms: u64,
     ready: bool,
-    /// Why it is not.
+    /// Why the process is not ready.
     #[serde(skip_serializing_if = "Option::is_none")]
     why: Option<String>,
     node: &'a str,
@@ -71,7 +71,7 @@ pub(crate) fn open_api() -> Response<Body> {
     of_type("application/json", OPEN_API)
 }
 
-/// `/`: one page without anything from elsewhere. Its script puts data in as text only, and may talk to this node only.
+/// `/`: a self-contained page. Its script inserts data only as text, and may connect only to this node.
 pub(crate) fn dashboard() -> Response<Body> {
     let mut response = of_type("text/html; charset=utf-8", DASHBOARD);
     let policy = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'; \
@@ -99,7 +99,7 @@ pub(crate) fn of_type(media_type: &'static str, body: impl Into<Bytes>) -> Respo
     response
 }
 
-/// The answer to `HEAD`: what `GET` would say, without its body.
+/// Turns a `GET` response into a `HEAD` response.
 pub(crate) fn head_only(response: Response<Body>) -> Response<Body> {
     let (mut head, body) = response.into_parts();
     if let Some(length) = body.size_hint().exact() {

@@ -1,4 +1,4 @@
-//! Files that the cluster keeps, as they are sent: read as fast as the client takes them, and no faster.
+//! Streams a hosted file to a client, with backpressure.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -10,7 +10,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use crate::connection_tracker::{Busy, Sending};
 use crate::limits::DOWNLOAD_READ_BYTES;
 
-/// Nobody can say now whether there is such a file, or what is in it.
+/// The file storage is temporarily unavailable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct PayloadUnavailable(pub String);
@@ -23,13 +23,13 @@ pub trait Payload: Send + Sync + 'static {
     /// Length of its pieces, and the SHA-256 of each.
     fn pieces(&self) -> (u32, Vec<String>);
 
-    /// The next bytes from a position on, at least one and `bytes_max` at most; `None` if the cluster has lost them.
+    /// Reads 1 to `bytes_max` bytes at an offset; `None` if the cluster has lost them.
     fn read(&self, from: u64, bytes_max: usize) -> BoxFuture<'static, Result<Option<Bytes>, PayloadUnavailable>>;
 }
 
 type Reading = BoxFuture<'static, Result<Option<Bytes>, PayloadUnavailable>>;
 
-/// A file, or a part of it, on its way to a client.
+/// A download of a byte range.
 pub struct Download {
     payload: Arc<dyn Payload>,
     next: u64,
@@ -59,12 +59,11 @@ impl Download {
         self.sending = Some(busy.into_sending());
     }
 
-    /// Bytes that are still to come.
     pub(crate) fn left(&self) -> u64 {
         self.end - self.next
     }
 
-    /// The next bytes; nothing at the end.
+    /// The next chunk; `None` at the end.
     pub(crate) fn poll_bytes(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, tonic::Status>>> {
         if self.next >= self.end {
             self.sending = None;
@@ -86,7 +85,7 @@ impl Download {
                 Ok(bytes)
             }
             Err(error) => {
-                // The client sees that the connection ends early, and goes on there or elsewhere.
+                // The client sees a truncated response and resumes at any node.
                 tracing::warn!(%error, "a download was broken off");
                 self.end = self.next;
                 Err(tonic::Status::unavailable(error.to_string()))

@@ -1,7 +1,7 @@
-//! Watches whether a new connection has shown its protocol.
+//! Detects the protocol of a new connection.
 //!
-//! Telling HTTP/1.1 from HTTP/2 means waiting for up to 24 bytes. Until they are there nothing can be ended in order; and
-//! an idle connection is left to the protocol's own pings only once it is known to be HTTP/2.
+//! Distinguishing HTTP/1.1 from HTTP/2 takes up to 24 bytes. Until then a graceful shutdown is impossible, and the idle timeout
+//! must apply.
 
 use std::io;
 use std::pin::Pin;
@@ -14,17 +14,16 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/// Nothing can be said yet.
 const UNKNOWN: u8 = 0;
 const HTTP1: u8 = 1;
 const HTTP2: u8 = 2;
-/// A handshake where nobody answers one.
+/// A TLS handshake on a plaintext listener.
 const TLS: u8 = 3;
 
 /// First byte of a TLS handshake. No request begins with it.
 const TLS_HANDSHAKE: u8 = 0x16;
 
-/// Which protocol the connection has shown.
+/// The detected protocol.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SeenProtocol(Arc<AtomicU8>);
 
@@ -42,7 +41,7 @@ impl SeenProtocol {
     }
 }
 
-/// A stream whose first bytes are looked at as they pass.
+/// A stream that inspects its first bytes.
 pub(crate) struct SniffedStream {
     io: Box<dyn Io>,
     /// Bytes of the preface seen so far; `None` once decided.

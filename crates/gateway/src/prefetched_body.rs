@@ -1,8 +1,7 @@
-//! A request's body that is asked for before anybody waits for it.
+//! Polls a request body once before the handler runs.
 //!
-//! The body of an HTTP/1.1 request mostly comes with its head and lies in the connection's buffer, but hyper hands it over
-//! only once it is asked for. Asked when the answer is being worked on, it wakes the connection a second time for every
-//! request; asked at once, it is there when it is wanted.
+//! An HTTP/1.1 body usually arrives with the head, but hyper delivers it only after the first poll. Polling early saves one
+//! wakeup of the connection per request.
 
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
@@ -11,21 +10,20 @@ use http::header::EXPECT;
 use http::{Request, Version};
 use http_body::{Body as HttpBody, Frame, SizeHint};
 
-/// What a body says when it is asked.
 type FirstFrame<B> = Option<Result<Frame<<B as HttpBody>::Data>, <B as HttpBody>::Error>>;
 
-/// The body, and what the first question for it brought.
+/// A body and the result of its first poll.
 pub(crate) struct PrefetchedBody<B: HttpBody> {
     body: B,
     first: Poll<FirstFrame<B>>,
 }
 
-/// Asks for the body, unless it is no HTTP/1.1 or the client first wants to hear that it may send it.
+/// Polls the body of an HTTP/1 request, unless the client waits for `100 Continue`.
 pub(crate) fn ask<B: HttpBody + Unpin>(request: Request<B>) -> Request<PrefetchedBody<B>> {
     let (head, mut body) = request.into_parts();
     let is_early = head.version <= Version::HTTP_11 && !body.is_end_stream() && !head.headers.contains_key(EXPECT);
     let first = if is_early {
-        // Nobody is to be woken: who wants the body asks again.
+        // No waker is needed: the handler polls again.
         Pin::new(&mut body).poll_frame(&mut Context::from_waker(Waker::noop()))
     } else {
         Poll::Pending
@@ -59,7 +57,7 @@ where
     fn size_hint(&self) -> SizeHint {
         match &self.first {
             Poll::Pending => self.body.size_hint(),
-            // The body no longer counts what it gave.
+            // The inner hint excludes the prefetched frame.
             Poll::Ready(_) => SizeHint::default(),
         }
     }
@@ -74,7 +72,7 @@ mod tests {
 
     use super::*;
 
-    /// A body of one piece that comes when it is asked for the second time, and counts how often it is asked.
+    /// Yields one frame at the second poll, and counts polls.
     #[derive(Default)]
     struct Slow {
         asked: usize,

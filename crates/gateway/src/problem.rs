@@ -1,5 +1,4 @@
-//! Errors at the door as `application/problem+json`. This is the one place that maps a refusal to an HTTP status and to
-//! a gRPC status; every code is stable.
+//! Request errors, and their only mapping to HTTP and gRPC statuses. Error codes are stable.
 
 use http::header::{ACCEPT_ENCODING, ALLOW, CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderValue, Response, StatusCode};
@@ -94,7 +93,7 @@ impl Refusal {
         }
     }
 
-    /// The refusal as an HTTP answer.
+    /// The `application/problem+json` response.
     pub(crate) fn to_http(&self) -> Response<Body> {
         let detail = self.to_string();
         let field = match self {

@@ -31,7 +31,7 @@ pub(crate) use self::sparkle::AppcastCache;
 /// A request in one of the protocols.
 pub(crate) struct ProtocolRequest<'r> {
     pub(crate) method: &'r Method,
-    /// Of the address, as HTTP/2 has it.
+    /// The HTTP/2 `:authority`.
     pub(crate) authority: Option<&'r str>,
     pub(crate) path: &'r str,
     pub(crate) query: &'r str,
@@ -39,20 +39,19 @@ pub(crate) struct ProtocolRequest<'r> {
     pub(crate) body: &'r [u8],
 }
 
-/// What the protocols need of a gateway.
+/// The services and settings that protocol adapters use.
 pub(crate) struct ProtocolHandler<'g> {
     pub(crate) checks: &'g CheckService,
     pub(crate) events: &'g EventService,
     pub(crate) appcasts: &'g AppcastCache,
     pub(crate) cup: &'g CupKeys,
-    /// Products that name no protocol speak all of them.
+    /// Products that list no protocols serve all of them.
     pub(crate) speaks_all: bool,
     /// Whether devices reach this process by `https`.
     pub(crate) has_tls: bool,
 }
 
 impl ProtocolRequest<'_> {
-    /// How the device has come here.
     fn origin(&self, handler: &ProtocolHandler<'_>) -> RequestOrigin<'_> {
         let is_omaha = matches!(Route::of(self.path), Some((Route::OmahaXml | Route::OmahaJson, _)));
         let omaha_query = if is_omaha { self.query } else { "" };
@@ -91,7 +90,7 @@ impl ProtocolHandler<'_> {
         self.checks.with_snapshot(http.origin(self), work).await
     }
 
-    /// What is answered in place of a decision.
+    /// The error response.
     pub(crate) async fn refuse(&self, http: &ProtocolRequest<'_>, refusal: &Refusal) -> Response<Body> {
         if matches!(Route::of(http.path), Some((Route::OmahaJson, _))) {
             omaha::refused(self, http, refusal).await
@@ -111,7 +110,7 @@ impl ProtocolHandler<'_> {
         product.protocols.contains(&protocol) || self.speaks_all && product.protocols.is_empty()
     }
 
-    /// The product of this id, in letters of either case, if its devices speak the protocol.
+    /// Looks up a product case-insensitively, if it serves the protocol.
     fn product<'c>(&self, catalog: &'c Catalog, id: &str, protocol: Protocol) -> Option<&'c Product> {
         let exact = catalog.products().get(id);
         let found =
@@ -124,7 +123,7 @@ fn well_formed(request: Result<CheckRequest, BadRequest>) -> Result<CheckRequest
     request.map_err(http_check::refusal)
 }
 
-/// The id of an event that a client does not name itself: the same whenever and wherever it is said again.
+/// Derives an id for an event without one. It is stable across retries and nodes.
 fn event_id(protocol: &str, parts: &[&str]) -> String {
     let mut hasher = SipHasher13::new();
     for part in parts {

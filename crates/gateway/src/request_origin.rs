@@ -1,4 +1,4 @@
-//! The origin of this process as a device knows it: what the addresses begin with that it is given.
+//! The scheme and host under which a device reaches this process, for absolute URLs.
 
 use std::borrow::Cow;
 
@@ -9,12 +9,12 @@ use tidegate_model::Artifact;
 
 use crate::admission::DeviceToken;
 
-/// What a request says of its way here.
+/// The parts of a request that determine its base URL and device token.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RequestOrigin<'r> {
     /// Whether devices reach this process by `https`.
     pub(crate) has_tls: bool,
-    /// Of the address, as HTTP/2 has it.
+    /// The HTTP/2 `:authority`.
     pub(crate) authority: Option<&'r str>,
     pub(crate) headers: &'r HeaderMap,
     /// The query of an Omaha request, which may carry the device token; empty on other routes.
@@ -34,7 +34,7 @@ impl<'r> RequestOrigin<'r> {
         }
     }
 
-    /// Scheme and host as the device knows them, also behind a load balancer that says so.
+    /// Scheme and host as the device sees them. Honors `X-Forwarded-Proto`.
     pub(crate) fn base_url(&self) -> String {
         let text = |name: &str| self.headers.get(name).and_then(|value| value.to_str().ok()).map(str::trim);
         let own = if self.has_tls { "https" } else { "http" };
@@ -43,7 +43,7 @@ impl<'r> RequestOrigin<'r> {
         format!("{}://{host}", told.unwrap_or(own))
     }
 
-    /// The artifacts with whole addresses: files that the cluster keeps are fetched from wherever the device asks.
+    /// Makes the URLs of hosted files absolute.
     pub(crate) fn absolute<'a>(&self, artifacts: &'a [Artifact]) -> Cow<'a, [Artifact]> {
         tidegate_check::absolute_urls(artifacts, || self.base_url())
     }

@@ -1,4 +1,4 @@
-//! The accept loop: connections in, answers out, an orderly end.
+//! The accept loop, with graceful shutdown.
 
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -33,11 +33,10 @@ impl<F: Future<Output = ()> + Send + 'static> hyper::rt::Executor<F> for Executo
     }
 }
 
-/// Serves `gateway` on `listener` until `shutdown` turns true (or its sender is gone): then nothing new is accepted,
-/// running requests may finish within [`limits::DRAIN_MAX`], and what is left is cut.
+/// Serves until `shutdown` turns true or its sender is dropped. Running requests then have [`limits::DRAIN_MAX`] to finish.
 ///
 /// # Errors
-/// Returns early, after the same orderly end, with what the listener said when it failed for good.
+/// The listener failed permanently. Connections are drained first.
 pub async fn serve(
     mut listener: Box<dyn Listener>,
     gateway: Arc<Gateway>,
@@ -46,7 +45,7 @@ pub async fn serve(
 ) -> std::io::Result<()> {
     let slots = Arc::new(Semaphore::new(gateway.connections_max()));
     let tracker = Arc::new(ConnectionTracker::default());
-    // Held by every connection: when the last is gone, all connections are.
+    // Each connection holds a receiver, so `closed` resolves after the last one.
     let (all_gone, present) = watch::channel(());
     let builder = Arc::new(connection_builder(Executor(Arc::clone(&spawner))));
     spawner.spawn("gateway connections", Box::pin(look_after(Arc::downgrade(&tracker))));
@@ -85,11 +84,10 @@ pub async fn serve(
     ended
 }
 
-/// Looks at the connections from time to time, as long as any is tracked. Beside the accept loop, so that neither holds up
-/// the other.
+/// Enforces timeouts until the tracker is dropped. A separate task, so that sweeping and accepting do not delay each other.
 async fn look_after(tracker: Weak<ConnectionTracker>) {
     let mut look = tokio::time::interval(limits::SEATS_LOOK);
-    // After a stop of the process what waits in the sockets is read before anybody counts as idle.
+    // After a process stall, sockets must be read before their connections count as idle.
     look.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         look.tick().await;
@@ -105,7 +103,7 @@ fn connection_builder(executor: Executor) -> auto::Builder<Executor> {
     let mut builder = auto::Builder::new(executor);
     builder
         .http1()
-        // The tracker sees to slow heads and idle connections.
+        // The tracker enforces this timeout.
         .header_read_timeout(None)
         .max_buf_size(limits::HTTP1_HEAD_BYTES_MAX)
         .max_headers(limits::HTTP1_HEADERS_MAX)
@@ -131,7 +129,7 @@ async fn connection(
     tracked: TrackedConnection,
 ) {
     let (io, shown) = SniffedStream::new(io);
-    // Counted by connection: one count for all would be pulled back and forth between processors.
+    // A reference count per connection: a shared one would bounce between cores.
     let gateway = Arc::new(Arc::clone(gateway));
     let service = service_fn(|request: Request<Incoming>| {
         let (gateway, busy, request) = (Arc::clone(&gateway), tracked.begin(), prefetched_body::ask(request));
@@ -147,7 +145,7 @@ async fn connection(
         match tracked.order(cx) {
             Order::Serve => {}
             Order::Cut => return Poll::Ready(Ok(())),
-            // Without a protocol there is nothing to end in order.
+            // A graceful shutdown needs a protocol.
             Order::Drain if !shown.is_set() => return Poll::Ready(Ok(())),
             Order::Drain => {
                 if !std::mem::replace(&mut is_draining, true) {
@@ -169,7 +167,7 @@ async fn connection(
         gateway.tell_of_tls(peer);
     }
     if let Err(error) = served {
-        // Clients hang up, time out and send nonsense all day: nothing that somebody must act on.
+        // Client disconnects and protocol errors are routine.
         tracing::debug!(%peer, %error, "device connection ended early");
     }
 }

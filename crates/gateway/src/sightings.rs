@@ -1,7 +1,7 @@
-//! Which devices ask: left behind by checks, off their way.
+//! Records which devices check, without delaying checks.
 //!
-//! A check costs a hash and one atomic look here, and a copy of its facts once per device and window. It never waits: when
-//! the queue is full or just being emptied, the sighting is lost and the device is noted with a later check.
+//! A check costs a hash and an atomic load, plus one copy per device and window. If the queue is full or locked, the sighting is
+//! dropped and a later check records it.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -17,9 +17,9 @@ use crate::limits::{SIGHTING_SLOTS, SIGHTINGS_BATCH_BYTES_MAX, SIGHTINGS_QUEUE_M
 
 /// Sightings of this process that are not sent yet.
 pub struct Sightings {
-    /// One hash of a device and what it said per slot: whoever is found here was noted in this window.
+    /// Hashes of the sightings recorded in this window.
     noted: Box<[AtomicU64]>,
-    /// Mixed into the hashes; another one makes everybody unknown.
+    /// Part of every hash, so that incrementing it invalidates them all.
     window: AtomicU64,
     queue: Mutex<Vec<Sighting>>,
 }
@@ -32,7 +32,7 @@ impl Default for Sightings {
 }
 
 impl Sightings {
-    /// Notes the device of a check and the release that it was offered, unless it was noted lately or there is no room.
+    /// Records a check and the offered release, unless it is a duplicate or the queue is full.
     pub fn note(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken) {
         let Some(device) = request.device.filter(|device| !device.is_empty()) else { return };
         let mut hasher = DefaultHasher::new();
@@ -63,14 +63,14 @@ impl Sightings {
         }
     }
 
-    /// Takes in what another process noted, as far as there is room.
+    /// Queues sightings from downstream, and drops those that do not fit.
     pub fn pass_on(&self, sightings: impl IntoIterator<Item = Sighting>) {
         let mut queue = self.queue.lock().expect("no panic happens under this lock");
         let room = SIGHTINGS_QUEUE_MAX.saturating_sub(queue.len());
         queue.extend(sightings.into_iter().take(room));
     }
 
-    /// Takes up to `count` sightings out, fewer if they are large.
+    /// Dequeues up to `count` sightings, within the batch size limit.
     #[must_use]
     pub fn take(&self, count: usize) -> Vec<Sighting> {
         let mut queue = self.queue.lock().expect("no panic happens under this lock");
@@ -80,13 +80,13 @@ impl Sightings {
             bytes <= SIGHTINGS_BATCH_BYTES_MAX
         };
         let fitting = queue.iter().take(count).take_while(fits).count();
-        // One is always taken, or a large one would stand in the way for ever.
+        // Always take one, or an oversized sighting would block the queue.
         let taken = fitting.max(1).min(queue.len());
         let rest = queue.split_off(taken);
         std::mem::replace(&mut *queue, rest)
     }
 
-    /// Begins a new window: every device is noted again with its next check.
+    /// Starts a new window, in which every device is recorded again.
     pub fn begin_window(&self) {
         self.window.fetch_add(1, Ordering::Relaxed);
     }

@@ -1,4 +1,4 @@
-//! Where snapshots come from: the only thing that this crate knows about the process around it.
+//! The gateway's interface to the node or edge that hosts it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,17 +16,17 @@ use crate::memory::{Memory, Recall, RegisterWrite, Relayed};
 use crate::payload::{Payload, PayloadUnavailable};
 use crate::status::Status;
 
-/// A snapshot held for the length of one decision, together with whatever proves its age.
+/// A snapshot pinned for one decision, with its proof of freshness.
 pub type HeldSnapshot<'a> = Box<dyn Held + Send + Sync + 'a>;
 
-/// What became of install events.
+/// The result of ingesting install events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TakenIn {
     /// Events that were new.
     pub accepted: u32,
-    /// Events that had been taken in before.
+    /// Events that were already ingested.
     pub duplicates: u32,
-    /// Events that are safe here, and will be passed on to the cluster.
+    /// Events that an edge has stored durably and will forward.
     pub queued: u32,
     /// Events that [`admit`](crate::admission::admit) rejected.
     pub discarded: u32,
@@ -38,21 +38,21 @@ impl From<TakenIn> for ReportResponse {
     }
 }
 
-/// Why install events were not taken in. Whoever sends them again has them counted once.
+/// Why install events were not ingested. Retries are deduplicated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EventsRefused {
-    /// One of them breaks a rule; nothing of them is kept.
+    /// An event is invalid; none was stored.
     Invalid {
-        /// The field, with the number of the event.
+        /// The field, with the index of the event.
         field: String,
         /// The rule.
         rule: String,
     },
-    /// Too many are on their way.
+    /// Too many events are in flight.
     Busy,
-    /// Nobody can take them in now.
+    /// The event log is unavailable.
     Unavailable,
-    /// This process takes none.
+    /// This process does not accept events.
     NotTaken,
 }
 
@@ -64,9 +64,8 @@ impl From<Invalid> for EventsRefused {
 
 /// Supplies snapshots and their age. The server implements it over its applied state, an edge over what it follows.
 ///
-/// The order of one check is fixed: [`current`](Self::current) once, [`decision_now`](Self::decision_now), decide, and
-/// **then** the age of what is held, which reads the clock. A stop anywhere in between makes the answer older, never falsely
-/// fresh.
+/// A check calls [`current`](Self::current) and [`decision_now`](Self::decision_now), decides, and only **then** reads the
+/// snapshot's age. A stall in between makes the response look older, never fresher.
 pub trait SnapshotSource: Send + Sync + 'static {
     /// The newest snapshot; `None` before there is one (`NOT_READY`). The proof of age must be taken **before** the snapshot is
     /// loaded, so that the snapshot covers the proof.
@@ -75,55 +74,53 @@ pub trait SnapshotSource: Send + Sync + 'static {
     /// The time to decide at: the smaller of the local wall clock and the bound that the last probe gave.
     fn decision_now(&self) -> Timestamp;
 
-    /// The node's own bound on staleness. A product may ask for a tighter one; the tighter one holds.
+    /// The process's staleness bound, which a product may tighten.
     fn max_staleness(&self) -> Duration;
 
     /// Tries to make the current snapshot at most `bound` old, by a probe that all callers share. Returns after 200 ms
     /// at the latest, whether or not it worked; at once when it is known not to work.
     fn ensure_fresh(&self, bound: Duration) -> BoxFuture<'_, ()>;
 
-    /// A device asked, and its answer is written; it was offered this release, if any. Called once per answered check, after the decision; must neither wait
-    /// nor fail, and may forget.
+    /// Records a sighting, once per check and after the decision. Must not block; may drop it.
     fn seen(&self, _request: &Request<'_>, _offered: Option<&str>, _token: &DeviceToken) {}
 
-    /// What became of the devices that tried a release, by the stage in which each began, for the dashboard. Only nodes know.
+    /// Install outcomes of a release, by the stage in which each attempt began. Empty on edges.
     fn outcomes(&self, _release: &ReleaseId) -> BTreeMap<Option<u32>, Outcomes> {
         BTreeMap::new()
     }
 
-    /// Takes in what devices report of their installations; returns when it is safe.
+    /// Ingests install events, and returns once they are durable.
     fn record(&self, _events: Vec<InstallEvent>, _token: DeviceToken) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
         Box::pin(std::future::ready(Err(EventsRefused::NotTaken)))
     }
 
-    /// What nodes remember of devices; `None` if that is not known now, or not here.
+    /// Reads per-device state; `None` if it is unavailable, as on edges.
     fn memory(&self, _recall: Recall) -> BoxFuture<'_, Option<Box<dyn Memory>>> {
         Box::pin(std::future::ready(None))
     }
 
-    /// Sets a register; false if somebody else has, since it was read.
+    /// Compare-and-set; false on a conflict.
     fn write_register(&self, _write: RegisterWrite) -> BoxFuture<'_, Result<bool, EventsRefused>> {
         Box::pin(std::future::ready(Err(EventsRefused::NotTaken)))
     }
 
-    /// Has a node answer that remembers devices; `None`: this is one.
+    /// Relays a stateful request to a node; `None` if this process is one.
     fn relay(&self, _request: Relayed) -> Option<BoxFuture<'_, Result<Relayed, EventsRefused>>> {
         None
     }
 
-    /// A file that the cluster keeps, by its SHA-256; `None` if there is none. Whether it may be read has been looked at.
+    /// Opens a hosted file; `None` if it does not exist. The caller has checked that it may be downloaded.
     fn payload(&self, _sha256: &str) -> BoxFuture<'_, Result<Option<Arc<dyn Payload>>, PayloadUnavailable>> {
         Box::pin(std::future::ready(Ok(None)))
     }
 
-    /// The name of this node, as answers carry it.
+    /// The node name in responses.
     fn node(&self) -> &str;
 
-    /// Whether this process wants traffic at all: false while it starts, drains or has found itself diverged. Whether
-    /// the snapshot is fresh enough is judged separately.
+    /// False while the process starts or drains, or after it has diverged. Staleness is checked separately.
     fn is_ready(&self) -> bool;
 
-    /// Why checks are not decided here now, in a few words; nothing if they are, or if there is no more to say than that.
+    /// Why the process is not ready, if there is a known reason.
     fn unready(&self) -> Option<String> {
         None
     }

@@ -11,7 +11,7 @@ pub struct Status {
     pub leader: Option<String>,
     /// All members, by id.
     pub members: Vec<Member>,
-    /// Alarms that somebody should act on, one line each.
+    /// Active alarms, one line each.
     pub alarms: Vec<String>,
 }
 
@@ -26,25 +26,25 @@ pub struct Member {
     pub device_addr: String,
     /// Last log index that it is known to hold, if this node knows.
     pub matched_index: Option<u64>,
-    /// Whether it is there, by the leader's record.
+    /// Its liveness, according to the leader.
     pub state: MemberState,
     /// Since when it has been away, RFC 3339; absent unless it is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub away_since: Option<String>,
-    /// Why it is away, or why it answers no checks although it is up; absent if there is nothing to say.
+    /// Why it is away, or up but not ready.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
 }
 
-/// Whether a member is there: `up`, `away` or `unknown`.
+/// The liveness of a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberState {
-    /// It takes part.
+    /// Reachable.
     Up,
-    /// It does not answer.
+    /// Unreachable.
     Away,
-    /// There is no leader who would know.
+    /// There is no leader.
     #[default]
     Unknown,
 }

@@ -1,13 +1,13 @@
-//! The buckets that times of checks are counted in, found by an integer's length.
+//! Exponential buckets for check latency, indexed by bit length.
 
 /// Upper bound of the first bucket, in nanoseconds: 10 us.
 const FIRST_NANOS: u64 = 10_000;
 /// Buckets with a bound, each four times the one before: the last one's is 2.6 s.
 const BOUNDED: usize = 10;
-/// All buckets: the last one takes what is beyond all bounds.
+/// Including the `+Inf` bucket.
 pub(crate) const BUCKETS: usize = BOUNDED + 1;
 
-/// The bucket of a time.
+/// The bucket of a latency.
 pub(crate) fn bucket(nanos: u64) -> usize {
     // Steps of four are steps of two bits.
     let above = nanos.saturating_sub(1) / FIRST_NANOS;

@@ -1,5 +1,4 @@
-//! The API document, walked against a gateway: what fits its schemas is accepted, what does not is refused, and every answer has
-//! a status, a media type and fields that it lists.
+//! Tests the OpenAPI document against the route table and a running gateway.
 
 use std::collections::BTreeSet;
 
@@ -37,7 +36,7 @@ fn type_of(value: &Value) -> &'static str {
     }
 }
 
-/// Everything in which a value does not fit a schema. Answers have no fields but those that are listed.
+/// Validates a value against a schema. Undocumented fields are errors.
 fn misfits(document: &Value, schema: &Value, value: &Value, at: &str) -> Vec<String> {
     let schema = resolved(document, schema);
     let mut found = Vec::new();
@@ -68,7 +67,7 @@ fn misfits(document: &Value, schema: &Value, value: &Value, at: &str) -> Vec<Str
     found
 }
 
-/// Checks that the document lists an answer to this operation.
+/// Asserts that the response is documented for this operation.
 fn assert_listed(document: &Value, path: &str, method: &str, answer: &Answer) {
     let listed = &document["paths"][path][method]["responses"][answer.status.as_str()];
     assert!(listed.is_object(), "{method} {path}: {} is not listed", answer.status);

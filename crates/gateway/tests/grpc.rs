@@ -1,4 +1,4 @@
-//! The device API over gRPC says what JSON says.
+//! gRPC and JSON responses agree.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -53,7 +53,7 @@ fn body(request: &wire::CheckRequest) -> String {
     Value::Object(map).to_string()
 }
 
-/// The gRPC answer in the words of JSON, without jitter.
+/// The gRPC response as JSON, without jitter.
 fn as_json(answer: &wire::CheckResponse) -> Value {
     let named = |text: &str| if text.is_empty() { Value::Null } else { json!(text) };
     let artifact = |artifact: &wire::Artifact| {
@@ -77,7 +77,7 @@ fn as_json(answer: &wire::CheckResponse) -> Value {
     })
 }
 
-/// The JSON answer without jitter, instants as milliseconds.
+/// The JSON response without jitter, and with timestamps in milliseconds.
 fn normal(mut answer: Value) -> Value {
     let map = answer.as_object_mut().unwrap();
     assert!(map.remove("retry_after_s").unwrap().as_u64().unwrap() >= 1);
@@ -142,7 +142,7 @@ proptest! {
         });
         let gateway = gateway(&fake);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-        // A mode outside the enumeration cannot be said in JSON.
+        // JSON cannot express an unknown mode.
         let is_sayable = (0..=2).contains(&request.mode);
         runtime.block_on(async {
             let posted = post(&gateway, body(&request)).await;

@@ -1,4 +1,4 @@
-//! What devices hear over HTTP: answers, errors, entity tags, and the order of a check.
+//! Checks over HTTP: responses, errors, ETags and staleness.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::support::{Answer, Fake, gateway, gateway_within, post, send, send_wit
 
 const AT_R0: &str = r#"{"product":"os","device":"dev-0001","release":"os-r0"}"#;
 
-/// The answer to a posted check, which must be a decision.
+/// Posts a check that must result in a decision.
 async fn decision(fake: &Fake, body: &str) -> Value {
     let answer = post(&gateway(fake), body.to_owned()).await;
     assert_eq!(answer.status, StatusCode::OK, "{answer:?}");
@@ -377,7 +377,7 @@ async fn an_entity_tag_covers_the_decision_and_nothing_else() {
     let first = get_with(&fake, query, "").await;
     let tag = first.header("etag").to_owned();
     assert!(tag.starts_with("W/\"") && tag.ends_with('"'), "{tag}");
-    // Age, time, jitter: another answer, the same decision.
+    // Age, time and jitter change the response, but not the decision.
     fake.set(|script| {
         script.staleness = Some(Duration::from_millis(900));
         script.now = script.now.plus(tidegate_model::Span::from_secs(60));
@@ -434,7 +434,7 @@ async fn one_check_too_many_is_shed_before_its_body_is_read() {
     let shed = post(&gateway, "not even JSON").await;
     assert_eq!((shed.status.as_u16(), shed.code().as_str()), (503, "OVERLOADED"));
     assert!(shed.header("retry-after").parse::<u64>().unwrap() >= 1);
-    // Pages that say how the node is are not checks.
+    // Health probes are never shed.
     assert_eq!(send(&gateway, Method::GET, "/livez", "").await.status, StatusCode::OK);
     gate.notify_one();
     assert_eq!(first.await.unwrap().json()["reason"], "OFFER_LATEST");

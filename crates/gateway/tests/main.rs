@@ -1,4 +1,4 @@
-//! What devices hear, over HTTP and gRPC.
+//! Tests of the device port, over HTTP and gRPC.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod api_document;

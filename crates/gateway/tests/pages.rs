@@ -150,7 +150,7 @@ async fn a_node_can_show_itself_on_a_listener_of_its_own() {
     let call = ("content-type", "application/grpc");
     let answer = send_with(&status, Method::POST, "/tidegate.device.v1.DeviceService/Check", &[call], "").await;
     assert_eq!(answer.header("grpc-status"), "12");
-    // What devices were answered is counted where it is shown.
+    // The status listener exposes the counters of the device listener.
     let metrics = send(&status, Method::GET, "/metrics", "").await;
     assert!(String::from_utf8_lossy(&metrics.body).contains("tidegate_gateway_checks_total{"));
 }

@@ -1,4 +1,4 @@
-//! Protocols of other updaters: the same decisions as those of `/v1/check`, in the words of each.
+//! Other updaters' protocols return the same decisions as `/v1/check`.
 
 use http::Method;
 use serde_json::{Value, json};
@@ -63,7 +63,7 @@ async fn a_client_that_wants_a_signature_by_a_key_that_is_not_here_hears_so() {
     assert_eq!((signed.status.as_u16(), signed.code().as_str()), (400, "INVALID_REQUEST"));
 }
 
-/// A signature that tells what was signed.
+/// A fake key whose signature reveals the message.
 struct Plain;
 
 impl CupKey for Plain {

@@ -1,4 +1,4 @@
-//! Connections: both protocols on one listener, bounds on everything that a client can hold on to, an orderly end.
+//! Connections: protocol detection, limits, timeouts and graceful shutdown.
 //!
 //! The listener is in memory and time is paused, so every deadline is met exactly and nothing waits for real.
 
@@ -71,7 +71,7 @@ impl Running {
     }
 }
 
-/// Writes a request and reads its answer's head and body; the connection stays open.
+/// Sends a request and reads the response, keeping the connection open.
 async fn ask(stream: &mut DuplexStream, request: &str) -> String {
     stream.write_all(request.as_bytes()).await.unwrap();
     answer(stream).await
@@ -210,7 +210,7 @@ async fn one_connection_too_many_is_closed_and_makes_room_when_another_ends() {
     drop(second);
     let mut text = String::new();
     for _ in 0..100 {
-        // The place is free once the server has seen the end.
+        // The slot is free once the server has seen the close.
         let mut third = running.connect().await;
         third.write_all(LIVE.replace("\r\n\r\n", "\r\nconnection: close\r\n\r\n").as_bytes()).await.unwrap();
         text = rest(&mut third).await;

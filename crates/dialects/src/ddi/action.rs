@@ -1,13 +1,13 @@
-//! How an action comes, changes and ends.
+//! The state machine of a DDI action.
 
 use tidegate_proto::device::v1::InstallEventKind;
 
 use super::{DdiAction, DdiActionState as State, DdiDevice, Feedback};
 use crate::Offer;
 
-/// Messages of an action that are kept.
+/// Messages stored per action; older ones are dropped.
 const MESSAGES_MAX: usize = 10;
-/// Bytes of a message that are kept.
+/// Longer messages are truncated.
 const MESSAGE_BYTES_MAX: usize = 512;
 
 /// The current offer to a device, with what decides whether it becomes an action.
@@ -15,35 +15,35 @@ const MESSAGE_BYTES_MAX: usize = 512;
 pub struct Wanted<'a> {
     /// The offer.
     pub offer: &'a Offer<'a>,
-    /// Somebody has to agree first.
+    /// A user must confirm the update.
     pub needs_consent: bool,
-    /// The device has failed with it, and nobody has forgiven that.
+    /// The device failed to install it, and the failure was not cleared.
     pub has_failed: bool,
-    /// Whether the product lets devices try again by themselves.
+    /// Whether the product has a retry policy.
     pub is_retried: bool,
 }
 
-/// What became of something that a device said.
+/// The result of applying feedback.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Heard {
-    /// It was taken in; `event` is what it says of an installation, if it is news.
+    /// The feedback was applied.
     Taken {
-        /// What happened.
+        /// The install event to record, if the state changed.
         event: Option<InstallEventKind>,
     },
     /// The action is closed.
     Gone,
-    /// There is no such action, or it cannot be told this now.
+    /// The action does not exist, or accepts no such feedback in its state.
     Unknown,
 }
 
-/// Whether an action is still under way.
+/// Whether an action is in progress.
 #[must_use]
 pub fn is_open(action: &DdiAction) -> bool {
     !matches!(action.state(), State::Finished | State::Failed | State::Canceled | State::Unspecified)
 }
 
-/// The newest action, if it is under way.
+/// The newest action, if it is in progress.
 #[must_use]
 pub fn open(device: &DdiDevice) -> Option<&DdiAction> {
     device.action.as_ref().filter(|action| is_open(action))
@@ -98,7 +98,7 @@ pub fn decide(device: &mut DdiDevice, wanted: Option<&Wanted<'_>>) {
     device.action = Some(DdiAction { id, release, bundle, state: state.into(), ..DdiAction::default() });
 }
 
-/// The device has read what it is to install.
+/// The device has fetched `deploymentBase`.
 pub fn retrieve(device: &mut DdiDevice, id: u32) {
     if let Some(action) = device.action.as_mut().filter(|action| action.id == id && action.state() == State::Offered) {
         action.set_state(State::Retrieved);
@@ -112,7 +112,7 @@ pub fn restart(device: &mut DdiDevice, id: u32) {
     }
 }
 
-/// The device says how it gets on with an action.
+/// Applies feedback on a deployment.
 pub fn hear(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> Heard {
     let Some(action) = device.action.as_mut().filter(|action| action.id == id) else {
         let is_known = device.installed.as_ref().is_some_and(|action| action.id >= id)
@@ -146,7 +146,7 @@ pub fn hear(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> Heard {
     Heard::Taken { event: (state != before && kind != InstallEventKind::Unspecified).then_some(kind) }
 }
 
-/// The device says whether it leaves an action that it was asked to leave.
+/// Applies feedback on a cancellation.
 pub fn hear_of_cancel(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> Heard {
     let Some(action) = device.action.as_mut().filter(|action| action.id == id) else { return Heard::Unknown };
     if !is_open(action) {
@@ -154,7 +154,7 @@ pub fn hear_of_cancel(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> H
     }
     note(action, &feedback.details);
     let (state, event) = match (feedback.execution.as_str(), feedback.finished.as_str()) {
-        // Too late: it goes on to its end.
+        // Too late to cancel: the installation continues.
         ("rejected", _) => (State::Installing, Some(InstallEventKind::Installing)),
         ("closed", "failure") => (State::Failed, Some(InstallEventKind::Failed)),
         ("closed" | "canceled", _) => (State::Canceled, Some(InstallEventKind::Deferred)),
@@ -164,7 +164,7 @@ pub fn hear_of_cancel(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> H
     Heard::Taken { event }
 }
 
-/// Somebody has confirmed an action, or not.
+/// Applies a user's confirmation or denial.
 pub fn confirm(device: &mut DdiDevice, id: u32, is_confirmed: bool, details: &[String]) -> Heard {
     let Some(action) = device.action.as_mut().filter(|action| action.id == id) else { return Heard::Unknown };
     if action.state() != State::Unconfirmed {
@@ -178,7 +178,7 @@ pub fn confirm(device: &mut DdiDevice, id: u32, is_confirmed: bool, details: &[S
     Heard::Taken { event: None }
 }
 
-/// Keeps what ended well, and asks the device anew what it is.
+/// Records a successful action as installed, and requests `configData` again.
 fn end(device: &mut DdiDevice) {
     if let Some(action) = device.action.as_ref().filter(|action| action.state() == State::Finished) {
         device.installed = Some(DdiAction { messages: Vec::new(), ..action.clone() });

@@ -1,4 +1,4 @@
-//! What devices send, as they are seen to send it: raw control characters in texts, numbers as texts, lists with one item as the item.
+//! Lenient parsers for DDI request bodies. Clients send raw control characters, quoted numbers, and scalars instead of lists.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use tidegate_proto::storage::v1::Fact;
 
 use super::DdiDevice;
 
-/// How a device gets on with an action. The number of the action is taken from the address: some write another one.
+/// Progress of an action. The action id comes from the path, because some clients put a wrong one in the body.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Feedback {
     /// `closed`, `proceeding`, `canceled`, `scheduled`, `rejected`, `resumed`, `downloaded` or `download`.
@@ -18,48 +18,48 @@ pub struct Feedback {
     pub is_start: bool,
     /// The client's own code.
     pub code: Option<i64>,
-    /// For people.
+    /// Human-readable messages.
     pub details: Vec<String>,
 }
 
-/// What a device says of itself.
+/// Attributes that a device reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConfigData {
-    /// What is to become of what it said before.
+    /// How to update the stored attributes.
     pub mode: Mode,
     /// Names and values.
     pub data: Vec<(String, String)>,
 }
 
-/// What is to become of attributes that are there.
+/// How `configData` updates the stored attributes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Mode {
-    /// They stay, unless they are named.
+    /// Adds or overwrites the given attributes.
     #[default]
     Merge,
-    /// They go.
+    /// Replaces all attributes.
     Replace,
-    /// Those that are named go.
+    /// Removes the given attributes.
     Remove,
 }
 
-/// Whether somebody has agreed to an update.
+/// A user's response to an update.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Confirmation {
-    /// Whether he did.
+    /// Whether the user agreed.
     pub is_confirmed: bool,
-    /// For people.
+    /// Human-readable messages.
     pub details: Vec<String>,
 }
 
-/// Reads a body as far as it can be read.
+/// Parses JSON, tolerating a byte order mark and control characters.
 ///
 /// # Errors
-/// It is no JSON object.
+/// The body is not a JSON object.
 pub fn read_json(body: &[u8]) -> Result<Value, String> {
     let text = String::from_utf8_lossy(body);
     let read = serde_json::from_str(text.trim_start_matches('\u{feff}')).or_else(|error| {
-        // Texts with raw line feeds and the like; elsewhere these are blanks anyway.
+        // Outside strings, control characters can only be whitespace.
         let clean: String = text.chars().map(|letter| if letter.is_control() { ' ' } else { letter }).collect();
         serde_json::from_str(clean.trim_start_matches('\u{feff}')).map_err(|_| error)
     });
@@ -91,10 +91,10 @@ fn word(value: &Value) -> String {
 }
 
 impl Feedback {
-    /// Reads it.
+    /// Parses a request body.
     ///
     /// # Errors
-    /// It does not say how it gets on.
+    /// `status.execution` is missing or unknown.
     pub fn read(body: &[u8]) -> Result<Self, String> {
         let body = read_json(body)?;
         let status = &body["status"];
@@ -117,10 +117,10 @@ impl Feedback {
 }
 
 impl ConfigData {
-    /// Reads it.
+    /// Parses a request body.
     ///
     /// # Errors
-    /// There is no `data`, or `mode` is another word.
+    /// `data` is missing, or `mode` is unknown.
     pub fn read(body: &[u8]) -> Result<Self, String> {
         let body = read_json(body)?;
         let mode = match word(&body["mode"]).as_str() {
@@ -136,7 +136,7 @@ impl ConfigData {
         })
     }
 
-    /// Changes what the device has said of itself.
+    /// Updates the device's attributes.
     pub fn apply(self, device: &mut DdiDevice) {
         let before = std::mem::take(&mut device.attributes).into_iter().filter(|_| self.mode != Mode::Replace);
         let mut known: BTreeMap<String, String> = before.map(|fact| (fact.name, fact.value)).collect();
@@ -153,10 +153,10 @@ impl ConfigData {
 }
 
 impl Confirmation {
-    /// Reads it.
+    /// Parses a request body.
     ///
     /// # Errors
-    /// It says neither `confirmed` nor `denied`.
+    /// `confirmation` is neither `confirmed` nor `denied`.
     pub fn read(body: &[u8]) -> Result<Self, String> {
         let body = read_json(body)?;
         let is_confirmed = match word(&body["confirmation"]).as_str() {

@@ -1,4 +1,4 @@
-//! What devices are answered. Bodies depend on nothing but what they say, so that all nodes write the same.
+//! DDI response bodies. They are deterministic, so that all nodes produce the same ETag.
 
 use std::fmt::Write as _;
 
@@ -9,12 +9,12 @@ use tidegate_model::{Artifact, Protocol};
 use super::action::open;
 use super::{DdiAction, DdiActionState as State, DdiDevice, Deployment};
 
-/// What a name in an address may have as it is.
+/// Characters to escape in a path segment.
 const NAME: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-/// Shortest and longest pause between polls, in seconds.
+/// Range of the poll interval, in seconds.
 const SLEEP_S: std::ops::RangeInclusive<u64> = 30..=86_399;
 
-/// Addresses of a device's resources.
+/// Builds the URLs of a device's resources.
 #[derive(Clone, Copy, Debug)]
 pub struct Links<'a> {
     /// Scheme, host and the device's own path.
@@ -31,14 +31,14 @@ impl Links<'_> {
     }
 }
 
-/// Changes when there is something else behind the address.
+/// Cache buster: an FNV-1a hash of the action's content.
 fn mark(action: &DdiAction) -> i32 {
     let bytes = [action.release.as_bytes(), &[0], action.bundle.as_bytes()].concat();
     let hash = bytes.iter().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193));
     hash.cast_signed()
 }
 
-/// The answer to a poll.
+/// The response to a poll.
 #[must_use]
 pub fn poll(device: &DdiDevice, links: Links<'_>, sleep_s: u64) -> String {
     let sleep = sleep_s.clamp(*SLEEP_S.start(), *SLEEP_S.end());
@@ -61,12 +61,12 @@ pub fn poll(device: &DdiDevice, links: Links<'_>, sleep_s: u64) -> String {
     body.to_string()
 }
 
-/// What an action is, under the name that this resource gives it. `messages`: how many of the device's own are wanted.
+/// Describes an action, with up to `messages` of the device's feedback messages.
 #[must_use]
 pub fn action_body(deployment: &Deployment, links: Links<'_>, messages: usize) -> String {
     let action = &deployment.action;
     let name = if action.release.is_empty() { &action.bundle } else { &action.release };
-    // Zephyr's client takes no other part.
+    // Zephyr's client accepts no other part.
     let chunk = json!({"part": "bApp", "version": deployment.version, "name": name, "artifacts": artifacts(deployment, links)});
     let deployment = json!({"download": "forced", "update": "forced", "chunks": [chunk]});
     let kind = if action.state() == State::Unconfirmed { "confirmation" } else { "deployment" };
@@ -78,7 +78,7 @@ pub fn action_body(deployment: &Deployment, links: Links<'_>, messages: usize) -
     body.to_string()
 }
 
-/// As hawkBit calls the state of an action.
+/// hawkBit's name for the action's state.
 fn status(action: &DdiAction) -> &'static str {
     match action.state() {
         State::Unconfirmed => "WAIT_FOR_CONFIRMATION",
@@ -93,7 +93,7 @@ fn status(action: &DdiAction) -> &'static str {
     }
 }
 
-/// The whole files of an offer that these clients can take.
+/// The files that DDI clients can install, which excludes deltas.
 #[must_use]
 pub fn artifacts(deployment: &Deployment, links: Links<'_>) -> Value {
     let whole = deployment
@@ -105,7 +105,7 @@ pub fn artifacts(deployment: &Deployment, links: Links<'_>) -> Value {
 
 fn written(artifact: &Artifact, links: Links<'_>, action: u32) -> Value {
     let url = artifact.url.as_deref().unwrap_or_default();
-    // Clients without TLS look for the one, all others for the other.
+    // Clients without TLS use `download-http`, all others `download`.
     let is_plain = url.get(..7).is_some_and(|start| start.eq_ignore_ascii_case("http://"));
     let mut hrefs = json!({"download": {"href": url}});
     if is_plain {
@@ -123,13 +123,13 @@ fn written(artifact: &Artifact, links: Links<'_>, action: u32) -> Value {
     })
 }
 
-/// What is to be left.
+/// The body of `cancelAction`.
 #[must_use]
 pub fn cancel(id: u32) -> String {
     json!({"id": id.to_string(), "cancelAction": {"stopId": id.to_string()}}).to_string()
 }
 
-/// Whether updates are confirmed by themselves, and what waits for a confirmation.
+/// The auto-confirmation status, with a link to any unconfirmed action.
 #[must_use]
 pub fn auto_confirm(device: &DdiDevice, links: Links<'_>) -> String {
     let mut body = match &device.auto_confirm {
@@ -148,7 +148,7 @@ pub fn auto_confirm(device: &DdiDevice, links: Links<'_>) -> String {
     body.to_string()
 }
 
-/// An answer that is an error.
+/// An error body.
 #[must_use]
 pub fn error(code: &str, message: &str) -> String {
     json!({"exceptionClass": "tidegate", "errorCode": format!("hawkbit.server.error.{code}"), "message": message, "info": {}})

@@ -1,18 +1,18 @@
-//! Client update protocol, version 2: a client names a key and a nonce in its address, and every answer, errors too, is signed over
-//! request, answer and nonce. What signs is for the caller, who has the key.
+//! Client Update Protocol (CUP) v2. The query names a key and a nonce. Every response, including errors, carries a signature over
+//! request, response and nonce. The caller supplies the key.
 
 use std::fmt::Write as _;
 
-/// What a client wants signed.
+/// The `cup2key` parameter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CupQuery {
-    /// Number of the key.
+    /// The key id.
     pub key: u64,
-    /// Key and nonce exactly as they were written.
+    /// `KEY:NONCE`, verbatim.
     written: String,
 }
 
-/// Something that signs. Digests are for it too, so that they are made where signatures are.
+/// A signing key. It also hashes, so that this crate needs no cryptography library.
 pub trait CupKey {
     /// SHA-256.
     fn sha256(&self, parts: &[&[u8]]) -> [u8; 32];
@@ -33,7 +33,7 @@ impl CupQuery {
         Some(Self { key, written })
     }
 
-    /// The value of the `ETag` header that proves the answer.
+    /// The signature, as the value of the `ETag` header.
     #[must_use]
     pub fn proof(&self, signer: &dyn CupKey, request: &[u8], answer: &[u8]) -> Option<String> {
         let asked = signer.sha256(&[request]);

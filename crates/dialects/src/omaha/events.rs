@@ -1,8 +1,8 @@
-//! What clients report. The numbers differ from client to client; those that nobody knows are acknowledged and dropped.
+//! Maps Omaha events to install events. Codes vary between clients; unknown ones are acknowledged and dropped.
 
 use tidegate_proto::device::v1::InstallEventKind;
 
-/// An event as it was written.
+/// An event as the client sent it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reported {
     pub(super) kind: i64,
@@ -11,28 +11,28 @@ pub struct Reported {
     pub(super) previous_version: String,
 }
 
-/// What it means for an update.
+/// An event that concerns an update.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Happened {
-    /// What became of it.
+    /// The kind of install event.
     pub kind: InstallEventKind,
-    /// The client's own code of a failure, behind the name of the protocol.
+    /// `omaha-CODE` for a failure, else empty.
     pub code: String,
-    /// Whether the device runs the new version already; until then its version is the old one.
+    /// Whether the reported version is already the new one.
     pub is_after: bool,
-    /// The same for each repetition of this event.
+    /// Stable across retries.
     pub id: String,
 }
 
 impl Reported {
-    /// `session` and `number` tell it from others of its kind.
+    /// `session` and `number` make the id unique.
     pub(super) fn happened(&self, session: &str, number: usize) -> Option<Happened> {
         let is_first_start = self.previous_version.is_empty() || self.previous_version == "0.0.0.0";
         let (kind, is_after) = match (self.kind, self.result) {
-            // Deferred or cancelled by somebody: no failure of the release.
+            // Deferred or canceled, which is not a failure of the release.
             (_, 4 | 9) => (InstallEventKind::Deferred, false),
             (1..=3 | 5 | 6 | 12..=15 | 50..=59 | 800, 0 | 8 | 10) => (InstallEventKind::Failed, false),
-            // After each start, whether or not there was an update.
+            // Sent after each boot, even without an update.
             (3, 2) if is_first_start => return None,
             (3, 2) | (54, _) => (InstallEventKind::Succeeded, true),
             (5 | 12 | 13, _) => (InstallEventKind::Downloading, false),

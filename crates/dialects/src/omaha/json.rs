@@ -1,4 +1,4 @@
-//! The form in JSON. Numbers may come as texts, and a flag that is absent is false.
+//! The JSON encoding of Omaha. Numbers may be quoted, and absent flags are false.
 
 use serde_json::Value;
 use tidegate_check::json_writer::text;
@@ -33,7 +33,7 @@ pub(super) fn read(body: &[u8]) -> Result<OmahaRequest, String> {
     let app = |written: &Value| {
         let mut app =
             App { appid: said(written, "appid"), version: said(written, "version"), session: session.clone(), ..App::default() };
-        // Fields of its own may say which machine it is; else it has no key, and shares are decided as for all without.
+        // Without one of these optional fields the device has no key.
         let own = ["machineid", "userid", "iid"].map(|name| said(written, name));
         app.device = own.into_iter().find(|id| !id.is_empty()).unwrap_or_default();
         let cohort = ["cohorthint", "cohort", "channel"].map(|name| said(written, name));
@@ -57,7 +57,7 @@ fn reported(event: &Value) -> Reported {
     }
 }
 
-/// Written piece by piece: a tree of values would cost as much as the decision.
+/// Writes directly: building a `Value` would cost as much as the decision.
 pub(super) fn write<'r, 'a: 'r>(answers: impl Iterator<Item = (&'r App, &'r AppAnswer<'a>)>) -> String {
     let mut out = String::with_capacity(1_024);
     out.push_str(

@@ -1,5 +1,4 @@
-//! The form in XML. Some clients do not escape what people call their machines, so that a request can be malformed: tags are read one by
-//! one, and what cannot be read is passed over.
+//! The XML encoding of Omaha. Some clients do not escape machine aliases, so the parser skips what is malformed.
 
 use std::fmt::Write as _;
 
@@ -12,7 +11,7 @@ use super::{App, AppAnswer, OmahaRequest, split};
 use crate::artifact::base64_of_hex;
 use crate::select_artifact;
 
-/// Names and values of a tag, as far as they can be read.
+/// The well-formed attributes of a tag.
 fn attributes(tag: &BytesStart<'_>) -> Vec<(String, String)> {
     let mut found = Vec::new();
     for attribute in tag.attributes().with_checks(false).flatten() {
@@ -45,7 +44,7 @@ pub(super) fn read(text: &str) -> OmahaRequest {
                 app.device = own.into_iter().find(|id| !id.is_empty()).unwrap_or_default().to_owned();
                 app.session = if of("bootid").is_empty() { session.clone() } else { of("bootid").to_owned() };
                 app.say("cohort", of("track"));
-                // Flatcar names its architecture only so: amd64-usr.
+                // Flatcar reports its architecture only in the board name: amd64-usr.
                 app.say("arch", of("board").split('-').next().unwrap_or_default());
                 for name in ["board", "oem", "hardware_class"] {
                     app.say(name, of(name));

@@ -1,4 +1,4 @@
-//! What a replica believes of damaged, foreign and honest streams.
+//! How a replica handles valid, corrupted and foreign streams.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use proptest::prelude::*;
@@ -9,8 +9,7 @@ use crate::full_snapshot::FullSnapshot;
 use crate::history::{CLUSTER, History, bundle, histories, hold, release, scope};
 use crate::stops::{self, StopCode, Subject};
 
-/// What an origin with this history sends somebody who follows from point `from` (`None`: from nothing): everything up to
-/// its end, then an answer. Batches whose number is in `bare` come out of a history and carry no roots.
+/// The messages for a follower at point `from` (`None`: empty), ending with a probe response. Batches in `bare` have no roots.
 fn stream(history: &History, scope: &Scope, from: Option<usize>, start: usize, bare: &[bool]) -> Vec<Message> {
     let mut messages = Vec::new();
     let first = from.unwrap_or(start);
@@ -174,7 +173,7 @@ proptest! {
                     let now = order(held.stamp);
                     prop_assert!(now >= seen, "went back");
                     seen = now;
-                    // A wrong stamp on an otherwise whole stream is beyond what content can tell; the content is not.
+                    // Hashes cannot detect a wrong stamp on an otherwise intact stream, so compare the content.
                     if !is_restamped {
                         prop_assert_eq!(held.catalog.objects().collect::<Vec<_>>(), expected(&history, held, &scope));
                     }

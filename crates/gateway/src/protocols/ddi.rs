@@ -1,4 +1,4 @@
-//! hawkBit's DDI: what each resource does. How far a device has come lies in a register that all nodes share.
+//! Handlers of the hawkBit DDI resources. Each device's state is in a replicated register.
 
 mod reconcile;
 
@@ -26,11 +26,11 @@ use crate::problem::Refusal;
 use crate::snapshot_view::SnapshotView;
 
 const JSON: &str = "application/json";
-/// Pause between polls, unless the product has another one.
+/// The default poll interval.
 const SLEEP_S: u64 = 300;
-/// Pause after a first poll that deferred an update.
+/// The interval after a first poll that deferred an update.
 const DEFERRED_SLEEP_S: u64 = 30;
-/// Attempts to change what is kept of a device, while others change it too.
+/// Compare-and-set attempts per request; then 429.
 const ATTEMPTS_MAX: usize = 8;
 
 pub(super) async fn answer(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> Result<Response<Body>, Refusal> {
@@ -70,7 +70,7 @@ fn not_found(what: &str) -> Response<Body> {
     respond(StatusCode::NOT_FOUND, JSON, ddi::error("repo.entityNotFound", what))
 }
 
-/// Scheme, host and path of the device: its clients take nothing relative.
+/// The device's base URL. DDI clients need absolute links.
 fn base(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>, address: &Address<'_>) -> String {
     format!("{}{}", http.origin(handler).base_url(), address.base)
 }
@@ -175,7 +175,7 @@ impl Device<'_, '_> {
         Links { base: &self.base }
     }
 
-    /// An answer that its clients keep until it changes.
+    /// A response with an ETag, in the media type that the client accepts.
     fn tagged(&self, body: String) -> Response<Body> {
         let wants_hal = header(self.http.headers, ACCEPT.as_str()).is_some_and(|accept| accept.contains("application/hal+json"));
         tagged(self.http.headers, if wants_hal { "application/hal+json" } else { JSON }, body)
@@ -212,12 +212,12 @@ impl Device<'_, '_> {
             let (revision, before, _) = self.recall(recall).await?;
             let mut device = before.clone();
             let heard = hear(&mut device, id, &feedback);
-            // What is unknown here may be news of a moment ago.
+            // A stale read may have missed the action.
             if recall == Recall::Recent && matches!(heard, Heard::Unknown | Heard::Gone) {
                 recall = Recall::Exact;
                 continue;
             }
-            // The event first: said again, it counts once.
+            // Record the event first: a retry is deduplicated.
             if let (Heard::Taken { event: Some(kind) }, Some(action)) = (&heard, &device.action) {
                 self.handler
                     .events
@@ -253,7 +253,7 @@ impl Device<'_, '_> {
 
     fn taken(&self, heard: &Heard) -> Response<Body> {
         match heard {
-            // Some take 201 and 204 for a failure.
+            // Some clients treat 201 and 204 as errors.
             Heard::Taken { .. } => respond(StatusCode::OK, JSON, String::new()),
             Heard::Gone => respond(StatusCode::GONE, JSON, ddi::error("repo.actionClosed", "the action is closed")),
             Heard::Unknown => not_found("no such action"),
@@ -278,7 +278,7 @@ impl Device<'_, '_> {
         Ok(respond(StatusCode::OK, JSON, String::new()))
     }
 
-    /// The device says by itself what is installed.
+    /// Records a version that was installed outside an action.
     async fn declare(&self) -> Result<Response<Body>, Refusal> {
         let body = match ddi::read_json(self.http.body) {
             Ok(body) => body,
@@ -289,7 +289,7 @@ impl Device<'_, '_> {
             let catalog = view.catalog();
             let own = catalog.releases().values().map(|release| &release.body).filter(|release| release.product == self.product);
             let fitting = own.filter(|release| version_of(catalog, release.id.as_str(), "").unwrap_or_default() == version);
-            // The one of this name, else any.
+            // Prefer the release with this name.
             let release = fitting.max_by_key(|release| release.id.as_str() == name)?;
             Some((release.id.to_string(), release.bundle.to_string()))
         });
@@ -323,7 +323,7 @@ impl Device<'_, '_> {
         Ok(respond(StatusCode::OK, JSON, String::new()))
     }
 
-    /// A file lies where its address says; here is the way to it, and its MD5.
+    /// Redirects to a file, or returns its MD5 checksum.
     async fn artifact(&self, id: u32, name: &str) -> Result<Response<Body>, Refusal> {
         let Some(deployment) = self.reconcile(Trigger::Read(id)).await?.deployment else {
             return Ok(not_found("no such module"));
@@ -346,7 +346,7 @@ impl Device<'_, '_> {
     async fn recall(&self, recall: Recall) -> Result<(u64, DdiDevice, Box<dyn Memory>), Refusal> {
         let memory = self.handler.checks.source().memory(recall).await.ok_or_else(|| self.busy())?;
         let (revision, value) = memory.register(&self.register);
-        // What a later build has written is read as far as this one can.
+        // Fields of newer builds are ignored.
         let device = DdiDevice::decode(value).map_err(|_| self.busy())?;
         Ok((revision, device, memory))
     }
@@ -360,7 +360,7 @@ impl Device<'_, '_> {
         self.handler.checks.source().write_register(write).await.map_err(|_| self.busy())
     }
 
-    /// Changes what is kept of the device; what `work` returned in the end.
+    /// Updates the device's state with compare-and-set, and returns the last result of `work`.
     async fn change<T>(&self, work: impl Fn(&mut DdiDevice, &dyn Memory) -> T) -> Result<(DdiDevice, T), Refusal> {
         let mut recall = Recall::Recent;
         for _ in 0..ATTEMPTS_MAX {
@@ -393,7 +393,7 @@ fn malformed(rule: &str) -> Response<Body> {
     respond(StatusCode::BAD_REQUEST, JSON, ddi::error("rest.body.notReadable", rule))
 }
 
-/// What an edge answers that reaches no node: nothing to do, and feedback is to come again.
+/// The response of an edge that reaches no node: an empty poll, or 429 so that the client retries.
 pub(super) fn cut_off(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> Response<Body> {
     let root = ddi::address(http.path).filter(|address| address.resource == Resource::Root);
     let Some(address) = root else { return Refusal::TooManyEvents { retry_after_s: 1 }.to_http() };

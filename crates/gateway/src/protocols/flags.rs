@@ -1,4 +1,4 @@
-//! Flags of OpenFeature: whether somebody may have a release.
+//! OpenFeature flags: whether a device is eligible for a release.
 
 use http::{Response, StatusCode};
 use tidegate_check::Query;
@@ -11,10 +11,10 @@ use crate::problem::Refusal;
 use crate::snapshot_view::SnapshotView;
 
 const JSON: &str = "application/json";
-/// Most flags of one answer.
+/// Flags per bulk response; more are omitted.
 const FLAGS_MAX: usize = 500;
 
-/// `flag` is empty if all are asked for.
+/// `flag` is empty for a bulk evaluation.
 pub(super) async fn answer(
     handler: &ProtocolHandler<'_>,
     flag: &str,

@@ -1,4 +1,4 @@
-//! FleetLock: who may reboot now. The slots of a group lie in a register that all nodes share.
+//! FleetLock handlers. The reboot slots of each group are in a replicated register.
 
 use http::{Response, StatusCode};
 use prost::Message as _;
@@ -11,15 +11,12 @@ use crate::memory::{Recall, RegisterWrite};
 use crate::problem::Refusal;
 
 const JSON: &str = "application/json";
-/// Attempts to change a group, while others change it too.
+/// Compare-and-set attempts per request; then 503.
 const ATTEMPTS_MAX: usize = 16;
 
-/// What a machine wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wish {
-    /// It is about to reboot.
     Reboot,
-    /// It is back.
     Steady,
 }
 
@@ -27,7 +24,7 @@ fn refused(status: StatusCode, kind: &str, value: &str) -> Response<Body> {
     respond(status, JSON, fleet_lock::error(kind, value))
 }
 
-/// What is answered if nobody knows who reboots: nothing is granted.
+/// Grants nothing while the register is unavailable.
 pub(super) fn cut_off() -> Response<Body> {
     refused(StatusCode::SERVICE_UNAVAILABLE, "no_majority", "it is not known who reboots now")
 }
@@ -44,7 +41,7 @@ pub(super) async fn answer(
         Ok(client) => client,
         Err(rule) => return Ok(refused(StatusCode::BAD_REQUEST, "invalid_client_params", &rule)),
     };
-    // Its clients are those that ask for the graph.
+    // FleetLock is enabled with Cincinnati, whose clients use it.
     let is_spoken = handler.with_snapshot(http, |view| {
         let mut products = view.catalog().products().values();
         handler.speaks_all || products.any(|product| handler.speaks(&product.body, Protocol::Cincinnati))
@@ -75,7 +72,7 @@ pub(super) async fn answer(
         match handler.checks.source().write_register(write).await {
             Ok(true) => return Ok(respond(StatusCode::OK, JSON, "{}".to_owned())),
             Ok(false) => {}
-            // Whether it was written is not known: the next attempt finds out, and no slot is lost.
+            // The write may have succeeded. The client's retry is idempotent, so no slot leaks.
             Err(_) => return Ok(cut_off()),
         }
     }

@@ -40,7 +40,7 @@ pub(super) async fn answer(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
     }
 }
 
-/// The first product that speaks this and has a cohort of that name: the address has no place for a product.
+/// The first Cincinnati product with this cohort. The request cannot name a product.
 fn product<'c>(handler: &ProtocolHandler<'_>, catalog: &'c Catalog, cohort: &str) -> Option<&'c Product> {
     let cohort = CohortId::new(cohort).ok()?;
     let has = |product: &Product| catalog.cohorts().contains_key(&(product.id.clone(), cohort.clone()));

@@ -1,4 +1,4 @@
-//! Omaha, in both forms.
+//! The Omaha handler, for XML and JSON.
 
 use std::collections::BTreeMap;
 
@@ -16,10 +16,10 @@ use crate::body::Body;
 use crate::problem::Refusal;
 use crate::snapshot_view::SnapshotView;
 
-/// Most apps of one request; further ones are unknown.
+/// Apps per request; more are reported as unknown.
 const APPS_MAX: usize = 64;
 
-/// Keys by which answers are signed, by their numbers.
+/// CUP signing keys, by id.
 #[derive(Default)]
 pub struct CupKeys(pub BTreeMap<u64, Box<dyn CupKey + Send + Sync>>);
 
@@ -37,7 +37,7 @@ pub(super) async fn answer(
             let (retry_after_s, body) = decided(handler, form, &request, http).await?;
             (StatusCode::OK, retry_after_s, body)
         }
-        // A client that cannot be understood is to ask again later, and not to take this for the end of the world.
+        // A well-formed response makes the client retry later.
         Err(rule) => {
             tracing::debug!(rule, "an Omaha request cannot be read");
             (StatusCode::BAD_REQUEST, handler.checks.retry_soon_s(), form.write(&OmahaRequest::default(), &[]))
@@ -47,7 +47,7 @@ pub(super) async fn answer(
     Ok(proven(respond(status, form.media_type(), body), proof, retry_after_s))
 }
 
-/// What is answered where there is no decision: signed like all answers, since clients look at nothing else before.
+/// A signed error response: clients verify the signature before anything else.
 pub(super) async fn refused(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>, refusal: &Refusal) -> Response<Body> {
     let (head, body) = refusal.to_http().into_parts();
     let body = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
@@ -71,7 +71,7 @@ fn proven(mut response: Response<Body>, proof: Option<HeaderValue>, retry_after_
     response
 }
 
-/// Takes in what is reported, then decides: whoever has just finished must not be offered the same again.
+/// Ingests events before deciding, so that a device is not offered what it has just installed.
 async fn decided(
     handler: &ProtocolHandler<'_>,
     form: Form,
@@ -85,7 +85,7 @@ async fn decided(
         Vec::new()
     };
     if !events.is_empty() {
-        // What is not taken in now is reported again by the next start of most clients; none of them can be told to repeat it.
+        // Omaha cannot request a retry, but most clients report again at their next start.
         if let Err(refusal) = handler.events.record(events, http.origin(handler).device_token()).await {
             tracing::warn!(%refusal, "what Omaha clients reported was not taken in");
         }
@@ -112,13 +112,13 @@ fn product<'c>(handler: &ProtocolHandler<'_>, catalog: &'c Catalog, app: &App) -
     handler.product(catalog, app.product(), Protocol::Omaha)
 }
 
-/// Nothing for an app that nobody speaks for, or whose values are over their limits.
+/// `None` for an unknown app or an invalid request.
 fn decide<'v>(handler: &ProtocolHandler<'_>, view: &'v SnapshotView<'_>, app: &App) -> Option<Verdict<'v>> {
     let check = app.to_check(product(handler, view.catalog(), app)?.id.as_str()).ok()?;
     Some(if app.asks() { view.check(&check, Query::Update) } else { view.decide(&check, Query::Update) })
 }
 
-/// What an app reports, as install events: of the release that it is offered, or of the one that it runs once it is done.
+/// Converts an app's events. They concern the offered release, or the running one after the update.
 fn events(handler: &ProtocolHandler<'_>, view: &SnapshotView<'_>, app: &App) -> Vec<InstallEvent> {
     let happened = app.happened();
     let known = product(handler, view.catalog(), app).filter(|_| !happened.is_empty() && !app.device().is_empty());

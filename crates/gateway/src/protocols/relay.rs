@@ -1,4 +1,4 @@
-//! Requests that take more than the catalog, on processes that have nothing else: a node answers them.
+//! Relays stateful requests from an edge to a node.
 
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Request, Response, StatusCode};
@@ -11,11 +11,11 @@ use crate::gateway::Gateway;
 use crate::memory::Relayed;
 use crate::problem::Refusal;
 
-/// What a node needs to know of the request.
+/// Forwarded request headers.
 const HEADERS: [&str; 6] =
     ["accept", "authorization", "content-type", "fleet-lock-protocol", "if-none-match", "x-forwarded-proto"];
 
-/// The answer of a node, if this process is none: `Err` if no node answers.
+/// The node's response; `Err` if none is reachable, and `None` if this process is a node.
 pub(super) async fn relayed(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> Option<Result<Response<Body>, ()>> {
     let given = HEADERS.iter().filter_map(|name| Some(((*name).to_owned(), header(http.headers, name)?.to_owned())));
     let mut headers: Vec<(String, String)> = given.collect();

@@ -1,4 +1,4 @@
-//! A small catalog, and a source of snapshots whose clocks and answers a test sets.
+//! A small catalog and a scriptable snapshot source.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -183,13 +183,13 @@ pub fn snapshot_of(specs: &[ProductSpec], config_version: u64) -> Snapshot {
     compile(&Snapshot::empty(), &catalog, &changes, stamp)
 }
 
-/// What the source says; a test changes it while requests run.
+/// The state of the source, which a test may change while requests run.
 pub struct Script {
     /// The newest snapshot.
     pub snapshot: Option<Snapshot>,
     /// Age of views, as the clock shows it now.
     pub staleness: Option<Duration>,
-    /// Added to the age at each question for the decision time: the process was stopped there.
+    /// Added to the age whenever the decision time is read, to simulate a stall.
     pub stop: Duration,
     /// Where the decision clock stands.
     pub now: Timestamp,
@@ -201,11 +201,11 @@ pub struct Script {
     pub is_ready: bool,
     /// Why it decides nothing.
     pub unready: Option<String>,
-    /// What becomes of install events.
+    /// The result of ingesting events.
     pub events: Result<TakenIn, EventsRefused>,
-    /// Install events that were taken in.
+    /// Ingested events.
     pub recorded: Vec<InstallEvent>,
-    /// Registers that nodes share; nothing: no majority is there.
+    /// Replicated registers; `None` simulates a lost quorum.
     pub registers: Option<BTreeMap<String, (u64, Bytes)>>,
     /// Calls in their order.
     pub calls: Vec<&'static str>,
@@ -217,7 +217,7 @@ pub struct Fake {
     pub script: Arc<Mutex<Script>>,
     /// While set, probes wait for the notification.
     pub gate: Arc<Mutex<Option<Arc<Notify>>>>,
-    /// Told when a probe has begun.
+    /// Notified when a probe starts.
     probing: Arc<Notify>,
 }
 
@@ -265,7 +265,7 @@ impl Fake {
         Self { script: Arc::new(Mutex::new(script)), gate: Arc::default(), probing: Arc::new(Notify::new()) }
     }
 
-    /// Changes what the source says.
+    /// Edits the script.
     pub fn set(&self, change: impl FnOnce(&mut Script)) {
         change(&mut self.script.lock().unwrap());
     }
@@ -275,7 +275,7 @@ impl Fake {
         tokio::time::timeout(Duration::from_secs(10), self.probing.notified()).await.expect("a probe begins");
     }
 
-    /// The calls since the last look.
+    /// Takes the recorded calls.
     pub fn calls(&self) -> Vec<&'static str> {
         std::mem::take(&mut self.script.lock().unwrap().calls)
     }
@@ -406,7 +406,7 @@ pub fn unshared(fake: &Fake, bounds: Bounds) -> Gateway {
     Gateway::new(fake.clone(), &platform, metrics, Arc::new(registry), bounds)
 }
 
-/// One answer, read to its end.
+/// A buffered response.
 #[derive(Debug)]
 pub struct Answer {
     pub status: StatusCode,

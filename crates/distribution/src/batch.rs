@@ -62,6 +62,7 @@ impl Batch {
     }
 
     /// Sets the root hashes against which followers verify this batch.
+    // RENAME: set_roots
     pub fn vouch(&mut self, roots: Roots) {
         self.roots = Some(roots);
     }
@@ -91,11 +92,12 @@ impl Batch {
 ///
 /// Roots are several times larger than a change, so only the newest batch and one in [`ROOTS_EVERY`] retain them.
 #[derive(Debug, Default)]
+// RENAME: RecentBatches
 pub struct Recent {
     batches: VecDeque<Batch>,
     changes: usize,
     /// Batches since the last one that retained its roots.
-    unvouched: usize,
+    since_roots: usize,
     /// Everything after this config version is in `batches`.
     floor: u64,
 }
@@ -124,10 +126,10 @@ impl Recent {
     /// Drops the roots of the last batch, unless it is due to retain them.
     fn forget_roots(&mut self) {
         let Some(last) = self.batches.back_mut() else { return };
-        if last.roots.is_some() && self.unvouched + 1 >= ROOTS_EVERY {
-            self.unvouched = 0;
+        if last.roots.is_some() && self.since_roots + 1 >= ROOTS_EVERY {
+            self.since_roots = 0;
         } else {
-            self.unvouched += 1;
+            self.since_roots += 1;
             last.roots = None;
         }
     }
@@ -166,7 +168,7 @@ mod tests {
         recent
     }
 
-    fn vouched(recent: &Recent) -> Vec<u64> {
+    fn with_roots(recent: &Recent) -> Vec<u64> {
         let all = recent.since(0).into_iter().flatten();
         all.filter(|batch| batch.roots().is_some()).map(|batch| batch.config_version).collect()
     }
@@ -174,10 +176,10 @@ mod tests {
     #[test]
     fn the_newest_config_version_keeps_its_roots_and_of_the_others_one_now_and_then() {
         let every = ROOTS_EVERY as u64;
-        assert_eq!(vouched(&recent(1, |_| false)), [1]);
-        assert_eq!(vouched(&recent(every, |_| false)), [every]);
-        assert_eq!(vouched(&recent(3 * every + 1, |_| false)), [every, 2 * every, 3 * every, 3 * every + 1]);
+        assert_eq!(with_roots(&recent(1, |_| false)), [1]);
+        assert_eq!(with_roots(&recent(every, |_| false)), [every]);
+        assert_eq!(with_roots(&recent(3 * every + 1, |_| false)), [every, 2 * every, 3 * every, 3 * every + 1]);
         // Within one publication only the last one has any: the next that has them keeps them.
-        assert_eq!(vouched(&recent(every + 5, |version| version == every)), [every + 1, every + 5]);
+        assert_eq!(with_roots(&recent(every + 5, |version| version == every)), [every + 1, every + 5]);
     }
 }

@@ -14,8 +14,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
 use crate::batch::Batch;
-use crate::limits::{PROBES_MAX, SILENCE_MAX};
-use crate::replica::{Remedy, Replica, ReplicaError, Step, VerifiedCatalog};
+use crate::limits::{PROBES_MAX, READ_TIMEOUT};
+use crate::replica::{Recovery, Replica, ReplicaError, Step, VerifiedCatalog};
 use crate::stops::Stop;
 use crate::upstream::{StreamError, Upstreams};
 use crate::upstream_backoff::{StreamEnd, UpstreamBackoff, lagging_age};
@@ -23,15 +23,16 @@ use crate::upstream_backoff::{StreamEnd, UpstreamBackoff, lagging_age};
 /// Receives a follower's updates. They count as fresh only after the call returns.
 pub trait Sink: Send + 'static {
     /// A full snapshot replaced the catalog. The call may take long enough to compile it.
-    fn replaced(&mut self, held: &VerifiedCatalog) -> impl Future<Output = ()> + Send;
+    fn replaced(&mut self, verified: &VerifiedCatalog) -> impl Future<Output = ()> + Send;
 
     /// These batches were applied to the catalog.
-    fn advanced(&mut self, held: &VerifiedCatalog, batches: Vec<Batch>);
+    fn advanced(&mut self, verified: &VerifiedCatalog, batches: Vec<Batch>);
 
     /// New entries for the stop list.
     fn stopped(&mut self, stops: Vec<Stop>);
 
     /// An event to log or count.
+    // RENAME: on_event
     fn happened(&mut self, event: Event<'_>);
 }
 
@@ -50,7 +51,7 @@ pub enum Event<'a> {
         /// Why.
         reason: &'a StreamError,
         /// Time until the next attempt.
-        pause: Duration,
+        delay: Duration,
     },
     /// A probe response arrived.
     Probed {
@@ -76,7 +77,7 @@ pub struct Following<S> {
 }
 
 /// Tracks the upstream's staleness during one stream.
-struct Ages {
+struct StreamAges {
     /// A probe response proved freshness.
     was_proven: bool,
     /// Since when all probe responses have been stale.
@@ -87,7 +88,7 @@ struct Ages {
 
 /// Distinguishes a lagging upstream from a diverged one. `held_for` is the local catalog's age when the stream opened: an
 /// upstream that is fresher than this but has an older version belongs to a cluster that never had ours.
-fn judged(refused: ReplicaError, held_for: Duration) -> StreamError {
+fn classify(refused: ReplicaError, held_for: Duration) -> StreamError {
     match refused {
         ReplicaError::Older { theirs, ours, age, .. } if age.is_none_or(|age| age >= held_for) => {
             StreamError::Behind { theirs, ours }
@@ -98,12 +99,12 @@ fn judged(refused: ReplicaError, held_for: Duration) -> StreamError {
 
 /// One open stream.
 struct Session {
-    questions: mpsc::Sender<edge::FollowRequest>,
-    answers: Streaming<edge::FollowResponse>,
+    requests: mpsc::Sender<edge::FollowRequest>,
+    responses: Streaming<edge::FollowResponse>,
     opened: BootTime,
     /// Probes in flight, by nonce.
     probes: BTreeMap<u64, Question>,
-    heard_at: Instant,
+    received_at: Instant,
 }
 
 impl<S: Sink> Following<S> {
@@ -116,51 +117,51 @@ impl<S: Sink> Following<S> {
         // A catalog from disk is at least this old.
         let mut changed_at = self.platform.clock.boot();
         loop {
-            let mut ages = Ages { was_proven: false, lagging_since: None, changed_at };
-            let (stay, taken_in_within) = (backoff.stay(self.platform.random.u64()), backoff.taken_in_within());
+            let mut ages = StreamAges { was_proven: false, lagging_since: None, changed_at };
+            let (stay, open_timeout) = (backoff.stay(self.platform.random.u64()), backoff.open_timeout());
             let ended = tokio::select! {
                 biased;
                 _ = stop.wait_for(|is_stopping| *is_stopping) => return,
-                ended = self.session(number, taken_in_within, stay, &mut ages) => ended,
+                ended = self.session(number, open_timeout, stay, &mut ages) => ended,
             };
             self.freshness.unreachable();
             changed_at = ages.changed_at;
             let kind = if matches!(ended, StreamError::Lagging { .. }) { StreamEnd::Lagging } else { StreamEnd::Broken };
-            let pause = backoff.ended(kind, ages.was_proven, self.platform.random.u64());
+            let delay = backoff.ended(kind, ages.was_proven, self.platform.random.u64());
             let upstream = self.upstreams.addresses[number].as_str();
-            self.sink.happened(Event::Disconnected { upstream, reason: &ended, pause });
-            let is_same = matches!(&ended, StreamError::Refused(refused) if refused.remedy() == Remedy::Anew);
+            self.sink.happened(Event::Disconnected { upstream, reason: &ended, delay });
+            let is_same = matches!(&ended, StreamError::Refused(refused) if refused.recovery() == Recovery::FullSnapshot);
             if !is_same {
                 number = (number + 1) % self.upstreams.addresses.len();
             }
             tokio::select! {
                 biased;
                 _ = stop.wait_for(|is_stopping| *is_stopping) => return,
-                () = tokio::time::sleep(pause) => {}
+                () = tokio::time::sleep(delay) => {}
             }
         }
     }
 
     /// One stream, until it breaks, or until the upstream has lagged for `stay`. Even the only upstream is left then: its name
     /// may resolve to a healthy node by now.
-    async fn session(&mut self, number: usize, taken_in_within: Duration, stay: Duration, ages: &mut Ages) -> StreamError {
+    async fn session(&mut self, number: usize, open_timeout: Duration, stay: Duration, ages: &mut StreamAges) -> StreamError {
         let mut token_replaced = std::pin::pin!(self.upstreams.authorization.replaced());
-        let mut session = match tokio::time::timeout(taken_in_within, self.open(number)).await {
+        let mut session = match tokio::time::timeout(open_timeout, self.open(number)).await {
             Ok(Ok(session)) => session,
-            Ok(Err(broken)) => return broken,
-            Err(_) => return StreamError::Connect { reason: format!("no answer within {taken_in_within:?}") },
+            Ok(Err(error)) => return error,
+            Err(_) => return StreamError::Connect { reason: format!("no response within {open_timeout:?}") },
         };
         let upstream = self.upstreams.addresses[number].as_str();
         self.sink.happened(Event::Connected { upstream });
         let mut ticks = tokio::time::interval(self.probe_interval);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
-            let silent_at = session.heard_at + SILENCE_MAX;
+            let silent_at = session.received_at + READ_TIMEOUT;
             tokio::select! {
                 biased;
                 // Reports use the new token at once. If it is invalid, the old stream must not keep the catalog fresh.
                 () = &mut token_replaced => return StreamError::TokenReplaced,
-                message = session.answers.message() => {
+                message = session.responses.message() => {
                     let message = match message {
                         Ok(Some(message)) => message.message,
                         Ok(None) => return StreamError::StreamEnd,
@@ -168,15 +169,15 @@ impl<S: Sink> Following<S> {
                     };
                     // Ignore message types of newer builds.
                     if let Some(message) = message {
-                        if let Err(broken) = self.take(&mut session, message, ages).await {
-                            return broken;
+                        if let Err(error) = self.receive(&mut session, message, ages).await {
+                            return error;
                         }
                         if ages.lagging_since.is_some_and(|since| since.elapsed() >= stay) {
                             return StreamError::Lagging { age_max: lagging_age(self.freshness.max_staleness()) };
                         }
                     }
                     // Set after processing, so that compile time does not count as silence.
-                    session.heard_at = Instant::now();
+                    session.received_at = Instant::now();
                 }
                 _ = ticks.tick() => self.probe(&mut session),
                 () = self.freshness.wanted() => self.probe(&mut session),
@@ -188,11 +189,11 @@ impl<S: Sink> Following<S> {
     async fn open(&mut self, number: usize) -> Result<Session, StreamError> {
         let mut client = self.upstreams.connect(number).await?;
         let opened = self.platform.clock.boot();
-        let (questions, receiver) = mpsc::channel(PROBES_MAX + 1);
+        let (requests, receiver) = mpsc::channel(PROBES_MAX + 1);
         let open = edge::FollowRequest { message: Some(edge::follow_request::Message::Open(self.replica.open())) };
-        questions.try_send(open).expect("an empty channel has room");
-        let answers = client.follow(self.upstreams.dress(ReceiverStream::new(receiver))).await?;
-        Ok(Session { questions, answers: answers.into_inner(), opened, probes: BTreeMap::new(), heard_at: Instant::now() })
+        requests.try_send(open).expect("an empty channel has capacity");
+        let responses = client.follow(self.upstreams.authorized(ReceiverStream::new(receiver))).await?;
+        Ok(Session { requests, responses: responses.into_inner(), opened, probes: BTreeMap::new(), received_at: Instant::now() })
     }
 
     /// Sends a probe with a new nonce, unless too many are in flight.
@@ -202,38 +203,38 @@ impl<S: Sink> Following<S> {
         }
         let nonce = self.platform.random.u64();
         // Read the clock first: the response covers everything acknowledged before then.
-        let asked = self.freshness.ask();
+        let sent = self.freshness.ask();
         let probe = edge::FollowRequest { message: Some(edge::follow_request::Message::Probe(edge::FollowProbe { nonce })) };
-        if session.questions.try_send(probe).is_ok() {
-            session.probes.insert(nonce, asked);
+        if session.requests.try_send(probe).is_ok() {
+            session.probes.insert(nonce, sent);
         }
     }
 
     /// Applies a message, notifies the sink, and updates freshness.
-    async fn take(&mut self, session: &mut Session, message: Message, ages: &mut Ages) -> Result<(), StreamError> {
-        let step = self.replica.take(message).map_err(|refused| judged(refused, session.opened.since(ages.changed_at)))?;
-        let held = self.replica.held();
-        let is_other = match &step {
+    async fn receive(&mut self, session: &mut Session, message: Message, ages: &mut StreamAges) -> Result<(), StreamError> {
+        let step = self.replica.apply(message).map_err(|refused| classify(refused, session.opened.since(ages.changed_at)))?;
+        let verified = self.replica.verified();
+        let has_changed = match &step {
             Step::Replaced | Step::Advanced(_) => true,
-            Step::Answered { advanced, .. } => !advanced.is_empty(),
+            Step::ProbeResponse { advanced, .. } => !advanced.is_empty(),
             Step::Nothing | Step::Stopped(_) => false,
         };
-        if is_other {
+        if has_changed {
             ages.changed_at = self.platform.clock.boot();
         }
-        match (step, held) {
-            (Step::Replaced, Some(held)) => self.sink.replaced(held).await,
-            (Step::Advanced(batches), Some(held)) => self.sink.advanced(held, batches),
+        match (step, verified) {
+            (Step::Replaced, Some(verified)) => self.sink.replaced(verified).await,
+            (Step::Advanced(batches), Some(verified)) => self.sink.advanced(verified, batches),
             (Step::Stopped(stops), _) => self.sink.stopped(stops),
-            (Step::Answered { nonce, staleness_ms, decision_time_ms, advanced }, Some(held)) => {
+            (Step::ProbeResponse { nonce, staleness_ms, decision_time_ms, advanced }, Some(verified)) => {
                 if !advanced.is_empty() {
-                    self.sink.advanced(held, advanced);
+                    self.sink.advanced(verified, advanced);
                 }
                 // A response with an unknown nonce proves nothing.
-                let Some(asked) = session.probes.remove(&nonce) else { return Ok(()) };
+                let Some(sent) = session.probes.remove(&nonce) else { return Ok(()) };
                 let staleness = staleness_ms.map(Duration::from_millis);
-                self.freshness.note_time(&asked, decision_time_ms);
-                let is_proven = staleness.is_some_and(|age| self.freshness.prove(&asked, age));
+                self.freshness.note_time(&sent, decision_time_ms);
+                let is_proven = staleness.is_some_and(|age| self.freshness.prove(&sent, age));
                 self.freshness.answered();
                 self.sink.happened(Event::Probed { is_proven });
                 if staleness.is_some_and(|age| age <= lagging_age(self.freshness.max_staleness())) {
@@ -243,7 +244,7 @@ impl<S: Sink> Following<S> {
                     ages.lagging_since.get_or_insert_with(Instant::now);
                 }
             }
-            (Step::Nothing | Step::Replaced | Step::Advanced(_) | Step::Answered { .. }, _) => {}
+            (Step::Nothing | Step::Replaced | Step::Advanced(_) | Step::ProbeResponse { .. }, _) => {}
         }
         Ok(())
     }

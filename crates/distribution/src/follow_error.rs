@@ -4,10 +4,10 @@
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FollowError {
     /// There is no catalog to serve.
-    #[error("nothing is served here now")]
+    #[error("not ready to serve the catalog")]
     NotReady,
     /// The follower's catalog is newer.
-    #[error("config version {here} of epoch {epoch} is older than what the caller has")]
+    #[error("config version {here} of epoch {epoch} is older than the follower's")]
     Behind {
         /// The epoch here.
         epoch: u64,
@@ -15,10 +15,10 @@ pub enum FollowError {
         here: u64,
     },
     /// The follower limit is reached.
-    #[error("too many follow already")]
+    #[error("too many followers")]
     Busy,
     /// The changes are no longer retained, or the follower was too slow. It must reconnect.
-    #[error("changes from {from} on are no longer kept, must be >= {floor}")]
+    #[error("changes from {from} on are no longer retained, must be >= {floor}")]
     Gone {
         /// The requested config version.
         from: u64,

@@ -27,16 +27,16 @@ pub struct FullSnapshot {
 impl FullSnapshot {
     /// The part of the catalog in `scope`.
     #[must_use]
-    pub fn of(cluster_id: u128, present: StampedCatalog, scope: &Scope) -> Self {
-        let objects: Vec<Object> = scope.objects(&present.catalog).collect();
-        let header = header(cluster_id, present.stamp, objects.len() as u64);
-        let trailer = edge::SnapshotTrailer { roots: Some(scope.roots(&present.roots)) };
+    pub fn of(cluster_id: u128, current: StampedCatalog, scope: &Scope) -> Self {
+        let objects: Vec<Object> = scope.objects(&current.catalog).collect();
+        let header = header(cluster_id, current.stamp, objects.len() as u64);
+        let trailer = edge::SnapshotTrailer { roots: Some(scope.roots(&current.roots)) };
         Self { header: Some(header), objects: objects.into_iter().peekable(), trailer: Some(trailer) }
     }
 
     /// With the sender's own age, read before the catalog was, and its decision time.
     #[must_use]
-    pub fn told_at(mut self, staleness: Option<Duration>, decision_time_ms: i64) -> Self {
+    pub fn with_freshness(mut self, staleness: Option<Duration>, decision_time_ms: i64) -> Self {
         if let Some(header) = &mut self.header {
             header.staleness_ms = staleness.map(whole_ms_up);
             header.decision_time_ms = decision_time_ms;
@@ -63,13 +63,17 @@ impl FullSnapshot {
 
 /// The header of a snapshot with this many objects.
 pub(crate) fn header(cluster_id: u128, stamp: Stamp, objects: u64) -> edge::SnapshotHeader {
-    let stamp = edge::Stamp {
+    let stamp = encode_stamp(cluster_id, stamp);
+    edge::SnapshotHeader { stamp: Some(stamp), schema: canonical::SCHEMA, objects, staleness_ms: None, decision_time_ms: 0 }
+}
+
+pub(crate) fn encode_stamp(cluster_id: u128, stamp: Stamp) -> edge::Stamp {
+    edge::Stamp {
         epoch: stamp.epoch,
         config_version: stamp.config_version,
         applied_index: stamp.applied_index,
         cluster_id: Bytes::copy_from_slice(&cluster_id.to_be_bytes()),
-    };
-    edge::SnapshotHeader { stamp: Some(stamp), schema: canonical::SCHEMA, objects, staleness_ms: None, decision_time_ms: 0 }
+    }
 }
 
 impl Iterator for FullSnapshot {

@@ -18,6 +18,7 @@ use tower::Layer;
 use tower::util::BoxCloneSyncService;
 
 use crate::limits::{ADMIN_PING, ADMIN_STREAMS_MAX};
+use crate::shutdown::is_true;
 
 /// An accepted connection with its permit.
 struct AdminIo {
@@ -74,14 +75,15 @@ pub enum Protocols {
     /// gRPC alone.
     Grpc,
     /// Also HTTP/1.1, for clients without gRPC.
+    // RENAME: GrpcAndHttp1
     Http1Too,
 }
 
 /// Replaces tonic's routes, so that all callers share one server type.
 #[derive(Clone)]
-struct Instead(AdminCalls);
+struct ReplaceRoutes(AdminCalls);
 
-impl Layer<Routes> for Instead {
+impl Layer<Routes> for ReplaceRoutes {
     type Service = AdminCalls;
 
     fn layer(&self, _routes: Routes) -> AdminCalls {
@@ -107,7 +109,7 @@ pub async fn serve(
         .max_concurrent_streams(ADMIN_STREAMS_MAX)
         .http2_keepalive_interval(Some(ADMIN_PING))
         .http2_keepalive_timeout(Some(ADMIN_PING));
-    let router = server.layer(Instead(calls)).add_routes(Routes::default());
+    let router = server.layer(ReplaceRoutes(calls)).add_routes(Routes::default());
     let slots = Arc::new(Semaphore::new(connections_max));
     // Each connection holds a receiver, so `closed` resolves after the last one.
     let (all_gone, present) = watch::channel(());
@@ -141,10 +143,4 @@ pub async fn serve(
     drop((listener, present));
     all_gone.closed().await;
     Ok(())
-}
-
-/// Resolves once the value is true, or its sender gone.
-async fn is_true(receiver: &mut watch::Receiver<bool>) {
-    // An error means that the sender is gone, which asks for the end as well.
-    let _ended = receiver.wait_for(|is_set| *is_set).await.is_ok();
 }

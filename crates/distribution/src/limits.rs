@@ -17,24 +17,25 @@ pub const STREAM_BYTES_MAX: usize = 256 * 1024;
 /// Messages buffered for one follower. Beyond it the sender waits, for [`STALL_MAX`] at most.
 pub const FOLLOW_BUFFER_MAX: usize = 4;
 /// How long a follower's buffer may stay full; then its stream ends.
+// RENAME: STALL_TIMEOUT
 pub const STALL_MAX: Duration = Duration::from_secs(10);
 /// Deltas up to this size get no stop list ahead of them: it would arrive hardly earlier.
 pub const STOP_AHEAD_BYTES: usize = 16 * 1024;
 /// Entries per stop list. Further stops take effect with the catalog changes.
 pub const STOPS_MAX: usize = 10_000;
 /// Timeout for a follower's first message.
-pub const OPEN_WAIT_MAX: Duration = Duration::from_secs(10);
+pub const FIRST_MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Objects of one snapshot. One that announces more is refused.
 pub const SNAPSHOT_OBJECTS_MAX: u64 = 10_000_000;
 /// Changes buffered before verification. Beyond it the follower requests a full snapshot.
-pub const UNVOUCHED_CHANGES_MAX: usize = 1_000_000;
+pub const UNVERIFIED_CHANGES_MAX: usize = 1_000_000;
 /// Largest message that a follower reads. A larger one breaks its stream.
 pub const MESSAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Probes in flight per stream. Further ones are skipped.
 pub const PROBES_MAX: usize = 16;
 /// A stream counts as broken if nothing arrives for this long, despite probes.
-pub const SILENCE_MAX: Duration = Duration::from_secs(3);
+pub const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// A follower leaves an upstream whose staleness exceeds this many tenths of the follower's bound: 3.5 s by default. Replacing an
 /// isolated leader takes 3.0 to 3.4 s, during which all upstreams are equally stale.
 pub const LAGGING_AGE_TENTHS: u32 = 7;
@@ -44,24 +45,24 @@ pub const LAGGING_STAY_MIN: Duration = Duration::from_millis(200);
 /// The longest such stay. Without a quorum, followers keep rotating but cause no reconnect storm.
 pub const LAGGING_STAY_MAX: Duration = Duration::from_secs(10);
 /// Connect timeout; then the next upstream is tried.
-pub const CONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for connecting and opening a stream, doubled with each consecutive failure. Short enough to reach a third upstream
 /// within the staleness bound after one is lost and a second hangs.
-pub const TAKEN_IN_WAIT_MIN: Duration = Duration::from_secs(1);
+pub const OPEN_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 /// The longest such timeout.
-pub const TAKEN_IN_WAIT_MAX: Duration = Duration::from_secs(10);
+pub const OPEN_TIMEOUT_MAX: Duration = Duration::from_secs(10);
 /// First reconnect delay, doubled with each consecutive failure, with full jitter.
-pub const BACK_OFF_MIN: Duration = Duration::from_millis(250);
+pub const BACKOFF_MIN: Duration = Duration::from_millis(250);
 /// The longest reconnect delay.
-pub const BACK_OFF_MAX: Duration = Duration::from_secs(5);
+pub const BACKOFF_MAX: Duration = Duration::from_secs(5);
 /// Timeout of a unary call upstream. It exceeds the five seconds that a node waits for a leader.
-pub const REPORT_WAIT_MAX: Duration = Duration::from_secs(8);
+pub const CALL_TIMEOUT: Duration = Duration::from_secs(8);
 /// Age at which the connection for reports and files is replaced, so that it follows changes of the upstream's DNS record.
 pub const REPORT_CONNECTION_AGE_MAX: Duration = Duration::from_secs(30);
 /// Keepalive interval of upstream connections.
 pub const PING_INTERVAL: Duration = Duration::from_secs(5);
 /// Keepalive timeout; then the connection counts as lost.
-pub const PING_WAIT_MAX: Duration = Duration::from_secs(3);
+pub const PING_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Keepalive interval and timeout of admin connections.
 pub const ADMIN_PING: Duration = Duration::from_secs(20);

@@ -12,10 +12,11 @@ use tidegate_proto::edge::v1 as edge;
 use tidegate_proto::edge::v1::follow_response::Message;
 
 use crate::batch::Batch;
-use crate::limits::{SNAPSHOT_OBJECTS_MAX, STOPS_MAX, UNVOUCHED_CHANGES_MAX};
+use crate::full_snapshot::encode_stamp;
+use crate::limits::{SNAPSHOT_OBJECTS_MAX, STOPS_MAX, UNVERIFIED_CHANGES_MAX};
 use crate::origin::StampedCatalog;
 use crate::roots::Roots;
-use crate::sabotage::Breakage;
+use crate::sabotage::InjectedFault;
 use crate::scope::Scope;
 use crate::stops::Stop;
 
@@ -35,7 +36,7 @@ pub struct VerifiedCatalog {
 impl VerifiedCatalog {
     /// The catalog without its cluster id.
     #[must_use]
-    pub fn present(&self) -> StampedCatalog {
+    pub fn stamped(&self) -> StampedCatalog {
         StampedCatalog { stamp: self.stamp, catalog: self.catalog.clone(), roots: self.roots.clone() }
     }
 }
@@ -52,7 +53,7 @@ pub enum Step {
     /// New entries for the stop list.
     Stopped(Vec<Stop>),
     /// A probe response arrived, and everything before it is verified.
-    Answered {
+    ProbeResponse {
         /// The probe's nonce.
         nonce: u64,
         /// The upstream's own age, if it knows it.
@@ -66,18 +67,18 @@ pub enum Step {
 
 /// How to continue after an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Remedy {
+pub enum Recovery {
     /// Request a full snapshot.
-    Anew,
+    FullSnapshot,
     /// Try another upstream.
-    Elsewhere,
+    NextUpstream,
 }
 
 /// Why a message was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplicaError {
     /// It belongs to another cluster.
-    #[error("the upstream is of cluster {theirs:032x}, must be of {ours:032x}")]
+    #[error("the upstream belongs to cluster {theirs:032x}, expected {ours:032x}")]
     OtherCluster {
         /// The local cluster id.
         ours: u128,
@@ -85,7 +86,7 @@ pub enum ReplicaError {
         theirs: u128,
     },
     /// It is older than the local catalog.
-    #[error("config version {theirs} of epoch {epoch} must not be older than {ours} of epoch {our_epoch}, which is held")]
+    #[error("config version {theirs} of epoch {epoch} is older than the local version {ours} of epoch {our_epoch}")]
     Older {
         /// The received config version.
         theirs: u64,
@@ -99,27 +100,27 @@ pub enum ReplicaError {
         age: Option<Duration>,
     },
     /// The same stamp with other content.
-    #[error("the content at config version {config_version} differs from the content held at the same config version")]
+    #[error("the content at config version {config_version} differs from the local content at that version")]
     Differs {
         /// The config version of both.
         config_version: u64,
     },
     /// A delta does not start at the local config version.
-    #[error("a change from config version {base} on must be of {held}, which is held")]
+    #[error("a delta starts at config version {base}, but the local version is {verified}")]
     MissingBase {
         /// Where it starts.
         base: u64,
         /// The local config version, or 0.
-        held: u64,
+        verified: u64,
     },
     /// The content does not match its root hashes.
-    #[error("the content at config version {config_version} does not hash to the roots named")]
-    Unvouched {
+    #[error("the content at config version {config_version} does not match its root hashes")]
+    HashMismatch {
         /// The config version.
         config_version: u64,
     },
     /// The upstream uses another canonical encoding.
-    #[error("roots are of canonical encoding {theirs}, this build knows {ours}")]
+    #[error("the root hashes use canonical encoding {theirs}, this build uses {ours}")]
     Schema {
         /// The received schema number.
         theirs: u32,
@@ -137,14 +138,14 @@ pub enum ReplicaError {
 impl ReplicaError {
     /// How to continue.
     #[must_use]
-    pub fn remedy(&self) -> Remedy {
+    pub fn recovery(&self) -> Recovery {
         match self {
-            Self::MissingBase { .. } | Self::Unvouched { .. } => Remedy::Anew,
+            Self::MissingBase { .. } | Self::HashMismatch { .. } => Recovery::FullSnapshot,
             Self::OtherCluster { .. }
             | Self::Older { .. }
             | Self::Differs { .. }
             | Self::Schema { .. }
-            | Self::Malformed { .. } => Remedy::Elsewhere,
+            | Self::Malformed { .. } => Recovery::NextUpstream,
         }
     }
 
@@ -163,7 +164,7 @@ struct PartialSnapshot {
 
 /// Changes that await a message with root hashes.
 struct UnverifiedChanges {
-    held: VerifiedCatalog,
+    verified: VerifiedCatalog,
     changes: usize,
     batches: Vec<Batch>,
 }
@@ -173,33 +174,33 @@ pub struct Replica {
     scope: Scope,
     /// Set by the caller or the first stamp, and then fixed.
     cluster_id: Option<u128>,
-    held: Option<VerifiedCatalog>,
-    whole: Option<PartialSnapshot>,
-    ahead: Option<UnverifiedChanges>,
+    verified: Option<VerifiedCatalog>,
+    partial: Option<PartialSnapshot>,
+    pending: Option<UnverifiedChanges>,
     /// Whether the next stream must start with a full snapshot.
-    asks_anew: bool,
-    breakage: Breakage,
+    needs_full_snapshot: bool,
+    fault: InjectedFault,
 }
 
 impl Replica {
     /// An empty replica, optionally pinned to a cluster.
     #[must_use]
     pub fn new(scope: Scope, cluster_id: Option<u128>) -> Self {
-        let breakage = Breakage::default();
-        Self { scope, cluster_id, held: None, whole: None, ahead: None, asks_anew: false, breakage }
+        let fault = InjectedFault::default();
+        Self { scope, cluster_id, verified: None, partial: None, pending: None, needs_full_snapshot: false, fault }
     }
 
     /// Injects a fault: the replica drops some changes and verifies nothing.
     #[cfg(any(test, feature = "testing"))]
     #[must_use]
-    pub fn careless(self) -> Self {
-        Self { breakage: Breakage { is_careless: true }, ..self }
+    pub fn without_verification(self) -> Self {
+        Self { fault: InjectedFault { skips_verification: true }, ..self }
     }
 
     /// The verified catalog, if there is one.
     #[must_use]
-    pub fn held(&self) -> Option<&VerifiedCatalog> {
-        self.held.as_ref()
+    pub fn verified(&self) -> Option<&VerifiedCatalog> {
+        self.verified.as_ref()
     }
 
     /// The followed products.
@@ -211,9 +212,12 @@ impl Replica {
     /// The first message of a new stream. Discards unverified data.
     #[must_use]
     pub fn open(&mut self) -> edge::FollowOpen {
-        (self.whole, self.ahead) = (None, None);
-        let held = self.held.as_ref().filter(|_| !self.asks_anew);
-        let have = held.map(|held| edge::Have { stamp: Some(wire(held)), roots: Some(self.scope.roots(&held.roots)) });
+        (self.partial, self.pending) = (None, None);
+        let verified = self.verified.as_ref().filter(|_| !self.needs_full_snapshot);
+        let have = verified.map(|verified| edge::Have {
+            stamp: Some(encode_stamp(verified.cluster_id, verified.stamp)),
+            roots: Some(self.scope.roots(&verified.roots)),
+        });
         edge::FollowOpen { products: self.scope.names(), have }
     }
 
@@ -221,28 +225,28 @@ impl Replica {
     ///
     /// # Errors
     /// The catalog is unchanged, and the caller must close the stream.
-    pub fn take(&mut self, message: Message) -> Result<Step, ReplicaError> {
-        let step = self.judge(message);
+    pub fn apply(&mut self, message: Message) -> Result<Step, ReplicaError> {
+        let step = self.dispatch(message);
         if let Err(refused) = &step {
-            (self.whole, self.ahead) = (None, None);
-            self.asks_anew = refused.remedy() == Remedy::Anew;
+            (self.partial, self.pending) = (None, None);
+            self.needs_full_snapshot = refused.recovery() == Recovery::FullSnapshot;
         }
         step
     }
 
-    fn judge(&mut self, message: Message) -> Result<Step, ReplicaError> {
+    fn dispatch(&mut self, message: Message) -> Result<Step, ReplicaError> {
         match message {
             Message::Header(header) => self.begin(header),
             Message::Records(records) => self.records(records),
             Message::Trailer(trailer) => self.finish(trailer),
             Message::Delta(delta) => self.delta(delta),
-            Message::ProbeAnswer(answer) => self.answer(answer),
+            Message::ProbeAnswer(response) => self.probe_response(response),
             Message::StopList(list) => Ok(Step::Stopped(list.stops.into_iter().filter_map(Stop::read).take(STOPS_MAX).collect())),
         }
     }
 
     fn begin(&mut self, header: edge::SnapshotHeader) -> Result<Step, ReplicaError> {
-        if self.whole.is_some() || self.ahead.is_some() {
+        if self.partial.is_some() || self.pending.is_some() {
             return Err(ReplicaError::malformed("a snapshot must not begin within another one or within changes"));
         }
         let stamp = self.stamp(header.stamp)?;
@@ -252,66 +256,72 @@ impl Replica {
         if header.objects > SNAPSHOT_OBJECTS_MAX {
             return Err(ReplicaError::malformed(format!("{} objects must be <= {SNAPSHOT_OBJECTS_MAX}", header.objects)));
         }
-        if let Some(held) = self.held.as_ref().filter(|held| order(held.stamp) > order(stamp)) {
-            let (ours, our_epoch) = (held.stamp.config_version, held.stamp.epoch);
+        if let Some(verified) = self.verified.as_ref().filter(|verified| order(verified.stamp) > order(stamp)) {
+            let (ours, our_epoch) = (verified.stamp.config_version, verified.stamp.epoch);
             let age = header.staleness_ms.map(Duration::from_millis);
             return Err(ReplicaError::Older { theirs: stamp.config_version, epoch: stamp.epoch, ours, our_epoch, age });
         }
-        self.whole = Some(PartialSnapshot { stamp, announced: header.objects, count: 0, catalog: Catalog::default() });
+        self.partial = Some(PartialSnapshot { stamp, announced: header.objects, count: 0, catalog: Catalog::default() });
         Ok(Step::Nothing)
     }
 
     fn records(&mut self, records: edge::SnapshotRecords) -> Result<Step, ReplicaError> {
-        let whole = self.whole.as_mut().ok_or_else(|| ReplicaError::malformed("records must come after a header"))?;
-        whole.count += records.objects.len() as u64;
-        if whole.count > whole.announced {
-            return Err(ReplicaError::malformed(format!("{} objects must be <= the {} announced", whole.count, whole.announced)));
+        let partial = self.partial.as_mut().ok_or_else(|| ReplicaError::malformed("records must come after a header"))?;
+        partial.count += records.objects.len() as u64;
+        if partial.count > partial.announced {
+            return Err(ReplicaError::malformed(format!(
+                "{} objects must be <= the {} announced",
+                partial.count, partial.announced
+            )));
         }
         for object in records.objects {
             let object = Object::try_from(object).map_err(|malformed| ReplicaError::malformed(malformed.to_string()))?;
-            whole.catalog.apply(&CatalogChange::Put(object));
+            partial.catalog.apply(&CatalogChange::Put(object));
         }
         Ok(Step::Nothing)
     }
 
     fn finish(&mut self, trailer: edge::SnapshotTrailer) -> Result<Step, ReplicaError> {
-        let whole = self.whole.take().ok_or_else(|| ReplicaError::malformed("a trailer must come after a header"))?;
-        if whole.count != whole.announced {
-            return Err(ReplicaError::malformed(format!("{} objects must be the {} announced", whole.count, whole.announced)));
+        let partial = self.partial.take().ok_or_else(|| ReplicaError::malformed("a trailer must come after a header"))?;
+        if partial.count != partial.announced {
+            return Err(ReplicaError::malformed(format!(
+                "{} objects must be the {} announced",
+                partial.count, partial.announced
+            )));
         }
-        let roots = Roots::of(&whole.catalog);
-        let config_version = whole.stamp.config_version;
-        if !trailer.roots.is_some_and(|told| self.scope.is_vouched(&roots, &told)) {
-            return Err(ReplicaError::Unvouched { config_version });
+        let roots = Roots::of(&partial.catalog);
+        let config_version = partial.stamp.config_version;
+        if !trailer.roots.is_some_and(|expected| self.scope.roots_match(&roots, &expected)) {
+            return Err(ReplicaError::HashMismatch { config_version });
         }
         let cluster_id = self.cluster_id.ok_or_else(|| ReplicaError::malformed("a snapshot must name its cluster"))?;
-        self.asks_anew = false;
-        if let Some(held) = self.held.as_ref().filter(|held| order(held.stamp) == order(whole.stamp)) {
-            let is_same = self.breakage.verifies_nothing() || held.roots.digest() == roots.digest();
+        self.needs_full_snapshot = false;
+        if let Some(verified) = self.verified.as_ref().filter(|verified| order(verified.stamp) == order(partial.stamp)) {
+            let is_same = self.fault.verifies_nothing() || verified.roots.digest() == roots.digest();
             return if is_same { Ok(Step::Nothing) } else { Err(ReplicaError::Differs { config_version }) };
         }
-        self.held = Some(VerifiedCatalog { cluster_id, stamp: whole.stamp, catalog: whole.catalog, roots });
+        self.verified = Some(VerifiedCatalog { cluster_id, stamp: partial.stamp, catalog: partial.catalog, roots });
         Ok(Step::Replaced)
     }
 
     fn delta(&mut self, delta: edge::Delta) -> Result<Step, ReplicaError> {
-        if self.whole.is_some() {
+        if self.partial.is_some() {
             return Err(ReplicaError::malformed("a change must not come within a snapshot"));
         }
         let (base, stamp) = (self.stamp(delta.base)?, self.stamp(delta.stamp)?);
-        let current = self.ahead.as_ref().map(|ahead| &ahead.held).or(self.held.as_ref());
-        let missing = |held| ReplicaError::MissingBase { base: base.config_version, held };
+        let current = self.pending.as_ref().map(|pending| &pending.verified).or(self.verified.as_ref());
+        let missing = |verified| ReplicaError::MissingBase { base: base.config_version, verified };
         let current = current.ok_or_else(|| missing(0))?;
-        if order(current.stamp) != order(base) && !self.breakage.verifies_nothing() {
+        if order(current.stamp) != order(base) && !self.fault.verifies_nothing() {
             return Err(missing(current.stamp.config_version));
         }
         if stamp.epoch != base.epoch || stamp.config_version <= base.config_version {
-            return Err(ReplicaError::malformed("a change must lead forward within its epoch"));
+            return Err(ReplicaError::malformed("a delta must increase the config version within its epoch"));
         }
         let changes: Vec<CatalogChange> = delta
             .changes
             .into_iter()
-            .filter(|_| !self.breakage.loses(stamp.config_version))
+            .filter(|_| !self.fault.loses(stamp.config_version))
             .map(CatalogChange::try_from)
             .collect::<Result<_, _>>()
             .map_err(|malformed| ReplicaError::malformed(malformed.to_string()))?;
@@ -323,56 +333,56 @@ impl Replica {
         let changes = Arc::from(changes);
         let (batch, roots) = Batch::between(stamp.config_version, &current.catalog, &catalog, &current.roots, changes);
         let next = VerifiedCatalog { cluster_id: current.cluster_id, stamp, catalog, roots };
-        let mut ahead =
-            self.ahead.take().unwrap_or_else(|| UnverifiedChanges { held: next.clone(), changes: 0, batches: Vec::new() });
-        ahead.held = next;
-        ahead.changes += count;
-        ahead.batches.push(batch);
-        if ahead.changes.max(ahead.batches.len()) > UNVOUCHED_CHANGES_MAX {
-            return Err(ReplicaError::Unvouched { config_version: stamp.config_version });
+        let mut pending =
+            self.pending.take().unwrap_or_else(|| UnverifiedChanges { verified: next.clone(), changes: 0, batches: Vec::new() });
+        pending.verified = next;
+        pending.changes += count;
+        pending.batches.push(batch);
+        if pending.changes.max(pending.batches.len()) > UNVERIFIED_CHANGES_MAX {
+            return Err(ReplicaError::HashMismatch { config_version: stamp.config_version });
         }
-        self.ahead = Some(ahead);
+        self.pending = Some(pending);
         match delta.roots {
-            Some(told) => self.vouch(&told).map(Step::Advanced),
+            Some(expected) => self.commit(&expected).map(Step::Advanced),
             None => Ok(Step::Nothing),
         }
     }
 
     /// Commits the pending changes if they match the expected roots.
-    fn vouch(&mut self, told: &edge::Roots) -> Result<Vec<Batch>, ReplicaError> {
-        let Some(ahead) = self.ahead.take() else { return Ok(Vec::new()) };
-        if !self.is_vouched(&ahead.held.roots, told) {
-            return Err(ReplicaError::Unvouched { config_version: ahead.held.stamp.config_version });
+    fn commit(&mut self, expected: &edge::Roots) -> Result<Vec<Batch>, ReplicaError> {
+        let Some(pending) = self.pending.take() else { return Ok(Vec::new()) };
+        if !self.roots_match(&pending.verified.roots, expected) {
+            return Err(ReplicaError::HashMismatch { config_version: pending.verified.stamp.config_version });
         }
-        self.held = Some(ahead.held);
-        Ok(ahead.batches)
+        self.verified = Some(pending.verified);
+        Ok(pending.batches)
     }
 
-    fn is_vouched(&self, roots: &Roots, told: &edge::Roots) -> bool {
-        self.breakage.verifies_nothing() || self.scope.is_vouched(roots, told)
+    fn roots_match(&self, roots: &Roots, expected: &edge::Roots) -> bool {
+        self.fault.verifies_nothing() || self.scope.roots_match(roots, expected)
     }
 
-    fn answer(&mut self, answer: edge::ProbeAnswer) -> Result<Step, ReplicaError> {
-        if self.whole.is_some() {
-            return Err(ReplicaError::malformed("an answer must not come within a snapshot"));
+    fn probe_response(&mut self, response: edge::ProbeAnswer) -> Result<Step, ReplicaError> {
+        if self.partial.is_some() {
+            return Err(ReplicaError::malformed("a probe response must not arrive within a snapshot"));
         }
-        let stamp = self.stamp(answer.stamp)?;
-        let current = self.ahead.as_ref().map(|ahead| &ahead.held).or(self.held.as_ref());
-        let at = current.map(|held| held.stamp).unwrap_or_default();
+        let stamp = self.stamp(response.stamp)?;
+        let current = self.pending.as_ref().map(|pending| &pending.verified).or(self.verified.as_ref());
+        let at = current.map(|verified| verified.stamp).unwrap_or_default();
         if order(at) != order(stamp) {
-            return Err(ReplicaError::MissingBase { base: stamp.config_version, held: at.config_version });
+            return Err(ReplicaError::MissingBase { base: stamp.config_version, verified: at.config_version });
         }
-        let advanced = match (&answer.roots, &self.ahead, &self.held) {
-            (Some(told), Some(_), _) => self.vouch(told)?,
-            (Some(told), None, Some(held)) if !self.is_vouched(&held.roots, told) => {
+        let advanced = match (&response.roots, &self.pending, &self.verified) {
+            (Some(expected), Some(_), _) => self.commit(expected)?,
+            (Some(expected), None, Some(verified)) if !self.roots_match(&verified.roots, expected) => {
                 return Err(ReplicaError::Differs { config_version: stamp.config_version });
             }
             // Without roots the pending changes stay unverified, so the response proves nothing.
             (None, Some(_), _) => return Ok(Step::Nothing),
             (Some(_) | None, None, _) => Vec::new(),
         };
-        let (staleness_ms, decision_time_ms) = (answer.staleness_ms, answer.decision_time_ms);
-        Ok(Step::Answered { nonce: answer.nonce, staleness_ms, decision_time_ms, advanced })
+        let (staleness_ms, decision_time_ms) = (response.staleness_ms, response.decision_time_ms);
+        Ok(Step::ProbeResponse { nonce: response.nonce, staleness_ms, decision_time_ms, advanced })
     }
 
     /// Decodes a stamp. The first one pins the cluster id.
@@ -391,15 +401,6 @@ impl Replica {
 /// Stamps compare by this.
 fn order(stamp: Stamp) -> (u64, u64) {
     (stamp.epoch, stamp.config_version)
-}
-
-fn wire(held: &VerifiedCatalog) -> edge::Stamp {
-    edge::Stamp {
-        epoch: held.stamp.epoch,
-        config_version: held.stamp.config_version,
-        applied_index: held.stamp.applied_index,
-        cluster_id: bytes::Bytes::copy_from_slice(&held.cluster_id.to_be_bytes()),
-    }
 }
 
 #[cfg(test)]

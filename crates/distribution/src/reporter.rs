@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
-use crate::limits::{REPORT_CONNECTION_AGE_MAX, REPORT_WAIT_MAX};
+use crate::limits::{CALL_TIMEOUT, REPORT_CONNECTION_AGE_MAX};
 use crate::upstream::{StreamError, Upstreams};
 
 /// Why a call failed.
@@ -23,14 +23,14 @@ pub enum ReportError {
         reason: String,
     },
     /// The file or piece does not exist.
-    #[error("it is not there")]
+    #[error("not found upstream")]
     NotFound,
     /// The upstream is overloaded.
-    #[error("too many events are on their way")]
+    #[error("too many events are in flight")]
     Busy,
     /// No upstream responded. The call may have succeeded; retried events are deduplicated.
-    #[error("no upstream takes events in: {reason}")]
-    CutOff {
+    #[error("no upstream is available: {reason}")]
+    Unreachable {
         /// The last error.
         reason: String,
     },
@@ -68,7 +68,7 @@ impl Reporter {
     /// # Errors
     /// See [`ReportError`].
     pub async fn report(&self, report: &ReportRequest) -> Result<ReportResponse, ReportError> {
-        self.ask(report, |mut client, report| async move { client.report(report).await }).await
+        self.call_with_failover(report, |mut client, report| async move { client.report(report).await }).await
     }
 
     /// Relays a device request.
@@ -76,7 +76,7 @@ impl Reporter {
     /// # Errors
     /// See [`ReportError`].
     pub async fn relay(&self, request: &RelayRequest) -> Result<RelayResponse, ReportError> {
-        self.ask(request, |mut client, request| async move { client.relay(request).await }).await
+        self.call_with_failover(request, |mut client, request| async move { client.relay(request).await }).await
     }
 
     /// The piece list of a hosted file; `None` if it does not exist.
@@ -84,7 +84,7 @@ impl Reporter {
     /// # Errors
     /// See [`ReportError`].
     pub async fn piece_list(&self, request: &FetchPieceListRequest) -> Result<Option<FetchPieceListResponse>, ReportError> {
-        found(self.ask(request, |mut client, request| async move { client.fetch_piece_list(request).await }).await)
+        found(self.call_with_failover(request, |mut client, request| async move { client.fetch_piece_list(request).await }).await)
     }
 
     /// A byte range of a piece; `None` if it does not exist.
@@ -92,27 +92,27 @@ impl Reporter {
     /// # Errors
     /// See [`ReportError`].
     pub async fn piece(&self, request: &FetchPieceRequest) -> Result<Option<FetchPieceResponse>, ReportError> {
-        found(self.ask(request, |mut client, request| async move { client.fetch_piece(request).await }).await)
+        found(self.call_with_failover(request, |mut client, request| async move { client.fetch_piece(request).await }).await)
     }
 
-    async fn ask<Q: Clone, A, F: Future<Output = Result<Response<A>, Status>>>(
+    async fn call_with_failover<Q: Clone, A, F: Future<Output = Result<Response<A>, Status>>>(
         &self,
-        question: &Q,
+        request: &Q,
         call: impl Fn(SnapshotServiceClient<Channel>, Request<Q>) -> F,
     ) -> Result<A, ReportError> {
-        let mut reason = "there is none".to_owned();
+        let mut reason = "none is configured".to_owned();
         let tried = async {
             for _ in 0..self.upstreams.addresses.len() {
                 let (number, client) = match self.client().await {
                     Ok(found) => found,
                     Err((number, error)) => {
                         reason = error.to_string();
-                        self.leave(number).await;
+                        self.fail_over(number).await;
                         continue;
                     }
                 };
-                match call(client, self.upstreams.dress(question.clone())).await {
-                    Ok(answer) => return Some(Ok(answer.into_inner())),
+                match call(client, self.upstreams.authorized(request.clone())).await {
+                    Ok(response) => return Some(Ok(response.into_inner())),
                     Err(status) if status.code() == Code::InvalidArgument => {
                         return Some(Err(ReportError::Invalid { reason: status.message().to_owned() }));
                     }
@@ -120,16 +120,16 @@ impl Reporter {
                     Err(status) if status.code() == Code::ResourceExhausted => return Some(Err(ReportError::Busy)),
                     Err(status) => {
                         reason = StreamError::from(status).to_string();
-                        self.leave(number).await;
+                        self.fail_over(number).await;
                     }
                 }
             }
             None
         };
-        match tokio::time::timeout(REPORT_WAIT_MAX, tried).await {
-            Ok(Some(answered)) => answered,
-            Ok(None) => Err(ReportError::CutOff { reason }),
-            Err(_) => Err(ReportError::CutOff { reason: format!("no answer within {REPORT_WAIT_MAX:?}") }),
+        match tokio::time::timeout(CALL_TIMEOUT, tried).await {
+            Ok(Some(result)) => result,
+            Ok(None) => Err(ReportError::Unreachable { reason }),
+            Err(_) => Err(ReportError::Unreachable { reason: format!("no response within {CALL_TIMEOUT:?}") }),
         }
     }
 
@@ -149,7 +149,7 @@ impl Reporter {
     }
 
     /// Switches to the next upstream, unless another call already has.
-    async fn leave(&self, number: usize) {
+    async fn fail_over(&self, number: usize) {
         let mut current = self.current.lock().await;
         if current.number == number {
             *current = Current { number: number.wrapping_add(1), client: None };

@@ -5,22 +5,14 @@ const LOST_EVERY: u64 = 5;
 
 /// The injected fault; none in the product.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Breakage {
-    #[cfg(any(test, feature = "testing"))]
-    pub(crate) is_careless: bool,
+pub(crate) struct InjectedFault {
+    pub(crate) skips_verification: bool,
 }
 
-impl Breakage {
+impl InjectedFault {
     /// Whether delta bases and root hashes go unchecked.
-    #[cfg(any(test, feature = "testing"))]
     pub(crate) fn verifies_nothing(self) -> bool {
-        self.is_careless
-    }
-
-    #[cfg(not(any(test, feature = "testing")))]
-    #[allow(clippy::unused_self, reason = "mirrors the testing build")]
-    pub(crate) const fn verifies_nothing(self) -> bool {
-        false
+        cfg!(any(test, feature = "testing")) && self.skips_verification
     }
 
     /// Whether to drop the changes of this config version, but still advance to it.

@@ -35,7 +35,7 @@ impl Scope {
             products.insert(product);
         }
         if products.is_empty() && !own.is_all() {
-            let rule = format!("must be named, for not all are followed here: {own}");
+            let rule = format!("must be listed, because this upstream only follows: {own}");
             return Err(FollowError::Field { field: "products", value: String::new(), rule });
         }
         Ok(Self(products))
@@ -94,16 +94,16 @@ impl Scope {
     }
 
     /// Whether `roots` match the expected hashes and include nothing outside the scope.
-    pub(crate) fn is_vouched(&self, roots: &Roots, told: &edge::Roots) -> bool {
+    pub(crate) fn roots_match(&self, roots: &Roots, expected: &edge::Roots) -> bool {
         if self.is_all() {
-            return told.digest[..] == roots.digest().0;
+            return expected.digest[..] == roots.digest().0;
         }
-        let is_told = |product: Option<&ProductId>| {
-            let mut named = told.products.iter().filter(|root| root.product.as_deref() == product.map(ProductId::as_str));
+        let matches = |product: Option<&ProductId>| {
+            let mut named = expected.products.iter().filter(|root| root.product.as_deref() == product.map(ProductId::as_str));
             named.next().is_some_and(|root| root.root[..] == roots.root(product).0) && named.next().is_none()
         };
         let is_within = roots.products().all(|product| self.admits(product));
-        is_within && is_told(None) && self.0.iter().all(|product| is_told(Some(product)))
+        is_within && matches(None) && self.0.iter().all(|product| matches(Some(product)))
     }
 }
 

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use prost::Message as _;
+use tidegate_eligibility::Stamp;
 use tidegate_proto::edge::v1 as edge;
 use tidegate_proto::edge::v1::fetch_snapshot_response as fetch;
 use tidegate_proto::edge::v1::follow_response::Message;
@@ -18,10 +18,11 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::batch::Batch;
 use crate::follow_error::FollowError;
-use crate::full_snapshot::{self, FullSnapshot};
-use crate::limits::{FOLLOW_BUFFER_MAX, OPEN_WAIT_MAX, STOP_AHEAD_BYTES};
+use crate::full_snapshot::{self, FullSnapshot, encode_stamp};
+use crate::limits::{FIRST_MESSAGE_TIMEOUT, FOLLOW_BUFFER_MAX, STOP_AHEAD_BYTES};
 use crate::origin::{Origin, StampedCatalog};
 use crate::scope::Scope;
+use crate::shutdown::is_true;
 use crate::status_stream::{StatusSender, StatusStream, status_stream};
 use crate::stops::{self, Stop};
 
@@ -46,12 +47,13 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
         let refuse = |refused| self.0.status(refused);
         let scope = Scope::read(&request.into_inner().products, origin.scope()).map_err(refuse)?;
         let slot = origin.slot().map_err(refuse)?;
-        let (present, staleness) = begun(origin.as_ref()).map_err(refuse)?;
+        let (current, staleness) = load_with_staleness(origin.as_ref()).map_err(refuse)?;
         let (sender, stream) = status_stream(FOLLOW_BUFFER_MAX);
         let task = async move {
             let _slot = slot;
-            let whole = FullSnapshot::of(origin.cluster_id(), present, &scope).told_at(staleness, origin.decision_time_ms());
-            for message in whole {
+            let snapshot =
+                FullSnapshot::of(origin.cluster_id(), current, &scope).with_freshness(staleness, origin.decision_time_ms());
+            for message in snapshot {
                 let message = match message {
                     Message::Header(header) => fetch::Message::Header(header),
                     Message::Records(records) => fetch::Message::Records(records),
@@ -91,8 +93,8 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
 
     async fn follow(&self, request: Request<Streaming<edge::FollowRequest>>) -> Result<Response<Self::FollowStream>, Status> {
         let refuse = |refused| self.0.status(refused);
-        let mut asked = request.into_inner();
-        let first = tokio::time::timeout(OPEN_WAIT_MAX, asked.message()).await;
+        let mut requests = request.into_inner();
+        let first = tokio::time::timeout(FIRST_MESSAGE_TIMEOUT, requests.message()).await;
         let first = first.map_err(|_| refuse(first_must_open()))??;
         let Some(edge::follow_request::Message::Open(open)) = first.and_then(|request| request.message) else {
             return Err(refuse(first_must_open()));
@@ -103,9 +105,10 @@ impl<O: Origin> SnapshotService for Snapshots<O> {
         let origin = Arc::clone(&self.0);
         let task = async move {
             let _slot = slot;
-            let told = origin.stops();
-            let mut follower = Follower { origin: Arc::clone(&origin), scope, sender, at: 0, epoch: 0, looked: 0, told };
-            if let Err(refused) = follower.run(open.have, asked).await {
+            let upstream_stops = origin.stops();
+            let mut follower =
+                Follower { origin: Arc::clone(&origin), scope, sender, sent: 0, epoch: 0, stops_sent: 0, upstream_stops };
+            if let Err(refused) = follower.run(open.have, requests).await {
                 follower.sender.end(origin.status(refused));
             }
         };
@@ -118,12 +121,6 @@ fn first_must_open() -> FollowError {
     FollowError::Field { field: "message", value: String::new(), rule: "the first one must be `open`".to_owned() }
 }
 
-/// Resolves once the value is true, or its sender gone.
-async fn is_true(receiver: &mut watch::Receiver<bool>) {
-    // An error means that the sender is gone, which asks for the end as well.
-    let _ended = receiver.wait_for(|is_set| *is_set).await.is_ok();
-}
-
 /// One follower of the catalog.
 struct Follower<O> {
     origin: Arc<O>,
@@ -131,34 +128,34 @@ struct Follower<O> {
     sender: StatusSender<edge::FollowResponse>,
     epoch: u64,
     /// Everything up to this config version has been sent.
-    at: u64,
+    sent: u64,
     /// Stops up to this config version have been sent, as part of changes or ahead of them.
-    looked: u64,
+    stops_sent: u64,
     /// Stops that the origin received from its own upstream.
-    told: watch::Receiver<Arc<[Stop]>>,
+    upstream_stops: watch::Receiver<Arc<[Stop]>>,
 }
 
 impl<O: Origin> Follower<O> {
-    async fn run(&mut self, have: Option<edge::Have>, mut asked: Streaming<edge::FollowRequest>) -> Result<(), FollowError> {
+    async fn run(&mut self, have: Option<edge::Have>, mut requests: Streaming<edge::FollowRequest>) -> Result<(), FollowError> {
         // Registered before the base is read: changes after it are all seen, and none twice.
         let mut versions = self.origin.versions();
         let mut closing = self.origin.closing();
-        let (present, staleness) = begun(self.origin.as_ref())?;
-        self.epoch = present.stamp.epoch;
-        self.pass_on_told().await?;
-        self.begin(have.and_then(|have| have.stamp), &present, staleness).await?;
+        let (current, staleness) = load_with_staleness(self.origin.as_ref())?;
+        self.epoch = current.stamp.epoch;
+        self.forward_stops().await?;
+        self.begin(have.and_then(|have| have.stamp), &current, staleness).await?;
         loop {
             let (_, config_version) = *versions.borrow_and_update();
-            self.changes(config_version).await?;
+            self.send_changes(config_version).await?;
             tokio::select! {
                 biased;
                 () = self.sender.closed() => return Ok(()),
                 () = is_true(&mut closing) => return Err(FollowError::NotReady),
                 changed = versions.changed() => changed.map_err(|_| FollowError::NotReady)?,
                 // The sender goes with its origin, and then the versions end as well.
-                changed = self.told.changed() => if changed.is_ok() { self.pass_on_told().await? },
-                message = asked.message() => match message.ok().flatten().and_then(|request| request.message) {
-                    Some(edge::follow_request::Message::Probe(probe)) => self.answer(probe).await?,
+                changed = self.upstream_stops.changed() => if changed.is_ok() { self.forward_stops().await? },
+                message = requests.message() => match message.ok().flatten().and_then(|request| request.message) {
+                    Some(edge::follow_request::Message::Probe(probe)) => self.respond_to_probe(probe).await?,
                     // `open` is only valid as the first message.
                     Some(edge::follow_request::Message::Open(_)) => {
                         let rule = "must come once".to_owned();
@@ -174,14 +171,14 @@ impl<O: Origin> Follower<O> {
     async fn begin(
         &mut self,
         have: Option<edge::Stamp>,
-        present: &StampedCatalog,
+        current: &StampedCatalog,
         staleness: Option<Duration>,
     ) -> Result<(), FollowError> {
-        let now = present.stamp;
-        self.at = now.config_version;
-        self.looked = now.config_version;
+        let now = current.stamp;
+        self.sent = now.config_version;
+        self.stops_sent = now.config_version;
         let own = have.filter(|have| have.cluster_id[..] == self.origin.cluster_id().to_be_bytes());
-        let Some(have) = own else { return self.whole(present).await };
+        let Some(have) = own else { return self.send_snapshot(current).await };
         if (have.epoch, have.config_version) > (now.epoch, now.config_version) {
             // With our version and staleness, the follower can distinguish a lagging node from a diverged cluster.
             let header = full_snapshot::header(self.origin.cluster_id(), now, 0);
@@ -190,46 +187,46 @@ impl<O: Origin> Follower<O> {
             return Err(FollowError::Behind { epoch: now.epoch, here: now.config_version });
         }
         if have.epoch == now.epoch && self.origin.recent(have.config_version).is_some() {
-            self.at = have.config_version;
-            self.looked = have.config_version;
+            self.sent = have.config_version;
+            self.stops_sent = have.config_version;
             return Ok(());
         }
         // The follower may serve its old catalog until the snapshot is complete.
-        self.stop(&stops::in_catalog(&present.catalog, now.epoch, now.config_version)).await?;
-        self.whole(present).await
+        self.send_stops(&stops::in_catalog(&current.catalog, now.epoch, now.config_version)).await?;
+        self.send_snapshot(current).await
     }
 
     async fn send(&self, message: Message) -> Result<(), FollowError> {
         let is_sent = self.sender.send(edge::FollowResponse { message: Some(message) }).await;
-        if is_sent { Ok(()) } else { Err(FollowError::Gone { from: self.at, floor: self.at }) }
+        if is_sent { Ok(()) } else { Err(FollowError::Gone { from: self.sent, floor: self.sent }) }
     }
 
     /// Sends a full snapshot. Probes prove its freshness later.
-    async fn whole(&mut self, present: &StampedCatalog) -> Result<(), FollowError> {
-        for message in FullSnapshot::of(self.origin.cluster_id(), present.clone(), &self.scope) {
-            self.stops_since().await?;
+    async fn send_snapshot(&mut self, current: &StampedCatalog) -> Result<(), FollowError> {
+        for message in FullSnapshot::of(self.origin.cluster_id(), current.clone(), &self.scope) {
+            self.send_new_stops().await?;
             self.send(message).await?;
         }
         Ok(())
     }
 
     /// Sends changes up to at least `until`. If they are large, their stops go first.
-    async fn changes(&mut self, until: u64) -> Result<(), FollowError> {
+    async fn send_changes(&mut self, until: u64) -> Result<(), FollowError> {
         loop {
-            let present = self.origin.present()?;
-            if present.stamp.epoch != self.epoch {
-                return Err(FollowError::Gone { from: self.at, floor: present.stamp.config_version });
+            let current = self.origin.present()?;
+            if current.stamp.epoch != self.epoch {
+                return Err(FollowError::Gone { from: self.sent, floor: current.stamp.config_version });
             }
-            if self.at >= until {
+            if self.sent >= until {
                 return Ok(());
             }
-            let batches = self.origin.since(self.at).await?;
+            let batches = self.origin.since(self.sent).await?;
             let Some(last) = batches.last() else { return Ok(()) };
             let last = last.config_version;
-            let (mut ready, mut bytes, mut base) = (Vec::new(), 0, self.at);
+            let (mut ready, mut bytes, mut base) = (Vec::new(), 0, self.sent);
             let mut rest = batches.iter();
             for batch in rest.by_ref() {
-                let delta = self.delta(base, batch, &present);
+                let delta = self.delta(base, batch, &current);
                 base = batch.config_version;
                 bytes += delta.encoded_len();
                 ready.push(delta);
@@ -239,38 +236,38 @@ impl<O: Origin> Follower<O> {
             }
             if bytes > STOP_AHEAD_BYTES {
                 let stops = self.stops_in(&batches)?;
-                self.stop(&stops).await?;
+                self.send_stops(&stops).await?;
             }
-            self.looked = self.looked.max(last);
+            self.stops_sent = self.stops_sent.max(last);
             for delta in ready {
                 self.send(Message::Delta(delta)).await?;
             }
             for batch in rest {
-                self.stops_since().await?;
-                self.send(Message::Delta(self.delta(base, batch, &present))).await?;
+                self.send_new_stops().await?;
+                self.send(Message::Delta(self.delta(base, batch, &current))).await?;
                 base = batch.config_version;
             }
-            self.at = last;
+            self.sent = last;
         }
     }
 
-    fn delta(&self, base: u64, batch: &Batch, present: &StampedCatalog) -> edge::Delta {
-        delta(self.origin.cluster_id(), base, batch, present, &self.scope)
+    fn delta(&self, base: u64, batch: &Batch, current: &StampedCatalog) -> edge::Delta {
+        delta(self.origin.cluster_id(), base, batch, current, &self.scope)
     }
 
     /// Sends new stops in the middle of a long transfer.
-    async fn stops_since(&mut self) -> Result<(), FollowError> {
-        if self.told.has_changed().unwrap_or(false) {
-            self.pass_on_told().await?;
+    async fn send_new_stops(&mut self) -> Result<(), FollowError> {
+        if self.upstream_stops.has_changed().unwrap_or(false) {
+            self.forward_stops().await?;
         }
         let (epoch, config_version) = *self.origin.versions().borrow();
-        if epoch != self.epoch || config_version <= self.looked {
+        if epoch != self.epoch || config_version <= self.stops_sent {
             return Ok(());
         }
-        let Some(batches) = self.origin.recent(self.looked) else { return Ok(()) };
-        self.looked = batches.last().map_or(self.looked, |batch| batch.config_version);
+        let Some(batches) = self.origin.recent(self.stops_sent) else { return Ok(()) };
+        self.stops_sent = batches.last().map_or(self.stops_sent, |batch| batch.config_version);
         let stops = self.stops_in(&batches)?;
-        self.stop(&stops).await
+        self.send_stops(&stops).await
     }
 
     /// The stops in these batches. The catalog is loaded afterwards, so it includes them all.
@@ -278,12 +275,12 @@ impl<O: Origin> Follower<O> {
         Ok(stops::ahead_of(batches, &self.origin.present()?.catalog, self.epoch))
     }
 
-    async fn pass_on_told(&mut self) -> Result<(), FollowError> {
-        let told = Arc::clone(&self.told.borrow_and_update());
-        self.stop(&told).await
+    async fn forward_stops(&mut self) -> Result<(), FollowError> {
+        let upstream_stops = Arc::clone(&self.upstream_stops.borrow_and_update());
+        self.send_stops(&upstream_stops).await
     }
 
-    async fn stop(&self, stops: &[Stop]) -> Result<(), FollowError> {
+    async fn send_stops(&self, stops: &[Stop]) -> Result<(), FollowError> {
         if stops.is_empty() {
             return Ok(());
         }
@@ -292,54 +289,41 @@ impl<O: Origin> Follower<O> {
     }
 
     /// Sends all known changes, then the probe response.
-    async fn answer(&mut self, probe: edge::FollowProbe) -> Result<(), FollowError> {
+    async fn respond_to_probe(&mut self, probe: edge::FollowProbe) -> Result<(), FollowError> {
         // The proof of age before the catalog that it is about.
         let staleness = self.origin.staleness();
         let known = self.origin.present()?.stamp;
-        self.changes(known.config_version).await?;
-        let present = self.origin.present()?;
-        let is_present = (present.stamp.epoch, present.stamp.config_version) == (self.epoch, self.at);
-        let answer = edge::ProbeAnswer {
+        self.send_changes(known.config_version).await?;
+        let current = self.origin.present()?;
+        let is_current = (current.stamp.epoch, current.stamp.config_version) == (self.epoch, self.sent);
+        let response = edge::ProbeAnswer {
             nonce: probe.nonce,
-            stamp: Some(edge::Stamp {
-                epoch: self.epoch,
-                config_version: self.at,
-                applied_index: known.applied_index,
-                cluster_id: cluster_id(self.origin.as_ref()),
-            }),
+            stamp: Some(encode_stamp(self.origin.cluster_id(), Stamp { epoch: self.epoch, config_version: self.sent, ..known })),
             staleness_ms: staleness.map(tidegate_platform::freshness::whole_ms_up),
             decision_time_ms: self.origin.decision_time_ms(),
-            roots: is_present.then(|| self.scope.roots(&present.roots)),
+            roots: is_current.then(|| self.scope.roots(&current.roots)),
         };
-        self.send(Message::ProbeAnswer(answer)).await
+        self.send(Message::ProbeAnswer(response)).await
     }
 }
 
 /// Encodes a batch. `current` is the origin's newest catalog.
-pub(crate) fn delta(cluster_id: u128, base: u64, batch: &Batch, present: &StampedCatalog, scope: &Scope) -> edge::Delta {
-    let changes: Vec<types::Change> = scope.changes(batch, &present.catalog).map(Into::into).collect();
-    let is_present = present.stamp.config_version == batch.config_version;
-    let stamp = edge::Stamp {
-        epoch: present.stamp.epoch,
-        config_version: batch.config_version,
-        applied_index: if is_present { present.stamp.applied_index } else { 0 },
-        cluster_id: Bytes::copy_from_slice(&cluster_id.to_be_bytes()),
-    };
+pub(crate) fn delta(cluster_id: u128, base: u64, batch: &Batch, current: &StampedCatalog, scope: &Scope) -> edge::Delta {
+    let changes: Vec<types::Change> = scope.changes(batch, &current.catalog).map(Into::into).collect();
+    let is_current = current.stamp.config_version == batch.config_version;
+    let applied_index = if is_current { current.stamp.applied_index } else { 0 };
+    let stamp = encode_stamp(cluster_id, Stamp { config_version: batch.config_version, applied_index, ..current.stamp });
     let base = edge::Stamp { config_version: base, applied_index: 0, ..stamp.clone() };
     let roots = match batch.roots() {
         Some(roots) => Some(scope.roots(roots)),
-        None => is_present.then(|| scope.roots(&present.roots)),
+        None => is_current.then(|| scope.roots(&current.roots)),
     };
     edge::Delta { base: Some(base), stamp: Some(stamp), changes, roots }
 }
 
 /// The current catalog and its staleness.
-fn begun<O: Origin>(origin: &O) -> Result<(StampedCatalog, Option<Duration>), FollowError> {
+fn load_with_staleness<O: Origin>(origin: &O) -> Result<(StampedCatalog, Option<Duration>), FollowError> {
     // Staleness first, so that it covers the catalog.
     let staleness = origin.staleness();
     Ok((origin.present()?, staleness))
-}
-
-fn cluster_id<O: Origin>(origin: &O) -> Bytes {
-    Bytes::copy_from_slice(&origin.cluster_id().to_be_bytes())
 }

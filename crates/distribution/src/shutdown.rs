@@ -27,14 +27,14 @@ impl<S> Layer<S> for ShutdownLayer {
     type Service = ShutdownService<S>;
 
     fn layer(&self, inner: S) -> ShutdownService<S> {
-        ShutdownService { told: self.clone(), inner }
+        ShutdownService { layer: self.clone(), inner }
     }
 }
 
 /// The service of a [`ShutdownLayer`].
 #[derive(Clone)]
 pub struct ShutdownService<S> {
-    told: ShutdownLayer,
+    layer: ShutdownLayer,
     inner: S,
 }
 
@@ -52,21 +52,25 @@ where
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
-        let is_endless = self.told.endless.contains(&request.uri().path());
-        let answer = self.inner.call(request);
+        let is_endless = self.layer.endless.contains(&request.uri().path());
+        let response = self.inner.call(request);
         if !is_endless {
-            return Box::pin(answer);
+            return Box::pin(response);
         }
-        let ShutdownLayer { mut closing, status, .. } = self.told.clone();
+        let ShutdownLayer { mut closing, status, .. } = self.layer.clone();
         Box::pin(async move {
             let closed = async move {
-                // An error means that the sender is gone, which asks for the end as well.
-                let _is_closing = closing.wait_for(|is_closing| *is_closing).await.is_ok();
+                is_true(&mut closing).await;
                 status()
             };
-            answer.await.map(|answer| end_stream_when(answer, closed))
+            response.await.map(|response| end_stream_when(response, closed))
         })
     }
+}
+
+/// Resolves when shutdown is signaled, or the sender is dropped.
+pub(crate) async fn is_true(shutdown: &mut watch::Receiver<bool>) {
+    drop(shutdown.wait_for(|is_set| *is_set).await);
 }
 
 /// Ends a gRPC response stream between two messages, with the status that `end` resolves to.
@@ -92,8 +96,8 @@ impl http_body::Body for InterruptibleBody {
         };
         self.closed = None;
         let mut trailers = HeaderMap::new();
-        let told = status.add_header(&mut trailers);
-        Poll::Ready(Some(told.map(|()| Frame::trailers(trailers))))
+        let encoded = status.add_header(&mut trailers);
+        Poll::Ready(Some(encoded.map(|()| Frame::trailers(trailers))))
     }
 
     fn is_end_stream(&self) -> bool {
@@ -115,9 +119,9 @@ mod tests {
     use super::*;
 
     /// An infinite body that is always ready.
-    struct Chatter;
+    struct InfiniteBody;
 
-    impl http_body::Body for Chatter {
+    impl http_body::Body for InfiniteBody {
         type Data = Bytes;
         type Error = Status;
 
@@ -131,10 +135,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_endless_answers_end_and_they_say_why() {
+    async fn only_long_lived_streams_end_at_shutdown() {
         let (close, closing) = watch::channel(false);
         let layer = ShutdownLayer { endless: &["/a/Watch"], closing, status: || Status::unavailable("stops") };
-        let inner = tower::service_fn(|_: Request<()>| async { Ok::<_, Infallible>(Response::new(Body::new(Chatter))) });
+        let inner = tower::service_fn(|_: Request<()>| async { Ok::<_, Infallible>(Response::new(Body::new(InfiniteBody))) });
         let mut service = layer.layer(inner);
         let mut open = async |path: &str| {
             let request = Request::builder().uri(path).body(()).unwrap();
@@ -149,6 +153,6 @@ mod tests {
         assert!(next(&mut endless).await.is_none() && endless.is_end_stream());
         assert!(next(&mut finite).await.unwrap().is_data());
         let mut late = open("/a/Watch").await;
-        assert!(next(&mut late).await.unwrap().is_trailers(), "whoever comes too late is told at once");
+        assert!(next(&mut late).await.unwrap().is_trailers(), "a stream opened after shutdown ends at once");
     }
 }

@@ -13,22 +13,22 @@ use crate::limits::STALL_MAX;
 /// The response stream.
 pub struct StatusStream<T> {
     receiver: mpsc::Receiver<T>,
-    fate: Arc<OnceLock<Status>>,
+    final_status: Arc<OnceLock<Status>>,
     is_over: bool,
 }
 
 /// The sending side of a [`StatusStream`] stream.
 pub struct StatusSender<T> {
     sender: mpsc::Sender<T>,
-    fate: Arc<OnceLock<Status>>,
+    final_status: Arc<OnceLock<Status>>,
 }
 
 /// A bounded channel whose receiving side is a [`StatusStream`] stream.
 #[must_use]
 pub fn status_stream<T>(buffer: usize) -> (StatusSender<T>, StatusStream<T>) {
     let (sender, receiver) = mpsc::channel(buffer);
-    let fate = Arc::new(OnceLock::new());
-    (StatusSender { sender, fate: Arc::clone(&fate) }, StatusStream { receiver, fate, is_over: false })
+    let final_status = Arc::new(OnceLock::new());
+    (StatusSender { sender, final_status: Arc::clone(&final_status) }, StatusStream { receiver, final_status, is_over: false })
 }
 
 impl<T> StatusSender<T> {
@@ -44,7 +44,7 @@ impl<T> StatusSender<T> {
 
     /// Ends the stream with this status, after what is buffered.
     pub fn end(&self, status: Status) {
-        let _is_first = self.fate.set(status).is_ok();
+        let _is_first = self.final_status.set(status).is_ok();
     }
 }
 
@@ -57,7 +57,7 @@ impl<T> Stream for StatusStream<T> {
             Poll::Ready(None) if self.is_over => Poll::Ready(None),
             Poll::Ready(None) => {
                 self.is_over = true;
-                Poll::Ready(self.fate.get().cloned().map(Err))
+                Poll::Ready(self.final_status.get().cloned().map(Err))
             }
             Poll::Pending => Poll::Pending,
         }

@@ -48,7 +48,7 @@ pub(crate) fn ahead_of(batches: &[Batch], catalog: &Catalog, epoch: u64) -> Vec<
     for batch in batches {
         for change in batch.changes.iter() {
             let CatalogChange::Put(object) = change else { continue };
-            let Some((subject, code)) = judged(object) else { continue };
+            let Some((subject, code)) = stop_state(object) else { continue };
             match code {
                 None => {
                     stops.remove(&subject);
@@ -82,7 +82,7 @@ pub(crate) fn in_catalog(catalog: &Catalog, epoch: u64, config_version: u64) -> 
     let releases = catalog.releases().values().cloned().map(Object::Release);
     let bundles = catalog.bundles().values().cloned().map(Object::Bundle);
     let stops = releases.chain(bundles).filter_map(|object| {
-        let (subject, code) = judged(&object)?;
+        let (subject, code) = stop_state(&object)?;
         Some((subject, (code?, config_version)))
     });
     let mut stops = stops.collect();
@@ -96,7 +96,7 @@ fn listed(stops: BTreeMap<Subject, (StopCode, u64)>, epoch: u64) -> Vec<Stop> {
 }
 
 /// The subject for a release or bundle, with a code if it is stopped.
-fn judged(object: &Object) -> Option<(Subject, Option<StopCode>)> {
+fn stop_state(object: &Object) -> Option<(Subject, Option<StopCode>)> {
     match object {
         Object::Release(release) => Some((Subject::Release(release.body.id.to_string()), of_release(&release.body))),
         Object::Bundle(bundle) => {

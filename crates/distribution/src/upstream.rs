@@ -11,7 +11,7 @@ use tonic::metadata::{Ascii, MetadataValue};
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Status};
 
-use crate::limits::{CONNECT_WAIT_MAX, MESSAGE_BYTES_MAX, PING_INTERVAL, PING_WAIT_MAX, SILENCE_MAX};
+use crate::limits::{CONNECT_TIMEOUT, MESSAGE_BYTES_MAX, PING_INTERVAL, PING_TIMEOUT, READ_TIMEOUT};
 use crate::replica;
 
 /// Interchangeable upstreams.
@@ -61,7 +61,7 @@ pub enum StreamError {
         reason: String,
     },
     /// The upstream ended it, or it was lost.
-    #[error("{}", said(.0))]
+    #[error("{}", describe(.0))]
     Status(Box<Status>),
     /// The upstream closed it normally, as at shutdown.
     #[error("the upstream ended the stream")]
@@ -70,16 +70,16 @@ pub enum StreamError {
     #[error("the token was replaced")]
     TokenReplaced,
     /// The upstream did not respond to probes.
-    #[error("nothing was heard for {SILENCE_MAX:?}")]
+    #[error("no message received for {READ_TIMEOUT:?}")]
     Silent,
     /// The upstream responds, but is stale.
-    #[error("what the upstream has is older than {age_max:?}, or of unknown age")]
+    #[error("the upstream's catalog is older than {age_max:?}, or of unknown age")]
     Lagging {
         /// The staleness threshold.
         age_max: Duration,
     },
     /// The upstream has not caught up with the local catalog yet.
-    #[error("the upstream has config version {theirs} and will have {ours}, which is held, in a moment")]
+    #[error("the upstream has config version {theirs} and has not caught up with the local version {ours}")]
     Behind {
         /// Its config version.
         theirs: u64,
@@ -92,13 +92,13 @@ pub enum StreamError {
 }
 
 /// Explains `UNIMPLEMENTED`.
-const NOT_FOLLOWED: &str = "nothing can be followed there: it is the port for devices or for other nodes, or of an older build; \
-                            a catalog is followed at the admin port (`listen.admin`)";
+const WRONG_PORT: &str = "no snapshot service at this address: it is a device or peer port, or an older build; \
+                            use the admin port (`listen.admin`)";
 
 /// Formats a status, with a hint for common misconfigurations.
-fn said(status: &Status) -> String {
+fn describe(status: &Status) -> String {
     match (status.code(), status.message()) {
-        (Code::Unimplemented, _) => NOT_FOLLOWED.to_owned(),
+        (Code::Unimplemented, _) => WRONG_PORT.to_owned(),
         (_, message) if message.contains("h2 protocol error") => {
             format!("it does not speak HTTP/2: if it expects TLS, write https:// ({message})")
         }
@@ -127,17 +127,17 @@ impl Upstreams {
         });
         let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(|error| failed(&error))?;
         let endpoint = endpoint
-            .connect_timeout(CONNECT_WAIT_MAX)
+            .connect_timeout(CONNECT_TIMEOUT)
             .http2_keep_alive_interval(PING_INTERVAL)
-            .keep_alive_timeout(PING_WAIT_MAX)
+            .keep_alive_timeout(PING_TIMEOUT)
             .keep_alive_while_idle(true);
-        let connected = tokio::time::timeout(CONNECT_WAIT_MAX, endpoint.connect_with_connector(connector)).await;
-        let late = |_| StreamError::Connect { reason: format!("none within {CONNECT_WAIT_MAX:?}") };
+        let connected = tokio::time::timeout(CONNECT_TIMEOUT, endpoint.connect_with_connector(connector)).await;
+        let late = |_| StreamError::Connect { reason: format!("timed out after {CONNECT_TIMEOUT:?}") };
         let channel = connected.map_err(late)?.map_err(|error| failed(&error))?;
         Ok(SnapshotServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX))
     }
 
-    pub(crate) fn dress<T>(&self, message: T) -> Request<T> {
+    pub(crate) fn authorized<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
         if let Some(authorization) = self.authorization.get() {
             request.metadata_mut().insert("authorization", MetadataValue::clone(&authorization));
@@ -152,8 +152,8 @@ mod tests {
 
     #[test]
     fn a_port_where_nothing_can_be_followed_is_named() {
-        let said = StreamError::from(Status::unimplemented("")).to_string();
-        assert!(said.ends_with("a catalog is followed at the admin port (`listen.admin`)"), "{said}");
+        let message = StreamError::from(Status::unimplemented("")).to_string();
+        assert!(message.ends_with("use the admin port (`listen.admin`)"), "{message}");
         assert_eq!(StreamError::from(Status::unavailable("")).to_string(), "The service is currently unavailable");
         let encrypted = StreamError::from(Status::internal("h2 protocol error: http2 error")).to_string();
         assert!(encrypted.contains("write https://"), "{encrypted}");

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use tidegate_platform::Backoff;
+
 use crate::limits::{
-    BACK_OFF_MAX, BACK_OFF_MIN, LAGGING_AGE_TENTHS, LAGGING_STAY_MAX, LAGGING_STAY_MIN, TAKEN_IN_WAIT_MAX, TAKEN_IN_WAIT_MIN,
+    BACKOFF_MAX, BACKOFF_MIN, LAGGING_AGE_TENTHS, LAGGING_STAY_MAX, LAGGING_STAY_MIN, OPEN_TIMEOUT_MAX, OPEN_TIMEOUT_MIN,
 };
 
 /// How a stream ended, as far as the next one depends on it.
@@ -22,7 +24,7 @@ pub(crate) struct UpstreamBackoff {
     /// Streams that broke in a row.
     failures: u32,
     /// Upstreams in a row that lagged.
-    laggards: u32,
+    stale_streak: u32,
 }
 
 /// The upstream staleness that triggers failover: early enough to stay within `max_staleness`, but longer than an election,
@@ -33,22 +35,22 @@ pub(crate) fn lagging_age(max_staleness: Duration) -> Duration {
 
 impl UpstreamBackoff {
     pub(crate) fn new(upstreams: usize) -> Self {
-        Self { upstreams: u32::try_from(upstreams).unwrap_or(u32::MAX), failures: 0, laggards: 0 }
+        Self { upstreams: u32::try_from(upstreams).unwrap_or(u32::MAX), failures: 0, stale_streak: 0 }
     }
 
     /// How long to tolerate a stale upstream: zero while one is untried, then longer with each round.
     pub(crate) fn stay(&self, random: u64) -> Duration {
-        if self.laggards + 1 < self.upstreams {
+        if self.stale_streak + 1 < self.upstreams {
             return Duration::ZERO;
         }
-        let tours = (self.laggards + 1) / self.upstreams - 1;
-        let stay = LAGGING_STAY_MIN.saturating_mul(2_u32.saturating_pow(tours.min(16))).min(LAGGING_STAY_MAX);
+        let rounds = (self.stale_streak + 1) / self.upstreams - 1;
+        let stay = Backoff::new(LAGGING_STAY_MIN, LAGGING_STAY_MAX).delay(rounds);
         stay / 2 + full_jitter(stay, random)
     }
 
     /// The timeout for opening the next stream.
-    pub(crate) fn taken_in_within(&self) -> Duration {
-        TAKEN_IN_WAIT_MIN.saturating_mul(2_u32.saturating_pow(self.failures.min(16))).min(TAKEN_IN_WAIT_MAX)
+    pub(crate) fn open_timeout(&self) -> Duration {
+        Backoff::new(OPEN_TIMEOUT_MIN, OPEN_TIMEOUT_MAX).delay(self.failures)
     }
 
     /// Records the end of a stream, and whether it had proved freshness. Returns the reconnect delay.
@@ -56,12 +58,12 @@ impl UpstreamBackoff {
         // A stale upstream is still reachable, so it does not count as a failure.
         self.failures = if was_proven || ended == StreamEnd::Lagging { 0 } else { self.failures.saturating_add(1) };
         if was_proven {
-            self.laggards = 0;
+            self.stale_streak = 0;
         }
         if ended == StreamEnd::Lagging {
-            self.laggards = self.laggards.saturating_add(1);
+            self.stale_streak = self.stale_streak.saturating_add(1);
         }
-        let ceiling = BACK_OFF_MIN.saturating_mul(2_u32.saturating_pow(self.failures.min(16))).min(BACK_OFF_MAX);
+        let ceiling = Backoff::new(BACKOFF_MIN, BACKOFF_MAX).delay(self.failures);
         full_jitter(ceiling, random)
     }
 }
@@ -84,9 +86,9 @@ mod tests {
     const HOP: Duration = Duration::from_millis(20);
     const SEEDS: u64 = 20_000;
 
-    struct Dice(u64);
+    struct Rng(u64);
 
-    impl Dice {
+    impl Rng {
         /// SplitMix64.
         fn roll(&mut self) -> u64 {
             self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -98,13 +100,13 @@ mod tests {
 
     /// Three upstreams; from time zero on the first is cut off, and there is no leader until `elected`. Returns the greatest
     /// age of a follower's copy until the others are fresh to it, and how many streams it opened.
-    fn through_an_election(elected: Duration, start: usize, dice: &mut Dice) -> (Duration, u32) {
+    fn through_an_election(elected: Duration, start: usize, rng: &mut Rng) -> (Duration, u32) {
         let age_of = |number: usize, at: Duration| if number != 0 && at >= elected { Duration::ZERO } else { at };
         let mut backoff = UpstreamBackoff::new(3);
-        let (mut at, mut number, mut streams) = (full_jitter(PROBE_INTERVAL, dice.roll()), start, 1);
+        let (mut at, mut number, mut streams) = (full_jitter(PROBE_INTERVAL, rng.roll()), start, 1);
         let (mut as_of, mut oldest) = (Duration::ZERO, Duration::ZERO);
         loop {
-            let stay = backoff.stay(dice.roll());
+            let stay = backoff.stay(rng.roll());
             let (mut was_proven, mut lagging_since) = (false, None);
             loop {
                 let age = age_of(number, at);
@@ -120,7 +122,7 @@ mod tests {
                 }
                 at += PROBE_INTERVAL;
             }
-            at += backoff.ended(StreamEnd::Lagging, was_proven, dice.roll()) + HOP;
+            at += backoff.ended(StreamEnd::Lagging, was_proven, rng.roll()) + HOP;
             number = (number + 1) % 3;
             streams += 1;
         }
@@ -129,10 +131,10 @@ mod tests {
     #[test]
     fn p_41_an_election_of_four_seconds_leaves_no_follower_behind_the_bound() {
         for seed in 0..SEEDS {
-            let mut dice = Dice(seed);
-            let elected = Duration::from_secs(1) + full_jitter(Duration::from_secs(3), dice.roll());
+            let mut rng = Rng(seed);
+            let elected = Duration::from_secs(1) + full_jitter(Duration::from_secs(3), rng.roll());
             let start = usize::try_from(seed % 3).expect("below three");
-            let (oldest, streams) = through_an_election(elected, start, &mut dice);
+            let (oldest, streams) = through_an_election(elected, start, &mut rng);
             assert!(oldest < BOUND, "seed {seed}: {oldest:?} old after an election of {elected:?}, {streams} streams");
         }
     }
@@ -140,49 +142,49 @@ mod tests {
     #[test]
     fn p_41_one_upstream_that_falls_silent_and_one_that_hangs_leave_no_follower_behind_the_bound() {
         let mut backoff = UpstreamBackoff::new(3);
-        let mut at = PROBE_INTERVAL + crate::limits::SILENCE_MAX;
-        at += backoff.ended(StreamEnd::Broken, true, u64::MAX) + backoff.taken_in_within();
+        let mut at = PROBE_INTERVAL + crate::limits::READ_TIMEOUT;
+        at += backoff.ended(StreamEnd::Broken, true, u64::MAX) + backoff.open_timeout();
         at += backoff.ended(StreamEnd::Broken, false, u64::MAX) + HOP;
         assert!(at < BOUND, "the third one is reached after {at:?}");
         for _ in 0..20 {
             backoff.ended(StreamEnd::Broken, false, 0);
         }
-        assert_eq!(backoff.taken_in_within(), TAKEN_IN_WAIT_MAX, "where all are slow there is time");
+        assert_eq!(backoff.open_timeout(), OPEN_TIMEOUT_MAX, "where all are slow there is time");
     }
 
     #[test]
     fn an_election_as_they_are_moves_only_the_followers_of_the_node_that_was_cut_off() {
         for seed in 0..SEEDS {
-            let mut dice = Dice(seed);
+            let mut rng = Rng(seed);
             let start = usize::try_from(seed % 3).expect("below three");
-            let (_, streams) = through_an_election(Duration::from_millis(3_300), start, &mut dice);
+            let (_, streams) = through_an_election(Duration::from_millis(3_300), start, &mut rng);
             assert_eq!(streams, if start == 0 { 2 } else { 1 }, "seed {seed}");
         }
     }
 
     #[test]
-    fn where_no_majority_is_tours_become_slow() {
+    fn rounds_slow_down_without_a_quorum() {
         let mut backoff = UpstreamBackoff::new(3);
-        let mut dice = Dice(1);
-        let mut tour = || {
+        let mut rng = Rng(1);
+        let mut round = || {
             let one = |_| {
-                let stay = backoff.stay(dice.roll());
-                stay + backoff.ended(StreamEnd::Lagging, false, dice.roll())
+                let stay = backoff.stay(rng.roll());
+                stay + backoff.ended(StreamEnd::Lagging, false, rng.roll())
             };
             (0..3).map(one).sum::<Duration>()
         };
-        let tours: Vec<Duration> = (0..10).map(|_| tour()).collect();
-        assert!(tours[0] < Duration::from_secs(2), "{tours:?}");
-        assert!(tours[9] >= 3 * LAGGING_STAY_MAX / 2, "{tours:?}");
-        assert!(tours[9] <= 3 * (LAGGING_STAY_MAX * 3 / 2 + BACK_OFF_MIN), "{tours:?}");
+        let rounds: Vec<Duration> = (0..10).map(|_| round()).collect();
+        assert!(rounds[0] < Duration::from_secs(2), "{rounds:?}");
+        assert!(rounds[9] >= 3 * LAGGING_STAY_MAX / 2, "{rounds:?}");
+        assert!(rounds[9] <= 3 * (LAGGING_STAY_MAX * 3 / 2 + BACKOFF_MIN), "{rounds:?}");
     }
 
     #[test]
-    fn pauses_double_with_failures_and_begin_anew_with_an_answer() {
+    fn delays_double_with_failures_and_reset_on_success() {
         let mut backoff = UpstreamBackoff::new(1);
-        let pauses: Vec<Duration> = (0..8).map(|_| backoff.ended(StreamEnd::Broken, false, u64::MAX)).collect();
-        assert!(pauses.windows(2).all(|pair| pair[0] <= pair[1]), "{pauses:?}");
-        assert!(pauses[7] <= BACK_OFF_MAX && pauses[7] > BACK_OFF_MAX / 2, "{pauses:?}");
-        assert!(backoff.ended(StreamEnd::Broken, true, u64::MAX) <= BACK_OFF_MIN);
+        let delays: Vec<Duration> = (0..8).map(|_| backoff.ended(StreamEnd::Broken, false, u64::MAX)).collect();
+        assert!(delays.windows(2).all(|pair| pair[0] <= pair[1]), "{delays:?}");
+        assert!(delays[7] <= BACKOFF_MAX && delays[7] > BACKOFF_MAX / 2, "{delays:?}");
+        assert!(backoff.ended(StreamEnd::Broken, true, u64::MAX) <= BACKOFF_MIN);
     }
 }

@@ -26,7 +26,7 @@ use tidegate_proto::edge::v1::{
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tonic::{Code, Status};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn hold(id: &str, reason: &str) -> Object {
     let body = Hold {
@@ -47,7 +47,7 @@ fn hold(id: &str, reason: &str) -> Object {
 }
 
 /// An origin whose catalog the test writes.
-struct Book {
+struct FakeOrigin {
     cluster_id: u128,
     scope: Scope,
     platform: Platform,
@@ -62,7 +62,7 @@ struct Book {
     reports: Mutex<Code>,
 }
 
-impl Book {
+impl FakeOrigin {
     fn new(cluster_id: u128, epoch: u64) -> Arc<Self> {
         let catalog = Catalog::default();
         let stamp = Stamp { config_version: 1, epoch, applied_index: 1 };
@@ -102,7 +102,7 @@ impl Book {
     }
 }
 
-impl Origin for Book {
+impl Origin for FakeOrigin {
     fn cluster_id(&self) -> u128 {
         self.cluster_id
     }
@@ -178,12 +178,12 @@ impl Drop for Served {
     }
 }
 
-async fn serve(book: &Arc<Book>) -> Served {
+async fn serve(origin: &Arc<FakeOrigin>) -> Served {
     let listener = Platform::system().network.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
     let address = listener.local_addr().unwrap();
     let (stop, stopping) = watch::channel(false);
-    let calls = incoming::AdminCalls::new(SnapshotServiceServer::new(Snapshots(Arc::clone(book))));
-    let spawner = Arc::clone(&book.platform.spawner);
+    let calls = incoming::AdminCalls::new(SnapshotServiceServer::new(Snapshots(Arc::clone(origin))));
+    let spawner = Arc::clone(&origin.platform.spawner);
     let task =
         tokio::spawn(
             async move { incoming::serve(listener, calls, incoming::Protocols::Grpc, 64, spawner, stopping).await.unwrap() },
@@ -193,7 +193,7 @@ async fn serve(book: &Arc<Book>) -> Served {
 
 /// A call that the sink received.
 #[derive(Clone, Debug, PartialEq)]
-enum Note {
+enum SinkCall {
     Replaced(u64),
     Advanced(u64, usize),
     Stopped(usize),
@@ -202,43 +202,45 @@ enum Note {
     Proven(bool),
 }
 
-struct Notes {
-    held: Arc<Mutex<Option<VerifiedCatalog>>>,
-    notes: watch::Sender<Vec<Note>>,
+struct RecordingSink {
+    verified: Arc<Mutex<Option<VerifiedCatalog>>>,
+    notes: watch::Sender<Vec<SinkCall>>,
 }
 
-impl Notes {
-    fn note(&self, note: Note) {
+impl RecordingSink {
+    fn note(&self, note: SinkCall) {
         self.notes.send_modify(|notes| notes.push(note));
     }
 }
 
-impl Sink for Notes {
-    async fn replaced(&mut self, held: &VerifiedCatalog) {
-        *self.held.lock().unwrap() = Some(held.clone());
-        self.note(Note::Replaced(held.stamp.config_version));
+impl Sink for RecordingSink {
+    async fn replaced(&mut self, verified: &VerifiedCatalog) {
+        *self.verified.lock().unwrap() = Some(verified.clone());
+        self.note(SinkCall::Replaced(verified.stamp.config_version));
     }
-    fn advanced(&mut self, held: &VerifiedCatalog, batches: Vec<Batch>) {
-        *self.held.lock().unwrap() = Some(held.clone());
-        self.note(Note::Advanced(held.stamp.config_version, batches.len()));
+    fn advanced(&mut self, verified: &VerifiedCatalog, batches: Vec<Batch>) {
+        *self.verified.lock().unwrap() = Some(verified.clone());
+        self.note(SinkCall::Advanced(verified.stamp.config_version, batches.len()));
     }
     fn stopped(&mut self, stops: Vec<Stop>) {
-        self.note(Note::Stopped(stops.len()));
+        self.note(SinkCall::Stopped(stops.len()));
     }
     fn happened(&mut self, event: Event<'_>) {
         match event {
             Event::Connected { .. } => {}
-            Event::Disconnected { reason: StreamError::Refused(refused), .. } => self.note(Note::Refused(refused.to_string())),
-            Event::Disconnected { .. } => self.note(Note::Lost),
-            Event::Probed { is_proven } => self.note(Note::Proven(is_proven)),
+            Event::Disconnected { reason: StreamError::Refused(refused), .. } => {
+                self.note(SinkCall::Refused(refused.to_string()))
+            }
+            Event::Disconnected { .. } => self.note(SinkCall::Lost),
+            Event::Probed { is_proven } => self.note(SinkCall::Proven(is_proven)),
         }
     }
 }
 
 struct Follower {
     freshness: Freshness,
-    held: Arc<Mutex<Option<VerifiedCatalog>>>,
-    notes: watch::Receiver<Vec<Note>>,
+    verified: Arc<Mutex<Option<VerifiedCatalog>>>,
+    notes: watch::Receiver<Vec<SinkCall>>,
     _stop: watch::Sender<bool>,
 }
 
@@ -255,181 +257,182 @@ fn follow_upstreams(upstreams: Upstreams, cluster_id: Option<u128>, products: &[
     let platform = Platform::system();
     let freshness = Freshness::new(Arc::new(SystemClock::new()), Duration::from_secs(5));
     let scope = Scope::of(products.iter().map(|id| ProductId::new(id).unwrap()).collect::<BTreeSet<_>>());
-    let (held, (sender, notes)) = (Arc::default(), watch::channel(Vec::new()));
+    let (verified, (sender, notes)) = (Arc::default(), watch::channel(Vec::new()));
     let following = Following {
         upstreams,
         platform,
         replica: Replica::new(scope, cluster_id),
         freshness: freshness.clone(),
-        sink: Notes { held: Arc::clone(&held), notes: sender },
+        sink: RecordingSink { verified: Arc::clone(&verified), notes: sender },
         probe_interval: Duration::from_millis(20),
     };
     let (stop, stopping) = watch::channel(false);
     tokio::spawn(following.run(stopping));
-    Follower { freshness, held, notes, _stop: stop }
+    Follower { freshness, verified, notes, _stop: stop }
 }
 
 impl Follower {
     /// Waits until a note comes, counted from the first one.
-    async fn hears(&mut self, what: &str, is_it: impl Fn(&Note) -> bool) {
-        let heard = tokio::time::timeout(PATIENCE, self.notes.wait_for(|notes| notes.iter().any(&is_it))).await.is_ok();
-        assert!(heard, "not heard: {what}; heard {:?}", self.notes.borrow());
+    async fn wait_for(&mut self, what: &str, is_it: impl Fn(&SinkCall) -> bool) {
+        let is_received = tokio::time::timeout(TIMEOUT, self.notes.wait_for(|notes| notes.iter().any(&is_it))).await.is_ok();
+        assert!(is_received, "expected {what}; received {:?}", self.notes.borrow());
     }
 
     async fn reaches(&mut self, config_version: u64) {
-        let is_there = |note: &Note| matches!(note, Note::Replaced(at) | Note::Advanced(at, _) if *at == config_version);
-        self.hears(&format!("config version {config_version}"), is_there).await;
+        let is_there =
+            |note: &SinkCall| matches!(note, SinkCall::Replaced(at) | SinkCall::Advanced(at, _) if *at == config_version);
+        self.wait_for(&format!("config version {config_version}"), is_there).await;
     }
 
     fn catalog(&self) -> Catalog {
-        self.held.lock().unwrap().as_ref().unwrap().catalog.clone()
+        self.verified.lock().unwrap().as_ref().unwrap().catalog.clone()
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_gets_everything_once_and_then_what_changes() {
-    let book = Book::new(7, 1);
-    book.commit((0..2_000).map(|number| hold(&format!("h{number}"), &"x".repeat(500))).collect());
-    let served = serve(&book).await;
+    let origin = FakeOrigin::new(7, 1);
+    origin.commit((0..2_000).map(|number| hold(&format!("h{number}"), &"x".repeat(500))).collect());
+    let served = serve(&origin).await;
     let mut follower = follow(&[served.address], None, &[]);
     follower.reaches(2).await;
-    let at = book.commit(vec![hold("h7", "changed")]);
+    let at = origin.commit(vec![hold("h7", "changed")]);
     follower.reaches(at).await;
-    assert_eq!(follower.catalog(), book.present().unwrap().catalog);
+    assert_eq!(follower.catalog(), origin.present().unwrap().catalog);
     let notes = follower.notes.borrow().clone();
-    assert_eq!(notes.iter().filter(|note| matches!(note, Note::Replaced(_))).count(), 1, "{notes:?}");
+    assert_eq!(notes.iter().filter(|note| matches!(note, SinkCall::Replaced(_))).count(), 1, "{notes:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn age_is_the_sum_of_both_ways_and_unknown_where_the_origin_does_not_know() {
-    let book = Book::new(7, 1);
-    *book.staleness.lock().unwrap() = Some(Duration::from_millis(1_500));
-    let served = serve(&book).await;
+    let origin = FakeOrigin::new(7, 1);
+    *origin.staleness.lock().unwrap() = Some(Duration::from_millis(1_500));
+    let served = serve(&origin).await;
     let mut follower = follow(&[served.address], None, &[]);
-    follower.hears("a proof", |note| *note == Note::Proven(true)).await;
+    follower.wait_for("a proof", |note| *note == SinkCall::Proven(true)).await;
     let age = follower.freshness.current_staleness().unwrap();
     assert!(age >= Duration::from_millis(1_500), "{age:?}");
     assert!(follower.freshness.decision_wall_ms() < 1_000 + 60_000, "a fast local clock opens nothing early");
 
-    let unsure = Book::new(7, 1);
+    let unsure = FakeOrigin::new(7, 1);
     *unsure.staleness.lock().unwrap() = None;
     let served = serve(&unsure).await;
     let mut follower = follow(&[served.address], None, &[]);
-    follower.hears("an answer that proves nothing", |note| *note == Note::Proven(false)).await;
+    follower.wait_for("an answer that proves nothing", |note| *note == SinkCall::Proven(false)).await;
     assert_eq!(follower.freshness.current_staleness(), None);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upstream_that_stops_is_left_for_one_that_runs() {
-    let (book, stopping) = (Book::new(7, 1), Book::new(7, 1));
-    let (second, first) = (serve(&book).await, serve(&stopping).await);
+    let (origin, stopping) = (FakeOrigin::new(7, 1), FakeOrigin::new(7, 1));
+    let (second, first) = (serve(&origin).await, serve(&stopping).await);
     let mut follower = follow(&["127.0.0.1:1".parse().unwrap(), first.address, second.address], None, &[]);
     follower.reaches(1).await;
     stopping.closing.send_replace(true);
-    let at = book.commit(vec![hold("a", "later")]);
+    let at = origin.commit(vec![hold("a", "later")]);
     follower.reaches(at).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upstream_that_is_too_old_is_left_for_one_that_is_not() {
-    let (fresh, old) = (Book::new(7, 1), Book::new(7, 1));
+    let (fresh, old) = (FakeOrigin::new(7, 1), FakeOrigin::new(7, 1));
     for age in [None, Some(Duration::from_secs(4))] {
         *old.staleness.lock().unwrap() = age;
         let (first, second, third) = (serve(&old).await, serve(&old).await, serve(&fresh).await);
         let mut follower = follow(&[first.address, second.address, third.address], None, &[]);
         let is_young = || follower.freshness.current_staleness().is_some_and(|age| age < Duration::from_secs(1));
-        let found = tokio::time::timeout(PATIENCE, follower.notes.wait_for(|_| is_young())).await.is_ok();
+        let found = tokio::time::timeout(TIMEOUT, follower.notes.wait_for(|_| is_young())).await.is_ok();
         assert!(found, "left for the fresh one: {:?}", follower.notes.borrow());
-        assert!(follower.notes.borrow().iter().filter(|note| **note == Note::Lost).count() <= 2, "each was tried once");
+        assert!(follower.notes.borrow().iter().filter(|note| **note == SinkCall::Lost).count() <= 2, "each was tried once");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_whose_upstreams_are_all_too_old_goes_round_and_takes_the_first_that_is_not() {
-    let origins = [Book::new(7, 1), Book::new(7, 1)];
-    origins.iter().for_each(|book| *book.staleness.lock().unwrap() = None);
+    let origins = [FakeOrigin::new(7, 1), FakeOrigin::new(7, 1)];
+    origins.iter().for_each(|origin| *origin.staleness.lock().unwrap() = None);
     let served = [serve(&origins[0]).await, serve(&origins[1]).await];
     let mut follower = follow(&[served[0].address, served[1].address], None, &[]);
-    let lost = |notes: &Vec<Note>| notes.iter().filter(|note| **note == Note::Lost).count();
-    let rounds = tokio::time::timeout(PATIENCE, follower.notes.wait_for(|notes| lost(notes) >= 3)).await.is_ok();
+    let lost = |notes: &Vec<SinkCall>| notes.iter().filter(|note| **note == SinkCall::Lost).count();
+    let rounds = tokio::time::timeout(TIMEOUT, follower.notes.wait_for(|notes| lost(notes) >= 3)).await.is_ok();
     assert!(rounds, "it goes round: {:?}", follower.notes.borrow());
     assert_eq!(follower.freshness.current_staleness(), None);
     *origins[1].staleness.lock().unwrap() = Some(Duration::ZERO);
-    follower.hears("a proof", |note| *note == Note::Proven(true)).await;
+    follower.wait_for("a proof", |note| *note == SinkCall::Proven(true)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restarted_origin_that_forgot_what_led_here_gives_everything_again() {
-    let book = Book::new(7, 1);
-    book.commit(vec![hold("a", "first")]);
-    let served = serve(&book).await;
+    let origin = FakeOrigin::new(7, 1);
+    origin.commit(vec![hold("a", "first")]);
+    let served = serve(&origin).await;
     let mut follower = follow(&[served.address], None, &[]);
     follower.reaches(2).await;
     // The stream that is open finds a hole and is ended; the next one begins from nothing.
     {
-        let mut present = book.present.lock().unwrap();
+        let mut present = origin.present.lock().unwrap();
         let mut catalog = present.catalog.clone();
         catalog.apply(&CatalogChange::Put(hold("b", "unseen")));
         let stamp = Stamp { config_version: 50, ..present.stamp };
         *present = StampedCatalog { stamp, roots: Roots::of(&catalog), catalog };
     }
-    book.forget();
-    book.versions.send_modify(|version| version.1 = 50);
-    follower.hears("the whole catalog", |note| *note == Note::Replaced(50)).await;
-    assert_eq!(follower.catalog(), book.present().unwrap().catalog);
+    origin.forget();
+    origin.versions.send_modify(|version| version.1 = 50);
+    follower.wait_for("the whole catalog", |note| *note == SinkCall::Replaced(50)).await;
+    assert_eq!(follower.catalog(), origin.present().unwrap().catalog);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upstream_of_another_cluster_is_refused_and_the_right_one_found() {
-    let (ours, theirs) = (Book::new(7, 1), Book::new(8, 1));
+    let (ours, theirs) = (FakeOrigin::new(7, 1), FakeOrigin::new(8, 1));
     theirs.commit(vec![hold("x", "foreign")]);
     let (first, second) = (serve(&theirs).await, serve(&ours).await);
     let mut lost = follow(&[first.address], Some(7), &[]);
-    lost.hears("the refusal", |note| matches!(note, Note::Refused(text) if text.contains("of cluster"))).await;
-    assert!(lost.held.lock().unwrap().is_none(), "nothing foreign was taken over");
+    lost.wait_for("the refusal", |note| matches!(note, SinkCall::Refused(text) if text.contains("of cluster"))).await;
+    assert!(lost.verified.lock().unwrap().is_none(), "nothing foreign was taken over");
     assert_eq!(lost.freshness.current_staleness(), None);
     let mut follower = follow(&[first.address, second.address], Some(7), &[]);
-    follower.hears("a proof", |note| *note == Note::Proven(true)).await;
+    follower.wait_for("a proof", |note| *note == SinkCall::Proven(true)).await;
     assert!(follower.catalog().is_empty());
 }
 
 /// An upstream that is up to date and has less than the follower is of a cluster that never had more; one that may lag is not accused.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_that_never_had_what_is_held_is_told_from_a_node_that_lags() {
+async fn a_diverged_cluster_is_distinguished_from_a_lagging_node() {
     for (age, never_had_it) in [(Some(Duration::ZERO), true), (Some(Duration::from_secs(600)), false), (None, false)] {
-        let book = Book::new(7, 1);
-        let first = book.present().unwrap();
-        let at = book.commit(vec![hold("a", "first")]);
-        let served = serve(&book).await;
+        let origin = FakeOrigin::new(7, 1);
+        let first = origin.present().unwrap();
+        let at = origin.commit(vec![hold("a", "first")]);
+        let served = serve(&origin).await;
         let mut follower = follow(&[served.address], None, &[]);
         follower.reaches(at).await;
-        follower.hears("a proof", |note| *note == Note::Proven(true)).await;
-        book.closing.send_replace(true);
-        follower.hears("the end", |note| *note == Note::Lost).await;
-        (*book.present.lock().unwrap(), *book.staleness.lock().unwrap()) = (first, age);
-        book.forget();
-        book.versions.send_modify(|version| version.1 = 1);
-        book.closing.send_replace(false);
-        let is_over = |notes: &Vec<Note>| {
-            let lost = notes.iter().filter(|note| **note == Note::Lost).count();
-            lost >= 5 || notes.iter().any(|note| matches!(note, Note::Refused(_)))
+        follower.wait_for("a proof", |note| *note == SinkCall::Proven(true)).await;
+        origin.closing.send_replace(true);
+        follower.wait_for("the end", |note| *note == SinkCall::Lost).await;
+        (*origin.present.lock().unwrap(), *origin.staleness.lock().unwrap()) = (first, age);
+        origin.forget();
+        origin.versions.send_modify(|version| version.1 = 1);
+        origin.closing.send_replace(false);
+        let is_over = |notes: &Vec<SinkCall>| {
+            let lost = notes.iter().filter(|note| **note == SinkCall::Lost).count();
+            lost >= 5 || notes.iter().any(|note| matches!(note, SinkCall::Refused(_)))
         };
-        tokio::time::timeout(PATIENCE, follower.notes.wait_for(is_over)).await.unwrap().unwrap();
-        let is_refused = follower.notes.borrow().iter().any(|note| matches!(note, Note::Refused(_)));
+        tokio::time::timeout(TIMEOUT, follower.notes.wait_for(is_over)).await.unwrap().unwrap();
+        let is_refused = follower.notes.borrow().iter().any(|note| matches!(note, SinkCall::Refused(_)));
         assert_eq!(is_refused, never_had_it, "{age:?}: {:?}", follower.notes.borrow());
-        assert_eq!(follower.held.lock().unwrap().as_ref().unwrap().stamp.config_version, at, "what is held is held");
+        assert_eq!(follower.verified.lock().unwrap().as_ref().unwrap().stamp.config_version, at, "what is held is held");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stops_that_an_origin_was_told_are_passed_on() {
-    let book = Book::new(7, 1);
-    let served = serve(&book).await;
+async fn received_stops_are_forwarded() {
+    let origin = FakeOrigin::new(7, 1);
+    let served = serve(&origin).await;
     let mut follower = follow(&[served.address], None, &[]);
     follower.reaches(1).await;
     let stop = Stop { subject: Subject::Release("r1".into()), code: StopCode::Paused, epoch: 1, config_version: 9 };
-    book.stops.send_replace(Arc::new([stop]));
-    follower.hears("the stop", |note| *note == Note::Stopped(1)).await;
+    origin.stops.send_replace(Arc::new([stop]));
+    follower.wait_for("the stop", |note| *note == SinkCall::Stopped(1)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -448,26 +451,26 @@ async fn stops_go_ahead_of_a_large_change_and_not_of_a_small_one() {
         };
         Object::Bundle(Arc::new(Stored { version: 1, created: Created { config_version: 1, seq: 0 }, body }))
     };
-    let book = Book::new(7, 1);
-    let served = serve(&book).await;
+    let origin = FakeOrigin::new(7, 1);
+    let served = serve(&origin).await;
     let mut follower = follow(&[served.address], None, &[]);
     follower.reaches(1).await;
-    let small = book.commit(vec![recalled("b1")]);
+    let small = origin.commit(vec![recalled("b1")]);
     follower.reaches(small).await;
-    assert!(!follower.notes.borrow().iter().any(|note| matches!(note, Note::Stopped(_))), "nothing lies ahead of it");
+    assert!(!follower.notes.borrow().iter().any(|note| matches!(note, SinkCall::Stopped(_))), "nothing lies ahead of it");
     let mut objects: Vec<Object> = (0..100).map(|number| hold(&format!("h{number}"), &"x".repeat(500))).collect();
     objects.push(recalled("b2"));
-    let large = book.commit(objects);
+    let large = origin.commit(objects);
     follower.reaches(large).await;
     let notes = follower.notes.borrow().clone();
-    let place = |is_it: &dyn Fn(&Note) -> bool| notes.iter().position(is_it);
-    let (stop, change) = (place(&|note| *note == Note::Stopped(1)), place(&|note| *note == Note::Advanced(large, 1)));
+    let place = |is_it: &dyn Fn(&SinkCall) -> bool| notes.iter().position(is_it);
+    let (stop, change) = (place(&|note| *note == SinkCall::Stopped(1)), place(&|note| *note == SinkCall::Advanced(large, 1)));
     assert!(stop.is_some() && stop < change, "{notes:?}");
 }
 
 #[tokio::test]
-async fn what_devices_told_goes_to_whichever_upstream_takes_it_in() {
-    let (first, second) = (Book::new(7, 1), Book::new(7, 1));
+async fn reports_fail_over_between_upstreams() {
+    let (first, second) = (FakeOrigin::new(7, 1), FakeOrigin::new(7, 1));
     let (one, two) = (serve(&first).await, serve(&second).await);
     let addresses = [&one, &two].map(|served| served.address.to_string()).to_vec();
     let authorization = Authorization::default();
@@ -484,24 +487,24 @@ async fn what_devices_told_goes_to_whichever_upstream_takes_it_in() {
         answers(Code::Ok).await.unwrap();
         *gone.reports.lock().unwrap() = Code::Unimplemented;
         assert_eq!(reporter.report(&report).await.unwrap().accepted, 2, "an older build takes none");
-        let asked = RelayRequest { path: "/v1/pre-reboot".to_owned(), ..RelayRequest::default() };
-        assert_eq!(reporter.relay(&asked).await.unwrap().body, "/v1/pre-reboot", "nor does it answer for an edge");
+        let request = RelayRequest { path: "/v1/pre-reboot".to_owned(), ..RelayRequest::default() };
+        assert_eq!(reporter.relay(&request).await.unwrap().body, "/v1/pre-reboot", "nor does it answer for an edge");
     }
     let invalid = ReportError::Invalid { reason: "refused on purpose".to_owned() };
     assert_eq!(answers(Code::InvalidArgument).await, Err(invalid));
     assert_eq!(answers(Code::ResourceExhausted).await, Err(ReportError::Busy));
-    let nobody = answers(Code::Unavailable).await.unwrap_err();
-    assert!(matches!(&nobody, ReportError::CutOff { reason } if reason.contains("refused on purpose")), "{nobody}");
+    let error = answers(Code::Unavailable).await.unwrap_err();
+    assert!(matches!(&error, ReportError::Unreachable { reason } if reason.contains("refused on purpose")), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn followers_beyond_the_bound_are_refused() {
-    let book = Book::new(7, 1);
-    let _all = Arc::clone(&book.slots).acquire_many_owned(64).await.unwrap();
-    let served = serve(&book).await;
+    let origin = FakeOrigin::new(7, 1);
+    let _all = Arc::clone(&origin.slots).acquire_many_owned(64).await.unwrap();
+    let served = serve(&origin).await;
     let mut follower = follow(&[served.address], None, &[]);
-    follower.hears("the refusal", |note| *note == Note::Lost).await;
-    assert!(follower.held.lock().unwrap().is_none());
+    follower.wait_for("the refusal", |note| *note == SinkCall::Lost).await;
+    assert!(follower.verified.lock().unwrap().is_none());
 }
 
 /// A network on which every name resolves to the address that the test has set, if any.
@@ -535,21 +538,21 @@ impl Network for Dns {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_name_of_the_only_upstream_is_resolved_again_while_it_lags() {
-    let (lagging, dns) = (Book::new(7, 1), Dns::default());
+    let (lagging, dns) = (FakeOrigin::new(7, 1), Dns::default());
     *lagging.staleness.lock().unwrap() = None;
-    let (old, new) = (serve(&lagging).await, serve(&Book::new(7, 1)).await);
+    let (old, new) = (serve(&lagging).await, serve(&FakeOrigin::new(7, 1)).await);
     dns.resolve_to(Some(&old));
     let mut follower = follow_upstreams(dns.upstreams(), None, &[]);
-    follower.hears("an answer without a proof", |note| *note == Note::Proven(false)).await;
+    follower.wait_for("an answer without a proof", |note| *note == SinkCall::Proven(false)).await;
     dns.resolve_to(Some(&new));
-    follower.hears("a proof", |note| *note == Note::Proven(true)).await;
+    follower.wait_for("a proof", |note| *note == SinkCall::Proven(true)).await;
 }
 
 #[tokio::test]
 async fn reports_follow_a_changed_name_and_survive_a_dns_outage() {
-    let (wrong, dns) = (Book::new(8, 1), Dns::default());
+    let (wrong, dns) = (FakeOrigin::new(8, 1), Dns::default());
     *wrong.reports.lock().unwrap() = Code::NotFound;
-    let (old, new) = (serve(&wrong).await, serve(&Book::new(7, 1)).await);
+    let (old, new) = (serve(&wrong).await, serve(&FakeOrigin::new(7, 1)).await);
     let reporter = Reporter::new(dns.upstreams());
     for (record, expected) in [(Some(&old), Err(ReportError::NotFound)), (Some(&new), Ok(())), (None, Ok(()))] {
         dns.resolve_to(record);

@@ -18,10 +18,10 @@ use tonic::Status;
 use tonic::body::Body;
 use tonic::server::NamedService;
 use tonic::service::Routes;
-use tower::{Layer, Service, ServiceBuilder};
+use tower::{Layer, Service};
 
 use crate::limits::ADMIN_CONNECTIONS_MAX;
-use crate::origin::Catalogs;
+use crate::origin::EdgeOrigin;
 use crate::shared::Shared;
 
 /// Unauthenticated, for load balancers.
@@ -45,41 +45,28 @@ where
     H::Future: Send + 'static,
 {
     let spawner = Arc::clone(&shared.platform.spawner);
-    let wanted = shared.authorization.clone();
+    let expected = shared.authorization.clone();
     let ending =
-        ShutdownLayer { endless: ENDLESS, closing: stop.clone(), status: || Status::unavailable("this edge is being stopped") };
-    let catalogs = Catalogs { shared, closing: stop.clone() };
-    let routes = Routes::new(SnapshotServiceServer::new(Snapshots(Arc::new(catalogs)))).add_service(health).prepare();
-    let calls = ServiceBuilder::new().layer(AuthLayer { wanted }).layer(ending).service(routes);
+        ShutdownLayer { endless: ENDLESS, closing: stop.clone(), status: || Status::unavailable("this edge is shutting down") };
+    let origin = EdgeOrigin { shared, closing: stop.clone() };
+    let routes = Routes::new(SnapshotServiceServer::new(Snapshots(Arc::new(origin)))).add_service(health).prepare();
+    let calls = AuthService { expected, inner: ending.layer(routes) };
     incoming::serve(listener, AdminCalls::new(calls), Protocols::Grpc, ADMIN_CONNECTIONS_MAX, spawner, stop).await
 }
 
 /// Requires the edge's token.
 #[derive(Clone)]
-struct AuthLayer {
-    /// The expected `authorization` header; if unset, every caller is admitted.
-    wanted: Authorization,
-}
-
-impl<S> Layer<S> for AuthLayer {
-    type Service = AuthService<S>;
-
-    fn layer(&self, inner: S) -> AuthService<S> {
-        AuthService { wanted: self.wanted.clone(), inner }
-    }
-}
-
-#[derive(Clone)]
 struct AuthService<S> {
-    wanted: Authorization,
+    /// The expected `authorization` header; if unset, every caller is admitted.
+    expected: Authorization,
     inner: S,
 }
 
 impl<S> AuthService<S> {
     fn admits<B>(&self, request: &Request<B>) -> bool {
-        let Some(wanted) = self.wanted.get() else { return true };
-        let compiled = request.headers().get(http::header::AUTHORIZATION).map(http::HeaderValue::as_bytes).unwrap_or_default();
-        bool::from(compiled.ct_eq(wanted.as_encoded_bytes()))
+        let Some(expected) = self.expected.get() else { return true };
+        let presented = request.headers().get(http::header::AUTHORIZATION).map(http::HeaderValue::as_bytes).unwrap_or_default();
+        bool::from(presented.ct_eq(expected.as_encoded_bytes()))
     }
 }
 
@@ -100,9 +87,9 @@ where
         if request.uri().path().starts_with(HEALTH) {
             return Box::pin(self.inner.call(request));
         }
-        let refusal = || Status::unauthenticated("the token that this edge shows upstream is needed");
+        let refusal = || Status::unauthenticated("this edge requires the same token that it sends upstream");
         // Subscribed before the check, so that no replacement is missed.
-        let replaced = self.wanted.replaced();
+        let replaced = self.expected.replaced();
         if !self.admits(&request) {
             return Box::pin(async move { Ok(refusal().into_http()) });
         }
@@ -121,28 +108,28 @@ mod tests {
     use super::*;
 
     /// Whether a call with the `presented` header is admitted.
-    async fn is_let_in(wanted: Option<&str>, path: &str, compiled: Option<&str>) -> bool {
-        let behind = tower::service_fn(|_: Request<()>| async { Ok::<_, Infallible>(Response::new(Body::empty())) });
+    async fn is_admitted(expected: Option<&str>, path: &str, presented: Option<&str>) -> bool {
+        let inner = tower::service_fn(|_: Request<()>| async { Ok::<_, Infallible>(Response::new(Body::empty())) });
         let authorization = Authorization::default();
-        let mut door = AuthLayer { wanted: authorization.clone() }.layer(behind);
+        let mut service = AuthService { expected: authorization.clone(), inner };
         // The current token applies, not the one at startup.
-        authorization.set(wanted.map(|text| text.parse().unwrap()));
+        authorization.set(expected.map(|text| text.parse().unwrap()));
         let mut request = Request::builder().uri(path);
-        if let Some(compiled) = compiled {
-            request = request.header("authorization", compiled);
+        if let Some(presented) = presented {
+            request = request.header("authorization", presented);
         }
-        let response = door.call(request.body(()).unwrap()).await.unwrap();
+        let response = service.call(request.body(()).unwrap()).await.unwrap();
         response.headers().get("grpc-status").is_none()
     }
 
     #[tokio::test]
-    async fn those_below_show_the_token_that_is_shown_upstream() {
+    async fn followers_must_present_the_upstream_token() {
         let follow = "/tidegate.edge.v1.SnapshotService/Follow";
-        assert!(is_let_in(Some("Bearer secret"), follow, Some("Bearer secret")).await);
+        assert!(is_admitted(Some("Bearer secret"), follow, Some("Bearer secret")).await);
         for bad in [None, Some(""), Some("Bearer"), Some("Bearer secret2"), Some("bearer secret")] {
-            assert!(!is_let_in(Some("Bearer secret"), follow, bad).await, "{bad:?}");
+            assert!(!is_admitted(Some("Bearer secret"), follow, bad).await, "{bad:?}");
         }
-        assert!(is_let_in(Some("Bearer secret"), "/grpc.health.v1.Health/Check", None).await);
-        assert!(is_let_in(None, follow, None).await, "a cluster without tokens");
+        assert!(is_admitted(Some("Bearer secret"), "/grpc.health.v1.Health/Check", None).await);
+        assert!(is_admitted(None, follow, None).await, "a cluster without tokens");
     }
 }

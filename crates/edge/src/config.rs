@@ -49,6 +49,7 @@ pub struct Config {
     /// Whether listeners without TLS may be on other addresses than loopback.
     pub is_insecure: bool,
     /// Whether products that list no protocols serve all of them.
+    // RENAME: serves_all_protocols
     pub speaks_all: bool,
     /// Directory of the keys that sign Omaha responses.
     pub cup_keys: Option<PathBuf>,
@@ -79,8 +80,8 @@ impl Config {
     #[must_use]
     pub fn problems(&self) -> Vec<Problem> {
         let mut problems = Vec::new();
-        let mut rule = |is_kept: bool, setting, value: String, rule: String| {
-            if !is_kept {
+        let mut rule = |is_valid: bool, setting, value: String, rule: String| {
+            if !is_valid {
                 problems.push(Problem { setting, value, rule });
             }
         };
@@ -112,8 +113,8 @@ impl Config {
         for (setting, address, tls) in listeners {
             let Some(address) = address else { continue };
             let is_safe = tls.is_some() || address.ip().is_loopback() || self.is_insecure;
-            let told = "must be a loopback address, or have TLS, or be allowed by insecure".to_owned();
-            rule(is_safe, setting, address.to_string(), told);
+            let message = "must be a loopback address, or have TLS, or be allowed by insecure".to_owned();
+            rule(is_safe, setting, address.to_string(), message);
         }
         let (bound, probe) = (self.max_staleness, self.probe_interval);
         let (least, most) = (limits::PROBE_MIN, limits::STALENESS_MAX);
@@ -153,7 +154,7 @@ mod tests {
     }
 
     /// The names of the invalid settings.
-    fn at_fault(edit: impl FnOnce(&mut Config)) -> Vec<&'static str> {
+    fn invalid_settings(edit: impl FnOnce(&mut Config)) -> Vec<&'static str> {
         let mut config = good();
         edit(&mut config);
         config.problems().iter().map(|problem| problem.setting).collect()
@@ -161,30 +162,30 @@ mod tests {
 
     #[test]
     fn each_broken_rule_is_named() {
-        assert!(at_fault(|_| ()).is_empty());
-        assert_eq!(at_fault(|c| c.name = "a b".to_owned()), ["name"]);
-        assert_eq!(at_fault(|c| c.upstreams.clear()), ["upstream"]);
-        assert_eq!(at_fault(|c| c.authorization = Some("Bearer a\nb".to_owned())), ["token-file"]);
-        assert_eq!(at_fault(|c| c.listen_admin = c.listen_device), ["listen-admin"]);
-        assert_eq!(at_fault(|c| c.listen_status = Some(c.listen_admin)), ["listen-status"]);
-        assert_eq!(at_fault(|c| c.probe_interval = Duration::from_secs(3)), ["probe"]);
-        assert_eq!(at_fault(|c| c.max_staleness = Duration::from_secs(7_200)), ["max-staleness"]);
+        assert!(invalid_settings(|_| ()).is_empty());
+        assert_eq!(invalid_settings(|c| c.name = "a b".to_owned()), ["name"]);
+        assert_eq!(invalid_settings(|c| c.upstreams.clear()), ["upstream"]);
+        assert_eq!(invalid_settings(|c| c.authorization = Some("Bearer a\nb".to_owned())), ["token-file"]);
+        assert_eq!(invalid_settings(|c| c.listen_admin = c.listen_device), ["listen-admin"]);
+        assert_eq!(invalid_settings(|c| c.listen_status = Some(c.listen_admin)), ["listen-status"]);
+        assert_eq!(invalid_settings(|c| c.probe_interval = Duration::from_secs(3)), ["probe"]);
+        assert_eq!(invalid_settings(|c| c.max_staleness = Duration::from_secs(7_200)), ["max-staleness"]);
         assert_eq!(
-            at_fault(|c| (c.name, c.probe_interval) = (String::new(), Duration::ZERO)),
+            invalid_settings(|c| (c.name, c.probe_interval) = (String::new(), Duration::ZERO)),
             ["name", "probe"],
             "all of them at once"
         );
     }
 
     #[test]
-    fn the_open_world_is_served_with_tls_or_by_consent() {
+    fn public_listeners_need_tls_or_insecure() {
         let world = "0.0.0.0:7400".parse().unwrap();
-        assert_eq!(at_fault(|c| c.listen_device = world), ["listen-device"]);
-        assert!(at_fault(|c| (c.listen_device, c.is_insecure) = (world, true)).is_empty());
+        assert_eq!(invalid_settings(|c| c.listen_device = world), ["listen-device"]);
+        assert!(invalid_settings(|c| (c.listen_device, c.is_insecure) = (world, true)).is_empty());
         let files = TlsFiles { cert: PathBuf::from("c"), key: PathBuf::from("k"), client_ca: None };
-        assert!(at_fault(|c| (c.listen_device, c.tls_device) = (world, Some(files.clone()))).is_empty());
-        assert_eq!(at_fault(|c| c.listen_status = Some(world)), ["listen-status"]);
-        assert!(at_fault(|c| (c.listen_status, c.tls_status) = (Some(world), Some(files.clone()))).is_empty());
-        assert_eq!(at_fault(|c| c.tls_status = Some(files.clone())), ["tls-status-cert"]);
+        assert!(invalid_settings(|c| (c.listen_device, c.tls_device) = (world, Some(files.clone()))).is_empty());
+        assert_eq!(invalid_settings(|c| c.listen_status = Some(world)), ["listen-status"]);
+        assert!(invalid_settings(|c| (c.listen_status, c.tls_status) = (Some(world), Some(files.clone()))).is_empty());
+        assert_eq!(invalid_settings(|c| c.tls_status = Some(files.clone())), ["tls-status-cert"]);
     }
 }

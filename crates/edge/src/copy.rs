@@ -23,13 +23,13 @@ use crate::limits::{COPY_BYTES_MAX, COPY_RECORD_BYTES_MAX, COPY_WRITE_BYTES};
 const MAGIC: &[u8; 8] = b"TGCOPY1\n";
 pub(crate) const NAME: &str = "catalog.copy";
 const TEMPORARY: &str = "catalog.copy.new";
-const ASIDE: &str = "catalog.copy.damaged";
+const DAMAGED: &str = "catalog.copy.damaged";
 
 /// Reads and writes the disk copy.
 #[derive(Clone)]
-pub struct Copy {
+pub struct DiskCopy {
     vfs: Arc<dyn Vfs>,
-    folder: PathBuf,
+    directory: PathBuf,
 }
 
 /// Why a copy cannot be used.
@@ -61,15 +61,15 @@ pub enum CopyError {
     },
 }
 
-impl Copy {
+impl DiskCopy {
     /// Creates `directory` if needed.
     ///
     /// # Errors
     /// The directory cannot be created.
-    pub fn open(vfs: Arc<dyn Vfs>, folder: &Path) -> Result<Self, CopyError> {
-        vfs.create_dir_all(folder).map_err(|source| CopyError::Io { path: folder.to_owned(), source })?;
-        vfs.make_private(folder, &|name| name.starts_with(NAME) || name == "edge.lock");
-        Ok(Self { vfs, folder: folder.to_owned() })
+    pub fn open(vfs: Arc<dyn Vfs>, directory: &Path) -> Result<Self, CopyError> {
+        vfs.create_dir_all(directory).map_err(|source| CopyError::Io { path: directory.to_owned(), source })?;
+        vfs.make_private(directory, &|name| name.starts_with(NAME) || name == "edge.lock");
+        Ok(Self { vfs, directory: directory.to_owned() })
     }
 
     /// Loads the copy. The replica is empty if the file is missing or unusable; the second value then says why it is unusable. A
@@ -78,7 +78,7 @@ impl Copy {
     /// # Errors
     /// A corrupt file cannot be renamed.
     pub fn load(&self, scope: &Scope) -> Result<(Replica, Option<CopyError>), CopyError> {
-        let path = self.folder.join(NAME);
+        let path = self.directory.join(NAME);
         let failed = |source| CopyError::Io { path: path.clone(), source };
         if !self.vfs.exists(&path).map_err(failed)? {
             return Ok((Replica::new(scope.clone(), None), None));
@@ -87,8 +87,8 @@ impl Copy {
             Ok(replica) => Ok((replica, None)),
             Err(error @ CopyError::Io { .. }) => Ok((Replica::new(scope.clone(), None), Some(error))),
             Err(error) => {
-                self.vfs.rename(&path, &self.folder.join(ASIDE)).map_err(failed)?;
-                self.vfs.sync_dir(&self.folder).map_err(failed)?;
+                self.vfs.rename(&path, &self.directory.join(DAMAGED)).map_err(failed)?;
+                self.vfs.sync_dir(&self.directory).map_err(failed)?;
                 Ok((Replica::new(scope.clone(), None), Some(error)))
             }
         }
@@ -107,39 +107,39 @@ impl Copy {
             return Err(damaged(format!("{len} bytes must be <= {COPY_BYTES_MAX}")));
         }
         let mut reader = Reader { file: file.as_ref(), offset: 0, hash: Sha256::new() };
-        let magic = reader.take(MAGIC.len()).map_err(|error| unread(ReadError::of("its beginning", error)))?;
+        let magic = reader.take(MAGIC.len()).map_err(|error| unread(ReadError::of("its header", error)))?;
         if magic != MAGIC {
-            return Err(damaged("it does not begin as a copy of version 1 does".to_owned()));
+            return Err(damaged("it lacks the header of format version 1".to_owned()));
         }
         let mut replica = Replica::new(scope.clone(), None);
-        let mut is_whole = false;
+        let mut is_complete = false;
         while let Some(record) = reader.record().map_err(&unread)? {
             let message = edge::FollowResponse::decode(&record[..]).map_err(|error| damaged(error.to_string()))?;
-            let message = message.message.ok_or_else(|| damaged("a record holds nothing that is known".to_owned()))?;
-            let step = replica.take(message).map_err(|source| CopyError::ReplicaError { path: path.to_owned(), source })?;
-            is_whole |= matches!(step, Step::Replaced);
+            let message = message.message.ok_or_else(|| damaged("a record has an unknown type".to_owned()))?;
+            let step = replica.apply(message).map_err(|source| CopyError::ReplicaError { path: path.to_owned(), source })?;
+            is_complete |= matches!(step, Step::Replaced);
         }
         reader.end().map_err(&unread)?;
-        if is_whole { Ok(replica) } else { Err(damaged("it ends before the trailer".to_owned())) }
+        if is_complete { Ok(replica) } else { Err(damaged("it ends before the trailer".to_owned())) }
     }
 
     /// Replaces the copy durably.
     ///
     /// # Errors
     /// An I/O error. The previous copy remains.
-    pub fn write(&self, held: &VerifiedCatalog, scope: &Scope) -> Result<(), CopyError> {
-        let (path, temporary) = (self.folder.join(NAME), self.folder.join(TEMPORARY));
+    pub fn write(&self, verified: &VerifiedCatalog, scope: &Scope) -> Result<(), CopyError> {
+        let (path, temporary) = (self.directory.join(NAME), self.directory.join(TEMPORARY));
         let failed = |source| CopyError::Io { path: path.clone(), source };
-        self.fill(&temporary, held, scope).map_err(|source| {
+        self.fill(&temporary, verified, scope).map_err(|source| {
             // Free the disk space. If that fails, the next write removes the file.
             let _is_removed = self.vfs.remove_file(&temporary).is_ok();
             failed(source)
         })?;
         self.vfs.rename(&temporary, &path).map_err(failed)?;
-        self.vfs.sync_dir(&self.folder).map_err(failed)
+        self.vfs.sync_dir(&self.directory).map_err(failed)
     }
 
-    fn fill(&self, path: &Path, held: &VerifiedCatalog, scope: &Scope) -> io::Result<()> {
+    fn fill(&self, path: &Path, verified: &VerifiedCatalog, scope: &Scope) -> io::Result<()> {
         // Left over from a crash.
         if self.vfs.exists(path)? {
             self.vfs.remove_file(path)?;
@@ -147,7 +147,7 @@ impl Copy {
         let file = self.vfs.open(path, OpenMode::CreateNew)?;
         let mut writer = Writer { file: file.as_ref(), offset: 0, buffer: Vec::new(), hash: Sha256::new() };
         writer.put(MAGIC)?;
-        for message in FullSnapshot::of(held.cluster_id, held.present(), scope) {
+        for message in FullSnapshot::of(verified.cluster_id, verified.stamped(), scope) {
             let record = edge::FollowResponse { message: Some(message) }.encode_to_vec();
             let length = u32::try_from(record.len()).map_err(io::Error::other)?;
             writer.put(&length.to_le_bytes())?;
@@ -239,7 +239,7 @@ impl Reader<'_> {
             return Err(ReadError::Damaged(format!("it has {len} bytes, must have {}", self.offset + 32)));
         }
         let hash: [u8; 32] = self.hash.finalize().into();
-        let damaged = || ReadError::Damaged("its content does not hash to the SHA-256 at its end".to_owned());
+        let damaged = || ReadError::Damaged("its SHA-256 checksum does not match".to_owned());
         (hash == written).then_some(()).ok_or_else(damaged)
     }
 }

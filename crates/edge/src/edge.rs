@@ -10,18 +10,18 @@ use tidegate_gateway::gateway::Bounds;
 use tidegate_gateway::{CupKeys, Gateway};
 use tidegate_platform::{Network, Platform, VfsFile};
 use tidegate_process::{ListenerFailure, Listeners, Networks, Process, Shell, read_cup_keys, register_certificates, take_folder};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::config::Config;
-use crate::copy::Copy;
+use crate::copy::DiskCopy;
 use crate::failure::StartFailure;
 use crate::limits::COPY_INTERVAL;
 use crate::metrics::Metrics;
 use crate::shared::Shared;
 use crate::sink::CatalogSink;
 use crate::source::Source;
-use crate::{admin, networks};
+use crate::{admin, blocking, networks};
 
 /// A running edge.
 pub struct Edge {
@@ -49,8 +49,9 @@ impl Edge {
     /// # Errors
     /// See [`StartFailure`]; nothing keeps running.
     #[cfg(feature = "testing")]
+    // RENAME: start_without_verification
     pub async fn start_careless(config: Config, platform: Platform, upstream: Arc<dyn Network>) -> Result<Self, StartFailure> {
-        Self::start_with(config, platform, upstream, Replica::careless).await
+        Self::start_with(config, platform, upstream, Replica::without_verification).await
     }
 
     async fn start_with(
@@ -63,10 +64,10 @@ impl Edge {
         if !problems.is_empty() {
             return Err(StartFailure::Config(problems));
         }
-        let copy = Copy::open(Arc::clone(&platform.vfs), &config.data_dir)?;
+        let copy = DiskCopy::open(Arc::clone(&platform.vfs), &config.data_dir)?;
         let lock = lock(&config, &platform)?;
         let networks = Arc::new(networks::networks(&config, &platform)?);
-        let keys = config.cup_keys.as_ref().map(|folder| read_cup_keys(&*platform.vfs, folder));
+        let keys = config.cup_keys.as_ref().map(|directory| read_cup_keys(&*platform.vfs, directory));
         let cup_keys = keys.transpose()?.unwrap_or_default();
         let listeners = Listeners::bind(&networks, config.listen_device, config.listen_admin, config.listen_status).await?;
         let (device_addr, admin_addr) = (listeners.device.address, listeners.admin.address);
@@ -75,14 +76,14 @@ impl Edge {
         let (replica, unusable) = copy.load(&scope)?;
         if let Some(error) = unusable {
             let cause = std::error::Error::source(&error).map(ToString::to_string).unwrap_or_default();
-            tracing::error!(%error, cause, "the disk copy is set aside, the catalog is pulled in full");
+            tracing::error!(%error, cause, "the disk copy is unusable; fetching the full catalog");
         }
         let mut registry = Registry::default();
         let metrics = Metrics::register(&mut registry);
         let shared = Arc::new(Shared::new(config, scope, platform, Arc::clone(&upstream), metrics)?);
-        if let Some(held) = replica.held() {
-            tracing::info!(config_version = held.stamp.config_version, objects = held.catalog.len(), "disk copy read");
-            shared.snapshots.replace(held.clone(), Snapshot::of(&held.catalog, held.stamp));
+        if let Some(verified) = replica.verified() {
+            tracing::info!(config_version = verified.stamp.config_version, objects = verified.catalog.len(), "disk copy read");
+            shared.snapshots.replace(verified.clone(), Snapshot::of(&verified.catalog, verified.stamp));
         }
         let shell = Shell::new(Arc::clone(&shared.platform.spawner));
         let edge = Self { shared, device_addr, admin_addr, status_addr, networks, shell, _lock: lock };
@@ -114,7 +115,7 @@ impl Edge {
     }
 
     /// Starts the follower and the writer of the disk copy.
-    fn follow(&self, replica: Replica, copy: Copy, upstream: Arc<dyn Network>) {
+    fn follow(&self, replica: Replica, copy: DiskCopy, upstream: Arc<dyn Network>) {
         let shared = &self.shared;
         // Read before the follower starts: only the version loaded from disk needs no write.
         let versions = shared.snapshots.versions();
@@ -129,11 +130,14 @@ impl Edge {
             probe_interval: shared.config.probe_interval,
         };
         shared.platform.spawner.spawn("follow", Box::pin(following.run(self.shell.stopping())));
-        let (kept, stop) = (Arc::clone(shared), self.shell.stopping());
-        shared.platform.spawner.spawn("disk copy", Box::pin(keep_copy(kept, copy, (versions, written), stop)));
+        let stop = self.shell.stopping();
+        shared
+            .platform
+            .spawner
+            .spawn("disk copy", Box::pin(write_disk_copies(Arc::clone(shared), copy, (versions, written), stop)));
         let (reports, spawner) = (&shared.reports, &shared.platform.spawner);
         spawner.spawn("event delivery", Box::pin(Arc::clone(reports).deliver(self.shell.stopping())));
-        spawner.spawn("sightings", Box::pin(Arc::clone(reports).tell_sightings(self.shell.stopping())));
+        spawner.spawn("sightings", Box::pin(Arc::clone(reports).forward_sightings(self.shell.stopping())));
     }
 
     /// Where devices are served.
@@ -195,9 +199,9 @@ impl Process for Edge {
 }
 
 /// Writes the disk copy after changes, at most once per [`COPY_INTERVAL`], and at shutdown.
-async fn keep_copy(
+async fn write_disk_copies(
     shared: Arc<Shared>,
-    copy: Copy,
+    copy: DiskCopy,
     (mut versions, mut written): (watch::Receiver<(u64, u64)>, (u64, u64)),
     mut stop: watch::Receiver<bool>,
 ) {
@@ -211,14 +215,8 @@ async fn keep_copy(
         if written != current
             && let Some(compiled) = shared.snapshots.load()
         {
-            let (done, result) = oneshot::channel();
-            let (copy, kept) = (copy.clone(), Arc::clone(&shared));
-            let work = move || {
-                // The task that waits is only gone with the whole runtime.
-                let _is_wanted = done.send(copy.write(&compiled.held, &kept.scope)).is_ok();
-            };
-            shared.platform.spawner.spawn_blocking("disk copy", Box::new(work));
-            match result.await {
+            let (copy, scope) = (copy.clone(), shared.scope.clone());
+            match blocking::spawn(&shared.platform, "disk copy", move || copy.write(&compiled.verified, &scope)).await {
                 Ok(Ok(())) => {
                     shared.metrics.copies.inc();
                     written = current;
@@ -226,7 +224,7 @@ async fn keep_copy(
                 Ok(Err(error)) => {
                     shared.metrics.copies_failed.inc();
                     let cause = std::error::Error::source(&error).map(ToString::to_string).unwrap_or_default();
-                    tracing::error!(%error, cause, "the disk copy could not be written; the one before is still there");
+                    tracing::error!(%error, cause, "cannot write the disk copy; the previous one remains");
                 }
                 Err(_) => return,
             }
@@ -243,8 +241,8 @@ async fn keep_copy(
 
 /// Locks the data directory.
 fn lock(config: &Config, platform: &Platform) -> Result<Arc<dyn VfsFile>, StartFailure> {
-    let folder = config.data_dir.display().to_string();
-    let failed = |source| StartFailure::Lock { folder: folder.clone(), source };
+    let directory = config.data_dir.display().to_string();
+    let failed = |source| StartFailure::Lock { directory: directory.clone(), source };
     let taken = take_folder(&*platform.vfs, &config.data_dir, "edge.lock").map_err(failed)?;
-    taken.ok_or(StartFailure::InUse { folder })
+    taken.ok_or(StartFailure::InUse { directory })
 }

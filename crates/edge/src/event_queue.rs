@@ -22,50 +22,50 @@ pub(crate) struct EventQueue {
     order: Mutex<()>,
     bytes: AtomicU64,
     /// Holds the directory lock.
-    _home: DataDir,
+    _data_dir: DataDir,
 }
 
 /// Why a report was not queued.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum QueueError {
-    #[error("{QUEUE_BYTES_MAX} bytes of events wait already, or the disk is full")]
+    #[error("the event queue has reached {QUEUE_BYTES_MAX} bytes, or the disk is full")]
     Full,
-    #[error("events cannot be kept: {reason}")]
+    #[error("cannot queue events: {reason}")]
     Disk { reason: String },
 }
 
 impl QueueError {
-    fn disk(error: impl std::fmt::Display) -> Self {
+    pub(crate) fn disk(error: impl std::fmt::Display) -> Self {
         Self::Disk { reason: error.to_string() }
     }
 }
 
 impl EventQueue {
     /// Opens or creates the queue. Blocks on disk I/O.
-    pub(crate) fn open(folder: &Path, platform: &Platform) -> Result<Self, Fault> {
+    pub(crate) fn open(directory: &Path, platform: &Platform) -> Result<Self, Fault> {
         let mut options = LogOptions::production();
         options.segment_bytes = QUEUE_SEGMENT_BYTES;
         options.spare_segments = 1;
         options.low_mark_segments = 1;
         options.cache_bytes = QUEUE_READ_BYTES;
-        let mut home = DataDir::open(Arc::clone(&platform.vfs), folder)?;
-        if home.identity().is_none() {
+        let mut data_dir = DataDir::open(Arc::clone(&platform.vfs), directory)?;
+        if data_dir.identity().is_none() {
             let mut uuid = [0; 16];
             platform.random.fill(&mut uuid);
             // The queue belongs to no cluster.
             let identity = Identity { cluster: ClusterId(uuid), node: 1, store: StoreUuid(uuid) };
-            home.initialize(identity, 1, GROUP, &options)?;
+            data_dir.initialize(identity, 1, GROUP, &options)?;
         }
-        let (log, writer) = home.open_log(GROUP, &options)?;
+        let (log, writer) = data_dir.open_log(GROUP, &options)?;
         writer.spawn(
             &*platform.spawner,
             Box::new(|ended| {
                 if let Err(fault) = ended {
-                    tracing::error!(%fault, "the events that wait cannot be written any more");
+                    tracing::error!(%fault, "cannot write the event queue");
                 }
             }),
         );
-        let queue = Self { log, order: Mutex::new(()), bytes: AtomicU64::new(0), _home: home };
+        let queue = Self { log, order: Mutex::new(()), bytes: AtomicU64::new(0), _data_dir: data_dir };
         let mut from = 0;
         loop {
             let records = queue.log.get(from..u64::MAX, QUEUE_READ_BYTES as u64)?;
@@ -82,24 +82,24 @@ impl EventQueue {
         if self.bytes.load(Ordering::Relaxed) + bytes > QUEUE_BYTES_MAX || self.log.space().below_low_mark {
             return Err(QueueError::Full);
         }
-        let kept = {
+        let durable = {
             let _order = self.order.lock().await;
             let index = self.log.state().last.map_or(1, |last| last.index + 1);
             let record = LogRecord { id: LogId { term: 1, node: 1, index }, payload: payload.into() };
             self.submit(Op::Append(vec![record])).await?
         };
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
-        kept.await.map_err(QueueError::disk)?.map_err(QueueError::disk)
+        durable.await.map_err(QueueError::disk)?.map_err(QueueError::disk)
     }
 
     async fn submit(&self, op: Op) -> Result<oneshot::Receiver<Result<(), Fault>>, QueueError> {
-        let (done, kept) = oneshot::channel();
+        let (done, durable) = oneshot::channel();
         let done = Box::new(move |result| {
             // The caller may have been canceled.
             let _is_wanted = done.send(result).is_ok();
         });
         self.log.submit_when_ready(op, done).await.map_err(QueueError::disk)?;
-        Ok(kept)
+        Ok(durable)
     }
 
     /// The oldest reports, with their indexes.
@@ -137,9 +137,9 @@ mod tests {
 
     #[tokio::test]
     async fn requests_wait_in_order_and_outlive_the_process() {
-        let folder = tempfile::tempdir().unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let platform = Platform::system();
-        let queue = EventQueue::open(folder.path(), &platform).unwrap();
+        let queue = EventQueue::open(directory.path(), &platform).unwrap();
         for number in 1..=3 {
             queue.push(&report(number)).await.unwrap();
         }
@@ -148,7 +148,7 @@ mod tests {
         let bytes = queue.bytes();
         // A copy of the open directory simulates a crash.
         let copy = tempfile::tempdir().unwrap();
-        copy_all(folder.path(), copy.path());
+        copy_all(directory.path(), copy.path());
         let again = EventQueue::open(copy.path(), &platform).unwrap();
         let expected: Vec<_> = (2..=4).map(|number| (number, report(number))).collect();
         assert_eq!((again.oldest().unwrap(), again.bytes()), (expected, bytes));

@@ -32,20 +32,20 @@ pub enum StartFailure {
     #[error(transparent)]
     Copy(#[from] CopyError),
     /// The file cache cannot be opened.
-    #[error("cannot open the files of bundles")]
+    #[error("cannot open the file cache")]
     PieceCache(#[from] tidegate_store::Fault),
     /// The data directory cannot be locked.
-    #[error("folder {folder} cannot be locked")]
+    #[error("cannot lock directory {directory}")]
     Lock {
         /// The directory.
-        folder: String,
+        directory: String,
         /// The cause.
         source: io::Error,
     },
     /// Another process has locked the data directory.
-    #[error("folder {folder} is in use by another process")]
+    #[error("directory {directory} is in use by another process")]
     InUse {
         /// The directory.
-        folder: String,
+        directory: String,
     },
 }

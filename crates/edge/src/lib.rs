@@ -14,6 +14,7 @@ mod failure;
 pub mod limits;
 
 mod admin;
+mod blocking;
 mod metrics;
 mod networks;
 mod origin;
@@ -26,6 +27,6 @@ mod snapshot_store;
 mod source;
 
 pub use config::{Config, Problem, TlsFiles};
-pub use copy::{Copy, CopyError};
+pub use copy::{CopyError, DiskCopy};
 pub use edge::Edge;
 pub use failure::StartFailure;

@@ -45,9 +45,9 @@ impl Metrics {
         let mut counter =
             |name: &str, help: &str, count: &Counter| registry.register(format!("tidegate_edge_{name}"), help, count.clone());
         counter("connects", "Streams opened to upstreams", &this.connects);
-        counter("refused", "Streams given up because what came was not believed", &this.refused);
-        counter("snapshots", "Whole catalogs taken over", &this.replaced);
-        counter("batches", "Config versions taken over as changes", &this.advanced);
+        counter("refused", "Streams closed because a message failed verification", &this.refused);
+        counter("snapshots", "Full snapshots applied", &this.replaced);
+        counter("batches", "Config versions applied as deltas", &this.advanced);
         counter("probes", "Probes that proved an age", &this.probes);
         counter("copies", "Disk copies written", &this.copies);
         counter("copies_failed", "Disk copies that could not be written", &this.copies_failed);

@@ -20,15 +20,15 @@ use crate::limits::PIECE_PART_BYTES;
 use crate::shared::Shared;
 
 /// This edge as an [`Origin`].
-pub(crate) struct Catalogs {
+pub(crate) struct EdgeOrigin {
     pub(crate) shared: Arc<Shared>,
     pub(crate) closing: watch::Receiver<bool>,
 }
 
-impl Origin for Catalogs {
+impl Origin for EdgeOrigin {
     fn cluster_id(&self) -> u128 {
         // Never used before there is a catalog.
-        self.shared.snapshots.load().map_or(0, |compiled| compiled.held.cluster_id)
+        self.shared.snapshots.load().map_or(0, |compiled| compiled.verified.cluster_id)
     }
 
     fn scope(&self) -> &Scope {
@@ -36,7 +36,7 @@ impl Origin for Catalogs {
     }
 
     fn present(&self) -> Result<StampedCatalog, FollowError> {
-        self.shared.snapshots.load().map(|compiled| compiled.held.present()).ok_or(FollowError::NotReady)
+        self.shared.snapshots.load().map(|compiled| compiled.verified.stamped()).ok_or(FollowError::NotReady)
     }
 
     fn recent(&self, config_version: u64) -> Option<Vec<Batch>> {
@@ -53,7 +53,7 @@ impl Origin for Catalogs {
     }
 
     fn stops(&self) -> watch::Receiver<Arc<[Stop]>> {
-        self.shared.snapshots.stops_told()
+        self.shared.snapshots.watch_stops()
     }
 
     fn closing(&self) -> watch::Receiver<bool> {
@@ -73,22 +73,22 @@ impl Origin for Catalogs {
         if report.events.is_empty() {
             return Ok(ReportResponse::default());
         }
-        let taken_in = self.shared.record(report).await.map_err(|refused| match refused {
+        let counts = self.shared.record(report).await.map_err(|refused| match refused {
             EventsRefused::Invalid { field, rule } => Status::invalid_argument(format!("{field}: {rule}")),
-            EventsRefused::Busy => Status::resource_exhausted("too many events are on their way"),
-            EventsRefused::Unavailable | EventsRefused::NotTaken => Status::unavailable("no events can be taken in now"),
+            EventsRefused::Busy => Status::resource_exhausted("too many events are in flight"),
+            EventsRefused::Unavailable | EventsRefused::NotTaken => Status::unavailable("cannot ingest events now"),
         })?;
-        Ok(taken_in.into())
+        Ok(counts.into())
     }
 
     async fn relay(&self, request: RelayRequest) -> Result<RelayResponse, Status> {
-        self.shared.reports.relay(&request).await.map_err(|_| Status::unavailable("no node answers this edge"))
+        self.shared.reports.relay(&request).await.map_err(|_| Status::unavailable("this edge cannot reach a node"))
     }
 
     async fn piece_list(&self, request: FetchPieceListRequest) -> Result<FetchPieceListResponse, Status> {
         let file = ContentId(request.sha256[..].try_into().map_err(|_| Status::invalid_argument("sha256 must have 32 bytes"))?);
         let list = self.shared.payloads.list(file).await.map_err(|error| Status::unavailable(error.to_string()))?;
-        let list = list.ok_or_else(|| Status::not_found("nobody has this file"))?;
+        let list = list.ok_or_else(|| Status::not_found("file not found"))?;
         Ok(FetchPieceListResponse { size: list.size(), piece_bytes: list.piece_bytes(), pieces: list.ids().into() })
     }
 

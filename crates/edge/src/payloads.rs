@@ -14,6 +14,10 @@ use crate::reports::Reports;
 /// The upstream as a source of files.
 pub(crate) struct Upstream(pub(crate) Arc<Reports>);
 
+fn unavailable(error: impl ToString) -> Unavailable {
+    Unavailable::Source(error.to_string())
+}
+
 fn id(content: ContentId) -> Bytes {
     Bytes::copy_from_slice(&content.0)
 }
@@ -21,10 +25,10 @@ fn id(content: ContentId) -> Bytes {
 impl Source for Upstream {
     fn list(&self, file: ContentId) -> BoxFuture<'_, Result<Option<PieceList>, Unavailable>> {
         Box::pin(async move {
-            let found = self.0.piece_list(&FetchPieceListRequest { sha256: id(file) }).await.map_err(Unavailable::Source)?;
+            let found = self.0.reporter.piece_list(&FetchPieceListRequest { sha256: id(file) }).await.map_err(unavailable)?;
             let Some(FetchPieceListResponse { size, piece_bytes, pieces }) = found else { return Ok(None) };
             let list = PieceList::from_ids(file, size, piece_bytes, &pieces);
-            list.map(Some).ok_or_else(|| Unavailable::Source(format!("the upstream does not know what file {file} consists of")))
+            list.map(Some).ok_or_else(|| Unavailable::Source(format!("the upstream sent an invalid piece list for file {file}")))
         })
     }
 
@@ -32,7 +36,7 @@ impl Source for Upstream {
         Box::pin(async move {
             let piece_bytes = u32::try_from(piece_bytes).unwrap_or(u32::MAX);
             let request = FetchPieceRequest { piece: id(piece), from, piece_bytes, bytes_max: PIECE_PART_BYTES };
-            let found = self.0.piece(&request).await.map_err(Unavailable::Source)?;
+            let found = self.0.reporter.piece(&request).await.map_err(unavailable)?;
             found.map(|part| part.data).ok_or(Unavailable::Missing(piece))
         })
     }

@@ -11,43 +11,41 @@ use tidegate_distribution::{ReportError, Reporter, Upstreams};
 use tidegate_gateway::limits::{EVENTS_MAX, SIGHTING_WINDOW_TICKS, SIGHTINGS_INTERVAL, SIGHTINGS_PER_BATCH_MAX};
 use tidegate_gateway::{EventsRefused, Sightings, TakenIn};
 use tidegate_platform::Platform;
-use tidegate_proto::edge::v1::{
-    FetchPieceListRequest, FetchPieceListResponse, FetchPieceRequest, FetchPieceResponse, RelayRequest, RelayResponse,
-    ReportRequest, ReportResponse,
-};
-use tokio::sync::{OnceCell, oneshot, watch};
+use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportRequest, ReportResponse};
+use tokio::sync::{OnceCell, watch};
 use tokio::time::MissedTickBehavior;
 
+use crate::blocking;
 use crate::event_queue::{EventQueue, QueueError};
 use crate::limits::DELIVERY_INTERVAL;
 
 /// The edge's outgoing events and sightings.
 pub(crate) struct Reports {
-    reporter: Reporter,
+    pub(crate) reporter: Reporter,
     platform: Platform,
-    folder: PathBuf,
+    directory: PathBuf,
     /// Opened on first use.
     queue: OnceCell<Arc<EventQueue>>,
-    is_cut_off: AtomicBool,
+    is_offline: AtomicBool,
     /// Sightings to forward.
     pub(crate) sightings: Sightings,
 }
 
 impl Reports {
-    pub(crate) fn new(upstreams: Upstreams, platform: Platform, folder: PathBuf) -> Self {
+    pub(crate) fn new(upstreams: Upstreams, platform: Platform, directory: PathBuf) -> Self {
         Self {
             reporter: Reporter::new(upstreams),
             platform,
-            folder,
+            directory,
             queue: OnceCell::new(),
-            is_cut_off: AtomicBool::new(false),
+            is_offline: AtomicBool::new(false),
             sightings: Sightings::default(),
         }
     }
 
     /// Forwards or queues events.
     pub(crate) async fn record(&self, report: ReportRequest) -> Result<TakenIn, EventsRefused> {
-        if !self.is_cut_off.load(Ordering::Relaxed) {
+        if !self.is_offline.load(Ordering::Relaxed) {
             match self.reporter.report(&report).await {
                 Ok(ReportResponse { accepted, duplicates, queued, discarded }) => {
                     return Ok(TakenIn { accepted, duplicates, queued, discarded });
@@ -56,14 +54,14 @@ impl Reports {
                     return Err(EventsRefused::Invalid { field: "events".to_owned(), rule: reason });
                 }
                 Err(ReportError::Busy) => return Err(EventsRefused::Busy),
-                Err(error @ (ReportError::CutOff { .. } | ReportError::NotFound)) => {
-                    if !self.is_cut_off.swap(true, Ordering::Relaxed) {
-                        tracing::warn!(%error, "events are kept on this disk for now");
+                Err(error @ (ReportError::Unreachable { .. } | ReportError::NotFound)) => {
+                    if !self.is_offline.swap(true, Ordering::Relaxed) {
+                        tracing::warn!(%error, "queueing events on disk");
                     }
                 }
             }
         }
-        self.keep(&report).await.map_err(|error| match error {
+        self.enqueue(&report).await.map_err(|error| match error {
             QueueError::Full => EventsRefused::Busy,
             QueueError::Disk { .. } => {
                 tracing::error!(%error, "events were refused");
@@ -77,46 +75,30 @@ impl Reports {
     /// Relays a device request to a node.
     pub(crate) async fn relay(&self, request: &RelayRequest) -> Result<RelayResponse, EventsRefused> {
         self.reporter.relay(request).await.map_err(|error| {
-            tracing::debug!(%error, "nobody answers a device for this edge");
+            tracing::debug!(%error, "cannot relay a device request");
             EventsRefused::Unavailable
         })
     }
 
-    /// The pieces of a file, as an upstream says them.
-    pub(crate) async fn piece_list(&self, request: &FetchPieceListRequest) -> Result<Option<FetchPieceListResponse>, String> {
-        self.reporter.piece_list(request).await.map_err(|error| error.to_string())
-    }
-
-    /// Some bytes of a piece.
-    pub(crate) async fn piece(&self, request: &FetchPieceRequest) -> Result<Option<FetchPieceResponse>, String> {
-        self.reporter.piece(request).await.map_err(|error| error.to_string())
-    }
-
-    async fn keep(&self, report: &ReportRequest) -> Result<(), QueueError> {
+    async fn enqueue(&self, report: &ReportRequest) -> Result<(), QueueError> {
         self.queue().await?.push(report).await
     }
 
     async fn queue(&self) -> Result<&Arc<EventQueue>, QueueError> {
         let open = async || {
-            let (done, opened) = oneshot::channel();
-            let (folder, platform) = (self.folder.clone(), self.platform.clone());
-            let work = move || {
-                // Who waits may have gone.
-                let _is_wanted = done.send(EventQueue::open(&folder, &platform)).is_ok();
-            };
-            self.platform.spawner.spawn_blocking("open event queue", Box::new(work));
-            let opened = opened.await.map_err(|error| QueueError::Disk { reason: error.to_string() })?;
-            opened.map(Arc::new).map_err(|fault| QueueError::Disk { reason: fault.to_string() })
+            let (directory, platform) = (self.directory.clone(), self.platform.clone());
+            let opened = blocking::spawn(&self.platform, "open event queue", move || EventQueue::open(&directory, &platform));
+            opened.await.map_err(QueueError::disk)?.map(Arc::new).map_err(QueueError::disk)
         };
         self.queue.get_or_try_init(open).await
     }
 
     /// Forwards queued events until `stop` turns true.
     pub(crate) async fn deliver(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
-        if self.platform.vfs.exists(&self.folder).unwrap_or(false)
+        if self.platform.vfs.exists(&self.directory).unwrap_or(false)
             && let Err(error) = self.queue().await
         {
-            tracing::error!(%error, "what waits in this folder cannot be passed on");
+            tracing::error!(%error, "cannot open the event queue");
         }
         loop {
             tokio::select! {
@@ -126,14 +108,14 @@ impl Reports {
             }
             let Some(queue) = self.queue.get().filter(|queue| queue.bytes() > 0) else {
                 // With an empty queue, the next report must try the upstream again.
-                self.is_cut_off.store(false, Ordering::Relaxed);
+                self.is_offline.store(false, Ordering::Relaxed);
                 continue;
             };
             while queue.bytes() > 0 {
-                match self.deliver_some(queue).await {
-                    Ok(count) => tracing::info!(count, "events that had waited were passed on"),
+                match self.deliver_batch(queue).await {
+                    Ok(count) => tracing::info!(count, "forwarded queued events"),
                     Err(reason) => {
-                        tracing::debug!(reason, "events wait");
+                        tracing::debug!(reason, "cannot forward queued events");
                         break;
                     }
                 }
@@ -142,18 +124,18 @@ impl Reports {
     }
 
     /// Forwards the oldest reports as one batch, or one by one if the batch is invalid.
-    async fn deliver_some(&self, queue: &EventQueue) -> Result<usize, String> {
-        let mut together = Vec::new();
+    async fn deliver_batch(&self, queue: &EventQueue) -> Result<usize, String> {
+        let mut batch = Vec::new();
         let mut count = 0;
         for (number, report) in queue.oldest().map_err(|fault| fault.to_string())? {
             count += report.events.len();
-            if count > EVENTS_MAX && !together.is_empty() {
+            if count > EVENTS_MAX && !batch.is_empty() {
                 break;
             }
-            together.push((number, report));
+            batch.push((number, report));
         }
         let mut merged = ReportRequest::default();
-        for (_, report) in &together {
+        for (_, report) in &batch {
             merged.events.extend_from_slice(&report.events);
             merged.authorizations.extend_from_slice(&report.authorizations);
             // Requests queued by older builds have no tokens; the next request's must not shift onto their events.
@@ -162,27 +144,27 @@ impl Reports {
         let count = merged.events.len();
         match self.reporter.report(&merged).await {
             Err(ReportError::Invalid { .. }) => {
-                for (_, report) in &together {
+                for (_, report) in &batch {
                     match self.reporter.report(report).await {
                         Ok(_) => {}
                         Err(ReportError::Invalid { reason }) => {
-                            tracing::warn!(reason, count = report.events.len(), "events that had waited were refused");
+                            tracing::warn!(reason, count = report.events.len(), "the upstream rejected queued events");
                         }
                         Err(error) => return Err(error.to_string()),
                     }
                 }
             }
-            answered => drop(answered.map_err(|error| error.to_string())?),
+            result => drop(result.map_err(|error| error.to_string())?),
         }
-        self.is_cut_off.store(false, Ordering::Relaxed);
-        let bytes = together.iter().map(|(_, report)| report.encoded_len() as u64).sum();
-        let last = together.last().map_or(0, |(number, _)| *number);
+        self.is_offline.store(false, Ordering::Relaxed);
+        let bytes = batch.iter().map(|(_, report)| report.encoded_len() as u64).sum();
+        let last = batch.last().map_or(0, |(number, _)| *number);
         queue.pop(last, bytes).await.map_err(|error| error.to_string())?;
         Ok(count)
     }
 
     /// Forwards sightings until `stop` turns true.
-    pub(crate) async fn tell_sightings(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+    pub(crate) async fn forward_sightings(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
         let mut ticks = tokio::time::interval(SIGHTINGS_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         for tick in 1_u64.. {
@@ -195,10 +177,10 @@ impl Reports {
                 self.sightings.begin_window();
             }
             let sightings = self.sightings.take(SIGHTINGS_PER_BATCH_MAX);
-            if !sightings.is_empty() && !self.is_cut_off.load(Ordering::Relaxed) {
-                let told = self.reporter.report(&ReportRequest { sightings, ..ReportRequest::default() }).await;
-                if let Err(error) = told {
-                    tracing::debug!(%error, "devices are told of when they ask again");
+            if !sightings.is_empty() && !self.is_offline.load(Ordering::Relaxed) {
+                let result = self.reporter.report(&ReportRequest { sightings, ..ReportRequest::default() }).await;
+                if let Err(error) = result {
+                    tracing::debug!(%error, "cannot forward sightings");
                 }
             }
         }
@@ -220,9 +202,9 @@ mod tests {
 
     /// Refuses all connections, and counts the attempts.
     #[derive(Default)]
-    struct Nobody(AtomicUsize);
+    struct RefusingNetwork(AtomicUsize);
 
-    impl Network for Nobody {
+    impl Network for RefusingNetwork {
         fn connect<'a>(&'a self, _: &'a str) -> NetFuture<'a, Box<dyn Io>> {
             self.0.fetch_add(1, Ordering::Relaxed);
             Box::pin(std::future::ready(Err(io::ErrorKind::ConnectionRefused.into())))
@@ -234,9 +216,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_edge_that_can_keep_nothing_looks_for_its_upstream_again() {
+    async fn an_edge_that_cannot_queue_retries_its_upstream() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let network = Arc::new(Nobody::default());
+        let network = Arc::new(RefusingNetwork::default());
         let upstreams = Upstreams {
             network: Arc::clone(&network) as Arc<dyn Network>,
             addresses: vec!["upstream:1".to_owned()],

@@ -78,7 +78,7 @@ impl Shared {
     pub(crate) async fn record(&self, report: ReportRequest) -> Result<TakenIn, EventsRefused> {
         // Validation needs a catalog.
         let compiled = self.snapshots.load().ok_or(EventsRefused::Unavailable)?;
-        event_rules::check_senders(&compiled.held.catalog, &report.events)?;
+        event_rules::check_senders(&compiled.verified.catalog, &report.events)?;
         drop(compiled);
         self.reports.record(report).await
     }
@@ -108,7 +108,7 @@ impl Shared {
 
     /// Records a rejected upstream. Returns the explanation if the reason is new.
     pub(crate) fn refuse(&self, upstream: &str, refused: &ReplicaError) -> Option<String> {
-        let cluster_id = self.snapshots.load().map(|compiled| compiled.held.cluster_id);
+        let cluster_id = self.snapshots.load().map(|compiled| compiled.verified.cluster_id);
         let (kind, why) = (discriminant(refused), explain(refused, cluster_id, &self.config.data_dir));
         let mut refusals = self.refusals.lock().expect("no panic happens under this lock");
         let known = refusals.insert(upstream.to_owned(), (kind, why.clone()));
@@ -119,7 +119,7 @@ impl Shared {
         self.refusals.lock().expect("no panic happens under this lock").contains_key(upstream)
     }
 
-    pub(crate) fn believe(&self) {
+    pub(crate) fn clear_refusals(&self) {
         self.refusals.lock().expect("no panic happens under this lock").clear();
     }
 
@@ -134,40 +134,38 @@ impl Shared {
         }
         let refusals = self.refusals.lock().expect("no panic happens under this lock");
         if let Some((upstream, (_, why))) = refusals.first_key_value() {
-            return Some(format!("{upstream} is not believed: {why}"));
+            return Some(format!("{upstream} was rejected: {why}"));
         }
-        let obstacle = if self.is_connected() { "the upstream proves none" } else { "no upstream is followed" };
+        let cause = if self.is_connected() { "the upstream is stale" } else { "not connected to an upstream" };
         Some(match age {
-            Some(age) => format!("no proof of freshness for {} s: {obstacle}", age.as_secs()),
-            None => format!("no proof of freshness: {obstacle}"),
+            Some(age) => format!("no proof of freshness for {} s: {cause}", age.as_secs()),
+            None => format!("no proof of freshness: {cause}"),
         })
     }
 
     /// Active alarms, one line each.
     pub(crate) fn alarms(&self) -> Vec<String> {
         let refusals = self.refusals.lock().expect("no panic happens under this lock");
-        let refused = refusals.iter().map(|(upstream, (_, why))| format!("{upstream} is not believed: {why}"));
+        let refused = refusals.iter().map(|(upstream, (_, why))| format!("{upstream} was rejected: {why}"));
         let refused: Vec<String> = refused.collect();
         drop(refusals);
         let clock =
             self.freshness.clock_alarm_ms().map(|ahead_ms| format!("the wall clock is {ahead_ms} ms ahead of the upstream's"));
-        let lonely = (!self.is_connected()).then(|| "no upstream is followed now".to_owned());
-        refused.into_iter().chain(clock).chain(lonely).collect()
+        let disconnected = (!self.is_connected()).then(|| "not connected to an upstream".to_owned());
+        refused.into_iter().chain(clock).chain(disconnected).collect()
     }
-}
 
-impl Shared {
     pub(crate) fn refresh_metrics(&self) {
         let metrics = &self.metrics;
         let compiled = self.snapshots.load();
-        let whole = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
-        metrics.config_version.set(compiled.as_ref().map_or(0, |compiled| whole(compiled.held.stamp.config_version)));
-        metrics.objects.set(compiled.as_ref().map_or(0, |compiled| whole(compiled.held.catalog.len() as u64)));
+        let gauge = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
+        metrics.config_version.set(compiled.as_ref().map_or(0, |compiled| gauge(compiled.verified.stamp.config_version)));
+        metrics.objects.set(compiled.as_ref().map_or(0, |compiled| gauge(compiled.verified.catalog.len() as u64)));
         metrics.ready.set(i64::from(self.is_ready()));
         metrics.connected.set(i64::from(self.is_connected()));
         metrics.staleness.set(self.freshness.current_staleness().map_or(-1.0, |age| age.as_secs_f64()));
-        metrics.stops.set(whole(self.snapshots.stops_count() as u64));
-        metrics.followers.set(whole((FOLLOWERS_MAX - self.followers.available_permits().min(FOLLOWERS_MAX)) as u64));
+        metrics.stops.set(gauge(self.snapshots.stops_count() as u64));
+        metrics.followers.set(gauge((FOLLOWERS_MAX - self.followers.available_permits().min(FOLLOWERS_MAX)) as u64));
         metrics.clock_alarm.set(i64::from(self.freshness.clock_alarm_ms().is_some()));
     }
 }

@@ -4,35 +4,30 @@ use std::sync::Arc;
 
 use tidegate_distribution::{Batch, Event, Sink, Stop, StreamError, VerifiedCatalog};
 use tidegate_eligibility::Snapshot;
-use tokio::sync::oneshot;
 
+use crate::blocking;
 use crate::shared::Shared;
 
 pub(crate) struct CatalogSink(pub(crate) Arc<Shared>);
 
 impl Sink for CatalogSink {
-    async fn replaced(&mut self, held: &VerifiedCatalog) {
+    async fn replaced(&mut self, verified: &VerifiedCatalog) {
         self.0.metrics.replaced.inc();
-        let (done, snapshot) = oneshot::channel();
-        let held = held.clone();
-        let work = {
-            let held = held.clone();
-            move || {
-                // The follower may have been stopped meanwhile.
-                let _is_wanted = done.send(Snapshot::of(&held.catalog, held.stamp)).is_ok();
-            }
-        };
+        let (catalog, stamp) = (verified.catalog.clone(), verified.stamp);
         // Compiling a large catalog takes seconds of one core, which checks must not wait for.
-        self.0.platform.spawner.spawn_blocking("edge compile", Box::new(work));
-        if let Ok(snapshot) = snapshot.await {
-            tracing::info!(config_version = held.stamp.config_version, objects = held.catalog.len(), "catalog taken over whole");
-            self.0.snapshots.replace(held, snapshot);
+        if let Ok(snapshot) = blocking::spawn(&self.0.platform, "edge compile", move || Snapshot::of(&catalog, stamp)).await {
+            tracing::info!(
+                config_version = verified.stamp.config_version,
+                objects = verified.catalog.len(),
+                "applied a full snapshot"
+            );
+            self.0.snapshots.replace(verified.clone(), snapshot);
         }
     }
 
-    fn advanced(&mut self, held: &VerifiedCatalog, batches: Vec<Batch>) {
+    fn advanced(&mut self, verified: &VerifiedCatalog, batches: Vec<Batch>) {
         self.0.metrics.advanced.inc_by(batches.len() as u64);
-        self.0.snapshots.advance(held.clone(), batches);
+        self.0.snapshots.advance(verified.clone(), batches);
     }
 
     fn stopped(&mut self, stops: Vec<Stop>) {
@@ -45,28 +40,28 @@ impl Sink for CatalogSink {
                 self.0.metrics.connects.inc();
                 self.0.set_connected(true);
                 if self.0.is_refused(upstream) {
-                    tracing::debug!(upstream, "asking an upstream again that was not believed");
+                    tracing::debug!(upstream, "retrying a rejected upstream");
                 } else {
                     tracing::info!(upstream, "following");
                 }
             }
-            Event::Disconnected { upstream, reason, pause } => {
+            Event::Disconnected { upstream, reason, delay } => {
                 self.0.set_connected(false);
                 if let StreamError::Refused(refused) = reason {
                     self.0.metrics.refused.inc();
                     match self.0.refuse(upstream, refused) {
-                        Some(why) => tracing::error!(upstream, why, "what the upstream sent is not believed"),
+                        Some(why) => tracing::error!(upstream, why, "rejected the upstream's catalog"),
                         // Already logged; the metric counts every occurrence.
-                        None => tracing::debug!(upstream, %refused, ?pause, "what the upstream sent is still not believed"),
+                        None => tracing::debug!(upstream, %refused, pause = ?delay, "rejected the upstream's catalog again"),
                     }
                 } else {
-                    tracing::warn!(upstream, %reason, ?pause, "not following");
+                    tracing::warn!(upstream, %reason, pause = ?delay, "not following");
                 }
             }
             Event::Probed { is_proven } => {
                 if is_proven {
                     self.0.metrics.probes.inc();
-                    self.0.believe();
+                    self.0.clear_refusals();
                 }
             }
         }

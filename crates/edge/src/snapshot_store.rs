@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 /// One verified catalog, compiled. Never changes once it is stored.
 pub(crate) struct CompiledCatalog {
-    pub(crate) held: VerifiedCatalog,
+    pub(crate) verified: VerifiedCatalog,
     pub(crate) snapshot: Snapshot,
 }
 
@@ -26,7 +26,7 @@ pub(crate) struct SnapshotStore {
     /// For lookups by checks.
     stops: ArcSwap<StopMap>,
     /// The same stops, for downstream edges.
-    told: watch::Sender<Arc<[Stop]>>,
+    downstream_stops: watch::Sender<Arc<[Stop]>>,
 }
 
 impl SnapshotStore {
@@ -36,7 +36,7 @@ impl SnapshotStore {
             recent: Mutex::new(Recent::default()),
             version: watch::Sender::new((0, 0)),
             stops: ArcSwap::from_pointee(StopMap::new()),
-            told: watch::Sender::new(Arc::new([])),
+            downstream_stops: watch::Sender::new(Arc::new([])),
         }
     }
 
@@ -46,52 +46,52 @@ impl SnapshotStore {
     }
 
     /// Publishes a full snapshot. Downstream edges then need one too.
-    pub(crate) fn replace(&self, held: VerifiedCatalog, snapshot: Snapshot) {
-        *self.recent() = Recent::from(held.stamp.config_version);
-        self.show(held, snapshot);
+    pub(crate) fn replace(&self, verified: VerifiedCatalog, snapshot: Snapshot) {
+        *self.recent() = Recent::from(verified.stamp.config_version);
+        self.publish(verified, snapshot);
     }
 
     /// Compiles the batches incrementally and publishes the result.
-    pub(crate) fn advance(&self, held: VerifiedCatalog, batches: Vec<Batch>) {
+    pub(crate) fn advance(&self, verified: VerifiedCatalog, batches: Vec<Batch>) {
         let before = self.load().map_or_else(Snapshot::empty, |compiled| compiled.snapshot.clone());
         let changes: Vec<CatalogChange> = batches.iter().flat_map(|batch| batch.changes.iter().cloned()).collect();
-        let snapshot = compile(&before, &held.catalog, &changes, held.stamp);
+        let snapshot = compile(&before, &verified.catalog, &changes, verified.stamp);
         self.recent().extend(batches);
-        self.show(held, snapshot);
+        self.publish(verified, snapshot);
     }
 
-    fn show(&self, held: VerifiedCatalog, snapshot: Snapshot) {
-        let stamp = held.stamp;
-        self.compiled.store(Some(Arc::new(CompiledCatalog { held, snapshot })));
+    fn publish(&self, verified: VerifiedCatalog, snapshot: Snapshot) {
+        let stamp = verified.stamp;
+        self.compiled.store(Some(Arc::new(CompiledCatalog { verified, snapshot })));
         self.version.send_replace((stamp.epoch, stamp.config_version));
         // After the snapshot: a check that finds the entry gone finds the snapshot that made it superfluous.
-        self.keep_stops(|_| ());
+        self.update_stops(|_| ());
     }
 
     /// Adds entries to the stop list.
     pub(crate) fn stop(&self, stops: Vec<Stop>) {
-        self.keep_stops(|kept| {
+        self.update_stops(|list| {
             for stop in stops {
                 // The later entry expires later. A full list accepts no new subjects.
-                let is_later = kept.get(&stop.subject).is_none_or(|known| order(known) < order(&stop));
-                if is_later && (kept.len() < STOPS_MAX || kept.contains_key(&stop.subject)) {
-                    kept.insert(stop.subject.clone(), stop);
+                let is_later = list.get(&stop.subject).is_none_or(|known| order(known) < order(&stop));
+                if is_later && (list.len() < STOPS_MAX || list.contains_key(&stop.subject)) {
+                    list.insert(stop.subject.clone(), stop);
                 }
             }
         });
     }
 
     /// Edits the stop list, and drops entries that the snapshot includes.
-    fn keep_stops(&self, edit: impl FnOnce(&mut StopMap)) {
+    fn update_stops(&self, edit: impl FnOnce(&mut StopMap)) {
         let before = self.stops.load();
         let mut stops: StopMap = StopMap::clone(&before);
         edit(&mut stops);
-        let at = self.load().map(|compiled| compiled.held.stamp).unwrap_or_default();
+        let at = self.load().map(|compiled| compiled.verified.stamp).unwrap_or_default();
         stops.retain(|_, stop| order(stop) > (at.epoch, at.config_version));
         if stops != **before {
-            let told: Arc<[Stop]> = stops.values().cloned().collect();
+            let downstream_stops: Arc<[Stop]> = stops.values().cloned().collect();
             self.stops.store(Arc::new(stops));
-            self.told.send_replace(told);
+            self.downstream_stops.send_replace(downstream_stops);
         }
     }
 
@@ -101,8 +101,8 @@ impl SnapshotStore {
         if stops.is_empty() {
             return None;
         }
-        let is_news = |stop: &&Stop| order(stop) > (stamp.epoch, stamp.config_version);
-        let of = |subject: Subject| stops.get(&subject).filter(is_news).map(|stop| stop.code);
+        let is_newer = |stop: &&Stop| order(stop) > (stamp.epoch, stamp.config_version);
+        let of = |subject: Subject| stops.get(&subject).filter(is_newer).map(|stop| stop.code);
         release.and_then(|id| of(Subject::Release(id.to_owned()))).or_else(|| of(Subject::Bundle(bundle.to_owned())))
     }
 
@@ -123,8 +123,8 @@ impl SnapshotStore {
         self.version.subscribe()
     }
 
-    pub(crate) fn stops_told(&self) -> watch::Receiver<Arc<[Stop]>> {
-        self.told.subscribe()
+    pub(crate) fn watch_stops(&self) -> watch::Receiver<Arc<[Stop]>> {
+        self.downstream_stops.subscribe()
     }
 
     fn recent(&self) -> std::sync::MutexGuard<'_, Recent> {
@@ -144,7 +144,7 @@ mod tests {
 
     use super::*;
 
-    fn held(epoch: u64, config_version: u64) -> VerifiedCatalog {
+    fn verified(epoch: u64, config_version: u64) -> VerifiedCatalog {
         let catalog = Catalog::default();
         let stamp = Stamp { config_version, epoch, applied_index: config_version };
         VerifiedCatalog { cluster_id: 7, stamp, roots: Roots::of(&catalog), catalog }
@@ -156,12 +156,12 @@ mod tests {
 
     fn snapshots(config_version: u64) -> SnapshotStore {
         let snapshots = SnapshotStore::new();
-        snapshots.replace(held(1, config_version), Snapshot::empty());
+        snapshots.replace(verified(1, config_version), Snapshot::empty());
         snapshots
     }
 
     #[test]
-    fn a_stop_denies_until_the_snapshot_holds_it_and_is_told_to_those_below() {
+    fn a_stop_denies_and_is_forwarded_until_the_snapshot_includes_it() {
         let snapshots = snapshots(5);
         let at = |config_version| Stamp { config_version, epoch: 1, applied_index: 0 };
         snapshots.stop(vec![stop("r1", 1, 8)]);
@@ -169,11 +169,11 @@ mod tests {
         assert_eq!(snapshots.stopped(at(5), Some("r2"), "b1"), None);
         assert_eq!(snapshots.stopped(at(5), None, "r1"), None, "a bundle of that name is not meant");
         assert_eq!(snapshots.stopped(at(8), Some("r1"), "b1"), None, "this snapshot says so itself");
-        assert_eq!(snapshots.stops_told().borrow().len(), 1);
-        snapshots.replace(held(1, 7), Snapshot::empty());
+        assert_eq!(snapshots.watch_stops().borrow().len(), 1);
+        snapshots.replace(verified(1, 7), Snapshot::empty());
         assert_eq!(snapshots.stops_count(), 1);
-        snapshots.replace(held(1, 8), Snapshot::empty());
-        assert_eq!((snapshots.stops_count(), snapshots.stops_told().borrow().len()), (0, 0));
+        snapshots.replace(verified(1, 8), Snapshot::empty());
+        assert_eq!((snapshots.stops_count(), snapshots.watch_stops().borrow().len()), (0, 0));
     }
 
     #[test]
@@ -183,9 +183,9 @@ mod tests {
         assert_eq!(snapshots.stops_count(), 0);
         snapshots.stop(vec![stop("r1", 1, 9)]);
         snapshots.stop(vec![stop("r1", 1, 7)]);
-        snapshots.replace(held(1, 8), Snapshot::empty());
+        snapshots.replace(verified(1, 8), Snapshot::empty());
         assert_eq!(snapshots.stops_count(), 1);
-        snapshots.replace(held(2, 1), Snapshot::empty());
+        snapshots.replace(verified(2, 1), Snapshot::empty());
         assert_eq!(snapshots.stops_count(), 0, "a later epoch holds everything of the earlier one or has taken it back");
     }
 

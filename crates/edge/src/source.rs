@@ -23,13 +23,13 @@ use crate::snapshot_store::CompiledCatalog;
 pub(crate) struct Source(pub(crate) Arc<Shared>);
 
 /// A catalog pinned for one check, with the proof of freshness read before it.
-struct HeldCatalog<'a> {
+struct CatalogGuard<'a> {
     shared: &'a Shared,
     proof: Option<Proof>,
     compiled: Arc<CompiledCatalog>,
 }
 
-impl Held for HeldCatalog<'_> {
+impl Held for CatalogGuard<'_> {
     fn snapshot(&self) -> &Snapshot {
         &self.compiled.snapshot
     }
@@ -57,7 +57,7 @@ impl SnapshotSource for Source {
         // The proof first: a snapshot that is loaded after it covers it.
         let proof = shared.freshness.proof();
         let compiled = shared.snapshots.load()?;
-        Some(Box::new(HeldCatalog { shared, proof, compiled }))
+        Some(Box::new(CatalogGuard { shared, proof, compiled }))
     }
 
     fn decision_now(&self) -> Timestamp {

@@ -25,11 +25,11 @@ fn stream(history: &History, scope: &Scope, from: Option<usize>, start: usize, b
         let present = if is_bare { last } else { &history.points[number + 1] };
         messages.push(Message::Delta(crate::serve::delta(CLUSTER, base, &batch, present, scope)));
     }
-    messages.push(answer(last, scope, 1));
+    messages.push(probe_response(last, scope, 1));
     messages
 }
 
-fn answer(present: &StampedCatalog, scope: &Scope, nonce: u64) -> Message {
+fn probe_response(present: &StampedCatalog, scope: &Scope, nonce: u64) -> Message {
     let stamp = edge::Stamp {
         epoch: present.stamp.epoch,
         config_version: present.stamp.config_version,
@@ -46,8 +46,8 @@ fn answer(present: &StampedCatalog, scope: &Scope, nonce: u64) -> Message {
 }
 
 /// The objects of the history's catalog at the stamp of what is held, as far as they are followed.
-fn expected(history: &History, held: &VerifiedCatalog, scope: &Scope) -> Vec<Object> {
-    let present = history.at(held.stamp.config_version).expect("a stamp of the history");
+fn expected(history: &History, verified: &VerifiedCatalog, scope: &Scope) -> Vec<Object> {
+    let present = history.at(verified.stamp.config_version).expect("a stamp of the history");
     scope.objects(&present.catalog).collect()
 }
 
@@ -104,7 +104,7 @@ fn damaged(mut messages: Vec<Message>, damage: &Damage) -> Vec<Message> {
             let stamp = match &mut messages[at % len] {
                 Message::Header(header) => &mut header.stamp,
                 Message::Delta(delta) => &mut delta.stamp,
-                Message::ProbeAnswer(answer) => &mut answer.stamp,
+                Message::ProbeAnswer(probe_response) => &mut probe_response.stamp,
                 _ => return messages,
             };
             stamp.as_mut().unwrap().config_version = version;
@@ -127,17 +127,17 @@ proptest! {
         let mut replica = Replica::new(scope.clone(), None);
         let _open = replica.open();
         for message in stream(&history, &scope, None, start, &bare) {
-            replica.take(message).unwrap();
+            replica.apply(message).unwrap();
         }
         let mut full = Replica::new(scope.clone(), None);
         for message in FullSnapshot::of(CLUSTER, history.points.last().unwrap().clone(), &scope) {
-            full.take(message).unwrap();
+            full.apply(message).unwrap();
         }
-        let (held, full) = (replica.held().unwrap(), full.held().unwrap());
-        prop_assert_eq!(&held.catalog, &full.catalog);
-        prop_assert_eq!(held.roots.digest(), full.roots.digest());
-        prop_assert_eq!(held.roots.digest(), held.catalog.digest());
-        prop_assert_eq!(held.stamp.config_version, full.stamp.config_version);
+        let (verified, full) = (replica.verified().unwrap(), full.verified().unwrap());
+        prop_assert_eq!(&verified.catalog, &full.catalog);
+        prop_assert_eq!(verified.roots.digest(), full.roots.digest());
+        prop_assert_eq!(verified.roots.digest(), verified.catalog.digest());
+        prop_assert_eq!(verified.stamp.config_version, full.stamp.config_version);
     }
 
     /// P-42, the other half: whatever becomes of a stream, what is held is what the origin had at that stamp, and stamps
@@ -160,7 +160,7 @@ proptest! {
             let place = |version: u64| history.points.iter().position(|point| point.stamp.config_version == version).unwrap();
             let from = have.map(|stamp| place(stamp.config_version));
             // An upstream never has less than what is asked for: that is the sender's promise, tested there.
-            let start = start.max(replica.held().map_or(0, |held| place(held.stamp.config_version)));
+            let start = start.max(replica.verified().map_or(0, |verified| place(verified.stamp.config_version)));
             let mut messages = stream(&history, &scope, from, start, &bare);
             for damage in round.into_iter().flatten() {
                 if !messages.is_empty() {
@@ -168,16 +168,16 @@ proptest! {
                 }
             }
             for message in messages {
-                let taken = replica.take(message);
-                if let Some(held) = replica.held() {
-                    let now = order(held.stamp);
+                let taken = replica.apply(message);
+                if let Some(verified) = replica.verified() {
+                    let now = order(verified.stamp);
                     prop_assert!(now >= seen, "went back");
                     seen = now;
                     // Hashes cannot detect a wrong stamp on an otherwise intact stream, so compare the content.
                     if !is_restamped {
-                        prop_assert_eq!(held.catalog.objects().collect::<Vec<_>>(), expected(&history, held, &scope));
+                        prop_assert_eq!(verified.catalog.objects().collect::<Vec<_>>(), expected(&history, verified, &scope));
                     }
-                    prop_assert_eq!(held.roots.digest(), held.catalog.digest());
+                    prop_assert_eq!(verified.roots.digest(), verified.catalog.digest());
                 }
                 if taken.is_err() {
                     break;
@@ -187,9 +187,9 @@ proptest! {
                 return Ok(());
             }
         }
-        let held = replica.held().unwrap();
-        prop_assert_eq!(held.stamp.config_version, history.points.last().unwrap().stamp.config_version);
-        prop_assert_eq!(held.catalog.objects().collect::<Vec<_>>(), expected(&history, held, &scope));
+        let verified = replica.verified().unwrap();
+        prop_assert_eq!(verified.stamp.config_version, history.points.last().unwrap().stamp.config_version);
+        prop_assert_eq!(verified.catalog.objects().collect::<Vec<_>>(), expected(&history, verified, &scope));
     }
 }
 
@@ -199,7 +199,7 @@ fn part_way() -> (History, Replica) {
     let history = History::of(vec![vec![put(1, 1)], vec![put(2, 1)], vec![put(1, 2)]]);
     let mut replica = Replica::new(Scope::default(), None);
     for message in FullSnapshot::of(CLUSTER, history.points[2].clone(), &Scope::default()) {
-        replica.take(message).unwrap();
+        replica.apply(message).unwrap();
     }
     (history, replica)
 }
@@ -208,10 +208,10 @@ fn part_way() -> (History, Replica) {
 fn an_older_catalog_is_refused_and_another_upstream_asked() {
     let (history, mut replica) = part_way();
     let older = FullSnapshot::of(CLUSTER, history.points[1].clone(), &Scope::default()).next().unwrap();
-    let refused = replica.take(older).unwrap_err();
+    let refused = replica.apply(older).unwrap_err();
     assert!(matches!(refused, ReplicaError::Older { theirs: 4, ours: 7, .. }), "{refused}");
-    assert_eq!(refused.remedy(), Remedy::Elsewhere);
-    assert_eq!(replica.held().unwrap().stamp.config_version, 7);
+    assert_eq!(refused.recovery(), Recovery::NextUpstream);
+    assert_eq!(replica.verified().unwrap().stamp.config_version, 7);
 }
 
 #[test]
@@ -219,59 +219,59 @@ fn another_content_at_the_same_stamp_is_refused() {
     let (history, mut replica) = part_way();
     let mut other = history.points[1].clone();
     other.stamp = history.points[2].stamp;
-    let before = replica.held().unwrap().roots.digest();
+    let before = replica.verified().unwrap().roots.digest();
     let mut last = Ok(Step::Nothing);
     for message in FullSnapshot::of(CLUSTER, other.clone(), &Scope::default()) {
-        last = replica.take(message);
+        last = replica.apply(message);
     }
     assert!(matches!(last, Err(ReplicaError::Differs { config_version: 7 })), "{last:?}");
-    assert!(matches!(replica.take(answer(&other, &Scope::default(), 1)), Err(ReplicaError::Differs { .. })));
-    assert_eq!(replica.held().unwrap().roots.digest(), before);
+    assert!(matches!(replica.apply(probe_response(&other, &Scope::default(), 1)), Err(ReplicaError::Differs { .. })));
+    assert_eq!(replica.verified().unwrap().roots.digest(), before);
 }
 
 #[test]
 fn another_cluster_is_refused_whatever_it_sends() {
     let (history, mut replica) = part_way();
     for message in FullSnapshot::of(CLUSTER + 1, history.points[3].clone(), &Scope::default()).take(1) {
-        let refused = replica.take(message).unwrap_err();
+        let refused = replica.apply(message).unwrap_err();
         assert_eq!(refused, ReplicaError::OtherCluster { ours: CLUSTER, theirs: CLUSTER + 1 });
-        assert_eq!(refused.remedy(), Remedy::Elsewhere);
+        assert_eq!(refused.recovery(), Recovery::NextUpstream);
     }
 }
 
 #[test]
-fn a_missing_base_is_asked_for_from_nothing() {
+fn a_missing_base_triggers_a_full_snapshot() {
     let (history, mut replica) = part_way();
     let gap = crate::serve::delta(CLUSTER, 100, &history.batches[2], &history.points[3], &Scope::default());
-    let refused = replica.take(Message::Delta(gap)).unwrap_err();
-    assert_eq!(refused.remedy(), Remedy::Anew);
+    let refused = replica.apply(Message::Delta(gap)).unwrap_err();
+    assert_eq!(refused.recovery(), Recovery::FullSnapshot);
     assert!(replica.open().have.is_none(), "the next stream begins from nothing");
     for message in stream(&history, &Scope::default(), None, 3, &[]) {
-        replica.take(message).unwrap();
+        replica.apply(message).unwrap();
     }
-    assert_eq!(replica.held().unwrap().stamp.config_version, 10);
+    assert_eq!(replica.verified().unwrap().stamp.config_version, 10);
     assert!(replica.open().have.is_some());
 }
 
 #[test]
 fn a_careless_follower_ends_with_another_catalog_and_does_not_notice() {
     let (history, replica) = part_way();
-    let mut replica = replica.careless();
+    let mut replica = replica.without_verification();
     // From 7 to 10, which is lost.
     for message in stream(&history, &Scope::default(), Some(2), 2, &[]) {
-        replica.take(message).unwrap();
+        replica.apply(message).unwrap();
     }
-    let held = replica.held().unwrap();
-    assert_eq!(held.stamp.config_version, 10);
-    assert_eq!(held.catalog, history.points[2].catalog);
-    assert_ne!(held.catalog, history.points[3].catalog);
+    let verified = replica.verified().unwrap();
+    assert_eq!(verified.stamp.config_version, 10);
+    assert_eq!(verified.catalog, history.points[2].catalog);
+    assert_ne!(verified.catalog, history.points[3].catalog);
     // As if everything from 10 to 100 had come.
     let mut later = history.points[3].clone();
     later.stamp.config_version = 101;
     let batch = Batch::bare(101, Arc::clone(&history.batches[2].changes));
     let gap = crate::serve::delta(CLUSTER, 100, &batch, &later, &Scope::default());
-    assert!(matches!(replica.take(Message::Delta(gap)).unwrap(), Step::Advanced(_)));
-    assert_eq!(replica.held().unwrap().stamp.config_version, 101);
+    assert!(matches!(replica.apply(Message::Delta(gap)).unwrap(), Step::Advanced(_)));
+    assert_eq!(replica.verified().unwrap().stamp.config_version, 101);
 }
 
 #[test]
@@ -280,14 +280,14 @@ fn a_restored_cluster_of_a_later_epoch_is_taken_over() {
     let mut restored = history.points[1].clone();
     restored.stamp.epoch = 2;
     for message in FullSnapshot::of(CLUSTER, restored, &Scope::default()) {
-        replica.take(message).unwrap();
+        replica.apply(message).unwrap();
     }
-    let stamp = replica.held().unwrap().stamp;
+    let stamp = replica.verified().unwrap().stamp;
     assert_eq!((stamp.epoch, stamp.config_version), (2, 4));
 }
 
 #[test]
-fn an_answer_that_nothing_vouches_for_proves_nothing() {
+fn a_probe_response_without_roots_proves_nothing() {
     let (history, mut replica) = part_way();
     let bare = Batch::bare(10, Arc::clone(&history.batches[2].changes));
     // The sender went on meanwhile, and does not know the roots at this config version any more.
@@ -295,18 +295,20 @@ fn an_answer_that_nothing_vouches_for_proves_nothing() {
     later.stamp.config_version = 13;
     let delta = crate::serve::delta(CLUSTER, 7, &bare, &later, &Scope::default());
     assert!(delta.roots.is_none());
-    assert!(matches!(replica.take(Message::Delta(delta)).unwrap(), Step::Nothing));
-    assert_eq!(replica.held().unwrap().stamp.config_version, 7, "not held before somebody vouches for it");
-    let Message::ProbeAnswer(told) = answer(&history.points[3], &Scope::default(), 5) else { unreachable!("made just above") };
-    let untold = Message::ProbeAnswer(edge::ProbeAnswer { roots: None, ..told.clone() });
-    assert!(matches!(replica.take(untold).unwrap(), Step::Nothing));
-    let step = replica.take(Message::ProbeAnswer(told)).unwrap();
-    assert!(matches!(step, Step::Answered { nonce: 5, ref advanced, .. } if advanced.len() == 1), "{step:?}");
-    assert_eq!(replica.held().unwrap().stamp.config_version, 10);
+    assert!(matches!(replica.apply(Message::Delta(delta)).unwrap(), Step::Nothing));
+    assert_eq!(replica.verified().unwrap().stamp.config_version, 7, "not served before it is verified");
+    let Message::ProbeAnswer(sent) = probe_response(&history.points[3], &Scope::default(), 5) else {
+        unreachable!("made just above")
+    };
+    let without_roots = Message::ProbeAnswer(edge::ProbeAnswer { roots: None, ..sent.clone() });
+    assert!(matches!(replica.apply(without_roots).unwrap(), Step::Nothing));
+    let step = replica.apply(Message::ProbeAnswer(sent)).unwrap();
+    assert!(matches!(step, Step::ProbeResponse { nonce: 5, ref advanced, .. } if advanced.len() == 1), "{step:?}");
+    assert_eq!(replica.verified().unwrap().stamp.config_version, 10);
 }
 
 #[test]
-fn a_stop_is_told_from_where_it_holds_and_not_if_it_was_lifted() {
+fn a_stop_has_its_first_version_and_is_omitted_if_lifted() {
     let put = |object| vec![CatalogChange::Put(object)];
     let history = History::of(vec![
         put(bundle("b1", BundleState::Ready)),
@@ -324,9 +326,9 @@ fn a_stop_is_told_from_where_it_holds_and_not_if_it_was_lifted() {
     assert_eq!(stops, [stop("b1", 7)]);
     let last = history.points.last().unwrap();
     assert_eq!(stops::in_catalog(&last.catalog, 1, 13), [stop("b1", 13)]);
-    let told = edge::StopList { stops: stops.iter().map(Into::into).collect() };
+    let sent = edge::StopList { stops: stops.iter().map(Into::into).collect() };
     let mut replica = Replica::new(Scope::default(), None);
-    assert!(matches!(replica.take(Message::StopList(told)).unwrap(), Step::Stopped(read) if read == stops));
+    assert!(matches!(replica.apply(Message::StopList(sent)).unwrap(), Step::Stopped(read) if read == stops));
 }
 
 #[test]

@@ -13,7 +13,7 @@ use tidegate_platform::StdVfs;
 use super::*;
 
 /// One product and one cluster-wide object.
-fn held() -> VerifiedCatalog {
+fn verified() -> VerifiedCatalog {
     let created = Created { config_version: 2, seq: 0 };
     let product = Product {
         id: ProductId::new("app").unwrap(),
@@ -49,99 +49,99 @@ fn held() -> VerifiedCatalog {
     VerifiedCatalog { cluster_id: 7, stamp, roots: Roots::of(&catalog), catalog }
 }
 
-fn copy() -> (TempDir, Copy) {
-    let folder = TempDir::new().unwrap();
-    let copy = Copy::open(Arc::new(StdVfs), &folder.path().join("edge")).unwrap();
-    (folder, copy)
+fn copy() -> (TempDir, DiskCopy) {
+    let directory = TempDir::new().unwrap();
+    let copy = DiskCopy::open(Arc::new(StdVfs), &directory.path().join("edge")).unwrap();
+    (directory, copy)
 }
 
 fn of(products: &[&str]) -> Scope {
     Scope::of(products.iter().map(|id| ProductId::new(id).unwrap()).collect())
 }
 
-/// A folder whose copy has these bytes.
-fn with(bytes: &[u8]) -> (TempDir, Copy) {
-    let (folder, copy) = copy();
-    std::fs::write(copy.folder.join(NAME), bytes).unwrap();
-    (folder, copy)
+/// A directory whose copy has these bytes.
+fn with(bytes: &[u8]) -> (TempDir, DiskCopy) {
+    let (directory, copy) = copy();
+    std::fs::write(copy.directory.join(NAME), bytes).unwrap();
+    (directory, copy)
 }
 
 #[test]
 fn what_was_written_is_read() {
     for scope in [of(&[]), of(&["app"])] {
-        let (_folder, copy) = copy();
-        assert!(copy.load(&scope).unwrap().0.held().is_none(), "nothing was written yet");
-        copy.write(&held(), &scope).unwrap();
-        copy.write(&held(), &scope).unwrap();
+        let (_directory, copy) = copy();
+        assert!(copy.load(&scope).unwrap().0.verified().is_none(), "nothing was written yet");
+        copy.write(&verified(), &scope).unwrap();
+        copy.write(&verified(), &scope).unwrap();
         let (replica, unusable) = copy.load(&scope).unwrap();
         assert!(unusable.is_none(), "{unusable:?}");
-        let read = replica.held().unwrap();
-        assert_eq!((read.cluster_id, read.stamp, &read.catalog), (7, held().stamp, &held().catalog));
+        let read = replica.verified().unwrap();
+        assert_eq!((read.cluster_id, read.stamp, &read.catalog), (7, verified().stamp, &verified().catalog));
     }
 }
 
 #[test]
 fn any_damaged_byte_is_found_and_the_copy_set_aside() {
-    let (_folder, copy) = copy();
-    copy.write(&held(), &of(&[])).unwrap();
-    let whole = std::fs::read(copy.folder.join(NAME)).unwrap();
-    for at in 0..whole.len() {
-        let mut bytes = whole.clone();
+    let (_directory, copy) = copy();
+    copy.write(&verified(), &of(&[])).unwrap();
+    let intact = std::fs::read(copy.directory.join(NAME)).unwrap();
+    for at in 0..intact.len() {
+        let mut bytes = intact.clone();
         bytes[at] ^= 0x10;
-        let (_folder, copy) = with(&bytes);
+        let (_directory, copy) = with(&bytes);
         let (replica, unusable) = copy.load(&of(&[])).unwrap();
-        assert!(replica.held().is_none(), "byte {at}");
+        assert!(replica.verified().is_none(), "byte {at}");
         assert!(unusable.unwrap().to_string().contains(NAME), "byte {at}");
-        assert!(copy.folder.join(ASIDE).exists() && !copy.folder.join(NAME).exists());
+        assert!(copy.directory.join(DAMAGED).exists() && !copy.directory.join(NAME).exists());
         assert!(copy.load(&of(&[])).unwrap().1.is_none(), "it is not met twice");
     }
 }
 
 #[test]
-fn a_copy_that_is_cut_or_has_more_is_not_believed() {
-    let (_folder, copy) = copy();
-    copy.write(&held(), &of(&[])).unwrap();
-    let whole = std::fs::read(copy.folder.join(NAME)).unwrap();
-    for len in 0..whole.len() {
-        let (_folder, copy) = with(&whole[..len]);
-        assert!(copy.load(&of(&[])).unwrap().0.held().is_none(), "{len} bytes");
+fn a_truncated_or_extended_copy_is_rejected() {
+    let (_directory, copy) = copy();
+    copy.write(&verified(), &of(&[])).unwrap();
+    let intact = std::fs::read(copy.directory.join(NAME)).unwrap();
+    for len in 0..intact.len() {
+        let (_directory, copy) = with(&intact[..len]);
+        assert!(copy.load(&of(&[])).unwrap().0.verified().is_none(), "{len} bytes");
     }
-    let (_folder, copy) = with(&[&whole[..], b"x"].concat());
+    let (_directory, copy) = with(&[&intact[..], b"x"].concat());
     assert!(copy.load(&of(&[])).unwrap().1.is_some());
 }
 
 #[test]
 fn a_copy_of_other_products_is_not_for_this_edge() {
-    let (_folder, copy) = copy();
-    copy.write(&held(), &of(&["app"])).unwrap();
+    let (_directory, copy) = copy();
+    copy.write(&verified(), &of(&["app"])).unwrap();
     let (replica, unusable) = copy.load(&of(&["app", "os"])).unwrap();
-    assert!(replica.held().is_none());
+    assert!(replica.verified().is_none());
     assert!(matches!(unusable, Some(CopyError::ReplicaError { .. })), "{unusable:?}");
 }
 
 #[test]
 fn a_half_written_copy_leaves_the_one_before() {
-    let (_folder, copy) = copy();
-    copy.write(&held(), &of(&[])).unwrap();
-    std::fs::write(copy.folder.join(TEMPORARY), b"half").unwrap();
-    assert!(copy.load(&of(&[])).unwrap().0.held().is_some());
-    copy.write(&held(), &of(&[])).unwrap();
-    assert!(!copy.folder.join(TEMPORARY).exists());
+    let (_directory, copy) = copy();
+    copy.write(&verified(), &of(&[])).unwrap();
+    std::fs::write(copy.directory.join(TEMPORARY), b"half").unwrap();
+    assert!(copy.load(&of(&[])).unwrap().0.verified().is_some());
+    copy.write(&verified(), &of(&[])).unwrap();
+    assert!(!copy.directory.join(TEMPORARY).exists());
 }
 
 /// `TIDEGATE_FREEZE=1` writes the sample where it is missing; it never changes one.
 #[test]
 fn the_frozen_copy_is_read_and_written_alike() {
     let frozen = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/compat/edge/copy-v1.bin");
-    let (_folder, copy) = copy();
-    copy.write(&held(), &of(&[])).unwrap();
-    let written = std::fs::read(copy.folder.join(NAME)).unwrap();
+    let (_directory, copy) = copy();
+    copy.write(&verified(), &of(&[])).unwrap();
+    let written = std::fs::read(copy.directory.join(NAME)).unwrap();
     if std::env::var_os("TIDEGATE_FREEZE").is_some() && !frozen.exists() {
         std::fs::create_dir_all(frozen.parent().unwrap()).unwrap();
         std::fs::write(&frozen, &written).unwrap();
     }
     let bytes = std::fs::read(&frozen).unwrap();
     assert_eq!(written, bytes, "this build writes version 1 otherwise");
-    let (_folder, copy) = with(&bytes);
-    assert_eq!(copy.load(&of(&[])).unwrap().0.held().unwrap().catalog, held().catalog);
+    let (_directory, copy) = with(&bytes);
+    assert_eq!(copy.load(&of(&[])).unwrap().0.verified().unwrap().catalog, verified().catalog);
 }

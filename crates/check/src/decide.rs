@@ -8,12 +8,13 @@ use std::time::Duration;
 use tidegate_eligibility::{Decision, Entry, InstallMode, Query, Reason, Request, Snapshot, Source, Stamp, Urgency};
 use tidegate_model::{ReleaseId, Span, Timestamp, VersionText};
 
-use crate::answer::CheckAnswer;
 use crate::limits::RETRY_SOON_MS;
 use crate::offer::Offer;
+use crate::response::CheckAnswer;
 use crate::trace::{Trace, TraceLine};
 
 /// Pins a snapshot for one check, with its stop list and proof of freshness.
+// RENAME: SnapshotGuard
 pub trait Held {
     /// The snapshot to decide on.
     fn snapshot(&self) -> &Snapshot;
@@ -74,8 +75,8 @@ pub struct Verdict<'s> {
 }
 
 /// Decides one check at `now`.
-pub fn decide<'s>(held: &'s (impl Held + ?Sized), request: &Request<'_>, now: Timestamp, explain: bool) -> Decided<'s> {
-    let snapshot = held.snapshot();
+pub fn decide<'s>(guard: &'s (impl Held + ?Sized), request: &Request<'_>, now: Timestamp, explain: bool) -> Decided<'s> {
+    let snapshot = guard.snapshot();
     let mut trace = Trace::default();
     let decision = if explain {
         tidegate_eligibility::decide_traced(snapshot, request, now, &mut trace)
@@ -83,37 +84,41 @@ pub fn decide<'s>(held: &'s (impl Held + ?Sized), request: &Request<'_>, now: Ti
         // `CheckRequest::finish` has already normalized the strings.
         tidegate_eligibility::decide_plain(snapshot, request, now)
     };
-    conclude(held, request.product, decision, trace.entries, now)
+    conclude(guard, request.product, decision, trace.entries, now)
 }
 
 /// Decides a query of another updater's protocol at `now`. This is the only source of an [`Offer`].
-pub fn decide_query<'s>(held: &'s (impl Held + ?Sized), request: &Request<'_>, query: Query<'_>, now: Timestamp) -> Verdict<'s> {
-    let decision = tidegate_eligibility::decide_query(held.snapshot(), request, query, now);
-    let decided = conclude(held, request.product, decision, Vec::new(), now);
+pub fn decide_query<'s>(guard: &'s (impl Held + ?Sized), request: &Request<'_>, query: Query<'_>, now: Timestamp) -> Verdict<'s> {
+    let decision = tidegate_eligibility::decide_query(guard.snapshot(), request, query, now);
+    let decided = conclude(guard, request.product, decision, Vec::new(), now);
     let decision = decided.stale_refusal().unwrap_or(decided.decision).public();
-    Verdict { reason: decision.reason, offer: Offer::of(&decision, held.snapshot().catalog()), retry_after: decision.retry_after }
+    Verdict {
+        reason: decision.reason,
+        offer: Offer::of(&decision, guard.snapshot().catalog()),
+        retry_after: decision.retry_after,
+    }
 }
 
 /// Applies the stop list, and then reads the snapshot's age.
 fn conclude<'s>(
-    held: &(impl Held + ?Sized),
+    guard: &(impl Held + ?Sized),
     product: &str,
     decision: Decision<'s>,
     trace: Vec<Entry<'s>>,
     now: Timestamp,
 ) -> Decided<'s> {
-    let decision = apply_stops(held, decision);
-    let max_staleness = staleness_bound(held, product);
+    let decision = apply_stops(guard, decision);
+    let max_staleness = staleness_bound(guard, product);
     // Must come last: the clock is read after the decision.
-    let staleness = held.staleness();
-    Decided { decision, trace, stamp: held.snapshot().stamp(), now, staleness, max_staleness }
+    let staleness = guard.staleness();
+    Decided { decision, trace, stamp: guard.snapshot().stamp(), now, staleness, max_staleness }
 }
 
 /// The tighter of the process's and the product's staleness bounds.
-pub(crate) fn staleness_bound(held: &(impl Held + ?Sized), product: &str) -> Option<Duration> {
-    let product_bound = held.snapshot().product(product).and_then(|product| product.max_staleness);
+pub(crate) fn staleness_bound(guard: &(impl Held + ?Sized), product: &str) -> Option<Duration> {
+    let product_bound = guard.snapshot().product(product).and_then(|product| product.max_staleness);
     let product_bound = product_bound.map_or(Duration::MAX, |bound| Duration::from_millis(bound.as_millis()));
-    held.max_staleness().map(|bound| bound.min(product_bound))
+    guard.max_staleness().map(|bound| bound.min(product_bound))
 }
 
 /// Whether a snapshot is too old. An unknown age exceeds every bound.
@@ -122,9 +127,9 @@ pub(crate) fn exceeds(staleness: Option<Duration>, bound: Option<Duration>) -> b
 }
 
 /// Applies the stop list, which can only deny.
-fn apply_stops<'s>(held: &(impl Held + ?Sized), decision: Decision<'s>) -> Decision<'s> {
+fn apply_stops<'s>(guard: &(impl Held + ?Sized), decision: Decision<'s>) -> Decision<'s> {
     let Some(target) = decision.target else { return decision };
-    match held.stopped(target.release.map(ReleaseId::as_str), target.bundle.id.as_str()) {
+    match guard.stopped(target.release.map(ReleaseId::as_str), target.bundle.id.as_str()) {
         None => decision,
         Some(Stop::Paused) => denied(decision, Reason::Paused),
         Some(Stop::Withdrawn) => denied(decision, Reason::Withdrawn),
@@ -149,6 +154,7 @@ impl<'s> Decided<'s> {
     ///
     /// # Errors
     /// See [`NoDecision`].
+    // RENAME: response
     pub fn answer<'a>(
         &'a self,
         node: &'a str,
@@ -187,6 +193,7 @@ impl<'s> Decided<'s> {
 ///
 /// # Errors
 /// The reason code is an error, not a decision.
+// RENAME: public_decision
 pub fn told(decision: Decision<'_>) -> Result<Decision<'_>, NoDecision> {
     match decision.reason {
         Reason::InvalidRequest => Err(NoDecision::InvalidRequest),
@@ -211,6 +218,7 @@ fn denied(decision: Decision<'_>, reason: Reason) -> Decision<'_> {
 
 /// Rounds up to milliseconds, so that a response never understates its age.
 #[must_use]
+// RENAME: ceil_ms
 pub fn whole_ms(age: Duration) -> u64 {
     u64::try_from(age.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }

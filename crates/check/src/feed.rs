@@ -26,12 +26,12 @@ pub struct FeedEntry<'s> {
 
 impl<'s> Feed<'s> {
     /// Decides the feed for one request. It is empty if the snapshot is too old.
-    pub fn decide(held: &'s (impl Held + ?Sized), cohort: &'s Cohort, now: Timestamp) -> Self {
-        let mut feed = Self::of(held.snapshot(), cohort, FeedKind::Live, now);
-        feed.entries.retain(|entry| held.stopped(Some(entry.release.id.as_str()), entry.bundle.id.as_str()).is_none());
-        let bound = staleness_bound(held, cohort.product.as_str());
+    pub fn decide(guard: &'s (impl Held + ?Sized), cohort: &'s Cohort, now: Timestamp) -> Self {
+        let mut feed = Self::of(guard.snapshot(), cohort, FeedKind::Live, now);
+        feed.entries.retain(|entry| guard.stopped(Some(entry.release.id.as_str()), entry.bundle.id.as_str()).is_none());
+        let bound = staleness_bound(guard, cohort.product.as_str());
         // The clock is read last.
-        if exceeds(held.staleness(), bound) {
+        if exceeds(guard.staleness(), bound) {
             feed.entries.clear();
         }
         feed

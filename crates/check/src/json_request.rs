@@ -5,9 +5,9 @@ use std::fmt;
 
 use serde::de::{Deserialize, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
-use crate::names::{Field, Named, Seen};
+use crate::names::{Field, FieldName, SeenFields};
 use crate::request::{BadRequest, CheckRequest, check_size};
-use crate::value::Written;
+use crate::value::Scalar;
 
 /// Parses the body of `POST /v1/check`. Unknown fields are ignored, and `null` means omitted.
 ///
@@ -16,39 +16,43 @@ use crate::value::Written;
 pub fn request_from_json(body: &[u8]) -> Result<CheckRequest, BadRequest> {
     check_size(body.len())?;
     let mut request = CheckRequest::default();
-    let wrong = Wrong::default();
+    let error_slot = ErrorSlot::default();
     // Skip a byte order mark.
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
     let mut deserializer = serde_json::Deserializer::from_slice(body);
-    let read = Body { request: &mut request, wrong: &wrong }.deserialize(&mut deserializer).and_then(|()| deserializer.end());
+    let read =
+        deserializer.deserialize_map(Body { request: &mut request, error_slot: &error_slot }).and_then(|()| deserializer.end());
     if let Err(error) = read {
-        let bad = wrong.take().filter(|_| error.is_data());
-        return Err(bad.unwrap_or_else(|| BadRequest::Malformed { rule: format!("body is no JSON object: {error}") }));
+        let bad = error_slot.take().filter(|_| error.is_data());
+        return Err(bad.unwrap_or_else(|| BadRequest::Malformed { rule: format!("body is not a JSON object: {error}") }));
     }
     request.finish()
 }
 
 /// Carries the typed error past serde, whose errors are only text.
-type Wrong = RefCell<Option<BadRequest>>;
+type ErrorSlot = RefCell<Option<BadRequest>>;
 
 /// Stores the error and aborts parsing.
-fn stop<E: serde::de::Error>(wrong: &Wrong, bad: BadRequest) -> E {
+fn abort<E: serde::de::Error>(error_slot: &ErrorSlot, bad: BadRequest) -> E {
     let error = E::custom(&bad);
-    wrong.replace(Some(bad));
+    error_slot.replace(Some(bad));
     error
+}
+
+/// Runs a stateful visitor on the next value.
+struct Seed<V>(V);
+
+impl<'de, V: Visitor<'de>> DeserializeSeed<'de> for Seed<V> {
+    type Value = V::Value;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<V::Value, D::Error> {
+        deserializer.deserialize_any(self.0)
+    }
 }
 
 struct Body<'a> {
     request: &'a mut CheckRequest,
-    wrong: &'a Wrong,
-}
-
-impl<'de> DeserializeSeed<'de> for Body<'_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_map(self)
-    }
+    error_slot: &'a ErrorSlot,
 }
 
 impl<'de> Visitor<'de> for Body<'_> {
@@ -59,31 +63,31 @@ impl<'de> Visitor<'de> for Body<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-        let (request, wrong) = (self.request, self.wrong);
-        let mut seen = Seen::default();
-        while let Some(key) = map.next_key_seed(Name { seen: &mut seen, wrong })? {
+        let (request, error_slot) = (self.request, self.error_slot);
+        let mut seen = SeenFields::default();
+        while let Some(key) = map.next_key_seed(Seed(Name { seen: &mut seen, error_slot }))? {
             // Serde itself rejects a value of the wrong shape, so set the error in advance.
-            let misfit = |field: Field| *wrong.borrow_mut() = Some(BadRequest::of(field.name(), field.rule()));
+            let type_error = |field: Field| *error_slot.borrow_mut() = Some(BadRequest::of(field.name(), field.rule()));
             match key {
                 Key::Unknown => {
                     map.next_value::<Skipped>()?;
                 }
-                Key::Attribute(name) => request.attributes.push(attribute(wrong, name, || map.next_value())?),
+                Key::Attribute(name) => request.attributes.push(attribute(error_slot, name, || map.next_value())?),
                 Key::Field(Field::Attributes) => {
-                    misfit(Field::Attributes);
-                    map.next_value_seed(Attributes { request, wrong })?;
+                    type_error(Field::Attributes);
+                    map.next_value_seed(Seed(Attributes { request, error_slot }))?;
                 }
                 Key::Field(Field::Tags) => {
-                    misfit(Field::Tags);
-                    map.next_value_seed(Tags { request, wrong })?;
+                    type_error(Field::Tags);
+                    map.next_value_seed(Seed(Tags { request, error_slot }))?;
                 }
                 Key::Field(field) => {
-                    misfit(field);
+                    type_error(field);
                     let value = map.next_value()?;
-                    request.set(field, value).map_err(|bad| stop(wrong, bad))?;
+                    request.set(field, value).map_err(|bad| abort(error_slot, bad))?;
                 }
             }
-            wrong.replace(None);
+            error_slot.replace(None);
         }
         Ok(())
     }
@@ -91,14 +95,14 @@ impl<'de> Visitor<'de> for Body<'_> {
 
 /// Parses an attribute value. `null` is rejected: a hold on that attribute would silently miss the device.
 fn attribute<E: serde::de::Error>(
-    wrong: &Wrong,
+    error_slot: &ErrorSlot,
     name: String,
-    value: impl FnOnce() -> Result<Written, E>,
+    value: impl FnOnce() -> Result<Scalar, E>,
 ) -> Result<(String, String), E> {
     let refuse = |rule| BadRequest::of(format!("attributes.{name}"), rule);
-    wrong.replace(Some(refuse("must be text")));
+    error_slot.replace(Some(refuse("must be text")));
     let text = value()?.text().and_then(|text| text.ok_or("must be text"));
-    let text = text.map_err(|rule| stop(wrong, refuse(rule)))?;
+    let text = text.map_err(|rule| abort(error_slot, refuse(rule)))?;
     Ok((name, text))
 }
 
@@ -111,16 +115,8 @@ enum Key {
 
 /// Parses an object key without allocating for known fields.
 struct Name<'a> {
-    seen: &'a mut Seen,
-    wrong: &'a Wrong,
-}
-
-impl<'de> DeserializeSeed<'de> for Name<'_> {
-    type Value = Key;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Key, D::Error> {
-        deserializer.deserialize_str(self)
-    }
+    seen: &'a mut SeenFields,
+    error_slot: &'a ErrorSlot,
 }
 
 impl Visitor<'_> for Name<'_> {
@@ -131,11 +127,11 @@ impl Visitor<'_> for Name<'_> {
     }
 
     fn visit_str<E: serde::de::Error>(self, name: &str) -> Result<Key, E> {
-        match Named::parse(name) {
+        match FieldName::parse(name) {
             None => Ok(Key::Unknown),
-            Some(Named::Attribute(attribute)) => Ok(Key::Attribute(attribute.to_owned())),
-            Some(Named::Field(field)) => {
-                self.seen.note(field, name).map_err(|bad| stop(self.wrong, bad))?;
+            Some(FieldName::Attribute(attribute)) => Ok(Key::Attribute(attribute.to_owned())),
+            Some(FieldName::Field(field)) => {
+                self.seen.insert(field, name).map_err(|bad| abort(self.error_slot, bad))?;
                 Ok(Key::Field(field))
             }
         }
@@ -196,15 +192,7 @@ impl<'de> Visitor<'de> for Skipped {
 /// Reads attributes in the order sent; duplicates are found when they are sorted.
 struct Attributes<'a> {
     request: &'a mut CheckRequest,
-    wrong: &'a Wrong,
-}
-
-impl<'de> DeserializeSeed<'de> for Attributes<'_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_any(self)
-    }
+    error_slot: &'a ErrorSlot,
 }
 
 impl<'de> Visitor<'de> for Attributes<'_> {
@@ -220,7 +208,7 @@ impl<'de> Visitor<'de> for Attributes<'_> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
         while let Some(name) = map.next_key()? {
-            self.request.attributes.push(attribute(self.wrong, name, || map.next_value())?);
+            self.request.attributes.push(attribute(self.error_slot, name, || map.next_value())?);
         }
         Ok(())
     }
@@ -228,15 +216,7 @@ impl<'de> Visitor<'de> for Attributes<'_> {
 
 struct Tags<'a> {
     request: &'a mut CheckRequest,
-    wrong: &'a Wrong,
-}
-
-impl<'de> DeserializeSeed<'de> for Tags<'_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
-        deserializer.deserialize_any(self)
-    }
+    error_slot: &'a ErrorSlot,
 }
 
 impl<'de> Visitor<'de> for Tags<'_> {
@@ -251,8 +231,8 @@ impl<'de> Visitor<'de> for Tags<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
-        while let Some(item) = items.next_element::<Written>()? {
-            let refuse = |rule| stop(self.wrong, BadRequest::of(Field::Tags.name(), rule));
+        while let Some(item) = items.next_element::<Scalar>()? {
+            let refuse = |rule| abort(self.error_slot, BadRequest::of(Field::Tags.name(), rule));
             let tag = item.text().map_err(refuse)?;
             self.request.tags.push(tag.ok_or_else(|| refuse(Field::Tags.rule()))?);
         }

@@ -7,7 +7,6 @@
 //!
 //! Pure: the snapshot's age comes from the caller's guard. No input causes a panic. All limits are in [`limits`].
 
-mod answer;
 mod decide;
 mod feed;
 mod json_request;
@@ -18,13 +17,13 @@ mod offer;
 mod problem;
 mod query;
 mod request;
+mod response;
 mod trace;
 mod value;
 
 #[cfg(test)]
 mod tests;
 
-pub use answer::CheckAnswer;
 pub use decide::{Decided, Held, NoDecision, Stop, Verdict, decide, decide_query, told, whole_ms};
 pub use feed::{Feed, FeedEntry};
 pub use json_request::request_from_json;
@@ -32,5 +31,6 @@ pub use offer::{Offer, absolute_urls};
 pub use problem::{Problem, ProblemField};
 pub use query::request_from_query;
 pub use request::{BadRequest, BorrowedRequest, CheckRequest};
+pub use response::CheckAnswer;
 pub use tidegate_eligibility::{Mode, Query, RequiredReleases, is_newer};
 pub use trace::TraceLine;

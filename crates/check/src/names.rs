@@ -25,7 +25,7 @@ pub(crate) enum Field {
 
 /// A parsed field name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Named<'n> {
+pub(crate) enum FieldName<'n> {
     Field(Field),
     /// A single attribute: `attributes.model`, `attr.model` or `attributes[model]`.
     Attribute(&'n str),
@@ -34,7 +34,7 @@ pub(crate) enum Named<'n> {
 /// Prefixes of single attributes, as in requests and in device lists.
 const ATTRIBUTE_PREFIXES: [&str; 2] = ["attributes", "attr"];
 
-impl<'n> Named<'n> {
+impl<'n> FieldName<'n> {
     /// Ignores case and word separators, since clients derive names from their own identifiers. `None` for an unknown name.
     pub(crate) fn parse(name: &'n str) -> Option<Self> {
         if let Some(field) = Field::ALL.into_iter().find(|field| field.name() == name) {
@@ -64,14 +64,14 @@ impl<'n> Named<'n> {
 
 /// Detects duplicate fields, and remembers unusual spellings for the error message.
 #[derive(Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct SeenFields {
     fields: [bool; Field::ALL.len()],
     names: Vec<(Field, String)>,
 }
 
-impl Seen {
+impl SeenFields {
     /// Records a field, or rejects it as a duplicate.
-    pub(crate) fn note(&mut self, field: Field, name: &str) -> Result<(), BadRequest> {
+    pub(crate) fn insert(&mut self, field: Field, name: &str) -> Result<(), BadRequest> {
         if !std::mem::replace(&mut self.fields[field as usize], true) {
             if name != field.name() {
                 self.names.push((field, name.to_owned()));
@@ -80,9 +80,9 @@ impl Seen {
         }
         let before = self.names.iter().find(|(named, _)| *named == field).map_or(field.name(), |(_, name)| name);
         if before == name {
-            return Err(BadRequest::of(field.name(), "must not be there twice"));
+            return Err(BadRequest::of(field.name(), "must not appear twice"));
         }
-        Err(BadRequest::of(field.name(), format!("must not be there twice: {before:?} and {name:?} are the same field")))
+        Err(BadRequest::of(field.name(), format!("must not appear twice: {before:?} and {name:?} are the same field")))
     }
 }
 

@@ -68,7 +68,7 @@ impl BadRequest {
     pub fn to_problem(&self) -> (u16, String) {
         let (status, title) = match self {
             Self::TooLarge { .. } => (413, "the request is too large"),
-            Self::Malformed { .. } | Self::Field { .. } => (400, "the request breaks a rule"),
+            Self::Malformed { .. } | Self::Field { .. } => (400, "invalid request"),
         };
         let detail = self.to_string();
         let field = match self {

@@ -1,9 +1,9 @@
 //! Parses the query of `GET /v1/check`, which has the same fields as the JSON body. Attributes are `attributes.NAME=VALUE`,
 //! `attr.NAME=VALUE` or `attributes=NAME=VALUE`. Tags are repeated or comma-separated.
 
-use crate::names::{Field, Named, Seen};
+use crate::names::{Field, FieldName, SeenFields};
 use crate::request::{BadRequest, CheckRequest, check_size};
-use crate::value::Written;
+use crate::value::Scalar;
 
 /// Parses a query string. Unknown parameters are ignored, and an empty value means omitted.
 ///
@@ -12,21 +12,21 @@ use crate::value::Written;
 pub fn request_from_query(query: &str) -> Result<CheckRequest, BadRequest> {
     check_size(query.len())?;
     let mut request = CheckRequest::default();
-    let mut seen = Seen::default();
+    let mut seen = SeenFields::default();
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
         let name = decode(name).map_err(|rule| BadRequest::Malformed { rule: format!("query {rule}") })?;
-        let Some(named) = Named::parse_parameter(&name) else { continue };
+        let Some(named) = FieldName::parse_parameter(&name) else { continue };
         let value = decode(value).map_err(|rule| BadRequest::of(name.as_str(), rule))?;
         match named {
-            Named::Attribute(attribute) => request.attributes.push((attribute.to_owned(), value)),
-            Named::Field(field) => {
+            FieldName::Attribute(attribute) => request.attributes.push((attribute.to_owned(), value)),
+            FieldName::Field(field) => {
                 // These two may be repeated.
                 if !matches!(field, Field::Attributes | Field::Tags) {
-                    seen.note(field, &name)?;
+                    seen.insert(field, &name)?;
                 }
                 if !value.is_empty() {
-                    request.set(field, Written::Text(value))?;
+                    request.set(field, Scalar::Text(value))?;
                 }
             }
         }
@@ -51,5 +51,5 @@ fn decode(text: &str) -> Result<String, &'static str> {
             byte => byte,
         });
     }
-    String::from_utf8(bytes).map_err(|_| "is not UTF-8 once its escapes are resolved")
+    String::from_utf8(bytes).map_err(|_| "is not UTF-8 after percent-decoding")
 }

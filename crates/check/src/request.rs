@@ -108,35 +108,29 @@ impl CheckRequest {
         Some(&self.attributes[found].1)
     }
 
-    /// Whether the device has the tag.
-    #[must_use]
-    pub fn has_tag(&self, tag: &str) -> bool {
-        self.tags.binary_search_by(|own| own.as_str().cmp(tag)).is_ok()
-    }
-
     /// Normalizes and validates the request. Every parser calls this, and so must code that sets the fields directly.
     ///
     /// # Errors
     /// The first invalid field.
     pub fn finish(mut self) -> Result<Self, BadRequest> {
-        tidy(&mut self.product);
+        normalize(&mut self.product);
         for text in [&mut self.release, &mut self.bundle, &mut self.version, &mut self.pending] {
-            text.iter_mut().for_each(tidy);
+            text.iter_mut().for_each(normalize);
         }
         if self.product.is_empty() {
             return Err(BadRequest::of("product", "must be given"));
         }
         self.device = self.device.filter(|key| !key.is_empty());
-        bound("product", Some(&self.product), ID_BYTES_MAX, "must be at most 128 bytes")?;
-        bound("device", self.device.as_ref(), DEVICE_KEY_BYTES_MAX, "must be at most 256 bytes")?;
+        check_length("product", Some(&self.product), ID_BYTES_MAX)?;
+        check_length("device", self.device.as_ref(), DEVICE_KEY_BYTES_MAX)?;
         if self.device.as_ref().is_some_and(|key| key.chars().any(char::is_control)) {
             return Err(BadRequest::of("device", "must have no control characters"));
         }
         for (field, value) in [("release", &self.release), ("bundle", &self.bundle), ("pending", &self.pending)] {
-            bound(field, value.as_ref(), ID_BYTES_MAX, "must be at most 128 bytes")?;
+            check_length(field, value.as_ref(), ID_BYTES_MAX)?;
         }
-        bound("version", self.version.as_ref(), VERSION_BYTES_MAX, "must be at most 128 bytes")?;
-        bound("nonce", self.nonce.as_ref(), limits::NONCE_BYTES_MAX, "must be at most 256 bytes")?;
+        check_length("version", self.version.as_ref(), VERSION_BYTES_MAX)?;
+        check_length("nonce", self.nonce.as_ref(), limits::NONCE_BYTES_MAX)?;
         if self.group.is_some_and(|group| group > 6) {
             return Err(BadRequest::of("group", "must be 0 to 6"));
         }
@@ -153,7 +147,7 @@ impl CheckRequest {
         if !self.attributes.iter().all(is_known) {
             let names: Vec<_> = self.attributes.iter().map(|(name, _)| name.as_str()).collect();
             if let Some((one, other)) = same_attribute(&names) {
-                let rule = format!("must not name one twice: {one:?} and {other:?} are the same");
+                let rule = format!("must not contain duplicates: {one:?} and {other:?} are the same");
                 return Err(BadRequest::of("attributes", rule));
             }
         }
@@ -161,15 +155,15 @@ impl CheckRequest {
             if attribute_name(name) != name.as_str() {
                 *name = attribute_name(name).to_owned();
             }
-            tidy(name);
-            tidy(value);
+            normalize(name);
+            normalize(value);
             if name.is_empty() || name.len() > ATTRIBUTE_BYTES_MAX || value.len() > ATTRIBUTE_BYTES_MAX {
                 return Err(BadRequest::of("attributes", "must have names of 1 to 256 bytes and values of at most 256"));
             }
         }
         self.attributes.sort();
         if let Some(pair) = self.attributes.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-            return Err(BadRequest::of("attributes", format!("must not name one twice, as {:?} is", pair[0].0)));
+            return Err(BadRequest::of("attributes", format!("must not contain duplicates: {:?}", pair[0].0)));
         }
         Ok(())
     }
@@ -179,7 +173,7 @@ impl CheckRequest {
         if self.tags.iter().any(|tag| tag.is_empty() || tag.len() > ATTRIBUTE_BYTES_MAX) {
             return Err(BadRequest::of("tags", "must be of 1 to 256 bytes each"));
         }
-        self.tags.iter_mut().for_each(tidy);
+        self.tags.iter_mut().for_each(normalize);
         let is_one = |tag: &String| tags_in(tag).eq([tag.as_str()]);
         if !self.tags.iter().all(is_one) {
             self.tags = self.tags.iter().flat_map(|tag| tags_in(tag)).map(str::to_owned).collect();
@@ -193,14 +187,15 @@ impl CheckRequest {
     }
 }
 
-fn tidy(text: &mut String) {
+fn normalize(text: &mut String) {
     if !is_plain(text) {
         *text = plain(text);
     }
 }
 
-fn bound(field: &str, value: Option<&String>, max: usize, rule: &'static str) -> Result<(), BadRequest> {
-    if value.is_some_and(|value| value.len() > max) { Err(BadRequest::of(field, rule)) } else { Ok(()) }
+fn check_length(field: &str, value: Option<&String>, max: usize) -> Result<(), BadRequest> {
+    let is_too_long = value.is_some_and(|value| value.len() > max);
+    if is_too_long { Err(BadRequest::of(field, format!("must be at most {max} bytes"))) } else { Ok(()) }
 }
 
 /// Adapts a [`CheckRequest`] to the borrowed [`Request`].

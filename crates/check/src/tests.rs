@@ -35,7 +35,7 @@ fn a_whole_request_in_both_forms() {
     assert_eq!(request_from_query(query).expect("a good query"), from_json);
     assert_eq!(from_json.attribute("model"), Some("akita"));
     assert_eq!(from_json.attribute("mode"), None);
-    assert!(from_json.has_tag("a") && !from_json.has_tag("b"));
+    assert!(from_json.tags.contains(&"a".to_owned()) && !from_json.tags.contains(&"b".to_owned()));
     assert_eq!(from_json.tags, ["a", "canary"]);
 }
 
@@ -89,8 +89,8 @@ fn wrong_types_name_their_field() {
             INVALID_REQUEST: attributes.a: must be text
             INVALID_REQUEST: attributes.a: must be text
             INVALID_REQUEST: attributes: must be a map of text to text
-            INVALID_REQUEST: attributes: must not name one twice, as "a" is
-            INVALID_REQUEST: attributes: must not name one twice: "Model" and "model" are the same
+            INVALID_REQUEST: attributes: must not contain duplicates: "a"
+            INVALID_REQUEST: attributes: must not contain duplicates: "Model" and "model" are the same
             INVALID_REQUEST: tags: must be a list of text
             INVALID_REQUEST: tags: must be a list of text
             INVALID_REQUEST: mode: must be background or interactive
@@ -100,16 +100,16 @@ fn wrong_types_name_their_field() {
             INVALID_REQUEST: security_epoch: must be a whole number from 0 to 2^64 - 1
             INVALID_REQUEST: security_epoch: must be a whole number from 0 to 2^64 - 1
             INVALID_REQUEST: explain: must be true or false
-            INVALID_REQUEST: device: must not be there twice
-            INVALID_REQUEST: security_epoch: must not be there twice: "security_epoch" and "securityEpoch" are the same field
+            INVALID_REQUEST: device: must not appear twice
+            INVALID_REQUEST: security_epoch: must not appear twice: "security_epoch" and "securityEpoch" are the same field
             INVALID_REQUEST: device: must have no control characters
-            INVALID_REQUEST: body is no JSON object: unexpected end of hex escape at line 1 column 33"#]],
+            INVALID_REQUEST: body is not a JSON object: unexpected end of hex escape at line 1 column 33"#]],
     );
 }
 
 /// The same request as programs and people write it.
 #[test]
-fn what_can_only_mean_one_thing_is_read() {
+fn unambiguous_variants_are_accepted() {
     let clean = br#"{"product":"os","device":" d1 ","release":"r0","version":"7","attributes":{"model":"wrack","sdk":"34"},
         "tags":["museum"],"mode":"interactive","group":3,"security_epoch":3,"min_config_version":9,"explain":true}"#;
     let clean = request_from_json(clean).expect("a good request");
@@ -153,19 +153,19 @@ fn one_text_may_list_several_tags() {
 }
 
 #[test]
-fn what_is_no_request_is_refused() {
+fn malformed_bodies_are_refused() {
     check_refusals(
         &["", "null", "5", "[]", "\"x\"", "{", r#"{"product":"os"} x"#, r#"{"product":NaN}"#, r#"{"product":"os","x":NaN}"#],
         &expect![[r#"
-            INVALID_REQUEST: body is no JSON object: EOF while parsing a value at line 1 column 0
-            INVALID_REQUEST: body is no JSON object: invalid type: null, expected an object at line 1 column 4
-            INVALID_REQUEST: body is no JSON object: invalid type: integer `5`, expected an object at line 1 column 1
-            INVALID_REQUEST: body is no JSON object: invalid type: sequence, expected an object at line 1 column 0
-            INVALID_REQUEST: body is no JSON object: invalid type: string "x", expected an object at line 1 column 3
-            INVALID_REQUEST: body is no JSON object: EOF while parsing an object at line 1 column 1
-            INVALID_REQUEST: body is no JSON object: trailing characters at line 1 column 18
-            INVALID_REQUEST: body is no JSON object: expected value at line 1 column 12
-            INVALID_REQUEST: body is no JSON object: expected value at line 1 column 21"#]],
+            INVALID_REQUEST: body is not a JSON object: EOF while parsing a value at line 1 column 0
+            INVALID_REQUEST: body is not a JSON object: invalid type: null, expected an object at line 1 column 4
+            INVALID_REQUEST: body is not a JSON object: invalid type: integer `5`, expected an object at line 1 column 1
+            INVALID_REQUEST: body is not a JSON object: invalid type: sequence, expected an object at line 1 column 0
+            INVALID_REQUEST: body is not a JSON object: invalid type: string "x", expected an object at line 1 column 3
+            INVALID_REQUEST: body is not a JSON object: EOF while parsing an object at line 1 column 1
+            INVALID_REQUEST: body is not a JSON object: trailing characters at line 1 column 18
+            INVALID_REQUEST: body is not a JSON object: expected value at line 1 column 12
+            INVALID_REQUEST: body is not a JSON object: expected value at line 1 column 21"#]],
     );
     let deep = format!("{{\"product\":\"os\",\"x\":{}1{}}}", "[".repeat(20_000), "]".repeat(20_000));
     let long = format!("{{\"product\":\"os\",\"version\":\"{}\"}}", "x".repeat(60_000));
@@ -177,7 +177,7 @@ fn what_is_no_request_is_refused() {
     check_refusals(
         &[&deep, &long, &text, &large, &many, &attributes],
         &expect![[r#"
-            INVALID_REQUEST: body is no JSON object: recursion limit exceeded at line 1 column 147
+            INVALID_REQUEST: body is not a JSON object: recursion limit exceeded at line 1 column 147
             INVALID_REQUEST: version: must be at most 128 bytes
             INVALID_REQUEST: device: must be at most 256 bytes
             BODY_TOO_LARGE: request of 131095 bytes must have at most 131072
@@ -185,9 +185,10 @@ fn what_is_no_request_is_refused() {
             INVALID_REQUEST: attributes: must be at most 64"#]],
     );
     let hidden_utf8 = refusal(request_from_json(b"{\"product\":\"os\",\"x\":[{\"y\":\"\xff\"}]}"));
-    expect!["INVALID_REQUEST: body is no JSON object: invalid unicode code point at line 1 column 28"].assert_eq(&hidden_utf8);
+    expect!["INVALID_REQUEST: body is not a JSON object: invalid unicode code point at line 1 column 28"].assert_eq(&hidden_utf8);
     let invalid_utf8 = refusal(request_from_json(b"{\"product\":\"\xff\xfe\"}"));
-    expect!["INVALID_REQUEST: body is no JSON object: invalid unicode code point at line 1 column 13"].assert_eq(&invalid_utf8);
+    expect!["INVALID_REQUEST: body is not a JSON object: invalid unicode code point at line 1 column 13"]
+        .assert_eq(&invalid_utf8);
 }
 
 #[test]
@@ -211,15 +212,15 @@ fn bad_queries_are_refused() {
         INVALID_REQUEST: product: must be given
         INVALID_REQUEST: product: must be given
         INVALID_REQUEST: group: must be 0 to 6
-        INVALID_REQUEST: product: must not be there twice
+        INVALID_REQUEST: product: must not appear twice
         INVALID_REQUEST: product: has a % without two hexadecimal digits: write the sign itself as %25
-        INVALID_REQUEST: product: is not UTF-8 once its escapes are resolved
+        INVALID_REQUEST: product: is not UTF-8 after percent-decoding
         no refusal: CheckRequest { product: "os", device: None, release: None, bundle: None, version: None, attributes: [], tags: [], mode: Background, group: None, security_epoch: None, min_config_version: None, pending: None, nonce: None, explain: false }
         INVALID_REQUEST: attributes: must be a map of text to text
         INVALID_REQUEST: security_epoch: must be a whole number from 0 to 2^64 - 1
         INVALID_REQUEST: explain: must be true or false
         INVALID_REQUEST: attr.battery: has a % without two hexadecimal digits: write the sign itself as %25
-        INVALID_REQUEST: security_epoch: must not be there twice: "securityEpoch" and "security_epoch" are the same field"#]].assert_eq(&lines.join("\n"));
+        INVALID_REQUEST: security_epoch: must not appear twice: "securityEpoch" and "security_epoch" are the same field"#]].assert_eq(&lines.join("\n"));
 }
 
 fn offer(artifacts: &[Artifact], trace: Vec<TraceLine>) -> CheckAnswer<'_> {
@@ -317,7 +318,7 @@ fn answers_are_json_with_all_fields() {
 #[test]
 fn refusals_are_problem_documents() {
     let bad = request_from_json(br#"{"product":"os","group":9}"#).expect_err("no group 9");
-    expect![[r#"(400, "{\"type\":\"about:blank\",\"title\":\"the request breaks a rule\",\"status\":400,\"code\":\"INVALID_REQUEST\",\"detail\":\"group: must be 0 to 6\",\"errors\":[{\"field\":\"group\",\"rule\":\"must be 0 to 6\"}]}")"#]].assert_eq(&format!("{:?}", bad.to_problem()));
+    expect![[r#"(400, "{\"type\":\"about:blank\",\"title\":\"invalid request\",\"status\":400,\"code\":\"INVALID_REQUEST\",\"detail\":\"group: must be 0 to 6\",\"errors\":[{\"field\":\"group\",\"rule\":\"must be 0 to 6\"}]}")"#]].assert_eq(&format!("{:?}", bad.to_problem()));
     let large = request_from_json(&[b' '; 140_000]).expect_err("too large");
     expect![[r#"(413, "{\"type\":\"about:blank\",\"title\":\"the request is too large\",\"status\":413,\"code\":\"BODY_TOO_LARGE\",\"detail\":\"request of 140000 bytes must have at most 131072\"}")"#]].assert_eq(&format!("{:?}", large.to_problem()));
 }

@@ -17,10 +17,7 @@ pub fn select_artifact<'a>(artifacts: &'a [Artifact], protocol: Protocol, system
 /// Re-encodes hex as base64; empty for invalid hex.
 pub(crate) fn base64_of_hex(digits: &str) -> String {
     use base64::Engine as _;
-    let value = |digit: u8| char::from(digit).to_digit(16).and_then(|value| u8::try_from(value).ok());
-    let (pairs, _) = digits.as_bytes().as_chunks::<2>();
-    let bytes: Option<Vec<u8>> = pairs.iter().map(|[high, low]| Some(value(*high)? << 4 | value(*low)?)).collect();
-    base64::engine::general_purpose::STANDARD.encode(bytes.unwrap_or_default())
+    base64::engine::general_purpose::STANDARD.encode(hex::decode(digits).unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ pub enum Form {
 
 /// A graph request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Asked {
+pub struct GraphRequest {
     /// The protocol variant.
     pub form: Form,
     /// Stream or channel: the cohort.
@@ -45,29 +45,38 @@ pub fn error(kind: &str, value: &str) -> String {
 ///
 /// # Errors
 /// The parameter that is missing.
-pub fn ask(query: &str) -> Result<Asked, String> {
+// RENAME: parse_request
+pub fn ask(query: &str) -> Result<GraphRequest, String> {
     let given = |name: &str| parameter(query, name);
     if let Some(cohort) = given("channel") {
         let attributes = vec![("arch".to_owned(), given("arch").unwrap_or_else(|| "amd64".to_owned()))];
         let (device, version) = (given("id"), given("version"));
-        return Ok(Asked { form: Form::OpenShift, cohort, device, version, payload: String::new(), is_oci: false, attributes });
+        return Ok(GraphRequest {
+            form: Form::OpenShift,
+            cohort,
+            device,
+            version,
+            payload: String::new(),
+            is_oci: false,
+            attributes,
+        });
     }
     let missing = |name: &str| format!("{name} must be given");
     let cohort = given("stream").ok_or_else(|| missing("stream"))?;
     let arch = given("basearch").ok_or_else(|| missing("basearch"))?;
-    let told = ["platform", "group"].into_iter().filter_map(|name| Some((name.to_owned(), given(name)?)));
-    Ok(Asked {
+    let reported = ["platform", "group"].into_iter().filter_map(|name| Some((name.to_owned(), given(name)?)));
+    Ok(GraphRequest {
         form: Form::FedoraCoreos,
         cohort,
         device: given("node_uuid"),
         version: given("os_version"),
         payload: given("os_checksum").unwrap_or_default(),
         is_oci: given("oci").is_some_and(|oci| oci == "true"),
-        attributes: std::iter::once(("arch".to_owned(), arch)).chain(told).collect(),
+        attributes: std::iter::once(("arch".to_owned(), arch)).chain(reported).collect(),
     })
 }
 
-impl Asked {
+impl GraphRequest {
     /// The equivalent check request.
     ///
     /// # Errors
@@ -86,6 +95,7 @@ impl Asked {
 
     /// The device's node, and an edge to the offer if there is one. `dead_end` is the reason why there will never be one.
     #[must_use]
+    // RENAME: response
     pub fn answer(&self, offer: Option<&Offer<'_>>, dead_end: Option<&str>) -> String {
         let Some(version) = self.version.as_deref() else { return self.graph("", "") };
         let mut nodes = String::with_capacity(512);
@@ -141,13 +151,13 @@ mod tests {
 
     #[test]
     fn a_machine_finds_itself_by_payload_and_one_edge() {
-        let asked = ask(ZINCATI).unwrap();
-        let check = asked.to_check("fcos").unwrap();
+        let request = ask(ZINCATI).unwrap();
+        let check = request.to_check("fcos").unwrap();
         assert_eq!(
             (check.version.as_deref(), check.attribute("cohort"), check.attribute("arch")),
             (Some("41.1.0"), Some("stable"), Some("x86_64"))
         );
-        let graph: Value = serde_json::from_str(&asked.answer(Some(&offer(&[artifact()])), None)).unwrap();
+        let graph: Value = serde_json::from_str(&request.answer(Some(&offer(&[artifact()])), None)).unwrap();
         let node = |version: &str, payload: &str, age: &str| {
             json!({"version": version, "payload": payload, "metadata": {
                 "org.fedoraproject.coreos.releases.age_index": age, "org.fedoraproject.coreos.scheme": "checksum"}})
@@ -155,16 +165,16 @@ mod tests {
         let expected =
             json!({"nodes": [node("41.1.0", "c0ffee", "0"), node("2.0.0", &artifact().sha256, "1")], "edges": [[0, 1]]});
         assert_eq!(graph, expected);
-        let alone: Value = serde_json::from_str(&asked.answer(None, Some("gone"))).unwrap();
+        let alone: Value = serde_json::from_str(&request.answer(None, Some("gone"))).unwrap();
         assert_eq!((alone["nodes"].as_array().unwrap().len(), alone["edges"].as_array().unwrap().len()), (1, 0));
         assert_eq!(alone["nodes"][0]["metadata"]["org.fedoraproject.coreos.updates.deadend_reason"], "gone");
     }
 
     #[test]
     fn a_cluster_gets_its_own_form() {
-        let asked = ask("channel=stable-4.10&arch=arm64&version=4.10.1&id=u1").unwrap();
-        assert_eq!((asked.form, asked.cohort.as_str()), (Form::OpenShift, "stable-4.10"));
-        let graph: Value = serde_json::from_str(&asked.answer(None, None)).unwrap();
+        let request = ask("channel=stable-4.10&arch=arm64&version=4.10.1&id=u1").unwrap();
+        assert_eq!((request.form, request.cohort.as_str()), (Form::OpenShift, "stable-4.10"));
+        let graph: Value = serde_json::from_str(&request.answer(None, None)).unwrap();
         let node = json!({"version": "4.10.1", "payload": "", "metadata": {}});
         assert_eq!(graph, json!({"version": 1, "nodes": [node], "edges": [], "conditionalEdges": []}));
         assert_eq!(ask("basearch=x86_64").unwrap_err(), "stream must be given");

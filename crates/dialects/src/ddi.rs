@@ -14,9 +14,10 @@ use percent_encoding::percent_decode_str;
 pub use tidegate_proto::storage::v1::{DdiAction, DdiActionState, DdiAutoConfirm, DdiDevice};
 
 pub use self::deployment::Deployment;
-pub use self::feedback::{ConfigData, Confirmation, Feedback, Mode, message_of, read_json};
+pub use self::feedback::{ConfigData, Confirmation, Feedback, Mode, read_json};
 pub use self::request::check_request;
 pub use self::write::{Links, action_body, artifacts, auto_confirm, cancel, error, poll};
+use crate::endpoint::Endpoint;
 
 /// A DDI resource. Numbers are action ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +52,35 @@ pub enum Resource {
     Artifact(u32, String),
 }
 
+/// Builds a resource from the `{action}` and `{file}` in its path.
+type Constructor = fn(u32, String) -> Resource;
+
+/// Defines the endpoints and their resources from one list.
+macro_rules! resources {
+    ($($allow:literal $path:literal => $constructor:expr,)*) => {
+        pub(crate) const ENDPOINTS: &[Endpoint] = &[$(Endpoint::new($allow, concat!("/{product}/controller/v1/{device}", $path))),*];
+        const RESOURCES: &[(&str, Constructor)] = &[$(($path, $constructor)),*];
+    };
+}
+
+resources! {
+    "GET, HEAD" "" => |_, _| Resource::Root,
+    "GET, HEAD" "/deploymentBase/{action}" => |id, _| Resource::Deployment(id),
+    "POST" "/deploymentBase/{action}/feedback" => |id, _| Resource::DeploymentFeedback(id),
+    "GET, HEAD" "/cancelAction/{action}" => |id, _| Resource::Cancel(id),
+    "POST" "/cancelAction/{action}/feedback" => |id, _| Resource::CancelFeedback(id),
+    "PUT, POST" "/installedBase" => |_, _| Resource::InstalledByName,
+    "GET, HEAD" "/installedBase/{action}" => |id, _| Resource::Installed(id),
+    "PUT, POST" "/configData" => |_, _| Resource::ConfigData,
+    "GET, HEAD" "/confirmationBase" => |_, _| Resource::Confirmations,
+    "POST" "/confirmationBase/activateAutoConfirm" => |_, _| Resource::AutoConfirm(true),
+    "POST" "/confirmationBase/deactivateAutoConfirm" => |_, _| Resource::AutoConfirm(false),
+    "GET, HEAD" "/confirmationBase/{action}" => |id, _| Resource::Confirmation(id),
+    "POST" "/confirmationBase/{action}/feedback" => |id, _| Resource::ConfirmationFeedback(id),
+    "GET, HEAD" "/softwaremodules/{action}/artifacts" => |id, _| Resource::Artifacts(id),
+    "GET, HEAD" "/softwaremodules/{action}/artifacts/{file}" => Resource::Artifact,
+}
+
 /// A parsed DDI path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address<'p> {
@@ -62,12 +92,8 @@ pub struct Address<'p> {
     pub base: &'p str,
     /// The requested resource.
     pub resource: Resource,
-}
-
-/// Whether a path is one of this protocol.
-#[must_use]
-pub fn is_ours(path: &str) -> bool {
-    path.split('/').nth(2) == Some("controller")
+    /// Its entry in the route table.
+    pub endpoint: &'static Endpoint,
 }
 
 /// Reads `/{product}/controller/v1/{device}` and what is below; `None` if there is no such resource.
@@ -78,28 +104,22 @@ pub fn address(path: &str) -> Option<Address<'_>> {
     let product = text(parts.next()?)?;
     let ("controller", "v1") = (parts.next()?, parts.next()?) else { return None };
     let device = text(parts.next()?)?;
-    let rest: Vec<&str> = parts.filter(|part| !part.is_empty()).collect();
+
     let below: usize = path.match_indices('/').nth(4).map_or(path.len(), |(at, _)| at);
-    let number = |text: &str| text.parse::<u32>().ok();
-    let resource = match rest.as_slice() {
-        [] => Resource::Root,
-        ["deploymentBase", id] => Resource::Deployment(number(id)?),
-        ["deploymentBase", id, "feedback"] => Resource::DeploymentFeedback(number(id)?),
-        ["cancelAction", id] => Resource::Cancel(number(id)?),
-        ["cancelAction", id, "feedback"] => Resource::CancelFeedback(number(id)?),
-        ["installedBase"] => Resource::InstalledByName,
-        ["installedBase", id] => Resource::Installed(number(id)?),
-        ["configData"] => Resource::ConfigData,
-        ["confirmationBase"] => Resource::Confirmations,
-        ["confirmationBase", "activateAutoConfirm"] => Resource::AutoConfirm(true),
-        ["confirmationBase", "deactivateAutoConfirm"] => Resource::AutoConfirm(false),
-        ["confirmationBase", id] => Resource::Confirmation(number(id)?),
-        ["confirmationBase", id, "feedback"] => Resource::ConfirmationFeedback(number(id)?),
-        ["softwaremodules", id, "artifacts"] => Resource::Artifacts(number(id)?),
-        ["softwaremodules", id, "artifacts", name] => Resource::Artifact(number(id)?, text(name)?),
-        _ => return None,
-    };
-    Some(Address { product, device, base: &path[..below], resource })
+    let (endpoint, resource) = ENDPOINTS.iter().zip(RESOURCES).find_map(|(endpoint, (template, constructor))| {
+        let mut parts = parts.clone().filter(|part| !part.is_empty());
+        let (mut action, mut file) = (0, String::new());
+        for expected in template.split('/').skip(1) {
+            match (expected, parts.next()?) {
+                ("{action}", part) => action = part.parse().ok()?,
+                ("{file}", part) => file = text(part)?,
+                (_, part) if part == expected => {}
+                _ => return None,
+            }
+        }
+        parts.next().is_none().then(|| (endpoint, constructor(action, file)))
+    })?;
+    Some(Address { product, device, base: &path[..below], resource, endpoint })
 }
 
 #[cfg(test)]
@@ -120,6 +140,5 @@ mod tests {
         for path in ["/x/controller/v2/d", "/x/controller/v1/", "/x/controller/v1/d/deploymentBase/-1", "/x/controller/v1/d/y"] {
             assert_eq!(read(path), None, "{path}");
         }
-        assert!(is_ours("/x/controller/v1/d") && !is_ours("/v1/check"));
     }
 }

@@ -18,6 +18,7 @@ const NO_UPDATE: &str = "version: \"0.0.0\"\nfiles: []\nstagingPercentage: 0\n";
 ///
 /// # Errors
 /// A part is over its limit.
+// RENAME: parse_request
 pub fn ask(
     [product, cohort, file]: [String; 3],
     device: Option<&str>,
@@ -47,7 +48,7 @@ pub fn ask(
 
 /// The channel file for an offer, or one that means "no update".
 #[must_use]
-pub fn answer(request: &CheckRequest, offer: Option<&Offer<'_>>) -> String {
+pub fn response(request: &CheckRequest, offer: Option<&Offer<'_>>) -> String {
     let Some((offer, artifact)) = offer.and_then(|offer| Some((offer, artifact(request, offer.artifacts())?))) else {
         return NO_UPDATE.to_owned();
     };
@@ -66,9 +67,9 @@ pub fn answer(request: &CheckRequest, offer: Option<&Offer<'_>>) -> String {
 
 /// The file for this client's platform.
 #[must_use]
-pub fn artifact<'a>(asked: &CheckRequest, artifacts: &'a [Artifact]) -> Option<&'a Artifact> {
-    let asked_for = |name: &str| asked.attribute(name).unwrap_or_default();
-    select_artifact(artifacts, Protocol::Electron, asked_for("platform"), asked_for("arch"))
+pub fn artifact<'a>(request: &CheckRequest, artifacts: &'a [Artifact]) -> Option<&'a Artifact> {
+    let attribute = |name: &str| request.attribute(name).unwrap_or_default();
+    select_artifact(artifacts, Protocol::Electron, attribute("platform"), attribute("arch"))
 }
 
 #[cfg(test)]
@@ -86,22 +87,22 @@ mod tests {
             ("latest-linux-arm64.yml", "linux", Some("arm64")),
             ("latest-mac.yml", "mac", None),
         ] {
-            let asked = ask(segments(&format!("app/stable/{file}")).unwrap(), None, None).unwrap().unwrap();
-            assert_eq!((asked.attribute("platform"), asked.attribute("arch")), (Some(platform), arch), "{file}");
-            assert_eq!(asked.attribute("cohort"), Some("stable"));
+            let request = ask(segments(&format!("app/stable/{file}")).unwrap(), None, None).unwrap().unwrap();
+            assert_eq!((request.attribute("platform"), request.attribute("arch")), (Some(platform), arch), "{file}");
+            assert_eq!(request.attribute("cohort"), Some("stable"));
         }
         assert!(ask(segments("app/stable/app.exe").unwrap(), None, None).is_none());
     }
 
     #[test]
-    fn the_file_has_texts_that_no_reader_takes_for_something_else() {
+    fn the_channel_file_quotes_all_strings() {
         let sha512 = base64_of_hex(&"00ff".repeat(32));
         let expected = format!(
             "version: \"2.0.0\"\nfiles:\n  - url: \"https://dl.example/2.0.0/app.AppImage\"\n    sha512: \"{sha512}\"\n    size: 3\n\
              path: \"https://dl.example/2.0.0/app.AppImage\"\nsha512: \"{sha512}\"\nreleaseDate: \"2026-01-01T00:00:00Z\"\n\
              releaseNotes: \"Better.\\n\\\"Faster\\\"\"\n"
         );
-        assert_eq!(answer(&CheckRequest::default(), Some(&offer(&[testing::artifact()]))), expected);
-        assert_eq!(answer(&CheckRequest::default(), Some(&offer(&[]))), NO_UPDATE, "there is no file to download");
+        assert_eq!(response(&CheckRequest::default(), Some(&offer(&[testing::artifact()]))), expected);
+        assert_eq!(response(&CheckRequest::default(), Some(&offer(&[]))), NO_UPDATE, "there is no file to download");
     }
 }

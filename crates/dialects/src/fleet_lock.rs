@@ -33,7 +33,7 @@ impl Client {
     /// # Errors
     /// The field that is missing or wrong.
     pub fn read(body: &[u8]) -> Result<Self, String> {
-        let body: Value = serde_json::from_slice(body).map_err(|error| format!("the body is no JSON: {error}"))?;
+        let body: Value = serde_json::from_slice(body).map_err(|error| format!("the body is not valid JSON: {error}"))?;
         let text = |name: &str| body["client_params"][name].as_str().unwrap_or_default().to_owned();
         let (group, id) = (text("group"), text("id"));
         if !is_group(&group) {
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_so_many_reboot_at_once() {
+    fn slots_limit_concurrent_reboots() {
         let mut group = RebootGroup { slots: 2, holders: Vec::new() };
         assert_eq!((lock(&mut group, "a", 1), lock(&mut group, "a", 2), lock(&mut group, "b", 3)), (Ok(()), Ok(()), Ok(())));
         assert_eq!(lock(&mut group, "c", 4).unwrap_err(), "no slot is free: 2 of 2 are taken");
@@ -100,7 +100,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn nothing_that_is_sent_makes_it_fail(body in proptest::collection::vec(proptest::num::u8::ANY, 0..200)) {
+        fn no_input_causes_a_panic(body in proptest::collection::vec(proptest::num::u8::ANY, 0..200)) {
             let _read = Client::read(&body).is_ok();
         }
 

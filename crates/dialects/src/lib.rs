@@ -10,6 +10,7 @@ mod artifact;
 pub mod cincinnati;
 pub mod ddi;
 pub mod electron;
+mod endpoint;
 pub mod fleet_lock;
 pub mod omaha;
 pub mod openfeature;
@@ -20,6 +21,7 @@ pub mod tauri;
 mod version;
 
 pub use artifact::select_artifact;
+pub use endpoint::Endpoint;
 pub use path::segments;
 pub use route::Route;
 pub use tidegate_check::{BadRequest, CheckRequest, Offer};

@@ -11,7 +11,7 @@ mod xml;
 use tidegate_check::{BadRequest, CheckRequest};
 
 pub use cup::{CupKey, CupQuery};
-pub use events::{Happened, Reported};
+pub use events::{RawEvent, UpdateEvent};
 
 use crate::Offer;
 
@@ -32,17 +32,19 @@ pub struct App {
     attributes: Vec<(String, String)>,
     has_ping: bool,
     has_updatecheck: bool,
-    events: Vec<Reported>,
+    events: Vec<RawEvent>,
     /// Session or boot id, which distinguishes otherwise equal events.
     session: String,
 }
 
 /// The response for one app.
 #[derive(Clone, Copy, Debug)]
+// RENAME: AppResponse
 pub enum AppAnswer<'a> {
     /// No product with this id serves Omaha.
     Unknown,
     /// Nothing to install now.
+    // RENAME: NoUpdate
     Nothing {
         /// Seconds until the next check.
         retry_after_s: u64,
@@ -80,8 +82,8 @@ impl Form {
 
     /// Encodes the response.
     #[must_use]
-    pub fn write(self, request: &OmahaRequest, answers: &[AppAnswer<'_>]) -> String {
-        let pairs = || request.apps.iter().zip(answers);
+    pub fn write(self, request: &OmahaRequest, responses: &[AppAnswer<'_>]) -> String {
+        let pairs = || request.apps.iter().zip(responses);
         match self {
             Self::Xml => xml::write(pairs()),
             Self::Json => json::write(pairs()),
@@ -108,13 +110,13 @@ impl App {
 
     /// Whether the app requests an update check.
     #[must_use]
-    pub fn asks(&self) -> bool {
+    pub fn wants_update(&self) -> bool {
         self.has_updatecheck
     }
 
     /// Whether the app reports events.
     #[must_use]
-    pub fn reports(&self) -> bool {
+    pub fn has_events(&self) -> bool {
         !self.events.is_empty()
     }
 
@@ -147,12 +149,13 @@ impl App {
 
     /// The events that concern an update. Others are only acknowledged.
     #[must_use]
-    pub fn happened(&self) -> Vec<Happened> {
-        self.events.iter().enumerate().filter_map(|(number, event)| event.happened(&self.session, number)).collect()
+    // RENAME: update_events
+    pub fn happened(&self) -> Vec<UpdateEvent> {
+        self.events.iter().enumerate().filter_map(|(number, event)| event.update_event(&self.session, number)).collect()
     }
 
     /// Adds an attribute unless it is empty or already set.
-    fn say(&mut self, name: &str, value: &str) {
+    fn add_attribute(&mut self, name: &str, value: &str) {
         if !value.is_empty() && self.attributes.iter().all(|(known, _)| known != name) {
             self.attributes.push((name.to_owned(), value.to_owned()));
         }
@@ -176,7 +179,7 @@ mod tests {
     use super::split;
 
     #[test]
-    fn an_address_is_cut_behind_its_last_slash() {
+    fn a_url_is_split_after_its_last_slash() {
         assert_eq!(split("https://x/a/b.gz?c=/d"), ("https://x/a/", "b.gz?c=/d"));
         assert_eq!(split("b.gz"), ("", "b.gz"));
     }

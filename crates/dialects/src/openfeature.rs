@@ -5,7 +5,7 @@ use tidegate_check::{BadRequest, CheckRequest, Offer};
 
 /// The evaluation context.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Subject {
+pub struct EvaluationContext {
     device: String,
     version: Option<String>,
     attributes: Vec<(String, String)>,
@@ -13,7 +13,7 @@ pub struct Subject {
 
 /// An OFREP error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fault {
+pub enum OfrepError {
     /// The body is not a JSON object.
     Parse,
     /// The context is not an object.
@@ -24,21 +24,23 @@ pub enum Fault {
     FlagNotFound,
 }
 
-impl Fault {
+impl OfrepError {
     /// Status and body of the response, which echoes `flag`.
     #[must_use]
-    pub fn answer(self, flag: Option<&str>) -> (u16, String) {
+    pub fn response(self, flag: Option<&str>) -> (u16, String) {
         let (status, code, details) = match self {
             Self::Parse => (400, "PARSE_ERROR", "the body must be a JSON object with a context"),
             Self::Context => (400, "INVALID_CONTEXT", "the context must be an object"),
             Self::TargetingKey => (400, "TARGETING_KEY_MISSING", "context.targetingKey must name the device"),
-            Self::FlagNotFound => (404, "FLAG_NOT_FOUND", "a flag is the id of a release whose product speaks openfeature"),
+            Self::FlagNotFound => {
+                (404, "FLAG_NOT_FOUND", "a flag is the id of a release whose product lists the protocol openfeature")
+            }
         };
-        let mut answer = json!({"errorCode": code, "errorDetails": details});
+        let mut response = json!({"errorCode": code, "errorDetails": details});
         if let Some(flag) = flag {
-            answer["key"] = flag.into();
+            response["key"] = flag.into();
         }
-        (status, answer.to_string())
+        (status, response.to_string())
     }
 }
 
@@ -46,11 +48,12 @@ impl Fault {
 ///
 /// # Errors
 /// The body has no valid context.
-pub fn subject(body: &[u8]) -> Result<Subject, Fault> {
-    let Ok(Value::Object(mut body)) = serde_json::from_slice(body) else { return Err(Fault::Parse) };
-    let Some(Value::Object(context)) = body.remove("context") else { return Err(Fault::Context) };
-    let device = text(context.get("targetingKey")).ok_or(Fault::TargetingKey)?;
-    Ok(Subject { device, version: text(context.get("version")), attributes: attributes(&context) })
+// RENAME: parse_context
+pub fn subject(body: &[u8]) -> Result<EvaluationContext, OfrepError> {
+    let Ok(Value::Object(mut body)) = serde_json::from_slice(body) else { return Err(OfrepError::Parse) };
+    let Some(Value::Object(context)) = body.remove("context") else { return Err(OfrepError::Context) };
+    let device = text(context.get("targetingKey")).ok_or(OfrepError::TargetingKey)?;
+    Ok(EvaluationContext { device, version: text(context.get("version")), attributes: attributes(&context) })
 }
 
 fn text(value: Option<&Value>) -> Option<String> {
@@ -67,12 +70,12 @@ fn attributes(context: &Map<String, Value>) -> Vec<(String, String)> {
     own.filter_map(|(name, value)| Some((name.clone(), text(Some(value))?))).collect()
 }
 
-impl Subject {
+impl EvaluationContext {
     /// The check request of a subject that runs the release `before`. Without one, the context's version is used.
     ///
     /// # Errors
     /// The context is over a limit.
-    pub fn ask(&self, product: &str, before: Option<&str>) -> Result<CheckRequest, BadRequest> {
+    pub fn to_check(&self, product: &str, before: Option<&str>) -> Result<CheckRequest, BadRequest> {
         let lowest = || Some("0".to_owned());
         CheckRequest {
             product: product.to_owned(),
@@ -111,21 +114,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_context_becomes_a_question() {
+    fn a_context_becomes_a_check_request() {
         let body = br#"{"context":{"targetingKey":"d1","region":"eu","beta":true,"seats":3,"nested":{"a":1}}}"#;
-        let asked = subject(body).unwrap().ask("app", Some("r1")).unwrap();
-        assert_eq!((asked.device.as_deref(), asked.release.as_deref(), asked.version.as_deref()), (Some("d1"), Some("r1"), None));
-        assert_eq!(asked.attributes.len(), 3);
-        assert_eq!((asked.attribute("beta"), asked.attribute("seats")), (Some("true"), Some("3")));
-        assert_eq!(subject(body).unwrap().ask("app", None).unwrap().version.as_deref(), Some("0"));
+        let request = subject(body).unwrap().to_check("app", Some("r1")).unwrap();
+        assert_eq!(
+            (request.device.as_deref(), request.release.as_deref(), request.version.as_deref()),
+            (Some("d1"), Some("r1"), None)
+        );
+        assert_eq!(request.attributes.len(), 3);
+        assert_eq!((request.attribute("beta"), request.attribute("seats")), (Some("true"), Some("3")));
+        assert_eq!(subject(body).unwrap().to_check("app", None).unwrap().version.as_deref(), Some("0"));
     }
 
     #[test]
-    fn what_is_wrong_has_the_protocols_own_code() {
-        for (body, fault) in [("[", Fault::Parse), ("{}", Fault::Context), (r#"{"context":{"a":"b"}}"#, Fault::TargetingKey)] {
-            assert_eq!(subject(body.as_bytes()), Err(fault), "{body}");
+    fn errors_use_ofrep_codes() {
+        for (body, error) in
+            [("[", OfrepError::Parse), ("{}", OfrepError::Context), (r#"{"context":{"a":"b"}}"#, OfrepError::TargetingKey)]
+        {
+            assert_eq!(subject(body.as_bytes()), Err(error), "{body}");
         }
-        let (status, body) = Fault::FlagNotFound.answer(Some("r9"));
+        let (status, body) = OfrepError::FlagNotFound.response(Some("r9"));
         assert_eq!(status, 404);
         assert!(body.contains(r#""errorCode":"FLAG_NOT_FOUND""#) && body.contains(r#""key":"r9""#), "{body}");
     }

@@ -23,12 +23,12 @@ fn processor(name: &str) -> String {
 }
 
 /// Whether a file for `platform`, such as `linux-x86_64` or `macos`, suits the client. Empty values match anything.
-pub(crate) fn fits(platform: &str, asked_system: &str, asked_processor: &str) -> bool {
+pub(crate) fn fits(platform: &str, client_system: &str, client_processor: &str) -> bool {
     let (own_system, own_processor) = platform.split_once('-').unwrap_or((platform, ""));
-    let (own_processor, asked_processor) = (processor(own_processor), processor(asked_processor));
+    let (own_processor, client_processor) = (processor(own_processor), processor(client_processor));
     let is_for_all = own_processor.is_empty() || own_processor == "universal";
-    (asked_system.is_empty() || system(own_system) == system(asked_system))
-        && (is_for_all || asked_processor.is_empty() || own_processor == asked_processor)
+    (client_system.is_empty() || system(own_system) == system(client_system))
+        && (is_for_all || client_processor.is_empty() || own_processor == client_processor)
 }
 
 #[cfg(test)]
@@ -36,7 +36,7 @@ mod tests {
     use super::fits;
 
     #[test]
-    fn names_of_one_thing_are_one() {
+    fn platform_aliases_match() {
         assert!(
             fits("linux-x86_64", "linux", "x64") && fits("darwin-aarch64", "mac", "arm64") && fits("windows-x64", "win32", "")
         );

@@ -3,6 +3,9 @@
 //! The gateway serves exactly [`Route::ALL`]. The conformance suite runs over the same list with an exhaustive match, so a new route
 //! does not compile until the suite has a client for it.
 
+use crate::ddi;
+use crate::endpoint::Endpoint;
+
 /// An HTTP endpoint of another updater's protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Route {
@@ -43,42 +46,48 @@ impl Route {
         Self::Sparkle,
     ];
 
-    /// The route of a path, and the part of the path after the route's prefix.
+    /// The paths and methods of the route. Requests are matched against these, and the OpenAPI document is tested against them.
     #[must_use]
-    pub fn of(path: &str) -> Option<(Self, &str)> {
-        Self::ALL.into_iter().find_map(|route| Some((route, route.strip(path)?)))
+    pub const fn endpoints(self) -> &'static [Endpoint] {
+        match self {
+            // Some fleets append a secret to the path. It is not part of the protocol.
+            Self::OmahaXml => const { &[Endpoint::new("POST", "/v1/update"), Endpoint::new("POST", "/v1/update/{suffix}")] },
+            Self::OmahaJson => const { &[Endpoint::new("POST", "/service/update2/json")] },
+            Self::Cincinnati => const { &[Endpoint::new("GET", "/v1/graph")] },
+            Self::RebootLock => const { &[Endpoint::new("POST", "/v1/pre-reboot")] },
+            Self::RebootUnlock => const { &[Endpoint::new("POST", "/v1/steady-state")] },
+            Self::Ddi => ddi::ENDPOINTS,
+            Self::Openfeature => {
+                const {
+                    &[
+                        Endpoint::new("POST", "/ofrep/v1/evaluate/flags"),
+                        Endpoint::new("POST", "/ofrep/v1/evaluate/flags/{release}"),
+                    ]
+                }
+            }
+            Self::Tauri => const { &[Endpoint::new("GET", "/v1/tauri/{product}/{target}/{arch}/{current_version}")] },
+            Self::Electron => const { &[Endpoint::new("GET", "/v1/electron/{product}/{cohort}/{file}")] },
+            Self::Sparkle => const { &[Endpoint::new("GET", "/v1/appcast/{product}/{cohort}.xml")] },
+        }
     }
 
-    /// The only method that the route accepts; `None` if that depends on the resource.
+    /// The route and endpoint of a path, and the path's parameters.
+    ///
+    /// DDI has no endpoint yet: it claims all of `/{product}/controller`, so that unknown resources get its own error format, and
+    /// [`ddi::address`] selects one.
     #[must_use]
-    pub const fn method(self) -> Option<&'static str> {
-        match self {
-            Self::OmahaXml | Self::OmahaJson | Self::RebootLock | Self::RebootUnlock | Self::Openfeature => Some("POST"),
-            Self::Cincinnati | Self::Tauri | Self::Electron | Self::Sparkle => Some("GET"),
-            Self::Ddi => None,
-        }
+    pub fn of(path: &str) -> Option<(Self, Option<&'static Endpoint>, &str)> {
+        Self::ALL.into_iter().find_map(|route| {
+            if route == Self::Ddi {
+                return (path.split('/').nth(2) == Some("controller")).then_some((route, None, path));
+            }
+            route.endpoints().iter().find_map(|endpoint| Some((route, Some(endpoint), endpoint.strip(path)?)))
+        })
     }
 
     /// Whether the route needs per-device state, which only nodes have. Edges relay such requests.
     #[must_use]
     pub const fn is_stateful(self) -> bool {
         matches!(self, Self::Ddi | Self::RebootLock | Self::RebootUnlock)
-    }
-
-    fn strip(self, path: &str) -> Option<&str> {
-        let exactly = |own: &str| (path == own).then_some("");
-        match self {
-            // Some fleets append a secret to the path. It is not part of the protocol.
-            Self::OmahaXml => exactly("/v1/update").or_else(|| path.strip_prefix("/v1/update/")),
-            Self::OmahaJson => exactly("/service/update2/json"),
-            Self::Cincinnati => exactly("/v1/graph"),
-            Self::RebootLock => exactly("/v1/pre-reboot"),
-            Self::RebootUnlock => exactly("/v1/steady-state"),
-            Self::Ddi => crate::ddi::is_ours(path).then_some(path),
-            Self::Openfeature => path.strip_prefix("/ofrep/v1/evaluate/flags").map(|flag| flag.trim_matches('/')),
-            Self::Tauri => path.strip_prefix("/v1/tauri/"),
-            Self::Electron => path.strip_prefix("/v1/electron/"),
-            Self::Sparkle => path.strip_prefix("/v1/appcast/"),
-        }
     }
 }

@@ -11,6 +11,7 @@ use crate::select_artifact;
 ///
 /// # Errors
 /// A part is over its limit.
+// RENAME: parse_request
 pub fn ask([product, target, arch, version]: [String; 4], device: Option<&str>) -> Result<CheckRequest, BadRequest> {
     let attributes = vec![("arch".to_owned(), arch), ("platform".to_owned(), target)];
     CheckRequest { product, device: device.map(str::to_owned), version: Some(version), attributes, ..Default::default() }.finish()
@@ -18,10 +19,10 @@ pub fn ask([product, target, arch, version]: [String; 4], device: Option<&str>) 
 
 /// The response body; `None` means 204.
 #[must_use]
-pub fn answer(asked: &CheckRequest, offer: &Offer<'_>) -> Option<String> {
-    let asked_for = |name: &str| asked.attribute(name).unwrap_or_default();
-    let artifact = select_artifact(offer.artifacts(), Protocol::Tauri, asked_for("platform"), asked_for("arch"))?;
-    let answer = json!({
+pub fn response(request: &CheckRequest, offer: &Offer<'_>) -> Option<String> {
+    let attribute = |name: &str| request.attribute(name).unwrap_or_default();
+    let artifact = select_artifact(offer.artifacts(), Protocol::Tauri, attribute("platform"), attribute("arch"))?;
+    let response = json!({
         "version": offer.version(),
         "notes": offer.notes(),
         "pub_date": offer.published_at().map(|at| at.to_string()),
@@ -30,7 +31,7 @@ pub fn answer(asked: &CheckRequest, offer: &Offer<'_>) -> Option<String> {
         // Required by cargo-packager, ignored by Tauri.
         "format": format(artifact.url.as_deref().unwrap_or_default()),
     });
-    Some(answer.to_string())
+    Some(response.to_string())
 }
 
 /// cargo-packager's name for the file format.
@@ -55,22 +56,22 @@ mod tests {
     use crate::segments;
 
     #[test]
-    fn the_address_says_everything() {
-        let asked = ask(segments("app/linux/x86_64/v1.0.0").unwrap(), Some("d1")).unwrap();
+    fn the_path_becomes_a_check_request() {
+        let request = ask(segments("app/linux/x86_64/v1.0.0").unwrap(), Some("d1")).unwrap();
         assert_eq!(
-            (asked.product.as_str(), asked.version.as_deref(), asked.device.as_deref()),
+            (request.product.as_str(), request.version.as_deref(), request.device.as_deref()),
             ("app", Some("v1.0.0"), Some("d1"))
         );
-        assert_eq!((asked.attribute("platform"), asked.attribute("arch")), (Some("linux"), Some("x86_64")));
+        assert_eq!((request.attribute("platform"), request.attribute("arch")), (Some("linux"), Some("x86_64")));
     }
 
     #[test]
     fn an_update_has_all_that_both_clients_read() {
-        let answer: serde_json::Value =
-            serde_json::from_str(&answer(&CheckRequest::default(), &offer(&[artifact()])).unwrap()).unwrap();
+        let response: serde_json::Value =
+            serde_json::from_str(&response(&CheckRequest::default(), &offer(&[artifact()])).unwrap()).unwrap();
         let expected = json!({"version": "2.0.0", "notes": "Better.\n\"Faster\"", "pub_date": "2026-01-01T00:00:00Z",
             "url": "https://dl.example/2.0.0/app.AppImage", "signature": "dW50cnVzdGVk", "format": "appimage"});
-        assert_eq!(answer, expected);
+        assert_eq!(response, expected);
     }
 
     #[test]
@@ -82,9 +83,9 @@ mod tests {
         };
         let files = [artifact(), file("linux-x86_64"), file("darwin-aarch64")];
         let url = |path: &str, files: &[tidegate_model::Artifact]| {
-            let asked = ask(segments(path).unwrap(), None).unwrap();
-            let answer: serde_json::Value = serde_json::from_str(&answer(&asked, &offer(files))?).unwrap();
-            Some(answer["url"].as_str().unwrap().to_owned())
+            let request = ask(segments(path).unwrap(), None).unwrap();
+            let response: serde_json::Value = serde_json::from_str(&response(&request, &offer(files))?).unwrap();
+            Some(response["url"].as_str().unwrap().to_owned())
         };
         assert_eq!(url("app/darwin/aarch64/1.0.0", &files).as_deref(), Some("https://dl.example/darwin-aarch64"));
         assert_eq!(url("app/windows/x86_64/1.0.0", &files), artifact().url, "there is one for all");
@@ -94,7 +95,7 @@ mod tests {
     #[test]
     fn without_a_signature_there_is_nothing_to_offer() {
         let unsigned = tidegate_model::Artifact { signature: None, ..artifact() };
-        assert_eq!(answer(&CheckRequest::default(), &offer(&[unsigned])), None);
+        assert_eq!(response(&CheckRequest::default(), &offer(&[unsigned])), None);
         for (url, kind) in [("https://x/a.exe?x=.deb", "nsis"), ("a.msi.zip", "wix"), ("a.app.tar.gz", "app"), ("a.deb", "deb")] {
             assert_eq!(format(url), kind, "{url}");
         }

@@ -7,13 +7,18 @@ use bytes::Bytes;
 use http_body::{Body as HttpBody, Frame, SizeHint};
 use http_body_util::Full;
 
-use crate::connection_tracker::Busy;
+use crate::connection_tracker::RequestGuard;
 use crate::payload::Download;
+
+/// A request body that the gateway can read.
+pub trait RequestBody: HttpBody<Data = Bytes, Error: Into<tower::BoxError> + Send> + Unpin + Send + 'static {}
+
+impl<B: HttpBody<Data = Bytes, Error: Into<tower::BoxError> + Send> + Unpin + Send + 'static> RequestBody for B {}
 
 /// The body of every response.
 pub enum Body {
     /// A buffer in memory.
-    Whole(Full<Bytes>),
+    Full(Full<Bytes>),
     /// Messages and trailers of a gRPC call.
     Grpc(tonic::body::Body),
     /// A file, or a part of it.
@@ -21,21 +26,21 @@ pub enum Body {
 }
 
 impl Body {
-    pub(crate) fn whole(bytes: impl Into<Bytes>) -> Self {
-        Self::Whole(Full::new(bytes.into()))
+    pub(crate) fn full(bytes: impl Into<Bytes>) -> Self {
+        Self::Full(Full::new(bytes.into()))
     }
 
     /// Keeps the connection from counting as idle during a download.
-    pub(crate) fn keep_busy(&mut self, busy: Busy) {
+    pub(crate) fn track_download(&mut self, guard: RequestGuard) {
         if let Self::Download(download) = self {
-            download.keep_busy(busy);
+            download.track_download(guard);
         }
     }
 }
 
 impl Default for Body {
     fn default() -> Self {
-        Self::whole(Bytes::new())
+        Self::full(Bytes::new())
     }
 }
 
@@ -45,7 +50,7 @@ impl HttpBody for Body {
 
     fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, tonic::Status>>> {
         match self.get_mut() {
-            Self::Whole(body) => Pin::new(body).poll_frame(cx).map_err(|never| match never {}),
+            Self::Full(body) => Pin::new(body).poll_frame(cx).map_err(|never| match never {}),
             Self::Grpc(body) => Pin::new(body).poll_frame(cx),
             Self::Download(body) => body.poll_bytes(cx).map(|bytes| Some(bytes?.map(Frame::data))),
         }
@@ -53,17 +58,17 @@ impl HttpBody for Body {
 
     fn is_end_stream(&self) -> bool {
         match self {
-            Self::Whole(body) => body.is_end_stream(),
+            Self::Full(body) => body.is_end_stream(),
             Self::Grpc(body) => body.is_end_stream(),
-            Self::Download(body) => body.left() == 0,
+            Self::Download(body) => body.remaining() == 0,
         }
     }
 
     fn size_hint(&self) -> SizeHint {
         match self {
-            Self::Whole(body) => body.size_hint(),
+            Self::Full(body) => body.size_hint(),
             Self::Grpc(body) => body.size_hint(),
-            Self::Download(body) => SizeHint::with_exact(body.left()),
+            Self::Download(body) => SizeHint::with_exact(body.remaining()),
         }
     }
 }

@@ -1,6 +1,5 @@
 //! Check metrics, sharded by thread and summed at scrape time. Shared counters would be contended on every check.
 
-use std::cell::Cell;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -10,10 +9,10 @@ use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue, EncodeMetric
 use prometheus_client::metrics::MetricType;
 use tidegate_eligibility::Reason;
 
-use crate::times;
+use crate::latency_buckets;
 
 /// Further threads share shards, which is slower but correct.
-const ROWS: usize = 16;
+const SHARDS: usize = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 pub(crate) enum Transport {
@@ -26,7 +25,7 @@ impl Transport {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-pub(crate) struct Answered {
+pub(crate) struct CheckLabels {
     pub(crate) transport: Transport,
     /// A reason code, or the code of an error: both closed lists.
     pub(crate) reason: &'static str,
@@ -34,14 +33,14 @@ pub(crate) struct Answered {
 
 /// Clones share the counters.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct CheckCounters(Arc<[ThreadCounters; ROWS]>);
+pub(crate) struct CheckCounters(Arc<[ThreadCounters; SHARDS]>);
 
 /// One shard, aligned to prevent false sharing.
 #[derive(Debug)]
 #[repr(align(128))]
 struct ThreadCounters {
     decided: [[AtomicU64; Reason::ALL.len()]; Transport::ALL.len()],
-    buckets: [AtomicU64; times::BUCKETS],
+    buckets: [AtomicU64; latency_buckets::BUCKETS],
     nanos: AtomicU64,
 }
 
@@ -57,43 +56,37 @@ impl Default for ThreadCounters {
 }
 
 /// The shard of this thread.
-fn row() -> usize {
+fn shard() -> usize {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
-    thread_local!(static OWN: Cell<Option<usize>> = const { Cell::new(None) });
-    OWN.with(|own| {
-        own.get().unwrap_or_else(|| {
-            let row = NEXT.fetch_add(1, Ordering::Relaxed) % ROWS;
-            own.set(Some(row));
-            row
-        })
-    })
+    thread_local!(static OWN: usize = NEXT.fetch_add(1, Ordering::Relaxed) % SHARDS);
+    OWN.with(|own| *own)
 }
 
 impl CheckCounters {
     /// Records a decision and its latency.
-    pub(crate) fn decided(&self, transport: Transport, reason: Reason, took: Duration) {
-        self.0[row()].decided[transport as usize][reason as usize].fetch_add(1, Ordering::Relaxed);
-        self.took(took);
+    pub(crate) fn decided(&self, transport: Transport, reason: Reason, latency: Duration) {
+        self.0[shard()].decided[transport as usize][reason as usize].fetch_add(1, Ordering::Relaxed);
+        self.observe_latency(latency);
     }
 
-    pub(crate) fn took(&self, took: Duration) {
-        let nanos = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
-        let row = &self.0[row()];
-        row.buckets[times::bucket(nanos)].fetch_add(1, Ordering::Relaxed);
-        row.nanos.fetch_add(nanos, Ordering::Relaxed);
+    pub(crate) fn observe_latency(&self, latency: Duration) {
+        let nanos = u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX);
+        let shard = &self.0[shard()];
+        shard.buckets[latency_buckets::bucket(nanos)].fetch_add(1, Ordering::Relaxed);
+        shard.nanos.fetch_add(nanos, Ordering::Relaxed);
     }
 
     fn sum(&self, count: impl Fn(&ThreadCounters) -> &AtomicU64) -> u64 {
-        self.0.iter().map(|row| count(row).load(Ordering::Relaxed)).fold(0, u64::wrapping_add)
+        self.0.iter().map(|shard| count(shard).load(Ordering::Relaxed)).fold(0, u64::wrapping_add)
     }
 
     /// Writes a counter for each transport and reason that was counted.
     pub(crate) fn encode_decided(&self, encoder: &mut MetricEncoder<'_>) -> Result<(), fmt::Error> {
         for transport in Transport::ALL {
             for reason in Reason::ALL {
-                let count = self.sum(|row| &row.decided[transport as usize][*reason as usize]);
+                let count = self.sum(|shard| &shard.decided[transport as usize][*reason as usize]);
                 if count > 0 {
-                    let labels = Answered { transport, reason: reason.as_str() };
+                    let labels = CheckLabels { transport, reason: reason.as_str() };
                     encoder.encode_family(&labels)?.encode_counter::<NoLabelSet, _, u64>(&count, None)?;
                 }
             }
@@ -108,9 +101,9 @@ pub(crate) struct DurationHistogram(pub(crate) CheckCounters);
 
 impl EncodeMetric for DurationHistogram {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> Result<(), fmt::Error> {
-        let counts = (0..times::BUCKETS).map(|at| self.0.sum(|row| &row.buckets[at]));
-        let buckets: Vec<(f64, u64)> = times::bounds().zip(counts).collect();
-        let sum = Duration::from_nanos(self.0.sum(|row| &row.nanos)).as_secs_f64();
+        let counts = (0..latency_buckets::BUCKETS).map(|at| self.0.sum(|shard| &shard.buckets[at]));
+        let buckets: Vec<(f64, u64)> = latency_buckets::bounds().zip(counts).collect();
+        let sum = Duration::from_nanos(self.0.sum(|shard| &shard.nanos)).as_secs_f64();
         encoder.encode_histogram::<NoLabelSet>(sum, buckets.iter().map(|(_, count)| count).sum(), &buckets, None)
     }
 
@@ -128,14 +121,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_reads_as_a_histogram_whoever_counted() {
+    fn the_histogram_sums_all_threads() {
         let counters = CheckCounters::default();
         let mut registry = Registry::default();
         registry.register("t", "Time", DurationHistogram(counters.clone()));
         std::thread::scope(|scope| {
             for micros in [5, 10, 11, 50_000, 9_000_000] {
                 let counters = &counters;
-                scope.spawn(move || counters.took(Duration::from_micros(micros)));
+                scope.spawn(move || counters.observe_latency(Duration::from_micros(micros)));
             }
         });
         let mut text = String::new();
@@ -148,14 +141,14 @@ mod tests {
     }
 
     #[test]
-    fn more_threads_than_rows_lose_nothing() {
+    fn more_threads_than_shards_lose_nothing() {
         let counters = CheckCounters::default();
         std::thread::scope(|scope| {
-            for _ in 0..3 * ROWS {
+            for _ in 0..3 * SHARDS {
                 scope.spawn(|| (0..100).for_each(|_| counters.decided(Transport::Grpc, Reason::Paused, Duration::ZERO)));
             }
         });
-        let counted = counters.sum(|row| &row.decided[Transport::Grpc as usize][Reason::Paused as usize]);
-        assert_eq!((counted, counters.sum(|row| &row.buckets[0])), (300 * ROWS as u64, 300 * ROWS as u64));
+        let counted = counters.sum(|shard| &shard.decided[Transport::Grpc as usize][Reason::Paused as usize]);
+        assert_eq!((counted, counters.sum(|shard| &shard.buckets[0])), (300 * SHARDS as u64, 300 * SHARDS as u64));
     }
 }

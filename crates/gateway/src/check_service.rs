@@ -15,13 +15,11 @@ use crate::admission::DeviceToken;
 use crate::jitter::Jitter;
 use crate::metrics::Metrics;
 use crate::problem::Refusal;
-use crate::request_origin::RequestOrigin;
-use crate::snapshot_view::SnapshotView;
-use crate::source::SnapshotSource;
+use crate::source::{HeldSnapshot, SnapshotSource};
 
 /// A check that is decided, or waits for a fresher snapshot. Waiting is rare and boxed, because the future is moved several
 /// times.
-pub(crate) type Checking<'a, T> = Either<Ready<Result<T, Refusal>>, BoxFuture<'a, Result<T, Refusal>>>;
+pub(crate) type CheckFuture<'a, T> = Either<Ready<Result<T, Refusal>>, BoxFuture<'a, Result<T, Refusal>>>;
 
 /// Decides checks.
 pub(crate) struct CheckService {
@@ -61,37 +59,38 @@ impl CheckService {
         request: CheckRequest,
         token: DeviceToken,
         write: impl Fn(&CheckAnswer<'_>) -> T + Send + 'a,
-    ) -> Checking<'a, T> {
-        let at_once = self.decided(&request, |decided, borrowed| match decided.max_staleness.filter(|_| decided.is_stale()) {
-            Some(bound) => Ok(Err(bound)),
-            None => self.answered(decided, &request, borrowed, &token, &write).map(Ok),
-        });
-        let bound = match at_once {
-            Ok(Ok(answer)) => return Either::Left(ready(Ok(answer))),
+    ) -> CheckFuture<'a, T> {
+        let first_try =
+            self.with_decision(&request, |decided, borrowed| match decided.max_staleness.filter(|_| decided.is_stale()) {
+                Some(bound) => Ok(Err(bound)),
+                None => self.encode(decided, &request, borrowed, &token, &write).map(Ok),
+            });
+        let bound = match first_try {
+            Ok(Ok(response)) => return Either::Left(ready(Ok(response))),
             Ok(Err(bound)) => bound,
             Err(refusal) => return Either::Left(ready(Err(refusal))),
         };
         Either::Right(Box::pin(async move {
-            self.metrics.probe_waited();
+            self.metrics.probes_waited.inc();
             self.source.ensure_fresh(bound).await;
-            self.decided(&request, |decided, borrowed| self.answered(decided, &request, borrowed, &token, &write))
+            self.with_decision(&request, |decided, borrowed| self.encode(decided, &request, borrowed, &token, &write))
         }))
     }
 
     /// Decides, and calls `then` while the snapshot is pinned.
-    fn decided<T>(
+    fn with_decision<T>(
         &self,
         request: &CheckRequest,
         then: impl FnOnce(&Decided<'_>, &Request<'_>) -> Result<T, Refusal>,
     ) -> Result<T, Refusal> {
         let borrowed = BorrowedRequest::from(request);
         let borrowed = borrowed.as_request();
-        let held = self.source.current().ok_or_else(|| self.not_ready())?;
+        let guard = self.source.current().ok_or_else(|| self.not_ready())?;
         let now = self.source.decision_now();
-        then(&tidegate_check::decide(&*held, &borrowed, now, request.explain), &borrowed)
+        then(&tidegate_check::decide(&*guard, &borrowed, now, request.explain), &borrowed)
     }
 
-    fn answered<T>(
+    fn encode<T>(
         &self,
         decided: &Decided<'_>,
         request: &CheckRequest,
@@ -99,39 +98,35 @@ impl CheckService {
         token: &DeviceToken,
         write: impl FnOnce(&CheckAnswer<'_>) -> T,
     ) -> Result<T, Refusal> {
-        let answer = decided.answer(self.source.node(), request.nonce.as_deref(), |after| self.retry_after_s(after));
-        let answer = answer.map_err(|none| match none {
+        let response = decided.answer(self.source.node(), request.nonce.as_deref(), |after| self.retry_after_s(after));
+        let response = response.map_err(|error| match error {
             NoDecision::InvalidRequest => {
                 Refusal::InvalidRequest { field: None, rule: "a field of the request is over its limit".to_owned() }
             }
             NoDecision::UnknownProduct => Refusal::UnknownProduct,
             NoDecision::NotReady => self.not_ready(),
         })?;
-        let written = write(&answer);
-        self.source.seen(borrowed, answer.target_release.filter(|_| answer.eligible), token);
+        let written = write(&response);
+        self.source.seen(borrowed, response.target_release.filter(|_| response.eligible), token);
         Ok(written)
     }
 
     /// Pins a snapshot for protocols that need several decisions per response. If it is stale, waits for one shared probe; if it
-    /// stays stale, all decisions are negative.
-    pub(crate) async fn with_snapshot<T: Send>(
-        &self,
-        origin: RequestOrigin<'_>,
-        work: impl Fn(&SnapshotView<'_>) -> T + Send + Sync,
-    ) -> Result<T, Refusal> {
-        let begun = self.clock.boot();
+    /// stays stale, all decisions are negative. Also returns the start time, for the latency metric.
+    pub(crate) async fn pin_snapshot(&self) -> Result<(HeldSnapshot<'_>, BootTime), Refusal> {
+        let started = self.clock.boot();
         let bound = self.source.max_staleness();
-        let is_old = self.source.current().is_some_and(|held| held.staleness().is_none_or(|age| age > bound));
+        let is_old = self.source.current().is_some_and(|guard| guard.staleness().is_none_or(|age| age > bound));
         if is_old {
-            self.metrics.probe_waited();
+            self.metrics.probes_waited.inc();
             self.source.ensure_fresh(bound).await;
         }
-        let held = self.source.current().ok_or_else(|| self.not_ready())?;
-        Ok(work(&SnapshotView::new(self, held, origin, begun)))
+        let guard = self.source.current().ok_or_else(|| self.not_ready())?;
+        Ok((guard, started))
     }
 
-    pub(crate) fn elapsed_since(&self, begun: BootTime) -> Duration {
-        self.clock.boot().since(begun)
+    pub(crate) fn elapsed_since(&self, started: BootTime) -> Duration {
+        self.clock.boot().since(started)
     }
 
     /// Seconds until a device checks again, with jitter.
@@ -150,12 +145,12 @@ impl CheckService {
 
     /// The state of the snapshot now; `None` before there is one.
     pub(crate) fn snapshot_info(&self) -> Option<SnapshotInfo> {
-        let held = self.source.current()?;
+        let guard = self.source.current()?;
         let max_staleness = self.source.max_staleness();
-        let staleness = held.staleness();
+        let staleness = guard.staleness();
         Some(SnapshotInfo {
-            stamp: held.snapshot().stamp(),
-            digest: held.snapshot().digest(),
+            stamp: guard.snapshot().stamp(),
+            digest: guard.snapshot().digest(),
             staleness,
             max_staleness,
             is_ready: self.source.is_ready() && staleness.is_some_and(|age| age <= max_staleness),

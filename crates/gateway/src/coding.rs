@@ -27,7 +27,7 @@ impl Coding {
                     continue;
                 }
                 if coding == Self::Gzip || !(is("gzip") || is("x-gzip")) {
-                    return Err(Refusal::UnsupportedEncoding { coding: shown(headers) });
+                    return Err(Refusal::UnsupportedEncoding { coding: header_excerpt(headers) });
                 }
                 coding = Self::Gzip;
             }
@@ -49,13 +49,13 @@ impl Coding {
         }
         match read {
             Ok(_) => Ok(decoded.into()),
-            Err(error) => Err(Refusal::InvalidRequest { field: None, rule: format!("body must be whole gzip: {error}") }),
+            Err(error) => Err(Refusal::InvalidRequest { field: None, rule: format!("body is not valid gzip: {error}") }),
         }
     }
 }
 
 /// The header's values, truncated for an error message.
-fn shown(headers: &HeaderMap) -> String {
+fn header_excerpt(headers: &HeaderMap) -> String {
     let values: Vec<_> =
         headers.get_all(CONTENT_ENCODING).iter().map(|value| String::from_utf8_lossy(value.as_bytes())).collect();
     values.join(", ").chars().take(64).collect()

@@ -10,34 +10,28 @@ use std::task::Context;
 
 use futures_util::task::AtomicWaker;
 
-use crate::limits::{DOWNLOAD_STALL_MAX, HEAD_WAIT_MAX, SEATS_LOOK};
+use crate::limits::{DOWNLOAD_STALL_TIMEOUT, IDLE_TIMEOUT, SWEEP_INTERVAL};
 
 /// What a connection must do. It only ever escalates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
-pub(crate) enum Order {
+pub(crate) enum Directive {
     Serve = 0,
     /// Finish running requests, then close.
     Drain = 1,
     /// Close immediately.
-    Cut = 2,
+    Close = 2,
 }
 
-/// Looks after which an idle connection has been idle for [`HEAD_WAIT_MAX`], whenever within the first of them it began.
-fn looks_max() -> u64 {
-    u64::try_from(HEAD_WAIT_MAX.as_millis() / SEATS_LOOK.as_millis()).unwrap_or(u64::MAX).saturating_add(1)
-}
-
-/// The same for a connection whose client takes nothing of a file.
-fn stalled_looks_max() -> u64 {
-    u64::try_from(DOWNLOAD_STALL_MAX.as_millis() / SEATS_LOOK.as_millis()).unwrap_or(u64::MAX).saturating_add(1)
-}
+/// The timeouts in sweeps, plus one for the partial interval in which the last activity fell.
+const IDLE_TICKS: u64 = (IDLE_TIMEOUT.as_millis() / SWEEP_INTERVAL.as_millis()) as u64 + 1;
+const STALL_TICKS: u64 = (DOWNLOAD_STALL_TIMEOUT.as_millis() / SWEEP_INTERVAL.as_millis()) as u64 + 1;
 
 /// All open connections.
 #[derive(Default)]
 pub(crate) struct ConnectionTracker {
     /// The number of sweeps, which is this module's clock.
-    looks: Arc<AtomicU64>,
+    ticks: Arc<AtomicU64>,
     connections: Mutex<Connections>,
 }
 
@@ -49,8 +43,8 @@ struct Connections {
 
 /// Shared between a connection and the sweeper.
 struct State {
-    looks: Arc<AtomicU64>,
-    order: AtomicU8,
+    ticks: Arc<AtomicU64>,
+    directive: AtomicU8,
     waker: AtomicWaker,
     /// The tick of the last activity.
     active_at: AtomicU64,
@@ -59,20 +53,20 @@ struct State {
     /// Downloads among them.
     sending: AtomicUsize,
     /// HTTP/2 detects dead connections with pings, so it has no idle timeout.
-    is_kept_by_protocol: AtomicBool,
+    has_keepalive: AtomicBool,
 }
 
 impl ConnectionTracker {
     /// Tracks a connection until the result is dropped.
-    pub(crate) fn enter(self: &Arc<Self>) -> TrackedConnection {
+    pub(crate) fn track(self: &Arc<Self>) -> TrackedConnection {
         let state = Arc::new(State {
-            looks: Arc::clone(&self.looks),
-            order: AtomicU8::new(Order::Serve as u8),
+            ticks: Arc::clone(&self.ticks),
+            directive: AtomicU8::new(Directive::Serve as u8),
             waker: AtomicWaker::new(),
-            active_at: AtomicU64::new(self.looks.load(Ordering::Relaxed)),
+            active_at: AtomicU64::new(self.ticks.load(Ordering::Relaxed)),
             running: AtomicUsize::new(0),
             sending: AtomicUsize::new(0),
-            is_kept_by_protocol: AtomicBool::new(false),
+            has_keepalive: AtomicBool::new(false),
         });
         let mut connections = self.lock();
         let number = connections.next;
@@ -82,22 +76,22 @@ impl ConnectionTracker {
     }
 
     /// Advances the clock and closes idle or stalled connections.
-    pub(crate) fn look(&self) {
-        let now = self.looks.fetch_add(1, Ordering::Relaxed) + 1;
+    pub(crate) fn sweep(&self) {
+        let now = self.ticks.fetch_add(1, Ordering::Relaxed) + 1;
         for state in self.lock().tracker.values() {
-            let is_idle = state.running.load(Ordering::Acquire) == 0 && !state.is_kept_by_protocol.load(Ordering::Acquire);
+            let is_idle = state.running.load(Ordering::Acquire) == 0 && !state.has_keepalive.load(Ordering::Acquire);
             let sending = state.sending.load(Ordering::Acquire);
             let is_sending = sending > 0 && sending == state.running.load(Ordering::Acquire);
             let quiet = now.saturating_sub(state.active_at.load(Ordering::Relaxed));
-            if is_idle && quiet >= looks_max() || is_sending && quiet >= stalled_looks_max() {
-                state.tell(Order::Cut);
+            if is_idle && quiet >= IDLE_TICKS || is_sending && quiet >= STALL_TICKS {
+                state.signal(Directive::Close);
             }
         }
     }
 
     /// Signals all open connections.
-    pub(crate) fn tell(&self, order: Order) {
-        self.lock().tracker.values().for_each(|state| state.tell(order));
+    pub(crate) fn signal(&self, directive: Directive) {
+        self.lock().tracker.values().for_each(|state| state.signal(directive));
     }
 
     fn lock(&self) -> MutexGuard<'_, Connections> {
@@ -106,8 +100,8 @@ impl ConnectionTracker {
 }
 
 impl State {
-    fn tell(&self, order: Order) {
-        if self.order.fetch_max(order as u8, Ordering::AcqRel) < order as u8 {
+    fn signal(&self, directive: Directive) {
+        if self.directive.fetch_max(directive as u8, Ordering::AcqRel) < directive as u8 {
             self.waker.wake();
         }
     }
@@ -122,23 +116,23 @@ pub(crate) struct TrackedConnection {
 
 impl TrackedConnection {
     /// The current directive. Wakes the task when it changes.
-    pub(crate) fn order(&self, cx: &Context<'_>) -> Order {
+    pub(crate) fn directive(&self, cx: &Context<'_>) -> Directive {
         self.state.waker.register(cx.waker());
-        match self.state.order.load(Ordering::Acquire) {
-            order if order == Order::Serve as u8 => Order::Serve,
-            order if order == Order::Drain as u8 => Order::Drain,
-            _ => Order::Cut,
+        match self.state.directive.load(Ordering::Acquire) {
+            directive if directive == Directive::Serve as u8 => Directive::Serve,
+            directive if directive == Directive::Drain as u8 => Directive::Drain,
+            _ => Directive::Close,
         }
     }
 
     /// Counts a request as in flight until the guard is dropped.
-    pub(crate) fn begin(&self) -> Busy {
+    pub(crate) fn begin(&self) -> RequestGuard {
         self.state.running.fetch_add(1, Ordering::AcqRel);
-        Busy(Arc::clone(&self.state))
+        RequestGuard(Arc::clone(&self.state))
     }
 
-    pub(crate) fn leave_to_protocol(&self) {
-        self.state.is_kept_by_protocol.store(true, Ordering::Release);
+    pub(crate) fn disable_idle_timeout(&self) {
+        self.state.has_keepalive.store(true, Ordering::Release);
     }
 }
 
@@ -149,36 +143,38 @@ impl Drop for TrackedConnection {
 }
 
 /// A request in flight.
-pub(crate) struct Busy(Arc<State>);
+pub(crate) struct RequestGuard(Arc<State>);
 
-impl Busy {
+impl RequestGuard {
     /// Turns the request into a download, to which the stall timeout applies.
-    pub(crate) fn into_sending(self) -> Sending {
+    pub(crate) fn into_download(self) -> DownloadGuard {
         self.0.sending.fetch_add(1, Ordering::AcqRel);
-        Sending(self)
+        DownloadGuard { request: self }
     }
 }
 
 /// A download in progress.
-pub(crate) struct Sending(Busy);
+pub(crate) struct DownloadGuard {
+    request: RequestGuard,
+}
 
-impl Sending {
+impl DownloadGuard {
     /// Restarts the stall timeout.
-    pub(crate) fn go_on(&self) {
-        let state = &self.0.0;
-        state.active_at.store(state.looks.load(Ordering::Relaxed), Ordering::Relaxed);
+    pub(crate) fn record_progress(&self) {
+        let state = &self.request.0;
+        state.active_at.store(state.ticks.load(Ordering::Relaxed), Ordering::Relaxed);
     }
 }
 
-impl Drop for Sending {
+impl Drop for DownloadGuard {
     fn drop(&mut self) {
-        self.0.0.sending.fetch_sub(1, Ordering::AcqRel);
+        self.request.0.sending.fetch_sub(1, Ordering::AcqRel);
     }
 }
 
-impl Drop for Busy {
+impl Drop for RequestGuard {
     fn drop(&mut self) {
-        self.0.active_at.store(self.0.looks.load(Ordering::Relaxed), Ordering::Relaxed);
+        self.0.active_at.store(self.0.ticks.load(Ordering::Relaxed), Ordering::Relaxed);
         self.0.running.fetch_sub(1, Ordering::AcqRel);
     }
 }
@@ -189,46 +185,46 @@ mod tests {
 
     use super::*;
 
-    fn order(tracked: &TrackedConnection) -> Order {
-        tracked.order(&Context::from_waker(Waker::noop()))
+    fn directive(tracked: &TrackedConnection) -> Directive {
+        tracked.directive(&Context::from_waker(Waker::noop()))
     }
 
     #[test]
-    fn only_who_is_idle_for_too_long_is_cut() {
+    fn only_idle_connections_time_out() {
         let tracker = Arc::new(ConnectionTracker::default());
-        let (idle, busy, asking, pinged) = (tracker.enter(), tracker.enter(), tracker.enter(), tracker.enter());
-        let _running = busy.begin();
-        pinged.leave_to_protocol();
-        for _ in 0..looks_max() - 1 {
-            tracker.look();
-            drop(asking.begin());
+        let (idle, guard, active, pinged) = (tracker.track(), tracker.track(), tracker.track(), tracker.track());
+        let _running = guard.begin();
+        pinged.disable_idle_timeout();
+        for _ in 0..IDLE_TICKS - 1 {
+            tracker.sweep();
+            drop(active.begin());
         }
-        assert_eq!(order(&idle), Order::Serve);
-        tracker.look();
-        let orders = [&idle, &busy, &asking, &pinged].map(order);
-        assert_eq!(orders, [Order::Cut, Order::Serve, Order::Serve, Order::Serve]);
+        assert_eq!(directive(&idle), Directive::Serve);
+        tracker.sweep();
+        let directives = [&idle, &guard, &active, &pinged].map(directive);
+        assert_eq!(directives, [Directive::Close, Directive::Serve, Directive::Serve, Directive::Serve]);
     }
 
     #[test]
-    fn a_file_is_sent_for_as_long_as_somebody_takes_it() {
+    fn only_stalled_downloads_time_out() {
         let tracker = Arc::new(ConnectionTracker::default());
-        let (slow, stuck) = (tracker.enter(), tracker.enter());
-        let (taken, _left) = (slow.begin().into_sending(), stuck.begin().into_sending());
-        for look in 0..stalled_looks_max() {
-            assert_eq!((order(&slow), order(&stuck)), (Order::Serve, Order::Serve), "look {look}");
-            tracker.look();
-            taken.go_on();
+        let (slow, stuck) = (tracker.track(), tracker.track());
+        let (taken, _left) = (slow.begin().into_download(), stuck.begin().into_download());
+        for sweep in 0..STALL_TICKS {
+            assert_eq!((directive(&slow), directive(&stuck)), (Directive::Serve, Directive::Serve), "look {sweep}");
+            tracker.sweep();
+            taken.record_progress();
         }
-        assert_eq!((order(&slow), order(&stuck)), (Order::Serve, Order::Cut));
+        assert_eq!((directive(&slow), directive(&stuck)), (Directive::Serve, Directive::Close));
     }
 
     #[test]
-    fn orders_go_to_those_who_are_there_and_only_get_sterner() {
+    fn directives_reach_open_connections_and_only_escalate() {
         let tracker = Arc::new(ConnectionTracker::default());
-        let (here, gone) = (tracker.enter(), tracker.enter());
+        let (here, gone) = (tracker.track(), tracker.track());
         drop(gone);
-        tracker.tell(Order::Cut);
-        tracker.tell(Order::Drain);
-        assert_eq!((order(&here), order(&tracker.enter())), (Order::Cut, Order::Serve));
+        tracker.signal(Directive::Close);
+        tracker.signal(Directive::Drain);
+        assert_eq!((directive(&here), directive(&tracker.track())), (Directive::Close, Directive::Serve));
     }
 }

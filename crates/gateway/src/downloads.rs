@@ -9,8 +9,8 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use http::header::{
-    ACCEPT_RANGES, CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, ETAG, HeaderName,
-    IF_NONE_MATCH, IF_RANGE, RANGE,
+    ACCEPT_RANGES, CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE, ETAG, HeaderName, IF_RANGE,
+    RANGE,
 };
 use http::{HeaderMap, HeaderValue, Method, Response, StatusCode};
 use tidegate_model::{BundleState, Catalog, missing_files};
@@ -19,9 +19,10 @@ use tokio::sync::Semaphore;
 use crate::body::Body;
 use crate::check_service::CheckService;
 use crate::limits::DOWNLOADS_MAX;
-use crate::neighbours::{NEIGHBOURS, Neighbours, Sharing};
 use crate::payload::{Download, Payload, PayloadUnavailable};
-use crate::problem::Refusal;
+use crate::peers::{PEERS_HEADER, Peer, PeerTracker};
+use crate::problem::{HttpResult, Refusal};
+use crate::response::{JSON, if_none_match, of_type};
 
 /// Files that bundles reference, by SHA-256.
 type Names = HashMap<String, NamedFile>;
@@ -54,15 +55,15 @@ fn unreadable(checks: &CheckService, error: &PayloadUnavailable) -> Refusal {
 
 /// Serves hosted files.
 pub(crate) struct Downloads {
-    places: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
     /// Cached for one epoch and config version.
     names: Mutex<(u64, u64, Arc<Names>)>,
-    neighbours: Neighbours,
+    peers: PeerTracker,
 }
 
 impl Default for Downloads {
     fn default() -> Self {
-        Self { places: Arc::new(Semaphore::new(DOWNLOADS_MAX)), names: Mutex::default(), neighbours: Neighbours::default() }
+        Self { permits: Arc::new(Semaphore::new(DOWNLOADS_MAX)), names: Mutex::default(), peers: PeerTracker::default() }
     }
 }
 
@@ -83,13 +84,13 @@ fn names(catalog: &Catalog) -> Names {
 impl Downloads {
     /// Looks up a downloadable file.
     fn name(&self, checks: &CheckService, sha256: &str) -> Result<Option<NamedFile>, Refusal> {
-        let held = checks.source().current().ok_or_else(|| checks.not_ready())?;
-        let stamp = held.snapshot().stamp();
+        let guard = checks.source().current().ok_or_else(|| checks.not_ready())?;
+        let stamp = guard.snapshot().stamp();
         let known = self.names.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let names = if (known.0, known.1) == (stamp.epoch, stamp.config_version) {
             known.2
         } else {
-            let names = Arc::new(names(held.snapshot().catalog()));
+            let names = Arc::new(names(guard.snapshot().catalog()));
             *self.names.lock().unwrap_or_else(PoisonError::into_inner) = (stamp.epoch, stamp.config_version, Arc::clone(&names));
             names
         };
@@ -106,28 +107,19 @@ impl Downloads {
         Ok((file, payload))
     }
 
-    pub(crate) async fn answer(
-        &self,
-        checks: &CheckService,
-        path: &str,
-        method: &Method,
-        headers: &HeaderMap,
-    ) -> Result<Response<Body>, Refusal> {
+    pub(crate) async fn handle(&self, checks: &CheckService, path: &str, method: &Method, headers: &HeaderMap) -> HttpResult {
         let (sha256, is_list) = path.strip_suffix("/pieces").map_or((path, false), |sha256| (sha256, true));
-        if !matches!(*method, Method::GET | Method::HEAD) {
-            return Err(Refusal::MethodNotAllowed { allow: "GET, HEAD" });
-        }
         let (file, payload) = self.open(checks, sha256).await?;
-        let sharing = Sharing::of(headers);
-        let neighbours = sharing.as_ref().map(|sharing| self.neighbours.others(sha256, sharing)).unwrap_or_default();
+        let peer = Peer::of(headers);
+        let peers = peer.as_ref().map(|peer| self.peers.others(sha256, peer)).unwrap_or_default();
         if is_list {
-            return Ok(pieces(&*payload, &neighbours));
+            return Ok(pieces(&*payload, &peers));
         }
-        if let Some(sharing) = sharing.filter(|_| *method == Method::HEAD) {
-            self.neighbours.add(sha256, sharing);
+        if let Some(peer) = peer.filter(|_| *method == Method::HEAD) {
+            self.peers.add(sha256, peer);
         }
         let (size, tag) = (payload.size(), format!("\"{sha256}\""));
-        let sent = |status, length: u64, body| {
+        let build = |status, length: u64, body| {
             let mut response = Response::new(body);
             *response.status_mut() = status;
             let headers = response.headers_mut();
@@ -144,29 +136,30 @@ impl Downloads {
             response
         };
         let header = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok()).map(str::trim);
-        if header(IF_NONE_MATCH).is_some_and(|known| known.split(',').any(|one| one.trim().trim_start_matches("W/") == tag)) {
-            return Ok(sent(StatusCode::NOT_MODIFIED, 0, Body::whole(Vec::new())));
+        if if_none_match(headers).any(|cached| cached == tag) {
+            return Ok(build(StatusCode::NOT_MODIFIED, 0, Body::default()));
         }
         let is_same = header(IF_RANGE).is_none_or(|known| known == tag);
-        let asked = header(RANGE).filter(|_| is_same && *method == Method::GET).map_or(Asked::Whole, |range| asked(range, size));
-        let (status, part) = match asked {
-            Asked::Whole => (StatusCode::OK, 0..size),
-            Asked::Part(part) => (StatusCode::PARTIAL_CONTENT, part),
-            Asked::Nothing => {
-                let mut response = sent(StatusCode::RANGE_NOT_SATISFIABLE, 0, Body::whole(Vec::new()));
+        let range =
+            header(RANGE).filter(|_| is_same && *method == Method::GET).map_or(ByteRange::Full, |range| parse_range(range, size));
+        let (status, part) = match range {
+            ByteRange::Full => (StatusCode::OK, 0..size),
+            ByteRange::Part(part) => (StatusCode::PARTIAL_CONTENT, part),
+            ByteRange::Unsatisfiable => {
+                let mut response = build(StatusCode::RANGE_NOT_SATISFIABLE, 0, Body::default());
                 response.headers_mut().insert(CONTENT_RANGE, text(&format!("bytes */{size}")));
                 return Ok(response);
             }
         };
         if *method == Method::HEAD {
-            return Ok(sent(status, size, Body::whole(Vec::new())));
+            return Ok(build(status, size, Body::default()));
         }
-        let place = Arc::clone(&self.places).try_acquire_owned();
-        let place = place.map_err(|_| unavailable(checks, &format!("{DOWNLOADS_MAX} files are being sent already")))?;
+        let permit = Arc::clone(&self.permits).try_acquire_owned();
+        let permit = permit.map_err(|_| unavailable(checks, &format!("{DOWNLOADS_MAX} downloads are already in progress")))?;
         let length = part.end - part.start;
-        let download = Download::new(payload, part.start, part.end, place).start().await;
+        let download = Download::new(payload, part.start, part.end, permit).start().await;
         let download = download.map_err(|error| unreadable(checks, &error))?.ok_or_else(|| file.missing(checks))?;
-        let mut response = sent(status, length, Body::Download(Box::new(download)));
+        let mut response = build(status, length, Body::Download(Box::new(download)));
         if status == StatusCode::PARTIAL_CONTENT {
             let range = format!("bytes {}-{}/{size}", part.start, part.end - 1);
             response.headers_mut().insert(CONTENT_RANGE, text(&range));
@@ -176,14 +169,13 @@ impl Downloads {
 }
 
 /// The piece list of a file, and peers that have it.
-fn pieces(payload: &dyn Payload, neighbours: &[SocketAddr]) -> Response<Body> {
+fn pieces(payload: &dyn Payload, peers: &[SocketAddr]) -> Response<Body> {
     let (piece_bytes, pieces) = payload.pieces();
     let list = serde_json::json!({"size": payload.size(), "piece_bytes": piece_bytes, "pieces": pieces});
-    let mut response = Response::new(Body::whole(list.to_string().into_bytes()));
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    if !neighbours.is_empty() {
-        let addresses: Vec<String> = neighbours.iter().map(ToString::to_string).collect();
-        response.headers_mut().insert(NEIGHBOURS, text(&addresses.join(", ")));
+    let mut response = of_type(JSON, list.to_string());
+    if !peers.is_empty() {
+        let addresses: Vec<String> = peers.iter().map(ToString::to_string).collect();
+        response.headers_mut().insert(PEERS_HEADER, text(&addresses.join(", ")));
     }
     response
 }
@@ -200,33 +192,33 @@ fn encoded(name: &str) -> String {
 
 /// A parsed `Range` header.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Asked {
+enum ByteRange {
     /// Also for malformed or multiple ranges, which RFC 9110 lets a server ignore.
-    Whole,
+    Full,
     Part(Range<u64>),
     /// The range starts past the end.
-    Nothing,
+    Unsatisfiable,
 }
 
-fn asked(range: &str, size: u64) -> Asked {
-    let Some((unit, range)) = range.split_once('=') else { return Asked::Whole };
-    let Some((first, last)) = range.trim().split_once('-') else { return Asked::Whole };
+fn parse_range(range: &str, size: u64) -> ByteRange {
+    let Some((unit, range)) = range.split_once('=') else { return ByteRange::Full };
+    let Some((first, last)) = range.trim().split_once('-') else { return ByteRange::Full };
     let number = |text: &str| {
         let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         // A number that overflows is past the end of any file.
         is_number.then(|| text.parse::<u64>().unwrap_or(u64::MAX))
     };
     if !unit.trim().eq_ignore_ascii_case("bytes") {
-        return Asked::Whole;
+        return ByteRange::Full;
     }
     match (number(first), number(last), last.is_empty()) {
-        (Some(first), None, true) if first < size => Asked::Part(first..size),
-        (Some(first), Some(last), _) if first > last => Asked::Whole,
-        (Some(first), Some(last), _) if first < size => Asked::Part(first..last.saturating_add(1).min(size)),
-        (Some(_), Some(_), _) | (Some(_), None, true) => Asked::Nothing,
-        (None, Some(0), _) if first.is_empty() => Asked::Nothing,
-        (None, Some(last), _) if first.is_empty() => Asked::Part(size.saturating_sub(last)..size),
-        _ => Asked::Whole,
+        (Some(first), None, true) if first < size => ByteRange::Part(first..size),
+        (Some(first), Some(last), _) if first > last => ByteRange::Full,
+        (Some(first), Some(last), _) if first < size => ByteRange::Part(first..last.saturating_add(1).min(size)),
+        (Some(_), Some(_), _) | (Some(_), None, true) => ByteRange::Unsatisfiable,
+        (None, Some(0), _) if first.is_empty() => ByteRange::Unsatisfiable,
+        (None, Some(last), _) if first.is_empty() => ByteRange::Part(size.saturating_sub(last)..size),
+        _ => ByteRange::Full,
     }
 }
 
@@ -236,7 +228,7 @@ mod tests {
 
     #[test]
     fn ranges_are_read_as_rfc_9110_has_them() {
-        let part = |range| Asked::Part(range);
+        let part = |range| ByteRange::Part(range);
         for (range, expected) in [
             ("bytes=0-", part(0..100)),
             ("bytes=10-19", part(10..20)),
@@ -245,17 +237,17 @@ mod tests {
             ("bytes=0-1000000000000000000000000", part(0..100)),
             ("bytes=-10", part(90..100)),
             ("bytes=-1000", part(0..100)),
-            ("bytes=100-", Asked::Nothing),
-            ("bytes=100-200", Asked::Nothing),
-            ("bytes=-0", Asked::Nothing),
-            ("bytes=20-10", Asked::Whole),
-            ("bytes=0-1,5-6", Asked::Whole),
-            ("bytes=-", Asked::Whole),
-            ("bytes=+1-2", Asked::Whole),
-            ("items=0-1", Asked::Whole),
-            ("bytes", Asked::Whole),
+            ("bytes=100-", ByteRange::Unsatisfiable),
+            ("bytes=100-200", ByteRange::Unsatisfiable),
+            ("bytes=-0", ByteRange::Unsatisfiable),
+            ("bytes=20-10", ByteRange::Full),
+            ("bytes=0-1,5-6", ByteRange::Full),
+            ("bytes=-", ByteRange::Full),
+            ("bytes=+1-2", ByteRange::Full),
+            ("items=0-1", ByteRange::Full),
+            ("bytes", ByteRange::Full),
         ] {
-            assert_eq!(asked(range, 100), expected, "{range}");
+            assert_eq!(parse_range(range, 100), expected, "{range}");
         }
     }
 

@@ -18,7 +18,7 @@ pub fn check(events: &[InstallEvent]) -> Result<(), Invalid> {
             rule: format!("must be 1 to {EVENTS_MAX}"),
         });
     }
-    events.iter().enumerate().try_for_each(|(number, event)| within(number, check_one(event)))
+    events.iter().enumerate().try_for_each(|(number, event)| at_index(number, check_one(event)))
 }
 
 /// Checks that each event names a product, and a device that it serves. Tokens are a matter of [`admit`](crate::admission::admit).
@@ -26,11 +26,11 @@ pub fn check(events: &[InstallEvent]) -> Result<(), Invalid> {
 /// # Errors
 /// The first event with an unknown product or device.
 pub fn check_senders(catalog: &Catalog, events: &[InstallEvent]) -> Result<(), Invalid> {
-    events.iter().enumerate().try_for_each(|(number, event)| within(number, check_sender(catalog, event)))
+    events.iter().enumerate().try_for_each(|(number, event)| at_index(number, check_sender(catalog, event)))
 }
 
-fn within(number: usize, judged: Result<(), Invalid>) -> Result<(), Invalid> {
-    judged.map_err(|invalid| Invalid { field: format!("events[{number}].{}", invalid.field), ..invalid })
+fn at_index(number: usize, result: Result<(), Invalid>) -> Result<(), Invalid> {
+    result.map_err(|invalid| Invalid { field: format!("events[{number}].{}", invalid.field), ..invalid })
 }
 
 fn invalid(field: &str, value: impl Into<String>, rule: impl Into<String>) -> Invalid {

@@ -14,17 +14,17 @@ use crate::source::{EventsRefused, TakenIn};
 
 pub(crate) struct EventService {
     check_service: Arc<CheckService>,
-    places: Semaphore,
+    permits: Semaphore,
 }
 
 impl EventService {
     pub(crate) fn new(check_service: Arc<CheckService>) -> Self {
-        Self { check_service, places: Semaphore::new(EVENTS_IN_FLIGHT_MAX) }
+        Self { check_service, permits: Semaphore::new(EVENTS_IN_FLIGHT_MAX) }
     }
 
     /// Admits one request. Call it before reading the body.
-    pub(crate) fn place(&self) -> Result<SemaphorePermit<'_>, Refusal> {
-        self.places.try_acquire().map_err(|_| self.refused(EventsRefused::Busy))
+    pub(crate) fn permit(&self) -> Result<SemaphorePermit<'_>, Refusal> {
+        self.permits.try_acquire().map_err(|_| self.refused(EventsRefused::Busy))
     }
 
     /// Validates and ingests the events.
@@ -33,9 +33,7 @@ impl EventService {
             return Err(self.refused(invalid.into()));
         }
         let recorded = self.check_service.source().record(events, token).await;
-        recorded
-            .inspect(|taken_in| self.check_service.metrics().events_taken_in(*taken_in))
-            .map_err(|refused| self.refused(refused))
+        recorded.inspect(|counts| self.check_service.metrics().events_ingested(*counts)).map_err(|refused| self.refused(refused))
     }
 
     fn refused(&self, refused: EventsRefused) -> Refusal {

@@ -7,7 +7,7 @@ use http::{HeaderMap, Response};
 use prometheus_client::registry::Registry;
 
 use crate::body::Body;
-use crate::pages;
+use crate::response::of_type;
 
 const OPEN_METRICS: &str = "application/openmetrics-text";
 
@@ -16,9 +16,9 @@ pub(crate) fn page(registry: &Registry, headers: &HeaderMap) -> Response<Body> {
     let mut text = String::new();
     prometheus_client::encoding::text::encode(&mut text, registry).expect("writing to a string cannot fail");
     if is_open_metrics_wanted(headers) {
-        pages::of_type("application/openmetrics-text; version=1.0.0; charset=utf-8", text)
+        of_type("application/openmetrics-text; version=1.0.0; charset=utf-8", text)
     } else {
-        pages::of_type("text/plain; version=0.0.4; charset=utf-8", plain(&text))
+        of_type("text/plain; version=0.0.4; charset=utf-8", plain(&text))
     }
 }
 
@@ -34,7 +34,7 @@ fn is_open_metrics_wanted(headers: &HeaderMap) -> bool {
             match name.as_str() {
                 OPEN_METRICS => open = f32::max(open, quality),
                 "text/plain" => plain = f32::max(plain, quality),
-                _ => {} // Whatever it is, the older format will do.
+                _ => {} // Other types get the text format.
             }
         }
     }

@@ -8,45 +8,47 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::Poll;
 use std::time::Duration;
 
-use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::uri::Authority;
-use http::{HeaderMap, Method, Request, Response};
-use http_body::Body as HttpBody;
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response};
+use http_body_util::{BodyExt as _, Full};
 use prometheus_client::registry::Registry;
-use tidegate_dialects::Route;
-use tidegate_model::PAYLOADS;
+use tidegate_dialects::{Endpoint, Route};
+
 use tidegate_platform::limits::TOLD_INTERVAL;
 use tidegate_platform::{Clock, Platform, RateLimit};
 use tidegate_proto::device::v1::device_service_server::DeviceServiceServer;
 use tower::Service;
 
 use crate::admission::DeviceToken;
-use crate::body::Body;
+use crate::body::{Body, RequestBody};
 use crate::check_counters::Transport;
 use crate::check_service::CheckService;
 use crate::coding::Coding;
+use crate::device_state::Relayed;
 use crate::downloads::Downloads;
 use crate::event_service::EventService;
 use crate::grpc::DeviceApi;
-use crate::http_check::{self, Decided};
-use crate::memory::Relayed;
+use crate::http_check::{self, CheckResult};
 use crate::metrics::Metrics;
-use crate::overview::Overviews;
-use crate::problem::Refusal;
-use crate::protocols::{AppcastCache, CupKeys, ProtocolHandler, ProtocolRequest, relay};
+use crate::overview::OverviewCache;
+use crate::problem::{HttpResult, Refusal};
+use crate::protocols::{AppcastCache, CupKeys, ProtocolHandler, ProtocolRequest};
 use crate::request_origin::RequestOrigin;
+use crate::routes::{self, Page, Target, require_method};
 use crate::source::SnapshotSource;
-use crate::{exposition, install_events, limits, pages};
+use crate::{exposition, install_events, limits, pages, response};
 
 /// Gateway settings; see [`limits`] for what happens at each limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: GatewayOptions
 pub struct Bounds {
     /// Concurrent waiting checks.
     pub checks_in_flight_max: usize,
     /// Open connections.
     pub connections_max: usize,
     /// Whether products that list no protocols serve all of them.
+    // RENAME: serves_all_protocols
     pub speaks_all: bool,
     /// Whether devices reach it by `https`.
     pub has_tls: bool,
@@ -73,6 +75,16 @@ enum Scope {
     Status,
 }
 
+impl Scope {
+    fn includes(self, target: Target) -> bool {
+        match target {
+            Target::Check | Target::Events | Target::Download | Target::Protocol(_) => self != Self::Status,
+            Target::Page(Page::Metrics | Page::Status | Page::Dashboard) => self != Self::Devices,
+            Target::Page(Page::Live | Page::Ready | Page::Snapshot | Page::OpenApi) => true,
+        }
+    }
+}
+
 /// Serves device requests from a [`SnapshotSource`].
 pub struct Gateway {
     scope: Scope,
@@ -81,16 +93,16 @@ pub struct Gateway {
     grpc: DeviceServiceServer<DeviceApi>,
     /// The same service with a higher message size limit.
     grpc_events: DeviceServiceServer<DeviceApi>,
-    overviews: Overviews,
+    overviews: OverviewCache,
     appcasts: AppcastCache,
     downloads: Arc<Downloads>,
     cup_keys: Arc<CupKeys>,
     registry: Arc<Registry>,
     clock: Arc<dyn Clock>,
-    bounds: Bounds,
+    options: Bounds,
     in_flight: AtomicUsize,
     /// Limits warnings about TLS handshakes on a plaintext listener.
-    tls_told: RateLimit,
+    tls_warnings: RateLimit,
 }
 
 /// Counts a waiting check until dropped.
@@ -110,13 +122,16 @@ impl Gateway {
         platform: &Platform,
         metrics: Metrics,
         registry: Arc<Registry>,
-        bounds: Bounds,
+        options: Bounds,
     ) -> Self {
         let check_service = Arc::new(CheckService::new(Box::new(source), platform, metrics));
         let event_service = Arc::new(EventService::new(Arc::clone(&check_service)));
-        let api =
-            DeviceApi::new(Arc::clone(&check_service), Arc::clone(&event_service), Arc::clone(&platform.clock), bounds.has_tls);
-        let api = Arc::new(api);
+        let api = Arc::new(DeviceApi {
+            check_service: Arc::clone(&check_service),
+            event_service: Arc::clone(&event_service),
+            clock: Arc::clone(&platform.clock),
+            has_tls: options.has_tls,
+        });
         let grpc = |bytes_max| DeviceServiceServer::from_arc(Arc::clone(&api)).max_decoding_message_size(bytes_max);
         let (grpc, grpc_events) = (grpc(limits::BODY_BYTES_MAX), grpc(limits::EVENTS_BODY_BYTES_MAX));
         Self {
@@ -125,20 +140,21 @@ impl Gateway {
             event_service,
             grpc,
             grpc_events,
-            overviews: Overviews::default(),
+            overviews: OverviewCache::default(),
             appcasts: AppcastCache::default(),
             downloads: Arc::default(),
             cup_keys: Arc::default(),
             registry,
             clock: Arc::clone(&platform.clock),
-            bounds,
+            options,
             in_flight: AtomicUsize::new(0),
-            tls_told: RateLimit::new(TOLD_INTERVAL),
+            tls_warnings: RateLimit::new(TOLD_INTERVAL),
         }
     }
 
     /// Sets the keys that sign Omaha responses.
     #[must_use]
+    // RENAME: with_cup_keys
     pub fn signing(self, keys: CupKeys) -> Self {
         Self { cup_keys: Arc::new(keys), ..self }
     }
@@ -146,37 +162,55 @@ impl Gateway {
     /// Splits into a gateway for devices and one for a separate status listener, with the dashboard and metrics.
     #[must_use]
     pub fn split(self) -> (Self, Self) {
-        let status = self.beside(Scope::Status);
+        let status = self.with_scope(Scope::Status);
         (Self { scope: Scope::Devices, ..self }, status)
     }
 
     /// A gateway for device requests that edges relay.
     #[must_use]
     pub fn for_relays(&self) -> Self {
-        self.beside(Scope::Devices)
+        self.with_scope(Scope::Devices)
     }
 
     /// Handles a request that an edge relayed. Only stateful routes are served.
-    pub async fn answer_relayed(&self, request: Relayed) -> Relayed {
-        relay::answer(self, request).await
+    // RENAME: handle_relayed
+    pub async fn answer_relayed(&self, relayed: Relayed) -> Relayed {
+        let mut request = Request::builder().method(relayed.method.as_str()).uri(&relayed.path);
+        for (name, value) in &relayed.headers {
+            request = request.header(name, value);
+        }
+        let response = match request.body(Full::new(relayed.body)) {
+            Ok(request) if Route::of(request.uri().path()).is_some_and(|(route, ..)| route.is_stateful()) => {
+                Box::pin(self.handle(request)).await
+            }
+            Ok(_) | Err(_) => Refusal::NotFound.to_http(),
+        };
+        let (head, body) = response.into_parts();
+        let text = |(name, value): (&HeaderName, &HeaderValue)| Some((name.to_string(), value.to_str().ok()?.to_owned()));
+        Relayed {
+            status: head.status.as_u16(),
+            headers: head.headers.iter().filter_map(text).collect(),
+            body: body.collect().await.map(|body| body.to_bytes()).unwrap_or_default(),
+            ..Relayed::default()
+        }
     }
 
-    fn beside(&self, scope: Scope) -> Self {
+    fn with_scope(&self, scope: Scope) -> Self {
         Self {
             scope,
             check_service: Arc::clone(&self.check_service),
             event_service: Arc::clone(&self.event_service),
             grpc: self.grpc.clone(),
             grpc_events: self.grpc_events.clone(),
-            overviews: Overviews::default(),
+            overviews: OverviewCache::default(),
             appcasts: AppcastCache::default(),
             downloads: Arc::clone(&self.downloads),
             cup_keys: Arc::clone(&self.cup_keys),
             registry: Arc::clone(&self.registry),
             clock: Arc::clone(&self.clock),
-            bounds: Bounds { connections_max: limits::STATUS_CONNECTIONS_MAX, ..self.bounds },
+            options: Bounds { connections_max: limits::STATUS_CONNECTIONS_MAX, ..self.options },
             in_flight: AtomicUsize::new(0),
-            tls_told: RateLimit::new(TOLD_INTERVAL),
+            tls_warnings: RateLimit::new(TOLD_INTERVAL),
         }
     }
 
@@ -185,65 +219,61 @@ impl Gateway {
     }
 
     pub(crate) fn connections_max(&self) -> usize {
-        self.bounds.connections_max
+        self.options.connections_max
     }
 
-    pub(crate) fn tell_of_tls(&self, peer: SocketAddr) {
-        if let Some(left_out) = self.tls_told.admit(self.clock.boot()) {
-            tracing::warn!(%peer, left_out, "TLS came to a listener without TLS: it takes http:// only");
+    pub(crate) fn warn_about_tls(&self, peer: SocketAddr) {
+        if let Some(left_out) = self.tls_warnings.admit(self.clock.boot()) {
+            tracing::warn!(%peer, left_out, "received a TLS handshake on a plaintext listener: use http://");
         }
     }
 
     /// Handles one request. The future is moved several times, so large or rare branches are boxed to keep it small.
-    pub fn handle<B>(&self, mut request: Request<B>) -> impl Future<Output = Response<Body>> + Send + use<'_, B>
-    where
-        B: HttpBody<Data = Bytes> + Unpin + Send + 'static,
-        B::Error: Into<Box<dyn std::error::Error + Send + Sync>> + Send,
-    {
+    pub fn handle<B: RequestBody>(&self, mut request: Request<B>) -> impl Future<Output = Response<Body>> + Send + use<'_, B> {
         let content_type = request.headers().get(CONTENT_TYPE);
         let is_grpc = content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc"));
         async move {
             if is_grpc {
                 return Box::pin(self.call(request)).await;
             }
-            match request.uri().path() {
-                "/v1/check" if self.scope != Scope::Status => self.check(&mut request).await,
-                "/v1/events" if self.scope != Scope::Status => {
-                    Box::pin(self.events(&mut request)).await.unwrap_or_else(|refusal| refusal.to_http())
-                }
-                path if self.scope != Scope::Status && path.starts_with(PAYLOADS) => {
-                    let sha256 = &path[PAYLOADS.len()..];
-                    let sent = self.downloads.answer(&self.check_service, sha256, request.method(), request.headers());
-                    Box::pin(sent).await.unwrap_or_else(|refusal| refusal.to_http())
-                }
-                path if self.scope != Scope::Status && Route::of(path).is_some() => {
-                    Box::pin(self.speak(&mut request)).await.unwrap_or_else(|refusal| refusal.to_http())
-                }
-                path => self.page(path, request.method(), request.headers()).unwrap_or_else(|refusal| refusal.to_http()),
+            if request.uri().path() == routes::CHECK.path && self.scope.includes(Target::Check) {
+                return self.check(&mut request).await;
+            }
+            Box::pin(self.dispatch(&mut request)).await.unwrap_or_else(|refusal| refusal.to_http())
+        }
+    }
+
+    async fn dispatch<B: RequestBody>(&self, request: &mut Request<B>) -> HttpResult {
+        let resolved = routes::resolve(request.uri().path()).filter(|(target, ..)| self.scope.includes(*target));
+        let (target, endpoint, parameters) = resolved.ok_or(Refusal::NotFound)?;
+        // Protocol handlers check the method themselves, because some must sign their errors.
+        if !matches!(target, Target::Protocol(_)) {
+            require_method(endpoint, request.method())?;
+        }
+        match target {
+            Target::Check => Ok(self.check(request).await),
+            Target::Events => self.events(request).await,
+            Target::Download => self.downloads.handle(&self.check_service, parameters, request.method(), request.headers()).await,
+            Target::Page(page) if request.method() == Method::HEAD => self.page(page, request.headers()).map(response::head_only),
+            Target::Page(page) => self.page(page, request.headers()),
+            Target::Protocol(route) => {
+                self.handle_protocol(route, endpoint, request.uri().path().len() - parameters.len(), request).await
             }
         }
     }
 
-    async fn check<B>(&self, request: &mut Request<B>) -> Response<Body>
-    where
-        B: HttpBody<Data = Bytes> + Unpin + Send,
-        B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
-    {
-        let begun = self.clock.boot();
-        let answered = self.admitted(pin!(self.answer(request))).await.unwrap_or_else(Err);
-        let took = self.clock.boot().since(begun);
-        match &answered {
-            Ok((reason, _)) => self.metrics().check_decided(Transport::Http, *reason, took),
-            Err(refusal) => self.metrics().check_refused(Transport::Http, refusal.code(), took),
+    async fn check<B: RequestBody>(&self, request: &mut Request<B>) -> Response<Body> {
+        let started = self.clock.boot();
+        let result = self.with_load_shedding(pin!(self.decide(request))).await.unwrap_or_else(Err);
+        let latency = self.clock.boot().since(started);
+        match &result {
+            Ok((reason, _)) => self.metrics().check_decided(Transport::Http, *reason, latency),
+            Err(refusal) => self.metrics().check_refused(Transport::Http, refusal.code(), latency),
         }
-        answered.map_or_else(|refusal| refusal.to_http(), |(_, response)| response)
+        result.map_or_else(|refusal| refusal.to_http(), |(_, response)| response)
     }
 
-    async fn answer<B>(&self, request: &mut Request<B>) -> Result<Decided, Refusal>
-    where
-        B: HttpBody<Data = Bytes> + Unpin + Send,
-        B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
-    {
+    async fn decide<B: RequestBody>(&self, request: &mut Request<B>) -> Result<CheckResult, Refusal> {
         let checking = match *request.method() {
             Method::POST => {
                 let coding = Coding::of(request.headers())?;
@@ -252,24 +282,26 @@ impl Gateway {
                 http_check::post(
                     &self.check_service,
                     &coding.decoded(body, max)?,
-                    RequestOrigin::of(request, self.bounds.has_tls),
+                    RequestOrigin::of(request, self.options.has_tls),
                 )?
             }
             Method::GET | Method::HEAD => {
-                let origin = RequestOrigin::of(request, self.bounds.has_tls);
+                let origin = RequestOrigin::of(request, self.options.has_tls);
                 http_check::get(&self.check_service, request.uri().query().unwrap_or_default(), origin)?
             }
-            _ => return Err(Refusal::MethodNotAllowed { allow: "GET, HEAD, POST" }),
+            _ => return Err(Refusal::MethodNotAllowed { allow: routes::CHECK.allow }),
         };
         checking.await
     }
 
     /// Handles a request in the protocol of another updater.
-    async fn speak<B>(&self, request: &mut Request<B>) -> Result<Response<Body>, Refusal>
-    where
-        B: HttpBody<Data = Bytes> + Unpin + Send,
-        B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
-    {
+    async fn handle_protocol<B: RequestBody>(
+        &self,
+        route: Route,
+        endpoint: Option<&'static Endpoint>,
+        parameters_at: usize,
+        request: &mut Request<B>,
+    ) -> HttpResult {
         let coding = Coding::of(request.headers())?;
         let max = limits::BODY_BYTES_MAX;
         let body = http_check::read_body(request.body_mut(), max).await?;
@@ -279,10 +311,13 @@ impl Gateway {
             events: &self.event_service,
             appcasts: &self.appcasts,
             cup: &self.cup_keys,
-            speaks_all: self.bounds.speaks_all,
-            has_tls: self.bounds.has_tls,
+            serves_all_protocols: self.options.speaks_all,
+            has_tls: self.options.has_tls,
         };
         let http = ProtocolRequest {
+            route,
+            endpoint,
+            parameters: &request.uri().path()[parameters_at..],
             method: request.method(),
             authority: request.uri().authority().map(Authority::as_str),
             path: request.uri().path(),
@@ -290,22 +325,15 @@ impl Gateway {
             headers: request.headers(),
             body: &body,
         };
-        match self.admitted(pin!(handler.answer(&http))).await.unwrap_or_else(Err) {
+        match self.with_load_shedding(pin!(handler.handle(&http))).await.unwrap_or_else(Err) {
             Ok(response) => Ok(response),
             Err(refusal) => Ok(handler.refuse(&http, &refusal).await),
         }
     }
 
-    async fn events<B>(&self, request: &mut Request<B>) -> Result<Response<Body>, Refusal>
-    where
-        B: HttpBody<Data = Bytes> + Unpin + Send,
-        B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
-    {
-        if *request.method() != Method::POST {
-            return Err(Refusal::MethodNotAllowed { allow: "POST" });
-        }
+    async fn events<B: RequestBody>(&self, request: &mut Request<B>) -> HttpResult {
         let coding = Coding::of(request.headers())?;
-        let _place = self.event_service.place()?;
+        let _permit = self.event_service.permit()?;
         let max = limits::EVENTS_BODY_BYTES_MAX;
         let body = http_check::read_body(request.body_mut(), max).await?;
         let events = install_events::from_json(&coding.decoded(body, max)?)?;
@@ -314,11 +342,7 @@ impl Gateway {
     }
 
     /// A gRPC call. Its checks are counted by [`DeviceApi`]; what is shed here has not been read.
-    async fn call<B>(&self, mut request: Request<B>) -> Response<Body>
-    where
-        B: HttpBody<Data = Bytes> + Send + 'static,
-        B::Error: Into<Box<dyn std::error::Error + Send + Sync>> + Send,
-    {
+    async fn call<B: RequestBody>(&self, mut request: Request<B>) -> Response<Body> {
         if self.scope == Scope::Status {
             return Refusal::NotFound.to_grpc().into_http();
         }
@@ -330,7 +354,7 @@ impl Gateway {
             return response.unwrap_or_else(|never| match never {}).map(Body::Grpc);
         }
         let mut grpc = self.grpc.clone();
-        match self.admitted(pin!(grpc.call(request))).await {
+        match self.with_load_shedding(pin!(grpc.call(request))).await {
             Ok(response) => response.unwrap_or_else(|never| match never {}).map(Body::Grpc),
             Err(refusal) => {
                 self.metrics().check_refused(Transport::Grpc, refusal.code(), Duration::ZERO);
@@ -341,46 +365,35 @@ impl Gateway {
 
     /// Runs `work` unless too many checks are waiting. Work that completes on its first poll is not counted: the number of
     /// threads limits it already, and the shared counter is costly.
-    async fn admitted<T>(&self, mut work: Pin<&mut impl Future<Output = T>>) -> Result<T, Refusal> {
-        if self.in_flight.load(Ordering::Relaxed) >= self.bounds.checks_in_flight_max {
+    async fn with_load_shedding<T>(&self, mut work: Pin<&mut impl Future<Output = T>>) -> Result<T, Refusal> {
+        if self.in_flight.load(Ordering::Relaxed) >= self.options.checks_in_flight_max {
             return Err(self.shed());
         }
         if let Poll::Ready(done) = poll_fn(|cx| Poll::Ready(work.as_mut().poll(cx))).await {
             return Ok(done);
         }
         let running = self.in_flight.fetch_add(1, Ordering::Relaxed);
-        let _place = WaitingSlot(&self.in_flight);
-        if running >= self.bounds.checks_in_flight_max {
+        let _permit = WaitingSlot(&self.in_flight);
+        if running >= self.options.checks_in_flight_max {
             return Err(self.shed());
         }
         Ok(work.await)
     }
 
     fn shed(&self) -> Refusal {
-        self.metrics().check_shed();
-        Refusal::Overloaded { in_flight_max: self.bounds.checks_in_flight_max, retry_after_s: self.check_service.retry_soon_s() }
+        self.metrics().shed.inc();
+        Refusal::Overloaded { in_flight_max: self.options.checks_in_flight_max, retry_after_s: self.check_service.retry_soon_s() }
     }
 
-    /// Everything that is not a check: small, read-only, answered at once.
-    fn page(&self, path: &str, method: &Method, headers: &HeaderMap) -> Result<Response<Body>, Refusal> {
-        let is_shown = self.scope != Scope::Devices;
-        let page: fn(&Self, &HeaderMap) -> Result<Response<Body>, Refusal> = match path {
-            "/livez" => |_, _| Ok(pages::live()),
-            "/readyz" => |this, _| pages::ready(&this.check_service),
-            "/v1/snapshot" => |this, _| pages::snapshot(&this.check_service),
-            "/openapi.json" => |_, _| Ok(pages::open_api()),
-            "/metrics" if is_shown => |this, headers| Ok(exposition::page(&this.registry, headers)),
-            "/v1/status" if is_shown => |this, _| {
-                let overview = this.overviews.current(this.check_service.source(), this.clock.boot());
-                Ok(pages::json(overview))
-            },
-            "/" if is_shown => |_, _| Ok(pages::dashboard()),
-            _ => return Err(Refusal::NotFound),
-        };
-        match *method {
-            Method::GET => page(self, headers),
-            Method::HEAD => page(self, headers).map(pages::head_only),
-            _ => Err(Refusal::MethodNotAllowed { allow: "GET, HEAD" }),
+    fn page(&self, page: Page, headers: &HeaderMap) -> HttpResult {
+        match page {
+            Page::Live => Ok(pages::live()),
+            Page::Ready => pages::ready(&self.check_service),
+            Page::Snapshot => pages::snapshot(&self.check_service),
+            Page::OpenApi => Ok(pages::open_api()),
+            Page::Metrics => Ok(exposition::page(&self.registry, headers)),
+            Page::Status => Ok(pages::json(self.overviews.current(self.check_service.source(), self.clock.boot()))),
+            Page::Dashboard => Ok(pages::dashboard()),
         }
     }
 }

@@ -1,11 +1,9 @@
 //! `tidegate.device.v1` over gRPC, with the same decisions as the JSON API.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
 use http::uri::Authority;
 use tidegate_check::{CheckAnswer, CheckRequest, whole_ms};
-use tidegate_eligibility::Reason;
 use tidegate_platform::Clock;
 use tidegate_proto::device::v1 as wire;
 use tidegate_proto::device::v1::device_service_server::DeviceService;
@@ -13,66 +11,40 @@ use tonic::{Response, Status};
 
 use crate::admission::DeviceToken;
 use crate::check_counters::Transport;
-use crate::check_service::{CheckService, Checking};
+use crate::check_service::CheckService;
 use crate::event_service::EventService;
-use crate::http_check::refusal;
 use crate::problem::Refusal;
 use crate::request_origin::RequestOrigin;
 use crate::source::TakenIn;
 
 /// The device API as gRPC.
 pub(crate) struct DeviceApi {
-    check_service: Arc<CheckService>,
-    event_service: Arc<EventService>,
-    clock: Arc<dyn Clock>,
+    pub(crate) check_service: Arc<CheckService>,
+    pub(crate) event_service: Arc<EventService>,
+    pub(crate) clock: Arc<dyn Clock>,
     /// Whether devices reach this process by `https`.
-    has_tls: bool,
-}
-
-impl DeviceApi {
-    pub(crate) fn new(
-        check_service: Arc<CheckService>,
-        event_service: Arc<EventService>,
-        clock: Arc<dyn Clock>,
-        has_tls: bool,
-    ) -> Self {
-        Self { check_service, event_service, clock, has_tls }
-    }
-
-    fn decide<'a>(
-        &'a self,
-        request: wire::CheckRequest,
-        origin: RequestOrigin<'a>,
-    ) -> Result<Checking<'a, (Reason, wire::CheckResponse)>, Refusal> {
-        let request = CheckRequest::try_from(request).map_err(refusal)?;
-        Ok(self.check_service.check(request, origin.device_token(), move |answer| {
-            let whole = match origin.absolute(answer.artifacts) {
-                Cow::Borrowed(_) => answer.into(),
-                Cow::Owned(artifacts) => (&CheckAnswer { artifacts: &artifacts, ..answer.clone() }).into(),
-            };
-            (answer.reason, whole)
-        }))
-    }
+    pub(crate) has_tls: bool,
 }
 
 #[tonic::async_trait]
 impl DeviceService for DeviceApi {
     async fn check(&self, request: tonic::Request<wire::CheckRequest>) -> Result<Response<wire::CheckResponse>, Status> {
-        let begun = self.clock.boot();
+        let started = self.clock.boot();
         let (metadata, extensions, request) = request.into_parts();
         let headers = metadata.into_headers();
         let authority = extensions.get::<Authority>().map(Authority::as_str);
         let origin = RequestOrigin { has_tls: self.has_tls, authority, headers: &headers, omaha_query: "" };
-        let decided = match self.decide(request, origin) {
-            Ok(checking) => checking.await,
-            Err(refusal) => Err(refusal),
+        let encode = |check: &CheckAnswer<'_>| (check.reason, origin.with_absolute_urls(check, |check| check.into()));
+        let decided = match CheckRequest::try_from(request) {
+            Ok(request) => self.check_service.check(request, origin.device_token(), encode).await,
+            Err(error) => Err(error.into()),
         };
-        let took = self.clock.boot().since(begun);
+        let latency = self.clock.boot().since(started);
         match &decided {
-            Ok((reason, _)) => self.check_service.metrics().check_decided(Transport::Grpc, *reason, took),
-            Err(refusal) => self.check_service.metrics().check_refused(Transport::Grpc, refusal.code(), took),
+            Ok((reason, _)) => self.check_service.metrics().check_decided(Transport::Grpc, *reason, latency),
+            Err(refusal) => self.check_service.metrics().check_refused(Transport::Grpc, refusal.code(), latency),
         }
-        decided.map(|(_, answer)| Response::new(answer)).map_err(|refusal| refusal.to_grpc())
+        decided.map(|(_, check)| Response::new(check)).map_err(|refusal| refusal.to_grpc())
     }
 
     async fn record_install_event(
@@ -80,7 +52,7 @@ impl DeviceService for DeviceApi {
         request: tonic::Request<wire::RecordInstallEventRequest>,
     ) -> Result<Response<wire::RecordInstallEventResponse>, Status> {
         let recorded = async {
-            let _place = self.event_service.place()?;
+            let _permit = self.event_service.permit()?;
             let (metadata, _, request) = request.into_parts();
             self.event_service.record(request.events, DeviceToken::from_headers(&metadata.into_headers())).await
         };

@@ -2,14 +2,14 @@
 //!
 //! A batch is accepted or rejected atomically. Errors name the index of the event.
 
-use http::header::{CACHE_CONTROL, CONTENT_TYPE};
-use http::{HeaderValue, Response, StatusCode};
+use http::{Response, StatusCode};
 use serde_json::{Map, Value, json};
 use tidegate_eligibility::spelling::trimmed;
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
 use crate::body::Body;
 use crate::problem::Refusal;
+use crate::response::{JSON, respond};
 use crate::source::TakenIn;
 
 /// Reads the events of a body.
@@ -17,13 +17,13 @@ pub(crate) fn from_json(body: &[u8]) -> Result<Vec<InstallEvent>, Refusal> {
     let malformed = |rule: String| Refusal::InvalidRequest { field: None, rule };
     // Skip a byte order mark.
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
-    let read = serde_json::from_slice(body).map_err(|error| malformed(format!("body is no JSON object: {error}")))?;
+    let read = serde_json::from_slice(body).map_err(|error| malformed(format!("body is not a JSON object: {error}")))?;
     let Value::Object(mut fields) = read else { return Err(malformed("body must be an object with events".to_owned())) };
-    let Some(Value::Array(events)) = fields.remove("events") else { return Err(wrong("events", "must be a list of events")) };
-    events.into_iter().enumerate().map(|(number, event)| event_in(number, event)).collect()
+    let Some(Value::Array(events)) = fields.remove("events") else { return Err(invalid("events", "must be a list of events")) };
+    events.into_iter().enumerate().map(|(number, event)| parse_event(number, event)).collect()
 }
 
-fn wrong(field: impl Into<String>, rule: impl Into<String>) -> Refusal {
+fn invalid(field: impl Into<String>, rule: impl Into<String>) -> Refusal {
     Refusal::InvalidRequest { field: Some(field.into()), rule: rule.into() }
 }
 
@@ -33,10 +33,10 @@ struct Fields {
     by_name: Map<String, Value>,
 }
 
-fn event_in(number: usize, event: Value) -> Result<InstallEvent, Refusal> {
-    let Value::Object(written) = event else { return Err(wrong(format!("events[{number}]"), "must be an object")) };
+fn parse_event(number: usize, event: Value) -> Result<InstallEvent, Refusal> {
+    let Value::Object(raw) = event else { return Err(invalid(format!("events[{number}]"), "must be an object")) };
     let plain = |name: &str| name.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect();
-    let by_name = written.into_iter().map(|(name, value)| (plain(&name), value)).collect();
+    let by_name = raw.into_iter().map(|(name, value)| (plain(&name), value)).collect();
     let mut fields = Fields { number, by_name };
     Ok(InstallEvent {
         event_id: fields.text("event_id")?.unwrap_or_default(),
@@ -46,7 +46,7 @@ fn event_in(number: usize, event: Value) -> Result<InstallEvent, Refusal> {
         bundle: fields.text("bundle")?,
         version: fields.text("version")?,
         kind: fields.kind()?.into(),
-        at_ms: fields.instant()?,
+        at_ms: fields.timestamp()?,
         code: fields.text("code")?.unwrap_or_default(),
         message: fields.text("message")?.unwrap_or_default(),
         run_minutes: fields.minutes()?,
@@ -54,8 +54,8 @@ fn event_in(number: usize, event: Value) -> Result<InstallEvent, Refusal> {
 }
 
 impl Fields {
-    fn wrong(&self, field: &str, rule: &str) -> Refusal {
-        wrong(format!("events[{}].{field}", self.number), rule)
+    fn invalid(&self, field: &str, rule: &str) -> Refusal {
+        invalid(format!("events[{}].{field}", self.number), rule)
     }
 
     fn take(&mut self, field: &str) -> Value {
@@ -66,8 +66,8 @@ impl Fields {
         match self.take(field) {
             Value::Null => Ok(None),
             Value::String(text) => Ok(Some(text)),
-            Value::Number(_) => Err(self.wrong(field, "is a number but must be text: write it in quotes")),
-            Value::Bool(_) | Value::Array(_) | Value::Object(_) => Err(self.wrong(field, "must be text")),
+            Value::Number(_) => Err(self.invalid(field, "is a number but must be text: write it in quotes")),
+            Value::Bool(_) | Value::Array(_) | Value::Object(_) => Err(self.invalid(field, "must be text")),
         }
     }
 
@@ -78,7 +78,7 @@ impl Fields {
         let name = if name.starts_with("INSTALL_EVENT_KIND_") { name } else { format!("INSTALL_EVENT_KIND_{name}") };
         let kind = InstallEventKind::from_str_name(&name).filter(|kind| *kind != InstallEventKind::Unspecified);
         let rule = "must be offered, downloading, installing, rebooting, succeeded, failed, rolled_back_locally, deferred, running, crashed or restarted";
-        kind.ok_or_else(|| self.wrong("kind", rule))
+        kind.ok_or_else(|| self.invalid("kind", rule))
     }
 
     fn minutes(&mut self) -> Result<u32, Refusal> {
@@ -87,44 +87,40 @@ impl Fields {
             Value::Number(minutes) => minutes.as_u64().and_then(|minutes| u32::try_from(minutes).ok()),
             Value::String(_) | Value::Bool(_) | Value::Array(_) | Value::Object(_) => None,
         };
-        minutes.ok_or_else(|| self.wrong("run_minutes", "must be a whole number of minutes"))
+        minutes.ok_or_else(|| self.invalid("run_minutes", "must be a whole number of minutes"))
     }
 
     /// Reads `at` (RFC 3339) or, as in gRPC, `at_ms` (Unix milliseconds).
-    fn instant(&mut self) -> Result<Option<i64>, Refusal> {
-        let rule = "must be an instant such as 2026-01-31T12:00:00Z";
-        let written = match self.take("at") {
+    fn timestamp(&mut self) -> Result<Option<i64>, Refusal> {
+        let rule = "must be a timestamp such as 2026-01-31T12:00:00Z";
+        let raw = match self.take("at") {
             Value::Null => match self.take("at_ms") {
                 Value::Null => return Ok(None),
-                Value::Number(ms) => return ms.as_i64().map(Some).ok_or_else(|| self.wrong("at_ms", "must be a whole number")),
+                Value::Number(ms) => return ms.as_i64().map(Some).ok_or_else(|| self.invalid("at_ms", "must be a whole number")),
                 // Protobuf JSON quotes 64-bit integers.
-                Value::String(ms) => return ms.parse().map(Some).map_err(|_| self.wrong("at_ms", "must be a whole number")),
-                Value::Bool(_) | Value::Array(_) | Value::Object(_) => return Err(self.wrong("at_ms", "must be a whole number")),
+                Value::String(ms) => return ms.parse().map(Some).map_err(|_| self.invalid("at_ms", "must be a whole number")),
+                Value::Bool(_) | Value::Array(_) | Value::Object(_) => {
+                    return Err(self.invalid("at_ms", "must be a whole number"));
+                }
             },
             Value::String(text) => text,
-            Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => return Err(self.wrong("at", rule)),
+            Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => return Err(self.invalid("at", rule)),
         };
-        let instant = trimmed(&written).parse::<jiff::Timestamp>().map_err(|_| self.wrong("at", rule))?;
-        Ok(Some(instant.as_millisecond()))
+        let timestamp = trimmed(&raw).parse::<jiff::Timestamp>().map_err(|_| self.invalid("at", rule))?;
+        Ok(Some(timestamp.as_millisecond()))
     }
 }
 
 /// The 202 response.
-pub(crate) fn accepted(taken_in: TakenIn) -> Response<Body> {
-    let mut body = match taken_in.queued {
-        0 => json!({"accepted": taken_in.accepted, "duplicates": taken_in.duplicates}),
+pub(crate) fn accepted(counts: TakenIn) -> Response<Body> {
+    let mut body = match counts.queued {
+        0 => json!({"accepted": counts.accepted, "duplicates": counts.duplicates}),
         queued => json!({"queued": queued}),
     };
-    if taken_in.discarded > 0 {
-        body["discarded"] = taken_in.discarded.into();
+    if counts.discarded > 0 {
+        body["discarded"] = counts.discarded.into();
     }
-    let body = body.to_string();
-    let mut response = Response::new(Body::whole(body));
-    *response.status_mut() = StatusCode::ACCEPTED;
-    let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    response
+    respond(StatusCode::ACCEPTED, JSON, body.to_string())
 }
 
 #[cfg(test)]
@@ -158,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named_with_the_event() {
+    fn errors_name_the_event_index() {
         assert_eq!(refused("[]"), "body must be an object with events");
         assert_eq!(refused("{}"), "events: must be a list of events");
         assert_eq!(refused(r#"{"events":[7]}"#), "events[0]: must be an object");
@@ -167,7 +163,7 @@ mod tests {
         assert!(second(r#"{"kind":"unspecified"}"#).starts_with("events[1].kind: must be offered, "));
         assert_eq!(
             second(r#"{"kind":"failed","at":"yesterday"}"#),
-            "events[1].at: must be an instant such as 2026-01-31T12:00:00Z"
+            "events[1].at: must be a timestamp such as 2026-01-31T12:00:00Z"
         );
     }
 }

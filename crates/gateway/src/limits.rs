@@ -11,7 +11,7 @@ pub const EVENTS_IN_FLIGHT_MAX: usize = 1_024;
 /// Deepest nesting of a JSON body; a deeper one is refused with `INVALID_REQUEST`, wherever the depth is.
 pub const BODY_DEPTH_MAX: usize = 16;
 /// Timeout for the body after the headers; then 408, and the connection closes.
-pub const BODY_WAIT_MAX: Duration = Duration::from_secs(10);
+pub const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longest query string of a `GET`, in bytes; a longer one is refused with 414.
 pub const QUERY_BYTES_MAX: usize = 8 * 1024;
 /// Checks that wait for their body or a probe; more are shed unread, with 503 and `Retry-After`.
@@ -21,9 +21,9 @@ pub const CONNECTIONS_MAX: usize = 16_384;
 /// Open connections of a status listener; one more is closed as soon as it is accepted.
 pub const STATUS_CONNECTIONS_MAX: usize = 256;
 /// Closes new connections that send nothing, slow request heads, and idle HTTP/1.1 connections.
-pub const HEAD_WAIT_MAX: Duration = Duration::from_secs(60);
+pub const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often connections are checked for timeouts, and so how late one may fire.
-pub const SEATS_LOOK: Duration = Duration::from_millis(500);
+pub const SWEEP_INTERVAL: Duration = Duration::from_millis(500);
 /// Read buffer of an HTTP/1.1 connection and so its longest head, in bytes; a longer one is refused with 431.
 pub const HTTP1_HEAD_BYTES_MAX: usize = 16 * 1024;
 /// Headers of one request; more are refused with 431.
@@ -41,7 +41,7 @@ pub const HTTP2_SEND_BUFFER_BYTES_MAX: usize = 64 * 1024;
 /// Keepalive interval of HTTP/2 connections.
 pub const HTTP2_PING_INTERVAL: Duration = Duration::from_secs(20);
 /// Keepalive timeout; then the connection closes.
-pub const HTTP2_PING_WAIT_MAX: Duration = Duration::from_secs(20);
+pub const HTTP2_PING_TIMEOUT: Duration = Duration::from_secs(20);
 /// Grace period for running requests at shutdown; then their connections close.
 pub const DRAIN_MAX: Duration = Duration::from_secs(10);
 /// Rollouts shown on the dashboard, newest first; older ones are left out and counted.
@@ -69,16 +69,16 @@ pub const DOWNLOADS_MAX: usize = 2_048;
 /// Bytes of a file that are read at a time, and so the memory of one download.
 pub const DOWNLOAD_READ_BYTES: usize = 128 * 1024;
 /// A download whose client reads nothing for this long is aborted. The client can resume it.
-pub const DOWNLOAD_STALL_MAX: Duration = Duration::from_secs(300);
+pub const DOWNLOAD_STALL_TIMEOUT: Duration = Duration::from_secs(300);
 /// Maximum size of a site name. A device with a longer one does not share files.
 pub const SITE_BYTES_MAX: usize = 64;
 /// Tracked pairs of site and file. At the limit, expired ones are evicted; if there are none, the new one is ignored.
-pub const NEIGHBOURS_KNOWN_MAX: usize = 20_000;
+pub const SHARED_FILES_MAX: usize = 20_000;
 /// Peers tracked per site and file; one more evicts the first.
-pub const NEIGHBOURS_OF_FILE_MAX: usize = 16;
+pub const PEERS_PER_FILE_MAX: usize = 16;
 /// Peers listed in one response.
-pub const NEIGHBOURS_NAMED_MAX: usize = 4;
+pub const PEERS_PER_RESPONSE_MAX: usize = 4;
 /// Lifetime of a peer's announcement.
-pub const NEIGHBOUR_AGE_MAX: Duration = Duration::from_secs(3_600);
+pub const PEER_TTL: Duration = Duration::from_secs(3_600);
 /// Longest `Authorization` value of a device. A longer one counts as missing, so its reports are discarded.
 pub const DEVICE_TOKEN_BYTES_MAX: usize = 2048;

@@ -16,7 +16,7 @@ use crate::status::Status;
 
 /// Caches the overview for [`limits::OVERVIEW_AGE_MAX`].
 #[derive(Default)]
-pub(crate) struct Overviews(Mutex<Option<(BootTime, Bytes)>>);
+pub(crate) struct OverviewCache(Mutex<Option<(BootTime, Bytes)>>);
 
 #[derive(Serialize)]
 struct Overview<'a> {
@@ -60,27 +60,27 @@ struct StageOutcomes {
     under_way: u64,
 }
 
-impl Overviews {
+impl OverviewCache {
     pub(crate) fn current(&self, source: &dyn SnapshotSource, boot: BootTime) -> Bytes {
         // Rendered under the lock, so that concurrent readers share one result.
-        let mut kept = self.0.lock().expect("no panic happens under this lock");
-        if let Some((made, bytes)) = kept.as_ref()
-            && boot.since(*made) < limits::OVERVIEW_AGE_MAX
+        let mut cached = self.0.lock().expect("no panic happens under this lock");
+        if let Some((rendered_at, bytes)) = cached.as_ref()
+            && boot.since(*rendered_at) < limits::OVERVIEW_AGE_MAX
         {
             return bytes.clone();
         }
         let bytes = to_json(&overview(source));
-        *kept = Some((boot, bytes.clone()));
+        *cached = Some((boot, bytes.clone()));
         bytes
     }
 }
 
 fn overview(source: &dyn SnapshotSource) -> Overview<'_> {
-    let held = source.current();
-    let snapshot = held.as_ref().map(|held| held.snapshot());
+    let guard = source.current();
+    let snapshot = guard.as_ref().map(|guard| guard.snapshot());
     let now = source.decision_now();
     let (rollouts, rollouts_left_out) = snapshot.map_or((Vec::new(), 0), |snapshot| rollouts(source, snapshot.catalog(), now));
-    let staleness = held.as_ref().and_then(|held| held.staleness());
+    let staleness = guard.as_ref().and_then(|guard| guard.staleness());
     Overview {
         node: source.node(),
         config_version: snapshot.map(|snapshot| snapshot.stamp().config_version),

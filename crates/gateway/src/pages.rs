@@ -1,15 +1,16 @@
 //! Liveness, readiness, snapshot info and the dashboard.
 
 use bytes::Bytes;
-use http::header::{CACHE_CONTROL, CONTENT_LENGTH, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName};
+use http::header::{CONTENT_SECURITY_POLICY, HeaderName};
 use http::{HeaderValue, Response, StatusCode};
-use http_body::Body as HttpBody;
+
 use serde::Serialize;
 use tidegate_check::whole_ms;
 
 use crate::body::Body;
 use crate::check_service::{CheckService, SnapshotInfo};
-use crate::problem::Refusal;
+use crate::problem::HttpResult;
+use crate::response::{JSON, of_type, respond};
 
 const OPEN_API: &str = include_str!("../assets/openapi.json");
 const DASHBOARD: &str = include_str!("../assets/dashboard.html");
@@ -37,7 +38,7 @@ pub(crate) fn live() -> Response<Body> {
 }
 
 /// `/readyz`: 200 only while checks are decided, that is, while the snapshot is within its bound.
-pub(crate) fn ready(check_service: &CheckService) -> Result<Response<Body>, Refusal> {
+pub(crate) fn ready(check_service: &CheckService) -> HttpResult {
     let info = check_service.snapshot_info().ok_or_else(|| check_service.not_ready())?;
     let mut response = json(snapshot_page(check_service, &info));
     if !info.is_ready {
@@ -47,7 +48,7 @@ pub(crate) fn ready(check_service: &CheckService) -> Result<Response<Body>, Refu
 }
 
 /// `/v1/snapshot`: the same data, whether ready or not.
-pub(crate) fn snapshot(check_service: &CheckService) -> Result<Response<Body>, Refusal> {
+pub(crate) fn snapshot(check_service: &CheckService) -> HttpResult {
     let info = check_service.snapshot_info().ok_or_else(|| check_service.not_ready())?;
     Ok(json(snapshot_page(check_service, &info)))
 }
@@ -68,7 +69,7 @@ fn snapshot_page(check_service: &CheckService, info: &SnapshotInfo) -> Bytes {
 
 /// `/openapi.json`.
 pub(crate) fn open_api() -> Response<Body> {
-    of_type("application/json", OPEN_API)
+    of_type(JSON, OPEN_API)
 }
 
 /// `/`: a self-contained page. Its script inserts data only as text, and may connect only to this node.
@@ -84,26 +85,9 @@ pub(crate) fn dashboard() -> Response<Body> {
 
 /// A JSON document of this moment.
 pub(crate) fn json(body: Bytes) -> Response<Body> {
-    let mut response = of_type("application/json", body);
-    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    response
+    respond(StatusCode::OK, JSON, body)
 }
 
 pub(crate) fn to_json(value: &impl Serialize) -> Bytes {
     serde_json::to_vec(value).expect("plain structs with text keys always serialize").into()
-}
-
-pub(crate) fn of_type(media_type: &'static str, body: impl Into<Bytes>) -> Response<Body> {
-    let mut response = Response::new(Body::whole(body));
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
-    response
-}
-
-/// Turns a `GET` response into a `HEAD` response.
-pub(crate) fn head_only(response: Response<Body>) -> Response<Body> {
-    let (mut head, body) = response.into_parts();
-    if let Some(length) = body.size_hint().exact() {
-        head.headers.insert(CONTENT_LENGTH, HeaderValue::from(length));
-    }
-    Response::from_parts(head, Body::whole(Bytes::new()))
 }

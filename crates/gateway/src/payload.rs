@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::sync::OwnedSemaphorePermit;
 
-use crate::connection_tracker::{Busy, Sending};
+use crate::connection_tracker::{DownloadGuard, RequestGuard};
 use crate::limits::DOWNLOAD_READ_BYTES;
 
 /// The file storage is temporarily unavailable.
@@ -35,13 +35,13 @@ pub struct Download {
     next: u64,
     end: u64,
     reading: Option<Reading>,
-    sending: Option<Sending>,
-    _place: OwnedSemaphorePermit,
+    sending: Option<DownloadGuard>,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Download {
-    pub(crate) fn new(payload: Arc<dyn Payload>, next: u64, end: u64, place: OwnedSemaphorePermit) -> Self {
-        Self { payload, next, end, reading: None, sending: None, _place: place }
+    pub(crate) fn new(payload: Arc<dyn Payload>, next: u64, end: u64, permit: OwnedSemaphorePermit) -> Self {
+        Self { payload, next, end, reading: None, sending: None, _permit: permit }
     }
 
     /// Reads the first bytes before the response head is sent, so that a failure gets an error status. `None` if they are lost.
@@ -52,14 +52,14 @@ impl Download {
     }
 
     fn read_bytes_max(&self) -> usize {
-        usize::try_from(self.left()).unwrap_or(usize::MAX).min(DOWNLOAD_READ_BYTES)
+        usize::try_from(self.remaining()).unwrap_or(usize::MAX).min(DOWNLOAD_READ_BYTES)
     }
 
-    pub(crate) fn keep_busy(&mut self, busy: Busy) {
-        self.sending = Some(busy.into_sending());
+    pub(crate) fn track_download(&mut self, guard: RequestGuard) {
+        self.sending = Some(guard.into_download());
     }
 
-    pub(crate) fn left(&self) -> u64 {
+    pub(crate) fn remaining(&self) -> u64 {
         self.end - self.next
     }
 
@@ -81,12 +81,12 @@ impl Download {
         Poll::Ready(Some(match read {
             Ok(bytes) => {
                 self.next += bytes.len() as u64;
-                self.sending.iter().for_each(Sending::go_on);
+                self.sending.iter().for_each(DownloadGuard::record_progress);
                 Ok(bytes)
             }
             Err(error) => {
                 // The client sees a truncated response and resumes at any node.
-                tracing::warn!(%error, "a download was broken off");
+                tracing::warn!(%error, "download aborted");
                 self.end = self.next;
                 Err(tonic::Status::unavailable(error.to_string()))
             }

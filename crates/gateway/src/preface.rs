@@ -46,29 +46,29 @@ pub(crate) struct SniffedStream {
     io: Box<dyn Io>,
     /// Bytes of the preface seen so far; `None` once decided.
     matched: Option<usize>,
-    shown: SeenProtocol,
+    protocol: SeenProtocol,
 }
 
 impl SniffedStream {
     pub(crate) fn new(io: Box<dyn Io>) -> (Self, SeenProtocol) {
-        let shown = SeenProtocol::default();
-        (Self { io, matched: Some(0), shown: shown.clone() }, shown)
+        let protocol = SeenProtocol::default();
+        (Self { io, matched: Some(0), protocol: protocol.clone() }, protocol)
     }
 
-    fn look(&mut self, bytes: &[u8]) {
+    fn inspect(&mut self, bytes: &[u8]) {
         let Some(matched) = self.matched else { return };
         let rest = &PREFACE[matched..];
         let same = rest.iter().zip(bytes).take_while(|(a, b)| a == b).count();
-        let is_whole = same == rest.len();
-        let is_decided = is_whole || same < bytes.len();
+        let is_complete = same == rest.len();
+        let is_decided = is_complete || same < bytes.len();
         self.matched = (!is_decided).then_some(matched + same);
         if is_decided {
-            let shown = match bytes.first() {
-                _ if is_whole => HTTP2,
+            let protocol = match bytes.first() {
+                _ if is_complete => HTTP2,
                 Some(&TLS_HANDSHAKE) if matched == 0 => TLS,
                 _ => HTTP1,
             };
-            self.shown.0.store(shown, Ordering::Release);
+            self.protocol.0.store(protocol, Ordering::Release);
         }
     }
 }
@@ -79,7 +79,7 @@ impl AsyncRead for SniffedStream {
         let before = buf.filled().len();
         let polled = Pin::new(&mut this.io).poll_read(cx, buf);
         if this.matched.is_some() && buf.filled().len() > before {
-            this.look(&buf.filled()[before..]);
+            this.inspect(&buf.filled()[before..]);
         }
         polled
     }
@@ -112,31 +112,31 @@ mod tests {
     use super::*;
 
     /// Feeds the pieces one read at a time; true if the protocol is decided after them.
-    fn is_shown_after(pieces: &[&[u8]]) -> bool {
-        shown_after(pieces).is_set()
+    fn is_detected_after(pieces: &[&[u8]]) -> bool {
+        protocol_after(pieces).is_set()
     }
 
-    fn shown_after(pieces: &[&[u8]]) -> SeenProtocol {
-        let (mut watched, shown) = SniffedStream::new(Box::new(tokio::io::empty()));
+    fn protocol_after(pieces: &[&[u8]]) -> SeenProtocol {
+        let (mut watched, protocol) = SniffedStream::new(Box::new(tokio::io::empty()));
         for piece in pieces {
-            watched.look(piece);
+            watched.inspect(piece);
         }
-        shown
+        protocol
     }
 
     #[test]
     fn decided_by_the_first_foreign_byte_or_the_whole_preface() {
-        assert!(!is_shown_after(&[]));
-        assert!(!is_shown_after(&[b"PRI"]));
-        assert!(!is_shown_after(&[b"P", b"RI * HTTP/2.0\r\n"]));
-        assert!(is_shown_after(&[b"POST"]));
-        assert!(is_shown_after(&[b"P", b"O"]));
-        assert!(is_shown_after(&[b"GET / HTTP/1.1\r\n"]));
-        assert!(is_shown_after(&[b"PRI * HTTP/2.0\r\n\r\n", b"SM\r\n\r\n"]));
-        assert!(is_shown_after(&[&[PREFACE, b"and frames".as_slice()].concat()]));
-        assert!(shown_after(&[b"PRI * HTTP/2.0\r\n\r\n", b"SM\r\n\r\n"]).is_http2());
-        assert!(!shown_after(&[b"PRI * HTTP/2.0\r\n\r\nSN"]).is_http2());
-        assert!(shown_after(&[b"\x16\x03\x01\x02"]).is_tls());
-        assert!(!shown_after(&[b"P", b"\x16\x03"]).is_tls() && !shown_after(&[b"GET"]).is_tls());
+        assert!(!is_detected_after(&[]));
+        assert!(!is_detected_after(&[b"PRI"]));
+        assert!(!is_detected_after(&[b"P", b"RI * HTTP/2.0\r\n"]));
+        assert!(is_detected_after(&[b"POST"]));
+        assert!(is_detected_after(&[b"P", b"O"]));
+        assert!(is_detected_after(&[b"GET / HTTP/1.1\r\n"]));
+        assert!(is_detected_after(&[b"PRI * HTTP/2.0\r\n\r\n", b"SM\r\n\r\n"]));
+        assert!(is_detected_after(&[&[PREFACE, b"and frames".as_slice()].concat()]));
+        assert!(protocol_after(&[b"PRI * HTTP/2.0\r\n\r\n", b"SM\r\n\r\n"]).is_http2());
+        assert!(!protocol_after(&[b"PRI * HTTP/2.0\r\n\r\nSN"]).is_http2());
+        assert!(protocol_after(&[b"\x16\x03\x01\x02"]).is_tls());
+        assert!(!protocol_after(&[b"P", b"\x16\x03"]).is_tls() && !protocol_after(&[b"GET"]).is_tls());
     }
 }

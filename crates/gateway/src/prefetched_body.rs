@@ -19,7 +19,7 @@ pub(crate) struct PrefetchedBody<B: HttpBody> {
 }
 
 /// Polls the body of an HTTP/1 request, unless the client waits for `100 Continue`.
-pub(crate) fn ask<B: HttpBody + Unpin>(request: Request<B>) -> Request<PrefetchedBody<B>> {
+pub(crate) fn prefetch<B: HttpBody + Unpin>(request: Request<B>) -> Request<PrefetchedBody<B>> {
     let (head, mut body) = request.into_parts();
     let is_early = head.version <= Version::HTTP_11 && !body.is_end_stream() && !head.headers.contains_key(EXPECT);
     let first = if is_early {
@@ -75,7 +75,7 @@ mod tests {
     /// Yields one frame at the second poll, and counts polls.
     #[derive(Default)]
     struct Slow {
-        asked: usize,
+        polls: usize,
     }
 
     impl HttpBody for Slow {
@@ -83,8 +83,8 @@ mod tests {
         type Error = std::convert::Infallible;
 
         fn poll_frame(mut self: Pin<&mut Self>, _cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-            self.asked += 1;
-            match self.asked {
+            self.polls += 1;
+            match self.polls {
                 1 => Poll::Pending,
                 2 => Poll::Ready(Some(Ok(Frame::data(Bytes::from_static(b"late"))))),
                 _ => Poll::Ready(None),
@@ -101,21 +101,21 @@ mod tests {
     }
 
     #[test]
-    fn every_body_comes_whole_and_once() {
-        assert_eq!(collected(ask(Request::new(full("there")))).unwrap(), "there");
-        assert_eq!(collected(ask(Request::new(Empty::<Bytes>::new()))).unwrap(), "");
-        assert_eq!(collected(ask(Request::new(Slow::default()))).unwrap(), "late");
-        let told = ask(Request::new(full("there"))).into_body();
-        assert!(!told.is_end_stream() && told.size_hint().exact().is_none());
+    fn every_frame_is_delivered_once() {
+        assert_eq!(collected(prefetch(Request::new(full("there")))).unwrap(), "there");
+        assert_eq!(collected(prefetch(Request::new(Empty::<Bytes>::new()))).unwrap(), "");
+        assert_eq!(collected(prefetch(Request::new(Slow::default()))).unwrap(), "late");
+        let prefetched = prefetch(Request::new(full("there"))).into_body();
+        assert!(!prefetched.is_end_stream() && prefetched.size_hint().exact().is_none());
     }
 
     #[test]
-    fn a_client_that_waits_for_a_word_is_not_asked_and_no_other_protocol() {
+    fn expect_continue_and_http2_are_not_prefetched() {
         let expecting = Request::builder().header(EXPECT, "100-continue").body(Slow::default()).unwrap();
-        assert_eq!(ask(expecting).into_body().body.asked, 0);
+        assert_eq!(prefetch(expecting).into_body().body.polls, 0);
         let http2 = Request::builder().version(Version::HTTP_2).body(Slow::default()).unwrap();
-        assert_eq!(ask(http2).into_body().body.asked, 0);
-        assert_eq!(ask(Request::new(Slow::default())).into_body().body.asked, 1);
+        assert_eq!(prefetch(http2).into_body().body.polls, 0);
+        assert_eq!(prefetch(Request::new(Slow::default())).into_body().body.polls, 1);
         assert_eq!(collected(Request::new(Slow::default())), None);
     }
 }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use http::header::HOST;
 use http::uri::Authority;
 use http::{HeaderMap, Request};
-use tidegate_model::Artifact;
+use tidegate_check::{CheckAnswer, absolute_urls};
 
 use crate::admission::DeviceToken;
 
@@ -38,13 +38,16 @@ impl<'r> RequestOrigin<'r> {
     pub(crate) fn base_url(&self) -> String {
         let text = |name: &str| self.headers.get(name).and_then(|value| value.to_str().ok()).map(str::trim);
         let own = if self.has_tls { "https" } else { "http" };
-        let told = text("x-forwarded-proto").filter(|scheme| matches!(*scheme, "http" | "https"));
+        let forwarded = text("x-forwarded-proto").filter(|scheme| matches!(*scheme, "http" | "https"));
         let host = self.authority.or_else(|| text(HOST.as_str())).filter(|host| !host.is_empty()).unwrap_or("localhost");
-        format!("{}://{host}", told.unwrap_or(own))
+        format!("{}://{host}", forwarded.unwrap_or(own))
     }
 
-    /// Makes the URLs of hosted files absolute.
-    pub(crate) fn absolute<'a>(&self, artifacts: &'a [Artifact]) -> Cow<'a, [Artifact]> {
-        tidegate_check::absolute_urls(artifacts, || self.base_url())
+    /// Encodes a response in which the URLs of hosted files are absolute.
+    pub(crate) fn with_absolute_urls<T>(&self, response: &CheckAnswer<'_>, encode: impl FnOnce(&CheckAnswer<'_>) -> T) -> T {
+        match absolute_urls(response.artifacts, || self.base_url()) {
+            Cow::Borrowed(_) => encode(response),
+            Cow::Owned(artifacts) => encode(&CheckAnswer { artifacts: &artifacts, ..response.clone() }),
+        }
     }
 }

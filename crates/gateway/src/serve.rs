@@ -17,7 +17,7 @@ use tidegate_platform::{Accepted, Io, Listener, Spawner};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::MissedTickBehavior;
 
-use crate::connection_tracker::{ConnectionTracker, Order, TrackedConnection};
+use crate::connection_tracker::{ConnectionTracker, Directive, TrackedConnection};
 use crate::gateway::Gateway;
 use crate::limits;
 use crate::preface::SniffedStream;
@@ -48,11 +48,11 @@ pub async fn serve(
     // Each connection holds a receiver, so `closed` resolves after the last one.
     let (all_gone, present) = watch::channel(());
     let builder = Arc::new(connection_builder(Executor(Arc::clone(&spawner))));
-    spawner.spawn("gateway connections", Box::pin(look_after(Arc::downgrade(&tracker))));
+    spawner.spawn("gateway connections", Box::pin(enforce_timeouts(Arc::downgrade(&tracker))));
     let ended = loop {
         let accepted = tokio::select! {
             biased;
-            () = is_true(&mut shutdown) => break Ok(()),
+            _ = shutdown.wait_for(|is_stopping| *is_stopping) => break Ok(()),
             accepted = listener.accept() => accepted,
         };
         let accepted = match accepted {
@@ -60,23 +60,23 @@ pub async fn serve(
             Err(error) => break Err(error),
         };
         let Ok(slot) = Arc::clone(&slots).try_acquire_owned() else {
-            gateway.metrics().connection_refused();
+            gateway.metrics().connections_refused.inc();
             continue;
         };
-        gateway.metrics().connection_opened();
-        let (gateway, builder, tracked, present) = (Arc::clone(&gateway), Arc::clone(&builder), tracker.enter(), present.clone());
+        gateway.metrics().connections.inc();
+        let (gateway, builder, tracked, present) = (Arc::clone(&gateway), Arc::clone(&builder), tracker.track(), present.clone());
         let Accepted { io, peer, worker, .. } = accepted;
         let task = async move {
             connection((io, peer), &gateway, &builder, tracked).await;
-            gateway.metrics().connection_closed();
+            gateway.metrics().connections.dec();
             drop((slot, present));
         };
         worker.spawn(&*spawner, "gateway connection", Box::pin(task));
     };
     drop((listener, present));
-    tracker.tell(Order::Drain);
+    tracker.signal(Directive::Drain);
     if tokio::time::timeout(limits::DRAIN_MAX, all_gone.closed()).await.is_err() {
-        tracker.tell(Order::Cut);
+        tracker.signal(Directive::Close);
     }
     if tokio::time::timeout(Duration::from_secs(1), all_gone.closed()).await.is_err() {
         tracing::warn!(wait_s = limits::DRAIN_MAX.as_secs(), "device connections outlived the drain");
@@ -85,14 +85,14 @@ pub async fn serve(
 }
 
 /// Enforces timeouts until the tracker is dropped. A separate task, so that sweeping and accepting do not delay each other.
-async fn look_after(tracker: Weak<ConnectionTracker>) {
-    let mut look = tokio::time::interval(limits::SEATS_LOOK);
+async fn enforce_timeouts(tracker: Weak<ConnectionTracker>) {
+    let mut sweep = tokio::time::interval(limits::SWEEP_INTERVAL);
     // After a process stall, sockets must be read before their connections count as idle.
-    look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    sweep.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        look.tick().await;
+        sweep.tick().await;
         match tracker.upgrade() {
-            Some(tracker) => tracker.look(),
+            Some(tracker) => tracker.sweep(),
             None => return,
         }
     }
@@ -117,7 +117,7 @@ fn connection_builder(executor: Executor) -> auto::Builder<Executor> {
         .max_local_error_reset_streams(limits::HTTP2_LOCAL_RESETS_MAX)
         .max_send_buf_size(limits::HTTP2_SEND_BUFFER_BYTES_MAX)
         .keep_alive_interval(limits::HTTP2_PING_INTERVAL)
-        .keep_alive_timeout(limits::HTTP2_PING_WAIT_MAX);
+        .keep_alive_timeout(limits::HTTP2_PING_TIMEOUT);
     builder
 }
 
@@ -128,52 +128,46 @@ async fn connection(
     builder: &auto::Builder<Executor>,
     tracked: TrackedConnection,
 ) {
-    let (io, shown) = SniffedStream::new(io);
+    let (io, protocol) = SniffedStream::new(io);
     // A reference count per connection: a shared one would bounce between cores.
     let gateway = Arc::new(Arc::clone(gateway));
     let service = service_fn(|request: Request<Incoming>| {
-        let (gateway, busy, request) = (Arc::clone(&gateway), tracked.begin(), prefetched_body::ask(request));
+        let (gateway, guard, request) = (Arc::clone(&gateway), tracked.begin(), prefetched_body::prefetch(request));
         async move {
-            let mut answer = gateway.handle(request).await;
-            answer.body_mut().keep_busy(busy);
-            Ok::<_, Infallible>(answer)
+            let mut response = gateway.handle(request).await;
+            response.body_mut().track_download(guard);
+            Ok::<_, Infallible>(response)
         }
     });
     let mut connection = pin!(builder.serve_connection(TokioIo::new(io), service));
     let (mut is_draining, mut is_known) = (false, false);
     let served = poll_fn(|cx| {
-        match tracked.order(cx) {
-            Order::Serve => {}
-            Order::Cut => return Poll::Ready(Ok(())),
+        match tracked.directive(cx) {
+            Directive::Serve => {}
+            Directive::Close => return Poll::Ready(Ok(())),
             // A graceful shutdown needs a protocol.
-            Order::Drain if !shown.is_set() => return Poll::Ready(Ok(())),
-            Order::Drain => {
+            Directive::Drain if !protocol.is_set() => return Poll::Ready(Ok(())),
+            Directive::Drain => {
                 if !std::mem::replace(&mut is_draining, true) {
                     connection.as_mut().graceful_shutdown();
                 }
             }
         }
         let polled = connection.as_mut().poll(cx);
-        if !is_known && shown.is_set() {
+        if !is_known && protocol.is_set() {
             is_known = true;
-            if shown.is_http2() {
-                tracked.leave_to_protocol();
+            if protocol.is_http2() {
+                tracked.disable_idle_timeout();
             }
         }
         polled
     });
     let served = served.await;
-    if shown.is_tls() {
-        gateway.tell_of_tls(peer);
+    if protocol.is_tls() {
+        gateway.warn_about_tls(peer);
     }
     if let Err(error) = served {
         // Client disconnects and protocol errors are routine.
         tracing::debug!(%peer, %error, "device connection ended early");
     }
-}
-
-/// Resolves once the value is true, or its sender gone.
-async fn is_true(receiver: &mut watch::Receiver<bool>) {
-    // An error means that the sender is gone, which asks for the end as well.
-    let _ended = receiver.wait_for(|is_set| *is_set).await.is_ok();
 }

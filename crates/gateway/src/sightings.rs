@@ -18,7 +18,7 @@ use crate::limits::{SIGHTING_SLOTS, SIGHTINGS_BATCH_BYTES_MAX, SIGHTINGS_QUEUE_M
 /// Sightings of this process that are not sent yet.
 pub struct Sightings {
     /// Hashes of the sightings recorded in this window.
-    noted: Box<[AtomicU64]>,
+    recorded: Box<[AtomicU64]>,
     /// Part of every hash, so that incrementing it invalidates them all.
     window: AtomicU64,
     queue: Mutex<Vec<Sighting>>,
@@ -26,13 +26,14 @@ pub struct Sightings {
 
 impl Default for Sightings {
     fn default() -> Self {
-        let noted = (0..SIGHTING_SLOTS).map(|_| AtomicU64::new(0)).collect();
-        Self { noted, window: AtomicU64::new(1), queue: Mutex::new(Vec::new()) }
+        let recorded = (0..SIGHTING_SLOTS).map(|_| AtomicU64::new(0)).collect();
+        Self { recorded, window: AtomicU64::new(1), queue: Mutex::new(Vec::new()) }
     }
 }
 
 impl Sightings {
     /// Records a check and the offered release, unless it is a duplicate or the queue is full.
+    // RENAME: record
     pub fn note(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken) {
         let Some(device) = request.device.filter(|device| !device.is_empty()) else { return };
         let mut hasher = DefaultHasher::new();
@@ -40,7 +41,7 @@ impl Sightings {
         // With the token, so that an unauthenticated check cannot suppress the device's own.
         (request.release, request.bundle, request.version, offered, token).hash(&mut hasher);
         let hash = hasher.finish();
-        let slot = &self.noted[usize::try_from(hash % SIGHTING_SLOTS as u64).expect("a slot number")];
+        let slot = &self.recorded[usize::try_from(hash % SIGHTING_SLOTS as u64).expect("a slot number")];
         if slot.load(Ordering::Relaxed) == hash {
             return;
         }
@@ -64,10 +65,11 @@ impl Sightings {
     }
 
     /// Queues sightings from downstream, and drops those that do not fit.
+    // RENAME: enqueue
     pub fn pass_on(&self, sightings: impl IntoIterator<Item = Sighting>) {
         let mut queue = self.queue.lock().expect("no panic happens under this lock");
-        let room = SIGHTINGS_QUEUE_MAX.saturating_sub(queue.len());
-        queue.extend(sightings.into_iter().take(room));
+        let capacity = SIGHTINGS_QUEUE_MAX.saturating_sub(queue.len());
+        queue.extend(sightings.into_iter().take(capacity));
     }
 
     /// Dequeues up to `count` sightings, within the batch size limit.
@@ -101,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_device_is_noted_once_per_window_and_when_it_says_something_else() {
+    fn sightings_are_deduplicated_within_a_window() {
         let sightings = Sightings::default();
         let (eu, us) = ([("region", "eu")], [("region", "us")]);
         for _ in 0..3 {
@@ -112,9 +114,9 @@ mod tests {
         sightings.note(&check("d1", &us), None, &DeviceToken::default());
         sightings.note(&check("d2", &eu), None, &DeviceToken::default());
         sightings.note(&check("d2", &eu), Some("r2"), &DeviceToken::default());
-        let named = |noted: Vec<Sighting>| {
+        let named = |recorded: Vec<Sighting>| {
             let name = |sighting: Sighting| format!("{} {}", sighting.device, sighting.attributes["region"]);
-            noted.into_iter().map(name).collect::<Vec<_>>()
+            recorded.into_iter().map(name).collect::<Vec<_>>()
         };
         assert_eq!(named(sightings.take(2)), ["d1 eu", "d1 us"]);
         assert_eq!(named(sightings.take(2)), ["d2 eu", "d2 eu"], "it was offered something");

@@ -14,23 +14,23 @@ use crate::source::HeldSnapshot;
 /// staleness bound.
 pub(crate) struct SnapshotView<'a> {
     checks: &'a CheckService,
-    held: HeldSnapshot<'a>,
+    guard: HeldSnapshot<'a>,
     origin: RequestOrigin<'a>,
     now: Timestamp,
-    begun: BootTime,
+    started: BootTime,
 }
 
 impl<'a> SnapshotView<'a> {
-    pub(crate) fn new(checks: &'a CheckService, held: HeldSnapshot<'a>, origin: RequestOrigin<'a>, begun: BootTime) -> Self {
-        Self { checks, held, origin, now: checks.source().decision_now(), begun }
+    pub(crate) fn new(checks: &'a CheckService, guard: HeldSnapshot<'a>, origin: RequestOrigin<'a>, started: BootTime) -> Self {
+        Self { checks, guard, origin, now: checks.source().decision_now(), started }
     }
 
     pub(crate) fn catalog(&self) -> &Catalog {
-        self.held.snapshot().catalog()
+        self.guard.snapshot().catalog()
     }
 
     pub(crate) fn stamp(&self) -> Stamp {
-        self.held.snapshot().stamp()
+        self.guard.snapshot().stamp()
     }
 
     /// Decides a device's update check, and records it.
@@ -43,7 +43,7 @@ impl<'a> SnapshotView<'a> {
     /// Decides without side effects.
     pub(crate) fn decide(&self, request: &CheckRequest, query: Query<'_>) -> Verdict<'_> {
         let request = BorrowedRequest::from(request);
-        let verdict = tidegate_check::decide_query(&*self.held, &request.as_request(), query, self.now);
+        let verdict = tidegate_check::decide_query(&*self.guard, &request.as_request(), query, self.now);
         Verdict { offer: verdict.offer.map(|offer| offer.with_base_url(|| self.origin.base_url())), ..verdict }
     }
 
@@ -51,11 +51,11 @@ impl<'a> SnapshotView<'a> {
     pub(crate) fn record(&self, request: &CheckRequest, verdict: &Verdict<'_>) {
         let offered = verdict.offer.as_ref().and_then(Offer::release);
         self.checks.source().seen(&BorrowedRequest::from(request).as_request(), offered, &self.origin.device_token());
-        self.checks.metrics().check_decided(Transport::Http, verdict.reason, self.checks.elapsed_since(self.begun));
+        self.checks.metrics().check_decided(Transport::Http, verdict.reason, self.checks.elapsed_since(self.started));
     }
 
     /// Decides what a cohort offers to a reader that identifies no device.
     pub(crate) fn feed<'v>(&'v self, cohort: &'v Cohort) -> Feed<'v> {
-        Feed::decide(&*self.held, cohort, self.now)
+        Feed::decide(&*self.guard, cohort, self.now)
     }
 }

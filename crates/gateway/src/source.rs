@@ -12,15 +12,17 @@ use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::ReportResponse;
 
 use crate::admission::DeviceToken;
-use crate::memory::{Memory, Recall, RegisterWrite, Relayed};
+use crate::device_state::{Memory, Recall, RegisterWrite, Relayed};
 use crate::payload::{Payload, PayloadUnavailable};
 use crate::status::Status;
 
 /// A snapshot pinned for one decision, with its proof of freshness.
+// RENAME: PinnedSnapshot
 pub type HeldSnapshot<'a> = Box<dyn Held + Send + Sync + 'a>;
 
 /// The result of ingesting install events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+// RENAME: IngestCounts
 pub struct TakenIn {
     /// Events that were new.
     pub accepted: u32,
@@ -40,6 +42,7 @@ impl From<TakenIn> for ReportResponse {
 
 /// Why install events were not ingested. Retries are deduplicated.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: EventLogError
 pub enum EventsRefused {
     /// An event is invalid; none was stored.
     Invalid {
@@ -53,6 +56,7 @@ pub enum EventsRefused {
     /// The event log is unavailable.
     Unavailable,
     /// This process does not accept events.
+    // RENAME: Unsupported
     NotTaken,
 }
 
@@ -82,6 +86,7 @@ pub trait SnapshotSource: Send + Sync + 'static {
     fn ensure_fresh(&self, bound: Duration) -> BoxFuture<'_, ()>;
 
     /// Records a sighting, once per check and after the decision. Must not block; may drop it.
+    // RENAME: record_sighting
     fn seen(&self, _request: &Request<'_>, _offered: Option<&str>, _token: &DeviceToken) {}
 
     /// Install outcomes of a release, by the stage in which each attempt began. Empty on edges.
@@ -95,6 +100,7 @@ pub trait SnapshotSource: Send + Sync + 'static {
     }
 
     /// Reads per-device state; `None` if it is unavailable, as on edges.
+    // RENAME: device_state
     fn memory(&self, _recall: Recall) -> BoxFuture<'_, Option<Box<dyn Memory>>> {
         Box::pin(std::future::ready(None))
     }
@@ -121,6 +127,7 @@ pub trait SnapshotSource: Send + Sync + 'static {
     fn is_ready(&self) -> bool;
 
     /// Why the process is not ready, if there is a known reason.
+    // RENAME: unready_reason
     fn unready(&self) -> Option<String> {
         None
     }

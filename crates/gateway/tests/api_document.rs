@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use http::Method;
 use serde_json::{Map, Value, json};
+use tidegate_gateway::{Gateway, routes};
 
-use crate::support::{Answer, Fake, gateway, send, send_with};
+use crate::support::{Fake, TestResponse, gateway, send, send_with, with_all_protocols};
 
 /// The document as it is served.
 async fn document() -> Value {
@@ -37,7 +38,7 @@ fn type_of(value: &Value) -> &'static str {
 }
 
 /// Validates a value against a schema. Undocumented fields are errors.
-fn misfits(document: &Value, schema: &Value, value: &Value, at: &str) -> Vec<String> {
+fn violations(document: &Value, schema: &Value, value: &Value, at: &str) -> Vec<String> {
     let schema = resolved(document, schema);
     let mut found = Vec::new();
     let types = types(schema);
@@ -53,14 +54,14 @@ fn misfits(document: &Value, schema: &Value, value: &Value, at: &str) -> Vec<Str
         found.push(format!("{at} = {number} is below {minimum}"));
     }
     for (number, item) in value.as_array().into_iter().flatten().enumerate() {
-        found.extend(misfits(document, &schema["items"], item, &format!("{at}[{number}]")));
+        found.extend(violations(document, &schema["items"], item, &format!("{at}[{number}]")));
     }
     let (Some(fields), Some(properties)) = (value.as_object(), schema["properties"].as_object()) else { return found };
     let required = schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str);
     found.extend(required.filter(|name| !fields.contains_key(*name)).map(|name| format!("{at}.{name} is missing")));
     for (name, field) in fields {
         match properties.get(name) {
-            Some(schema) => found.extend(misfits(document, schema, field, &format!("{at}.{name}"))),
+            Some(schema) => found.extend(violations(document, schema, field, &format!("{at}.{name}"))),
             None => found.push(format!("{at}.{name} is not described")),
         }
     }
@@ -68,18 +69,21 @@ fn misfits(document: &Value, schema: &Value, value: &Value, at: &str) -> Vec<Str
 }
 
 /// Asserts that the response is documented for this operation.
-fn assert_listed(document: &Value, path: &str, method: &str, answer: &Answer) {
-    let listed = &document["paths"][path][method]["responses"][answer.status.as_str()];
-    assert!(listed.is_object(), "{method} {path}: {} is not listed", answer.status);
-    if answer.body.is_empty() {
+fn assert_listed(document: &Value, path: &str, method: &str, response: &TestResponse) {
+    let responses = &document["paths"][path][method]["responses"];
+    let class = format!("{}XX", response.status.as_u16() / 100);
+    let listed = [response.status.as_str(), &class, "default"].into_iter().find_map(|key| responses.get(key));
+    let listed = resolved(document, listed.unwrap_or_else(|| panic!("{method} {path}: {} is not listed", response.status)));
+    // Hyper removes any body from a response to HEAD.
+    if response.body.is_empty() || method == "head" {
         return;
     }
-    let media_type = answer.header("content-type").split(';').next().unwrap();
+    let media_type = response.header("content-type").split(';').next().unwrap();
     let content = &listed["content"][media_type];
-    assert!(content.is_object(), "{method} {path}: {} as {media_type} is not listed", answer.status);
+    assert!(content.is_object(), "{method} {path}: {} as {media_type} is not listed", response.status);
     if media_type.ends_with("json") {
-        let found = misfits(document, &content["schema"], &answer.json(), "answer");
-        assert!(found.is_empty(), "{method} {path}: {} {found:?}", answer.status);
+        let found = violations(document, &content["schema"], &response.json(), "answer");
+        assert!(found.is_empty(), "{method} {path}: {} {found:?}", response.status);
     }
 }
 
@@ -139,11 +143,11 @@ async fn a_check_that_fits_the_document_is_taken_and_one_beyond_its_bounds_refus
         for (value, is_good) in good.iter().map(|value| (value, true)).chain(bad.iter().map(|value| (value, false))) {
             let mut request = json!({"product": "os"});
             request[name] = value.clone();
-            let answer = send(&gateway, Method::POST, "/v1/check", request.to_string()).await;
+            let response = send(&gateway, Method::POST, "/v1/check", request.to_string()).await;
             // A product may be unknown, whatever it is called.
-            let is_taken = answer.status != 400;
-            assert_eq!(is_taken, is_good, "{name} = {value}: {answer:?}");
-            assert_listed(&document, "/v1/check", "post", &answer);
+            let is_accepted = response.status != 400;
+            assert_eq!(is_accepted, is_good, "{name} = {value}: {response:?}");
+            assert_listed(&document, "/v1/check", "post", &response);
         }
     }
 }
@@ -154,7 +158,7 @@ fn escaped(text: &str) -> String {
 }
 
 #[tokio::test]
-async fn so_is_a_query() {
+async fn a_query_that_fits_the_document_is_accepted() {
     let document = document().await;
     let gateway = gateway(&Fake::new());
     for parameter in document["paths"]["/v1/check"]["get"]["parameters"].as_array().unwrap() {
@@ -174,38 +178,34 @@ async fn so_is_a_query() {
         };
         for value in values {
             let product = if name == "product" { "" } else { "product=os&" };
-            let answer = send(&gateway, Method::GET, &format!("/v1/check?{product}{name}={}", escaped(&value)), "").await;
-            assert_ne!(answer.status, 400, "{name} = {value}: {answer:?}");
-            assert_listed(&document, "/v1/check", "get", &answer);
+            let response = send(&gateway, Method::GET, &format!("/v1/check?{product}{name}={}", escaped(&value)), "").await;
+            assert_ne!(response.status, 400, "{name} = {value}: {response:?}");
+            assert_listed(&document, "/v1/check", "get", &response);
         }
     }
 }
 
 #[tokio::test]
-async fn every_answer_is_one_that_the_document_lists() {
+async fn every_response_is_documented() {
     let document = document().await;
     let fake = Fake::new();
     let all = gateway(&fake);
     let (devices, _) = crate::support::unshared(&fake, Default::default()).split();
-    for is_there in [true, false] {
-        if !is_there {
+    for has_snapshot in [true, false] {
+        if !has_snapshot {
             fake.set(|script| script.snapshot = None);
         }
         for (path, item) in document["paths"].as_object().unwrap() {
             for method in item.as_object().unwrap().keys() {
-                for gateway in [&*all, &devices] {
-                    let verb = Method::from_bytes(method.to_uppercase().as_bytes()).unwrap();
-                    let (target, body) = match path.as_str() {
-                        "/v1/check" => (format!("{path}?product=os"), r#"{"product":"os"}"#),
-                        "/v1/events" => (path.clone(), r#"{"events":[{"kind":"failed"}]}"#),
-                        _ => (path.clone(), ""),
-                    };
-                    assert_listed(&document, path, method, &send(gateway, verb, &target, body).await);
+                for gateway in [&*all, &devices, &*with_all_protocols(&fake)] {
+                    for body in [None, Some("{}")] {
+                        assert_listed(&document, path, method, &send_example(gateway, &document, path, method, body).await);
+                    }
                 }
             }
         }
     }
-    let asked = [
+    let requests = [
         ("post", "", vec![], "x".repeat(131_073)),
         ("post", "", vec![("content-encoding", "br")], "{}".to_owned()),
         ("post", "", vec![], r#"{"product":"other"}"#.to_owned()),
@@ -214,12 +214,103 @@ async fn every_answer_is_one_that_the_document_lists() {
     ];
     fake.set(|script| script.snapshot = Some(crate::support::snapshot(9)));
     let mut seen = BTreeSet::new();
-    for (method, query, headers, body) in asked {
+    for (method, query, headers, body) in requests {
         let verb = Method::from_bytes(method.to_uppercase().as_bytes()).unwrap();
         let long = if query.ends_with("nonce=") { "x".repeat(9_000) } else { String::new() };
-        let answer = send_with(&all, verb, &format!("/v1/check?{query}{long}"), &headers, body).await;
-        assert_listed(&document, "/v1/check", method, &answer);
-        seen.insert(answer.status.as_u16());
+        let response = send_with(&all, verb, &format!("/v1/check?{query}{long}"), &headers, body).await;
+        assert_listed(&document, "/v1/check", method, &response);
+        seen.insert(response.status.as_u16());
     }
     assert_eq!(seen, BTreeSet::from([400, 404, 413, 414, 415]));
+}
+
+/// Sends the document's example of an operation, optionally with another body. An undocumented method gets the parameters of a
+/// documented one.
+async fn send_example(gateway: &Gateway, document: &Value, path: &str, method: &str, body: Option<&str>) -> TestResponse {
+    let item = document["paths"][path].as_object().unwrap();
+    let operation = item.get(method).or_else(|| item.values().next()).unwrap();
+    let text = |example: &Value| example.as_str().map_or_else(|| example.to_string(), str::to_owned);
+    let (mut target, mut headers) = (format!("{path}?"), Vec::new());
+    for parameter in operation["parameters"].as_array().into_iter().flatten().map(|parameter| resolved(document, parameter)) {
+        let (name, Some(example)) = (parameter["name"].as_str().unwrap(), parameter.get("example")) else { continue };
+        match parameter["in"].as_str().unwrap() {
+            "path" => target = target.replace(&format!("{{{name}}}"), &text(example)),
+            "query" => target += &format!("{name}={}&", text(example)),
+            _ => headers.push((name, example.as_str().unwrap())),
+        }
+    }
+    assert!(!target.contains('{'), "{method} {target}: a path parameter is undocumented or has no example");
+    let content = operation["requestBody"]["content"].as_object().and_then(|content| content.values().next());
+    let example = content.map(|content| {
+        assert_eq!(violations(document, &content["schema"], &content["example"], path), [""; 0]);
+        text(&content["example"])
+    });
+    let body = body.map(str::to_owned).or(example).unwrap_or_default();
+    send_with(gateway, method.to_uppercase().parse().unwrap(), &target, &headers, body).await
+}
+
+/// The path and lowercase method of every documented operation.
+fn operations(document: &Value) -> BTreeSet<(&str, String)> {
+    let paths = document["paths"].as_object().unwrap().iter();
+    paths.flat_map(|(path, item)| item.as_object().unwrap().keys().map(|method| (path.as_str(), method.clone()))).collect()
+}
+
+#[tokio::test]
+async fn the_document_and_the_route_table_list_the_same_operations() {
+    let document = document().await;
+    let documented = operations(&document);
+    let routed: BTreeSet<_> = routes::endpoints()
+        .flat_map(|endpoint| endpoint.allow.split(", ").map(|method| (endpoint.path, method.to_lowercase())))
+        .collect();
+    assert_eq!(&routed - &documented, BTreeSet::new(), "missing from assets/openapi.json");
+    assert_eq!(&documented - &routed, BTreeSet::new(), "documented, but not in the route table");
+}
+
+#[tokio::test]
+async fn every_route_accepts_exactly_its_documented_methods() {
+    let (document, gateway) = (document().await, with_all_protocols(&Fake::new()));
+    for endpoint in routes::endpoints() {
+        let path = endpoint.path;
+        for method in ["get", "head", "post", "put", "patch", "delete", "options"] {
+            let response = send_example(&gateway, &document, path, method, None).await;
+            assert_eq!(response.status == 405, document["paths"][path][method].is_null(), "{method} {path}: {response:?}");
+            if response.status == 405 {
+                assert_eq!(response.header("allow"), endpoint.allow, "{method} {path}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_examples_succeed_with_the_documented_responses() {
+    const DDI: &str = "/{product}/controller/v1/{device}";
+    let document = document().await;
+    for (path, method) in operations(&document) {
+        let gateway = with_all_protocols(&Fake::new());
+        // The second poll creates action 1.
+        for _ in 0..2 {
+            send_example(&gateway, &document, DDI, "get", None).await;
+        }
+        if path.ends_with("installedBase/{action}") {
+            send_example(&gateway, &document, &format!("{DDI}/deploymentBase/{{action}}/feedback"), "post", None).await;
+        }
+        let response = send_example(&gateway, &document, path, &method, None).await;
+        assert_listed(&document, path, &method, &response);
+        // The test catalog has no hosted file and no consent hold.
+        let is_absent = path.starts_with(tidegate_model::PAYLOADS) || path.contains("confirmationBase/{action}");
+        assert_eq!(response.status.as_u16() >= 400, is_absent, "{method} {path}: {response:?}");
+    }
+}
+
+#[tokio::test]
+async fn every_error_code_is_documented_and_has_a_page() {
+    let document = document().await;
+    let rows = include_str!("../src/problem.rs").lines().filter(|line| line.contains(", Code::"));
+    let codes: BTreeSet<_> = rows.filter_map(|row| row.split('"').nth(1)).collect();
+    let documented = document["components"]["schemas"]["Problem"]["properties"]["code"]["enum"].as_array().unwrap();
+    assert_eq!(codes, documented.iter().filter_map(Value::as_str).collect());
+    for code in codes {
+        let page = format!("{}/../../docs/reference/errors/{code}.md", env!("CARGO_MANIFEST_DIR"));
+        assert!(std::fs::exists(&page).unwrap(), "{page}");
+    }
 }

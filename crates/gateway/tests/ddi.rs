@@ -1,23 +1,17 @@
 //! hawkBit's DDI and FleetLock, whose devices are remembered between their requests.
 
-use std::sync::Arc;
-
 use http::Method;
 use serde_json::{Value, json};
-use tidegate_gateway::gateway::Bounds;
+
 use tidegate_gateway::{Gateway, Relayed};
 use tidegate_model::RolloutState;
 use tidegate_proto::device::v1::InstallEventKind::{Deferred, Failed, Installing, Succeeded};
 
-use crate::support::{Answer, Fake, gateway_within, plain, send, send_with, snapshot_of};
+use crate::support::{Fake, TestResponse, plain, send, send_with, snapshot_of, with_all_protocols};
 
 const DEVICE: &str = "/os/controller/v1/d1";
 
-fn speaking(fake: &Fake) -> Arc<Gateway> {
-    gateway_within(fake, Bounds { speaks_all: true, ..Bounds::default() })
-}
-
-async fn get(gateway: &Gateway, path: &str) -> Answer {
+async fn get(gateway: &Gateway, path: &str) -> TestResponse {
     send_with(gateway, Method::GET, path, &[("host", "updates.example:7401")], "").await
 }
 
@@ -42,7 +36,7 @@ async fn report_version(gateway: &Gateway, version: &str) {
     assert_eq!(send(gateway, Method::PUT, &format!("{DEVICE}/configData"), body).await.status, 200);
 }
 
-async fn tell(gateway: &Gateway, path: &str, execution: &str, finished: &str) -> u16 {
+async fn send_feedback(gateway: &Gateway, path: &str, execution: &str, finished: &str) -> u16 {
     let body =
         json!({"id": "0", "status": {"execution": execution, "result": {"finished": finished}, "details": ["x"], "code": 9}});
     let path = format!("{}/feedback", path.split('?').next().unwrap());
@@ -58,13 +52,13 @@ fn pause(fake: &Fake) {
 #[tokio::test]
 async fn an_update_goes_from_the_poll_to_its_end() {
     let fake = Fake::new();
-    let gateway = speaking(&fake);
+    let gateway = with_all_protocols(&fake);
     let first = get(&gateway, DEVICE).await.json();
     assert_eq!(first["config"]["polling"]["sleep"], "00:00:30", "an update is waiting");
     assert_eq!(first["_links"]["configData"]["href"], "http://updates.example:7401/os/controller/v1/d1/configData");
     let path = format!("{DEVICE}/configData");
-    let told = send(&gateway, Method::PUT, &path, r#"{"mode":"merge","data":{"hw":"2","version":"1.0.0"}}"#).await;
-    assert_eq!(told.status, 200);
+    let reported = send(&gateway, Method::PUT, &path, r#"{"mode":"merge","data":{"hw":"2","version":"1.0.0"}}"#).await;
+    assert_eq!(reported.status, 200);
     let (kind, path) = link(&gateway).await.unwrap();
     assert_eq!(kind, "deploymentBase");
     let deployment = get(&gateway, &path).await.json();
@@ -74,16 +68,16 @@ async fn an_update_goes_from_the_poll_to_its_end() {
     for (execution, finished, status) in
         [("proceeding", "none", 200), ("proceeding", "none", 200), ("closed", "success", 200), ("closed", "success", 410)]
     {
-        assert_eq!(tell(&gateway, &path, execution, finished).await, status, "{execution}");
+        assert_eq!(send_feedback(&gateway, &path, execution, finished).await, status, "{execution}");
     }
     assert_eq!(link(&gateway).await, None);
     let installed = get(&gateway, DEVICE).await.json()["_links"]["installedBase"]["href"].as_str().unwrap().to_owned();
     let installed = get(&gateway, installed.strip_prefix("http://updates.example:7401").unwrap()).await;
     assert_eq!(installed.json()["deployment"]["chunks"][0]["version"], "2.0.0");
     let script = fake.script.lock().unwrap();
-    let told: Vec<_> =
+    let reported: Vec<_> =
         script.recorded.iter().map(|event| (event.kind(), event.release.as_deref(), event.message.as_str())).collect();
-    assert_eq!(told, [(Installing, Some("os-r1"), "x"), (Succeeded, Some("os-r1"), "x")]);
+    assert_eq!(reported, [(Installing, Some("os-r1"), "x"), (Succeeded, Some("os-r1"), "x")]);
     let ids: std::collections::BTreeSet<&str> = script.recorded.iter().map(|event| event.event_id.as_str()).collect();
     assert_eq!(ids.len(), 2);
 }
@@ -91,15 +85,15 @@ async fn an_update_goes_from_the_poll_to_its_end() {
 #[tokio::test]
 async fn a_pause_takes_an_update_away_that_was_not_installed_yet() {
     let fake = Fake::new();
-    let gateway = speaking(&fake);
+    let gateway = with_all_protocols(&fake);
     let path = first_action(&gateway).await;
     get(&gateway, &path).await;
-    tell(&gateway, &path, "download", "none").await;
+    send_feedback(&gateway, &path, "download", "none").await;
     pause(&fake);
     let (kind, cancel) = link(&gateway).await.unwrap();
     assert_eq!((kind.as_str(), get(&gateway, &path).await.status.as_u16()), ("cancelAction", 404));
     assert_eq!(get(&gateway, &cancel).await.json(), json!({"id": "1", "cancelAction": {"stopId": "1"}}));
-    assert_eq!(tell(&gateway, &cancel, "closed", "success").await, 200);
+    assert_eq!(send_feedback(&gateway, &cancel, "closed", "success").await, 200);
     assert_eq!(link(&gateway).await, None);
     assert_eq!(fake.script.lock().unwrap().recorded.last().map(|event| event.kind()), Some(Deferred));
 }
@@ -109,7 +103,7 @@ async fn every_resource_of_an_action_is_decided_again_when_it_is_fetched() {
     for resource in ["deploymentBase/1", "softwaremodules/1/artifacts"] {
         for is_paused in [true, false] {
             let fake = Fake::new();
-            let (gateway, path) = (speaking(&fake), format!("{DEVICE}/{resource}"));
+            let (gateway, path) = (with_all_protocols(&fake), format!("{DEVICE}/{resource}"));
             first_action(&gateway).await;
             assert_eq!(get(&gateway, &path).await.status, 200);
             if is_paused {
@@ -127,7 +121,7 @@ async fn every_resource_of_an_action_is_decided_again_when_it_is_fetched() {
 #[tokio::test]
 async fn a_stale_node_neither_serves_nor_cancels_an_action() {
     let fake = Fake::new();
-    let gateway = speaking(&fake);
+    let gateway = with_all_protocols(&fake);
     let path = first_action(&gateway).await;
     let fresh = fake.script.lock().unwrap().staleness.take();
     assert_eq!((link(&gateway).await, get(&gateway, &path).await.status.as_u16()), (None, 429));
@@ -138,13 +132,13 @@ async fn a_stale_node_neither_serves_nor_cancels_an_action() {
 #[tokio::test]
 async fn a_device_that_installed_before_a_pause_can_report_its_outcome() {
     let fake = Fake::new();
-    let gateway = speaking(&fake);
+    let gateway = with_all_protocols(&fake);
     let path = first_action(&gateway).await;
-    tell(&gateway, &path, "proceeding", "none").await;
+    send_feedback(&gateway, &path, "proceeding", "none").await;
     pause(&fake);
     assert_eq!(link(&gateway).await, Some(("deploymentBase".to_owned(), path.clone())));
     assert_eq!(get(&gateway, &path).await.json()["id"], "1");
-    assert_eq!(tell(&gateway, &path, "closed", "failure").await, 200);
+    assert_eq!(send_feedback(&gateway, &path, "closed", "failure").await, 200);
     assert_eq!(fake.script.lock().unwrap().recorded.last().map(|event| event.kind()), Some(Failed));
     assert_eq!(get(&gateway, &path).await.status, 404, "a failed action cannot be fetched again");
 }
@@ -154,7 +148,7 @@ async fn an_installation_that_starts_over_is_decided_again() {
     let body = json!({"status": {"execution": "proceeding", "result": {"finished": "none", "progress": {"cnt": 0, "of": 1}}}});
     for is_paused in [true, false] {
         let fake = Fake::new();
-        let gateway = speaking(&fake);
+        let gateway = with_all_protocols(&fake);
         let start = async || send(&gateway, Method::POST, &format!("{DEVICE}/deploymentBase/1/feedback"), body.to_string()).await;
         first_action(&gateway).await;
         assert_eq!([start().await.status, start().await.status], [200, 200]);
@@ -172,9 +166,9 @@ async fn an_installation_that_starts_over_is_decided_again() {
 #[tokio::test]
 async fn a_started_action_lists_no_files_of_a_withdrawn_release() {
     let fake = Fake::new();
-    let gateway = speaking(&fake);
+    let gateway = with_all_protocols(&fake);
     let path = first_action(&gateway).await;
-    tell(&gateway, &path, "proceeding", "none").await;
+    send_feedback(&gateway, &path, "proceeding", "none").await;
     let withdrawn = snapshot_of(&[plain("os", [RolloutState::Completed, RolloutState::RolledBack])], 10);
     fake.set(|script| script.snapshot = Some(withdrawn));
     assert_eq!(get(&gateway, &path).await.json()["deployment"]["chunks"][0]["artifacts"], json!([]));
@@ -183,7 +177,7 @@ async fn a_started_action_lists_no_files_of_a_withdrawn_release() {
 #[tokio::test]
 async fn a_reported_version_above_the_installed_release_prevents_a_downgrade() {
     for (reported, is_offered) in [("0.1.0", true), ("v3.0", false)] {
-        let gateway = speaking(&Fake::new());
+        let gateway = with_all_protocols(&Fake::new());
         let installed = json!({"name": "os-r0", "version": "1.0.0"}).to_string();
         assert_eq!(send(&gateway, Method::PUT, &format!("{DEVICE}/installedBase"), installed).await.status, 200);
         report_version(&gateway, reported).await;
@@ -194,9 +188,9 @@ async fn a_reported_version_above_the_installed_release_prevents_a_downgrade() {
 #[tokio::test]
 async fn a_failure_keeps_its_code_and_is_not_repeated() {
     let fake = Fake::new();
-    let gateway = speaking(&fake);
+    let gateway = with_all_protocols(&fake);
     let path = first_action(&gateway).await;
-    assert_eq!(tell(&gateway, &path, "closed", "failure").await, 200);
+    assert_eq!(send_feedback(&gateway, &path, "closed", "failure").await, 200);
     assert_eq!(link(&gateway).await, None);
     let last = fake.script.lock().unwrap().recorded.last().map(|event| (event.kind(), event.code.clone()));
     assert_eq!(last, Some((Failed, "ddi-9".to_owned())));
@@ -205,20 +199,20 @@ async fn a_failure_keeps_its_code_and_is_not_repeated() {
 #[tokio::test]
 async fn a_node_that_does_not_know_offers_nothing_and_forgets_nothing() {
     let fake = Fake::new();
-    let gateway = speaking(&fake);
+    let gateway = with_all_protocols(&fake);
     let path = first_action(&gateway).await;
     let kept = fake.script.lock().unwrap().registers.take();
     let quiet = get(&gateway, DEVICE).await;
     assert_eq!((quiet.status.as_u16(), quiet.json()), (200, json!({"config": {"polling": {"sleep": "00:05:00"}}})));
-    assert_eq!(tell(&gateway, &path, "closed", "success").await, 429, "clients say it again");
+    assert_eq!(send_feedback(&gateway, &path, "closed", "success").await, 429, "clients say it again");
     fake.set(|script| script.registers = kept);
-    assert_eq!(tell(&gateway, &path, "closed", "success").await, 200);
+    assert_eq!(send_feedback(&gateway, &path, "closed", "success").await, 200);
 }
 
 #[tokio::test]
-async fn what_is_wrong_gets_an_error_of_the_protocol() {
+async fn errors_use_the_ddi_format() {
     let fake = Fake::new();
-    let gateway = speaking(&fake);
+    let gateway = with_all_protocols(&fake);
     let post = async |path: &str, body: &str| send(&gateway, Method::POST, &format!("{DEVICE}/{path}"), body.to_owned()).await;
     let unknown = post("deploymentBase/7/feedback", r#"{"status":{"execution":"closed"}}"#).await;
     assert_eq!(
@@ -226,18 +220,21 @@ async fn what_is_wrong_gets_an_error_of_the_protocol() {
         (404, &json!("hawkbit.server.error.repo.entityNotFound"))
     );
     let broken = post("deploymentBase/7/feedback", "{").await;
-    assert!(broken.status == 400 && broken.json()["message"].as_str().unwrap().starts_with("the body is no JSON"), "{broken:?}");
+    assert!(
+        broken.status == 400 && broken.json()["message"].as_str().unwrap().starts_with("the body is not valid JSON"),
+        "{broken:?}"
+    );
     let long = format!(r#"{{"data":{{"serial":"{}"}}}}"#, "x".repeat(300));
     let refused = send(&gateway, Method::PUT, &format!("{DEVICE}/configData"), long).await;
     assert!(refused.json()["message"].as_str().unwrap().starts_with("data.serial: name and value must"), "{refused:?}");
     assert_eq!(get(&gateway, "/nobody/controller/v1/d1").await.status, 404);
     assert_eq!(get(&gateway, "/os/controller/v1/d1/nothing").await.status, 404);
     assert_eq!(send(&gateway, Method::DELETE, DEVICE, "").await.status, 405);
-    let quiet = gateway_within(&fake, Bounds::default());
+    let quiet = crate::support::gateway(&fake);
     assert_eq!(get(&quiet, DEVICE).await.status, 404, "the product does not speak it");
 }
 
-async fn reboot(gateway: &Gateway, path: &str, id: &str) -> Answer {
+async fn reboot(gateway: &Gateway, path: &str, id: &str) -> TestResponse {
     let body = json!({"client_params": {"group": "default", "id": id}}).to_string();
     send_with(gateway, Method::POST, path, &[("fleet-lock-protocol", "true")], body).await
 }
@@ -245,7 +242,7 @@ async fn reboot(gateway: &Gateway, path: &str, id: &str) -> Answer {
 #[tokio::test]
 async fn machines_reboot_one_after_the_other() {
     let fake = Fake::new();
-    let gateway = speaking(&fake);
+    let gateway = with_all_protocols(&fake);
     assert_eq!(reboot(&gateway, "/v1/pre-reboot", "a").await.status, 200);
     assert_eq!(reboot(&gateway, "/v1/pre-reboot", "a").await.status, 200, "asked again, it is granted again");
     let full = reboot(&gateway, "/v1/pre-reboot", "b").await;
@@ -259,17 +256,17 @@ async fn machines_reboot_one_after_the_other() {
 }
 
 #[tokio::test]
-async fn a_node_answers_for_an_edge_and_nothing_else() {
-    let gateway = speaking(&Fake::new()).for_relays();
-    let ask = async |path: &str| {
+async fn only_stateful_routes_are_relayed() {
+    let gateway = with_all_protocols(&Fake::new()).for_relays();
+    let round_trip = async |path: &str| {
         let headers =
             [("host", "edge.example"), ("x-forwarded-proto", "https")].map(|(name, value)| (name.to_owned(), value.to_owned()));
         let request =
             Relayed { method: "GET".to_owned(), path: path.to_owned(), headers: headers.to_vec(), ..Relayed::default() };
         gateway.answer_relayed(request).await
     };
-    let poll = ask(DEVICE).await;
+    let poll = round_trip(DEVICE).await;
     let body: Value = serde_json::from_slice(&poll.body).unwrap();
     assert_eq!(body["_links"]["configData"]["href"], "https://edge.example/os/controller/v1/d1/configData");
-    assert_eq!((poll.status, ask("/v1/check?product=os").await.status), (200, 404));
+    assert_eq!((poll.status, round_trip("/v1/check?product=os").await.status), (200, 404));
 }

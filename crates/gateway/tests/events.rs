@@ -16,9 +16,9 @@ async fn events_are_answered_with_202_and_counted() {
     let fake = Fake::new();
     fake.set(|script| script.events = Ok(TakenIn { accepted: 2, duplicates: 1, queued: 0, discarded: 0 }));
     let gateway = gateway(&fake);
-    let answer = send(&gateway, Method::POST, "/v1/events", batch(3)).await;
-    assert_eq!((answer.status.as_u16(), answer.json()), (202, json!({"accepted": 2, "duplicates": 1})));
-    assert_eq!(answer.header("cache-control"), "no-store");
+    let response = send(&gateway, Method::POST, "/v1/events", batch(3)).await;
+    assert_eq!((response.status.as_u16(), response.json()), (202, json!({"accepted": 2, "duplicates": 1})));
+    assert_eq!(response.header("cache-control"), "no-store");
     let metrics = send(&gateway, Method::GET, "/metrics", "").await;
     let metrics = String::from_utf8(metrics.body.to_vec()).unwrap();
     for line in
@@ -29,19 +29,19 @@ async fn events_are_answered_with_202_and_counted() {
 }
 
 #[tokio::test]
-async fn who_sends_too_much_or_too_early_hears_when_to_come_back() {
+async fn transient_errors_have_retry_after() {
     let fake = Fake::new();
     let gateway = gateway(&fake);
     for (refused, status, code) in [(EventsRefused::Busy, 429, "BUSY"), (EventsRefused::Unavailable, 503, "NO_LEADER")] {
         fake.set(|script| script.events = Err(refused));
-        let answer = send(&gateway, Method::POST, "/v1/events", batch(1)).await;
-        assert_eq!((answer.status.as_u16(), answer.code().as_str()), (status, code));
-        assert!((1..=9).contains(&answer.header("retry-after").parse::<u64>().unwrap()), "{answer:?}");
+        let response = send(&gateway, Method::POST, "/v1/events", batch(1)).await;
+        assert_eq!((response.status.as_u16(), response.code().as_str()), (status, code));
+        assert!((1..=9).contains(&response.header("retry-after").parse::<u64>().unwrap()), "{response:?}");
     }
 }
 
 #[tokio::test]
-async fn what_cannot_be_taken_in_is_refused_by_name() {
+async fn invalid_events_are_refused_by_field() {
     let fake = Fake::new();
     let gateway = gateway(&fake);
     let named = send(&gateway, Method::POST, "/v1/events", r#"{"events":[{"kind":"lost"}]}"#).await;

@@ -54,7 +54,7 @@ fn body(request: &wire::CheckRequest) -> String {
 }
 
 /// The gRPC response as JSON, without jitter.
-fn as_json(answer: &wire::CheckResponse) -> Value {
+fn as_json(response: &wire::CheckResponse) -> Value {
     let named = |text: &str| if text.is_empty() { Value::Null } else { json!(text) };
     let artifact = |artifact: &wire::Artifact| {
         assert_eq!(artifact.base_sha256, None, "no artifact of the fixture is a delta");
@@ -67,19 +67,19 @@ fn as_json(answer: &wire::CheckResponse) -> Value {
         json!({"step": step.step, "release": release, "code": step.code, "detail": named(&step.detail)})
     };
     json!({
-        "eligible": answer.eligible, "reason": answer.reason, "target_release": answer.target_release,
-        "target_bundle": answer.target_bundle, "version": answer.version,
-        "artifacts": answer.artifacts.iter().map(artifact).collect::<Vec<_>>(),
-        "urgency": named(&answer.urgency), "install_mode": named(&answer.install_mode), "source": named(&answer.source),
-        "config_version": answer.config_version, "staleness_ms": answer.staleness_ms, "node": answer.node,
-        "next_eligible_at": answer.next_eligible_at_ms, "expires_at": answer.expires_at_ms, "nonce": answer.nonce,
-        "trace": answer.trace.iter().map(line).collect::<Vec<_>>(),
+        "eligible": response.eligible, "reason": response.reason, "target_release": response.target_release,
+        "target_bundle": response.target_bundle, "version": response.version,
+        "artifacts": response.artifacts.iter().map(artifact).collect::<Vec<_>>(),
+        "urgency": named(&response.urgency), "install_mode": named(&response.install_mode), "source": named(&response.source),
+        "config_version": response.config_version, "staleness_ms": response.staleness_ms, "node": response.node,
+        "next_eligible_at": response.next_eligible_at_ms, "expires_at": response.expires_at_ms, "nonce": response.nonce,
+        "trace": response.trace.iter().map(line).collect::<Vec<_>>(),
     })
 }
 
 /// The JSON response without jitter, and with timestamps in milliseconds.
-fn normal(mut answer: Value) -> Value {
-    let map = answer.as_object_mut().unwrap();
+fn normal(mut response: Value) -> Value {
+    let map = response.as_object_mut().unwrap();
     assert!(map.remove("retry_after_s").unwrap().as_u64().unwrap() >= 1);
     for name in ["next_eligible_at", "expires_at"] {
         if let Some(text) = map[name].as_str() {
@@ -87,7 +87,7 @@ fn normal(mut answer: Value) -> Value {
             map.insert(name.to_owned(), json!(crate::support::NOW.plus(crate::support::POLL).as_millis()));
         }
     }
-    answer
+    response
 }
 
 fn request() -> impl Strategy<Value = wire::CheckRequest> {
@@ -147,11 +147,11 @@ proptest! {
         runtime.block_on(async {
             let posted = post(&gateway, body(&request)).await;
             match call(&gateway, request).await {
-                Ok(answer) => {
+                Ok(response) => {
                     prop_assert!(is_sayable);
                     prop_assert_eq!(posted.status.as_u16(), 200);
-                    prop_assert_eq!(as_json(&answer), normal(posted.json()));
-                    prop_assert_eq!(answer.epoch, 1);
+                    prop_assert_eq!(as_json(&response), normal(posted.json()));
+                    prop_assert_eq!(response.epoch, 1);
                 }
                 Err(status) if is_sayable => {
                     let (code, http) = match status.code() {
@@ -193,6 +193,6 @@ async fn a_stale_snapshot_is_a_decision_and_never_an_offer() {
     fake.set(|script| script.staleness = None);
     let request =
         wire::CheckRequest { product: "os".to_owned(), release: Some("os-r0".to_owned()), ..wire::CheckRequest::default() };
-    let answer = call(&gateway(&fake), request).await.unwrap();
-    assert_eq!((answer.eligible, answer.reason.as_str(), answer.staleness_ms), (false, "SNAPSHOT_STALE", None));
+    let response = call(&gateway(&fake), request).await.unwrap();
+    assert_eq!((response.eligible, response.reason.as_str(), response.staleness_ms), (false, "SNAPSHOT_STALE", None));
 }

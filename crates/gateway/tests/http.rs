@@ -8,25 +8,25 @@ use serde_json::{Value, json};
 use tidegate_check::Stop;
 use tidegate_gateway::gateway::Bounds;
 
-use crate::support::{Answer, Fake, gateway, gateway_within, post, send, send_with, snapshot};
+use crate::support::{Fake, TestResponse, gateway, gateway_within, post, send, send_with, snapshot};
 
 const AT_R0: &str = r#"{"product":"os","device":"dev-0001","release":"os-r0"}"#;
 
 /// Posts a check that must result in a decision.
 async fn decision(fake: &Fake, body: &str) -> Value {
-    let answer = post(&gateway(fake), body.to_owned()).await;
-    assert_eq!(answer.status, StatusCode::OK, "{answer:?}");
-    answer.json()
+    let response = post(&gateway(fake), body.to_owned()).await;
+    assert_eq!(response.status, StatusCode::OK, "{response:?}");
+    response.json()
 }
 
 #[tokio::test]
 async fn an_offer_names_everything_that_the_device_needs() {
     let fake = Fake::new();
-    let answer = post(&gateway(&fake), r#"{"product":"os","device":"dev-0001","release":"os-r0","nonce":"q1"}"#).await;
-    assert_eq!(answer.status, StatusCode::OK);
-    assert_eq!(answer.header("content-type"), "application/json");
-    assert_eq!(answer.header("cache-control"), "no-store");
-    let mut json = answer.json();
+    let response = post(&gateway(&fake), r#"{"product":"os","device":"dev-0001","release":"os-r0","nonce":"q1"}"#).await;
+    assert_eq!(response.status, StatusCode::OK);
+    assert_eq!(response.header("content-type"), "application/json");
+    assert_eq!(response.header("cache-control"), "no-store");
+    let mut json = response.json();
     let retry = json["retry_after_s"].take().as_u64().unwrap();
     assert!((150..=450).contains(&retry), "half to one and a half poll intervals, got {retry}");
     let expected = json!({
@@ -41,15 +41,15 @@ async fn an_offer_names_everything_that_the_device_needs() {
 }
 
 #[tokio::test]
-async fn a_device_is_answered_however_it_spells_what_it_tells() {
+async fn spelling_variants_get_the_same_decision() {
     let fake = Fake::new();
-    for told in [
+    for reported in [
         r#""tags": ["museum,old"]"#,
         r#""tags": [" museum ; old", "old"], "attributes": {" Model ": " ke\u0301\n"}"#,
         r#""version": " v1.0 ""#,
     ] {
-        let body = format!(r#"{{"product": " os ", "device": "dev-0001", "release": "os-r0\n", {told}}}"#);
-        assert_eq!(decision(&fake, &body).await["reason"], "OFFER_LATEST", "{told}");
+        let body = format!(r#"{{"product": " os ", "device": "dev-0001", "release": "os-r0\n", {reported}}}"#);
+        assert_eq!(decision(&fake, &body).await["reason"], "OFFER_LATEST", "{reported}");
     }
 }
 
@@ -148,7 +148,7 @@ async fn a_product_may_ask_for_a_tighter_bound() {
 }
 
 #[tokio::test]
-async fn a_stale_check_is_decided_anew_on_what_the_probe_brings() {
+async fn a_stale_check_is_decided_again_after_the_probe() {
     let fake = Fake::new();
     fake.set(|script| {
         script.staleness = Some(Duration::from_secs(6));
@@ -196,16 +196,16 @@ async fn errors_have_stable_codes() {
         (Method::GET, "/v1/check/", "", 404, "NOT_FOUND"),
     ];
     for (method, target, body, status, code) in cases {
-        let answer = send(&gateway, method.clone(), target, body).await;
-        assert_eq!((answer.status.as_u16(), answer.code().as_str()), (status, code), "{method} {target}");
-        assert_eq!(answer.json()["status"], status);
+        let response = send(&gateway, method.clone(), target, body).await;
+        assert_eq!((response.status.as_u16(), response.code().as_str()), (status, code), "{method} {target}");
+        assert_eq!(response.json()["status"], status);
     }
     let query = format!("/v1/check?product=os&nonce={}", "x".repeat(9_000));
     assert_eq!(send(&gateway, Method::GET, &query, "").await.code(), "QUERY_TOO_LONG");
     fake.set(|script| script.snapshot = None);
-    let answer = post(&gateway, AT_R0).await;
-    assert_eq!((answer.status.as_u16(), answer.code().as_str()), (503, "NOT_READY"));
-    assert!((1..=3).contains(&answer.header("retry-after").parse::<u64>().unwrap()));
+    let response = post(&gateway, AT_R0).await;
+    assert_eq!((response.status.as_u16(), response.code().as_str()), (503, "NOT_READY"));
+    assert!((1..=3).contains(&response.header("retry-after").parse::<u64>().unwrap()));
 }
 
 #[tokio::test]
@@ -265,12 +265,12 @@ async fn hostile_bodies_are_refused_and_never_a_panic() {
     ];
     for (body, status) in cases {
         let shown = String::from_utf8_lossy(&body[..body.len().min(80)]).into_owned();
-        let answer = post(&gateway, body).await;
-        assert_eq!(answer.status.as_u16(), status, "{shown}: {answer:?}");
+        let response = post(&gateway, body).await;
+        assert_eq!(response.status.as_u16(), status, "{shown}: {response:?}");
         match status {
-            400 => assert_eq!(answer.code(), "INVALID_REQUEST", "{shown}"),
-            413 => assert_eq!(answer.code(), "BODY_TOO_LARGE", "{shown}"),
-            _ => assert!(answer.json()["reason"].is_string(), "{shown}"),
+            400 => assert_eq!(response.code(), "INVALID_REQUEST", "{shown}"),
+            413 => assert_eq!(response.code(), "BODY_TOO_LARGE", "{shown}"),
+            _ => assert!(response.json()["reason"].is_string(), "{shown}"),
         }
     }
 }
@@ -287,10 +287,10 @@ async fn a_compressed_body_is_read_within_the_bound_of_a_plain_one() {
     let fake = Fake::new();
     let gateway = gateway(&fake);
     let check = async |coding: &str, body: Vec<u8>| {
-        let answer = send_with(&gateway, Method::POST, "/v1/check", &[("content-encoding", coding)], body).await;
-        let json = answer.json();
+        let response = send_with(&gateway, Method::POST, "/v1/check", &[("content-encoding", coding)], body).await;
+        let json = response.json();
         let said = json.get("reason").or(json.get("code")).unwrap().as_str().unwrap().to_owned();
-        (answer.status.as_u16(), said)
+        (response.status.as_u16(), said)
     };
     let said = |status: u16, code: &str| (status, code.to_owned());
     let padded = |length: usize| format!("{AT_R0}{}", " ".repeat(length - AT_R0.len())).into_bytes();
@@ -315,7 +315,7 @@ async fn a_compressed_body_is_read_within_the_bound_of_a_plain_one() {
     }
     let refused = send_with(&gateway, Method::POST, "/v1/check", &[("content-encoding", "zstd")], AT_R0).await;
     assert_eq!(refused.header("accept-encoding"), "gzip");
-    assert_eq!(refused.json()["detail"], "Content-Encoding \"zstd\" must be gzip, or left out");
+    assert_eq!(refused.json()["detail"], "Content-Encoding \"zstd\" must be gzip, or omitted");
 }
 
 #[tokio::test]
@@ -345,16 +345,16 @@ async fn an_announced_length_beyond_the_bound_is_refused_unread() {
     }
     let fake = Fake::new();
     let request = Request::post("/v1/check").body(Untouchable).unwrap();
-    let answer = Answer::read(gateway(&fake).handle(request).await).await;
-    assert_eq!((answer.status.as_u16(), answer.code().as_str()), (413, "BODY_TOO_LARGE"));
+    let response = TestResponse::read(gateway(&fake).handle(request).await).await;
+    assert_eq!((response.status.as_u16(), response.code().as_str()), (413, "BODY_TOO_LARGE"));
 }
 
-async fn get_with(fake: &Fake, query: &str, tag: &str) -> Answer {
+async fn get_with(fake: &Fake, query: &str, tag: &str) -> TestResponse {
     let mut request = Request::get(format!("/v1/check?{query}"));
     if !tag.is_empty() {
         request = request.header("if-none-match", tag);
     }
-    Answer::read(gateway(fake).handle(request.body(Full::new(bytes::Bytes::new())).unwrap()).await).await
+    TestResponse::read(gateway(fake).handle(request.body(Full::new(bytes::Bytes::new())).unwrap()).await).await
 }
 
 #[tokio::test]
@@ -404,14 +404,14 @@ async fn entity_tags_are_for_get_without_nonce() {
     let fake = Fake::new();
     let query = "product=os&device=dev-0001&release=os-r0";
     let tag = get_with(&fake, query, "").await.header("etag").to_owned();
-    let answer = get_with(&fake, &format!("{query}&nonce=q1"), &tag).await;
-    assert_eq!((answer.status, answer.header("etag")), (StatusCode::OK, ""));
-    assert_eq!(answer.json()["nonce"], "q1");
+    let response = get_with(&fake, &format!("{query}&nonce=q1"), &tag).await;
+    assert_eq!((response.status, response.header("etag")), (StatusCode::OK, ""));
+    assert_eq!(response.json()["nonce"], "q1");
     for header in ["if-none-match", "if-match"] {
         for value in [tag.as_str(), "*", "\"other\""] {
             let request = Request::post("/v1/check").header(header, value).body(Full::new(AT_R0.into())).unwrap();
-            let answer = Answer::read(gateway(&fake).handle(request).await).await;
-            assert_eq!((answer.status, answer.header("etag")), (StatusCode::OK, ""), "{header}: {value}");
+            let response = TestResponse::read(gateway(&fake).handle(request).await).await;
+            assert_eq!((response.status, response.header("etag")), (StatusCode::OK, ""), "{header}: {value}");
         }
     }
 }

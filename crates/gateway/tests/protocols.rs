@@ -3,16 +3,12 @@
 use http::Method;
 use serde_json::{Value, json};
 use tidegate_gateway::gateway::Bounds;
-use tidegate_gateway::{CupKey, CupKeys, Gateway, TakenIn};
+use tidegate_gateway::{CupKey, CupKeys, TakenIn};
 
-use crate::support::{Answer, Fake, gateway, gateway_within, send, send_with, unshared};
+use crate::support::{Fake, TestResponse, gateway, send, send_with, unshared, with_all_protocols};
 
-fn speaking(fake: &Fake) -> std::sync::Arc<Gateway> {
-    gateway_within(fake, Bounds { speaks_all: true, ..Bounds::default() })
-}
-
-fn text(answer: &Answer) -> String {
-    String::from_utf8(answer.body.to_vec()).unwrap()
+fn text(response: &TestResponse) -> String {
+    String::from_utf8(response.body.to_vec()).unwrap()
 }
 
 fn update_engine(product: &str, event: &str) -> String {
@@ -25,10 +21,10 @@ fn update_engine(product: &str, event: &str) -> String {
 #[tokio::test]
 async fn a_machine_with_update_engine_is_offered_what_any_device_is() {
     let fake = Fake::new();
-    let gateway = speaking(&fake);
-    let answer = send(&gateway, Method::POST, "/v1/update/", update_engine("OS", "")).await;
-    let body = text(&answer);
-    assert_eq!((answer.status.as_u16(), answer.header("content-type")), (200, "text/xml; charset=utf-8"));
+    let gateway = with_all_protocols(&fake);
+    let response = send(&gateway, Method::POST, "/v1/update/", update_engine("OS", "")).await;
+    let body = text(&response);
+    assert_eq!((response.status.as_u16(), response.header("content-type")), (200, "text/xml; charset=utf-8"));
     assert!(body.contains(r#"<app appid="{OS}" status="ok">"#) && body.contains(r#"<manifest version="2.0.0">"#), "{body}");
     let held = text(&send(&gateway, Method::POST, "/v1/update", update_engine("held", "")).await);
     assert!(held.contains(r#"<updatecheck status="noupdate" PollInterval="#), "a pause is no error: {held}");
@@ -40,26 +36,26 @@ async fn a_machine_with_update_engine_is_offered_what_any_device_is() {
 }
 
 #[tokio::test]
-async fn what_a_machine_reports_is_taken_in_before_it_is_answered() {
+async fn omaha_events_are_ingested_before_the_decision() {
     let fake = Fake::new();
     fake.set(|script| script.events = Ok(TakenIn { accepted: 2, duplicates: 0, queued: 0, discarded: 0 }));
     let failed =
         r#"<event eventtype="13" eventresult="1"/><event eventtype="3" eventresult="0" errorcode="37"/><event eventtype="99"/>"#;
-    let answer = text(&send(&speaking(&fake), Method::POST, "/v1/update", update_engine("os", failed)).await);
-    assert_eq!(answer.matches(r#"<event status="ok"/>"#).count(), 3, "unknown ones are acknowledged too: {answer}");
+    let response = text(&send(&with_all_protocols(&fake), Method::POST, "/v1/update", update_engine("os", failed)).await);
+    assert_eq!(response.matches(r#"<event status="ok"/>"#).count(), 3, "unknown ones are acknowledged too: {response}");
     let recorded = fake.script.lock().unwrap().recorded.clone();
-    let told: Vec<_> = recorded.iter().map(|event| (event.kind(), event.release.as_deref(), event.code.as_str())).collect();
+    let reported: Vec<_> = recorded.iter().map(|event| (event.kind(), event.release.as_deref(), event.code.as_str())).collect();
     use tidegate_proto::device::v1::InstallEventKind::{Downloading, Failed};
-    assert_eq!(told, [(Downloading, Some("os-r1"), ""), (Failed, Some("os-r1"), "omaha-37")]);
+    assert_eq!(reported, [(Downloading, Some("os-r1"), ""), (Failed, Some("os-r1"), "omaha-37")]);
 }
 
 #[tokio::test]
-async fn a_client_that_wants_a_signature_by_a_key_that_is_not_here_hears_so() {
+async fn an_unknown_cup_key_is_refused() {
     let fake = Fake::new();
     let body = json!({"request": {"app": [{"appid": "os", "version": "1.0.0", "updatecheck": {}}]}}).to_string();
-    let plain = send(&speaking(&fake), Method::POST, "/service/update2/json", body.clone()).await;
+    let plain = send(&with_all_protocols(&fake), Method::POST, "/service/update2/json", body.clone()).await;
     assert_eq!(plain.json()["response"]["app"][0]["updatecheck"]["manifest"]["version"], "2.0.0");
-    let signed = send(&speaking(&fake), Method::POST, "/service/update2/json?cup2key=7:00", body).await;
+    let signed = send(&with_all_protocols(&fake), Method::POST, "/service/update2/json?cup2key=7:00", body).await;
     assert_eq!((signed.status.as_u16(), signed.code().as_str()), (400, "INVALID_REQUEST"));
 }
 
@@ -84,20 +80,21 @@ async fn every_answer_is_signed_errors_too() {
     let keys = CupKeys(std::collections::BTreeMap::from([(7, Box::new(Plain) as Box<dyn CupKey + Send + Sync>)]));
     let gateway = unshared(&fake, Bounds { speaks_all: true, ..Bounds::default() }).signing(keys);
     let body = json!({"request": {"app": [{"appid": "os", "version": "1.0.0", "updatecheck": {}}]}}).to_string();
-    let ask = async |body: &str| send(&gateway, Method::POST, "/service/update2/json?cup2key=7:00", body.to_owned()).await;
-    let is_signed = |answer: &Answer| answer.header("etag").contains(':') && !answer.header("x-retry-after").is_empty();
-    let answers = (ask(&body).await, ask("{").await);
+    let round_trip = async |body: &str| send(&gateway, Method::POST, "/service/update2/json?cup2key=7:00", body.to_owned()).await;
+    let is_signed =
+        |response: &TestResponse| response.header("etag").contains(':') && !response.header("x-retry-after").is_empty();
+    let answers = (round_trip(&body).await, round_trip("{").await);
     fake.set(|script| script.snapshot = None);
-    let unready = ask(&body).await;
-    for (answer, status) in [(answers.0, 200), (answers.1, 400), (unready, 503)] {
-        assert!(answer.status.as_u16() == status && is_signed(&answer), "{answer:?}");
+    let unready = round_trip(&body).await;
+    for (response, status) in [(answers.0, 200), (answers.1, 400), (unready, 503)] {
+        assert!(response.status.as_u16() == status && is_signed(&response), "{response:?}");
     }
 }
 
 #[tokio::test]
-async fn desktop_apps_hear_an_update_or_that_there_is_none() {
+async fn desktop_apps_get_an_update_or_none() {
     let fake = Fake::new();
-    let gateway = speaking(&fake);
+    let gateway = with_all_protocols(&fake);
     let get = async |path: &str| send(&gateway, Method::GET, path, "").await;
     let update = get("/v1/tauri/os/linux/x86_64/1.0.0").await;
     assert_eq!((update.status.as_u16(), &update.json()["version"]), (200, &json!("2.0.0")));
@@ -117,7 +114,7 @@ async fn desktop_apps_hear_an_update_or_that_there_is_none() {
 #[tokio::test]
 async fn a_graph_has_the_machine_and_where_it_may_go() {
     let fake = Fake::new();
-    let gateway = speaking(&fake);
+    let gateway = with_all_protocols(&fake);
     let get = async |query: &str| send(&gateway, Method::GET, &format!("/v1/graph?{query}"), "").await;
     let graph = get("stream=stable&basearch=x86_64&os_version=1.0.0&os_checksum=aa&node_uuid=n1").await.json();
     // `held` is the first product of the alphabet that has this stream.
@@ -129,19 +126,20 @@ async fn a_graph_has_the_machine_and_where_it_may_go() {
 #[tokio::test]
 async fn a_release_is_a_flag() {
     let fake = Fake::new();
-    let gateway = speaking(&fake);
+    let gateway = with_all_protocols(&fake);
     let context = json!({"context": {"targetingKey": "d1"}}).to_string();
-    let ask = async |flag: &str| send(&gateway, Method::POST, &format!("/ofrep/v1/evaluate/flags{flag}"), context.clone()).await;
-    let value = async |flag: &str| ask(flag).await.json()["value"].clone();
+    let round_trip =
+        async |flag: &str| send(&gateway, Method::POST, &format!("/ofrep/v1/evaluate/flags{flag}"), context.clone()).await;
+    let value = async |flag: &str| round_trip(flag).await.json()["value"].clone();
     assert_eq!((value("/os-r1").await, value("/held-r1").await), (Value::Bool(true), Value::Bool(false)));
-    let unknown = ask("/nothing").await;
+    let unknown = round_trip("/nothing").await;
     assert_eq!((unknown.status.as_u16(), &unknown.json()["errorCode"]), (404, &json!("FLAG_NOT_FOUND")));
-    let all = ask("").await;
+    let all = round_trip("").await;
     assert!(all.json()["flags"].as_array().unwrap().len() > 3 && !all.header("etag").is_empty());
 }
 
 #[tokio::test]
-async fn a_product_that_does_not_speak_a_protocol_is_not_there() {
+async fn an_unlisted_protocol_is_not_served() {
     let gateway = gateway(&Fake::new());
     for path in ["/v1/tauri/os/linux/x86_64/1.0.0", "/v1/electron/os/stable/latest.yml", "/v1/appcast/os/stable.xml"] {
         assert_eq!(send(&gateway, Method::GET, path, "").await.status, 404, "{path}");

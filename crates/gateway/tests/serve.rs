@@ -72,12 +72,12 @@ impl Running {
 }
 
 /// Sends a request and reads the response, keeping the connection open.
-async fn ask(stream: &mut DuplexStream, request: &str) -> String {
+async fn round_trip(stream: &mut DuplexStream, request: &str) -> String {
     stream.write_all(request.as_bytes()).await.unwrap();
-    answer(stream).await
+    read_response(stream).await
 }
 
-async fn answer(stream: &mut DuplexStream) -> String {
+async fn read_response(stream: &mut DuplexStream) -> String {
     let mut text = String::new();
     loop {
         if let Some((head, body)) = text.split_once("\r\n\r\n") {
@@ -108,11 +108,11 @@ async fn http1_connections_are_kept_alive() {
     let running = Running::start(&Fake::new(), 8);
     let mut stream = running.connect().await;
     for _ in 0..3 {
-        let text = ask(&mut stream, CHECK).await;
+        let text = round_trip(&mut stream, CHECK).await;
         assert!(text.starts_with("HTTP/1.1 200 OK\r\n") && text.contains("OFFER_LATEST"), "{text}");
     }
-    assert!(ask(&mut stream, "GET /nothing HTTP/1.1\r\nhost: x\r\n\r\n").await.contains("404"));
-    assert!(ask(&mut stream, LIVE).await.ends_with("ok\n"));
+    assert!(round_trip(&mut stream, "GET /nothing HTTP/1.1\r\nhost: x\r\n\r\n").await.contains("404"));
+    assert!(round_trip(&mut stream, LIVE).await.ends_with("ok\n"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -146,7 +146,7 @@ async fn a_connection_that_says_too_little_is_ended() {
         let text = rest(&mut stream).await;
         assert!(text.is_empty() || text.starts_with("HTTP/1.1 408"), "{said:?}: {text}");
         let took = begun.elapsed();
-        assert!(took <= limits::HEAD_WAIT_MAX + Duration::from_secs(1), "{said:?}: {took:?}");
+        assert!(took <= limits::IDLE_TIMEOUT + Duration::from_secs(1), "{said:?}: {took:?}");
     }
 }
 
@@ -154,10 +154,10 @@ async fn a_connection_that_says_too_little_is_ended() {
 async fn an_idle_connection_is_ended() {
     let running = Running::start(&Fake::new(), 8);
     let mut stream = running.connect().await;
-    ask(&mut stream, LIVE).await;
+    round_trip(&mut stream, LIVE).await;
     let begun = Instant::now();
     assert_eq!(rest(&mut stream).await, "");
-    assert!(begun.elapsed() <= limits::HEAD_WAIT_MAX + Duration::from_secs(1), "{:?}", begun.elapsed());
+    assert!(begun.elapsed() <= limits::IDLE_TIMEOUT + Duration::from_secs(1), "{:?}", begun.elapsed());
 }
 
 #[tokio::test(start_paused = true)]
@@ -168,7 +168,7 @@ async fn a_body_that_does_not_come_is_not_waited_for() {
     let begun = Instant::now();
     let text = rest(&mut stream).await;
     assert!(text.starts_with("HTTP/1.1 408") && text.contains("BODY_TOO_SLOW"), "{text}");
-    assert!(begun.elapsed() <= limits::BODY_WAIT_MAX + Duration::from_secs(1), "{:?}", begun.elapsed());
+    assert!(begun.elapsed() <= limits::BODY_TIMEOUT + Duration::from_secs(1), "{:?}", begun.elapsed());
 }
 
 #[tokio::test(start_paused = true)]
@@ -181,7 +181,7 @@ async fn a_body_that_does_not_end_is_cut_at_its_bound() {
         stream.write_all(&[b' '; 0x4000]).await.unwrap();
         stream.write_all(b"\r\n").await.unwrap();
     }
-    let text = answer(&mut stream).await;
+    let text = read_response(&mut stream).await;
     assert!(text.starts_with("HTTP/1.1 413") && text.contains("BODY_TOO_LARGE"), "{text}");
 }
 
@@ -195,7 +195,7 @@ async fn heads_are_bounded() {
         stream.write_all(request.as_bytes()).await.unwrap();
         assert!(rest(&mut stream).await.starts_with("HTTP/1.1 431"));
     }
-    assert!(ask(&mut running.connect().await, LIVE).await.ends_with("ok\n"), "others are not harmed");
+    assert!(round_trip(&mut running.connect().await, LIVE).await.ends_with("ok\n"), "others are not harmed");
 }
 
 #[tokio::test(start_paused = true)]
@@ -203,10 +203,10 @@ async fn one_connection_too_many_is_closed_and_makes_room_when_another_ends() {
     let fake = Fake::new();
     let running = Running::start(&fake, 2);
     let (mut first, mut second) = (running.connect().await, running.connect().await);
-    ask(&mut first, LIVE).await;
-    ask(&mut second, LIVE).await;
+    round_trip(&mut first, LIVE).await;
+    round_trip(&mut second, LIVE).await;
     assert_eq!(rest(&mut running.connect().await).await, "");
-    assert!(ask(&mut first, "GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n").await.contains("connections_refused_total 1"));
+    assert!(round_trip(&mut first, "GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n").await.contains("connections_refused_total 1"));
     drop(second);
     let mut text = String::new();
     for _ in 0..100 {
@@ -233,7 +233,7 @@ async fn running_requests_finish_when_the_process_drains() {
     });
     let running = Running::start(&fake, 8);
     let mut idle = running.connect().await;
-    ask(&mut idle, LIVE).await;
+    round_trip(&mut idle, LIVE).await;
     let mut busy = running.connect().await;
     busy.write_all(CHECK.as_bytes()).await.unwrap();
     fake.probe_begun().await;
@@ -268,7 +268,7 @@ async fn what_does_not_finish_is_cut() {
 async fn a_lost_listener_is_an_orderly_end_too() {
     let running = Running::start(&Fake::new(), 8);
     let mut stream = running.connect().await;
-    ask(&mut stream, LIVE).await;
+    round_trip(&mut stream, LIVE).await;
     drop(running.connections);
     assert_eq!(running.served.await.unwrap().unwrap_err().kind(), io::ErrorKind::NotConnected);
     assert_eq!(rest(&mut stream).await, "");

@@ -12,6 +12,7 @@ const MESSAGE_BYTES_MAX: usize = 512;
 
 /// The current offer to a device, with what decides whether it becomes an action.
 #[derive(Clone, Copy, Debug)]
+// RENAME: CurrentOffer
 pub struct Wanted<'a> {
     /// The offer.
     pub offer: &'a Offer<'a>,
@@ -25,9 +26,9 @@ pub struct Wanted<'a> {
 
 /// The result of applying feedback.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Heard {
+pub enum FeedbackResult {
     /// The feedback was applied.
-    Taken {
+    Applied {
         /// The install event to record, if the state changed.
         event: Option<InstallEventKind>,
     },
@@ -113,17 +114,18 @@ pub fn restart(device: &mut DdiDevice, id: u32) {
 }
 
 /// Applies feedback on a deployment.
-pub fn hear(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> Heard {
+// RENAME: apply_feedback
+pub fn hear(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> FeedbackResult {
     let Some(action) = device.action.as_mut().filter(|action| action.id == id) else {
         let is_known = device.installed.as_ref().is_some_and(|action| action.id >= id)
             || device.action.as_ref().is_some_and(|action| action.id > id);
-        return if is_known { Heard::Gone } else { Heard::Unknown };
+        return if is_known { FeedbackResult::Gone } else { FeedbackResult::Unknown };
     };
     if !is_open(action) {
-        return Heard::Gone;
+        return FeedbackResult::Gone;
     }
     if action.state() == State::Unconfirmed {
-        return Heard::Unknown;
+        return FeedbackResult::Unknown;
     }
     let before = action.state();
     let (state, kind) = match (feedback.execution.as_str(), feedback.finished.as_str()) {
@@ -140,19 +142,20 @@ pub fn hear(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> Heard {
         // Other reports change nothing.
         _ => (before, InstallEventKind::Unspecified),
     };
-    note(action, &feedback.details);
+    append_messages(action, &feedback.details);
     action.set_state(state);
-    end(device);
-    Heard::Taken { event: (state != before && kind != InstallEventKind::Unspecified).then_some(kind) }
+    record_success(device);
+    FeedbackResult::Applied { event: (state != before && kind != InstallEventKind::Unspecified).then_some(kind) }
 }
 
 /// Applies feedback on a cancellation.
-pub fn hear_of_cancel(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> Heard {
-    let Some(action) = device.action.as_mut().filter(|action| action.id == id) else { return Heard::Unknown };
+// RENAME: apply_cancel_feedback
+pub fn hear_of_cancel(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> FeedbackResult {
+    let Some(action) = device.action.as_mut().filter(|action| action.id == id) else { return FeedbackResult::Unknown };
     if !is_open(action) {
-        return Heard::Gone;
+        return FeedbackResult::Gone;
     }
-    note(action, &feedback.details);
+    append_messages(action, &feedback.details);
     let (state, event) = match (feedback.execution.as_str(), feedback.finished.as_str()) {
         // Too late to cancel: the installation continues.
         ("rejected", _) => (State::Installing, Some(InstallEventKind::Installing)),
@@ -161,32 +164,32 @@ pub fn hear_of_cancel(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> H
         _ => (action.state(), None),
     };
     action.set_state(state);
-    Heard::Taken { event }
+    FeedbackResult::Applied { event }
 }
 
 /// Applies a user's confirmation or denial.
-pub fn confirm(device: &mut DdiDevice, id: u32, is_confirmed: bool, details: &[String]) -> Heard {
-    let Some(action) = device.action.as_mut().filter(|action| action.id == id) else { return Heard::Unknown };
+pub fn confirm(device: &mut DdiDevice, id: u32, is_confirmed: bool, details: &[String]) -> FeedbackResult {
+    let Some(action) = device.action.as_mut().filter(|action| action.id == id) else { return FeedbackResult::Unknown };
     if action.state() != State::Unconfirmed {
-        return Heard::Gone;
+        return FeedbackResult::Gone;
     }
-    note(action, details);
+    append_messages(action, details);
     if is_confirmed {
         action.is_confirmed = true;
         action.set_state(State::Offered);
     }
-    Heard::Taken { event: None }
+    FeedbackResult::Applied { event: None }
 }
 
 /// Records a successful action as installed, and requests `configData` again.
-fn end(device: &mut DdiDevice) {
+fn record_success(device: &mut DdiDevice) {
     if let Some(action) = device.action.as_ref().filter(|action| action.state() == State::Finished) {
         device.installed = Some(DdiAction { messages: Vec::new(), ..action.clone() });
         device.has_told = false;
     }
 }
 
-fn note(action: &mut DdiAction, details: &[String]) {
+fn append_messages(action: &mut DdiAction, details: &[String]) {
     let short =
         |text: &String| text.char_indices().take_while(|(at, _)| *at < MESSAGE_BYTES_MAX).map(|(_, letter)| letter).collect();
     action.messages.extend(details.iter().map(short));
@@ -203,7 +206,7 @@ mod tests {
         Wanted { offer: &OFFER, needs_consent: false, has_failed: false, is_retried: false }
     }
 
-    fn said(execution: &str, finished: &str) -> Feedback {
+    fn feedback(execution: &str, finished: &str) -> Feedback {
         Feedback { execution: execution.to_owned(), finished: finished.to_owned(), ..Feedback::default() }
     }
 
@@ -225,19 +228,19 @@ mod tests {
         let mut device = at(State::Offered);
         retrieve(&mut device, 1);
         use InstallEventKind::{Downloading, Installing, Succeeded};
-        assert_eq!(hear(&mut device, 1, &said("download", "none")), Heard::Taken { event: Some(Downloading) });
-        assert_eq!(hear(&mut device, 1, &said("download", "none")), Heard::Taken { event: None });
-        assert_eq!(hear(&mut device, 1, &said("downloaded", "none")), Heard::Taken { event: Some(Downloading) });
-        assert_eq!(hear(&mut device, 1, &said("proceeding", "none")), Heard::Taken { event: Some(Installing) });
-        assert_eq!(hear(&mut device, 1, &said("closed", "success")), Heard::Taken { event: Some(Succeeded) });
-        assert_eq!(hear(&mut device, 1, &said("closed", "success")), Heard::Gone);
+        assert_eq!(hear(&mut device, 1, &feedback("download", "none")), FeedbackResult::Applied { event: Some(Downloading) });
+        assert_eq!(hear(&mut device, 1, &feedback("download", "none")), FeedbackResult::Applied { event: None });
+        assert_eq!(hear(&mut device, 1, &feedback("downloaded", "none")), FeedbackResult::Applied { event: Some(Downloading) });
+        assert_eq!(hear(&mut device, 1, &feedback("proceeding", "none")), FeedbackResult::Applied { event: Some(Installing) });
+        assert_eq!(hear(&mut device, 1, &feedback("closed", "success")), FeedbackResult::Applied { event: Some(Succeeded) });
+        assert_eq!(hear(&mut device, 1, &feedback("closed", "success")), FeedbackResult::Gone);
         assert_eq!((device.installed.as_ref().map(|last| last.id), device.has_told), (Some(1), false));
         decide(&mut device, None);
         assert_eq!(state(&device), Some((1, State::Finished)));
     }
 
     #[test]
-    fn a_pause_takes_away_what_was_not_begun() {
+    fn a_pause_cancels_actions_before_installation() {
         for (before, after) in [
             (State::Offered, State::Canceled),
             (State::Retrieved, State::Canceling),
@@ -250,8 +253,8 @@ mod tests {
         }
         let mut device = at(State::Canceling);
         assert_eq!(
-            hear_of_cancel(&mut device, 1, &said("closed", "success")),
-            Heard::Taken { event: Some(InstallEventKind::Deferred) }
+            hear_of_cancel(&mut device, 1, &feedback("closed", "success")),
+            FeedbackResult::Applied { event: Some(InstallEventKind::Deferred) }
         );
         decide(&mut device, None);
         assert_eq!(state(&device), Some((1, State::Canceled)));
@@ -264,7 +267,7 @@ mod tests {
         for before in [State::Retrieved, State::Downloading, State::Canceling] {
             let mut device = at(before);
             for execution in ["proceeding", "download", "downloaded", "scheduled"] {
-                hear(&mut device, 1, &said(execution, "none"));
+                hear(&mut device, 1, &feedback(execution, "none"));
                 decide(&mut device, None);
                 assert_eq!(state(&device), Some((1, State::Installing)), "{before:?}, {execution}");
             }
@@ -283,38 +286,38 @@ mod tests {
     #[test]
     fn a_device_that_cannot_stop_goes_on() {
         let mut device = at(State::Canceling);
-        hear_of_cancel(&mut device, 1, &said("rejected", "none"));
+        hear_of_cancel(&mut device, 1, &feedback("rejected", "none"));
         decide(&mut device, None);
         assert_eq!(state(&device), Some((1, State::Installing)));
     }
 
     #[test]
-    fn a_failed_update_is_offered_again_once_that_is_forgiven() {
+    fn a_failed_update_is_offered_again_once_cleared() {
         let mut device = at(State::Downloading);
-        hear(&mut device, 1, &said("closed", "failure"));
+        hear(&mut device, 1, &feedback("closed", "failure"));
         decide(&mut device, Some(&Wanted { has_failed: true, ..r2() }));
         assert_eq!(state(&device), Some((1, State::Failed)));
         decide(&mut device, Some(&r2()));
         assert_eq!(state(&device), Some((2, State::Offered)));
-        hear(&mut device, 2, &said("closed", "failure"));
+        hear(&mut device, 2, &feedback("closed", "failure"));
         decide(&mut device, Some(&Wanted { has_failed: true, is_retried: true, ..r2() }));
         assert_eq!(state(&device), Some((3, State::Offered)));
     }
 
     #[test]
     fn what_needs_consent_waits_for_it() {
-        let asks = Wanted { needs_consent: true, ..r2() };
+        let needs_consent = Wanted { needs_consent: true, ..r2() };
         let mut device = DdiDevice::default();
-        decide(&mut device, Some(&asks));
-        assert_eq!(hear(&mut device, 1, &said("proceeding", "none")), Heard::Unknown);
+        decide(&mut device, Some(&needs_consent));
+        assert_eq!(hear(&mut device, 1, &feedback("proceeding", "none")), FeedbackResult::Unknown);
         confirm(&mut device, 1, false, &["not now".to_owned()]);
         assert_eq!(state(&device), Some((1, State::Unconfirmed)));
         confirm(&mut device, 1, true, &[]);
-        decide(&mut device, Some(&asks));
-        assert_eq!((state(&device), confirm(&mut device, 1, true, &[])), (Some((1, State::Offered)), Heard::Gone));
+        decide(&mut device, Some(&needs_consent));
+        assert_eq!((state(&device), confirm(&mut device, 1, true, &[])), (Some((1, State::Offered)), FeedbackResult::Gone));
         device.auto_confirm = Some(super::super::DdiAutoConfirm::default());
         decide(&mut device, None);
-        decide(&mut device, Some(&asks));
+        decide(&mut device, Some(&needs_consent));
         assert_eq!(state(&device), Some((2, State::Offered)));
     }
 }

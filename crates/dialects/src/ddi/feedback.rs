@@ -66,7 +66,7 @@ pub fn read_json(body: &[u8]) -> Result<Value, String> {
     match read {
         Ok(value @ Value::Object(_)) => Ok(value),
         Ok(_) => Err("the body must be an object".to_owned()),
-        Err(error) => Err(format!("the body is no JSON: {error}")),
+        Err(error) => Err(format!("the body is not valid JSON: {error}")),
     }
 }
 
@@ -168,12 +168,6 @@ impl Confirmation {
     }
 }
 
-/// Details in one line.
-#[must_use]
-pub fn message_of(details: &[String]) -> String {
-    details.join("; ")
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
@@ -192,17 +186,17 @@ mod tests {
                 .starts_with("status.execution: \"maybe\" must be")
         );
         assert_eq!(Feedback::read(b"[]").unwrap_err(), "the body must be an object");
-        assert!(Feedback::read(b"{").unwrap_err().starts_with("the body is no JSON"));
+        assert!(Feedback::read(b"{").unwrap_err().starts_with("the body is not valid JSON"));
     }
 
     #[test]
-    fn what_a_device_says_of_itself_is_merged_replaced_or_removed() {
+    fn config_data_is_merged_replaced_or_removed() {
         let after = |body: &str| {
             let fact = |name: &str, value: &str| Fact { name: name.to_owned(), value: value.to_owned() };
             let mut device = DdiDevice { attributes: vec![fact("hw", "rev1"), fact("region", "eu")], ..DdiDevice::default() };
             ConfigData::read(body.as_bytes()).unwrap().apply(&mut device);
-            let told = device.attributes.into_iter().map(|fact| format!("{}={}", fact.name, fact.value));
-            told.collect::<Vec<_>>().join(" ")
+            let reported = device.attributes.into_iter().map(|fact| format!("{}={}", fact.name, fact.value));
+            reported.collect::<Vec<_>>().join(" ")
         };
         assert_eq!(after(r#"{"id":"","data":{"hw":"rev2","count":3}}"#), "count=3 hw=rev2 region=eu");
         assert_eq!(after(r#"{"mode":"replace","data":{"hw":"rev2"}}"#), "hw=rev2");
@@ -212,12 +206,12 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn nothing_that_is_sent_makes_it_fail(body in proptest::collection::vec(proptest::num::u8::ANY, 0..200)) {
+        fn no_input_causes_a_panic(body in proptest::collection::vec(proptest::num::u8::ANY, 0..200)) {
             let _read = (Feedback::read(&body).is_ok(), ConfigData::read(&body).is_ok(), Confirmation::read(&body).is_ok());
         }
 
         #[test]
-        fn every_text_comes_through(detail in "[^\\p{Cc}]{1,60}") {
+        fn details_round_trip(detail in "[^\\p{Cc}]{1,60}") {
             let body = serde_json::json!({"status": {"execution": "closed", "details": [detail]}}).to_string();
             proptest::prop_assert_eq!(Feedback::read(body.as_bytes()).unwrap().details, [detail]);
         }

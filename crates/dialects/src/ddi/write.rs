@@ -27,12 +27,12 @@ impl Links<'_> {
     }
 
     fn to_action(self, kind: &str, action: &DdiAction) -> Value {
-        self.to(&format!("{kind}/{}?c={}", action.id, mark(action)))
+        self.to(&format!("{kind}/{}?c={}", action.id, cache_buster(action)))
     }
 }
 
 /// Cache buster: an FNV-1a hash of the action's content.
-fn mark(action: &DdiAction) -> i32 {
+fn cache_buster(action: &DdiAction) -> i32 {
     let bytes = [action.release.as_bytes(), &[0], action.bundle.as_bytes()].concat();
     let hash = bytes.iter().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193));
     hash.cast_signed()
@@ -96,14 +96,14 @@ fn status(action: &DdiAction) -> &'static str {
 /// The files that DDI clients can install, which excludes deltas.
 #[must_use]
 pub fn artifacts(deployment: &Deployment, links: Links<'_>) -> Value {
-    let whole = deployment
+    let installable = deployment
         .artifacts()
         .iter()
         .filter(|artifact| artifact.base_sha256.is_none() && Protocol::Ddi.missing(artifact).is_empty());
-    whole.map(|artifact| written(artifact, links, deployment.action.id)).collect()
+    installable.map(|artifact| artifact_json(artifact, links, deployment.action.id)).collect()
 }
 
-fn written(artifact: &Artifact, links: Links<'_>, action: u32) -> Value {
+fn artifact_json(artifact: &Artifact, links: Links<'_>, action: u32) -> Value {
     let url = artifact.url.as_deref().unwrap_or_default();
     // Clients without TLS use `download-http`, all others `download`.
     let is_plain = url.get(..7).is_some_and(|start| start.eq_ignore_ascii_case("http://"));

@@ -1,15 +1,13 @@
 //! Client Update Protocol (CUP) v2. The query names a key and a nonce. Every response, including errors, carries a signature over
 //! request, response and nonce. The caller supplies the key.
 
-use std::fmt::Write as _;
-
 /// The `cup2key` parameter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CupQuery {
     /// The key id.
     pub key: u64,
     /// `KEY:NONCE`, verbatim.
-    written: String,
+    raw: String,
 }
 
 /// A signing key. It also hashes, so that this crate needs no cryptography library.
@@ -25,29 +23,21 @@ impl CupQuery {
     /// Reads `cup2key=KEY:NONCE` out of a query; `None` if nothing is to be signed.
     #[must_use]
     pub fn of(query: &str) -> Option<Self> {
-        let written = query.split('&').find_map(|pair| pair.strip_prefix("cup2key="))?;
-        let written = written.replace("%3A", ":").replace("%3a", ":");
-        let (key, nonce) = written.split_once(':')?;
+        let raw = query.split('&').find_map(|pair| pair.strip_prefix("cup2key="))?;
+        let raw = raw.replace("%3A", ":").replace("%3a", ":");
+        let (key, nonce) = raw.split_once(':')?;
         let is_nonce = !nonce.is_empty() && nonce.len() <= 256 && nonce.bytes().all(|byte| byte.is_ascii_graphic());
         let key = key.parse().ok().filter(|_| is_nonce)?;
-        Some(Self { key, written })
+        Some(Self { key, raw })
     }
 
     /// The signature, as the value of the `ETag` header.
     #[must_use]
-    pub fn proof(&self, signer: &dyn CupKey, request: &[u8], answer: &[u8]) -> Option<String> {
-        let asked = signer.sha256(&[request]);
-        let message = signer.sha256(&[&asked, &signer.sha256(&[answer]), self.written.as_bytes()]);
-        Some(format!("{}:{}", hex(&signer.sign(&message)?), hex(&asked)))
+    pub fn proof(&self, signer: &dyn CupKey, request: &[u8], response: &[u8]) -> Option<String> {
+        let request_hash = signer.sha256(&[request]);
+        let message = signer.sha256(&[&request_hash, &signer.sha256(&[response]), self.raw.as_bytes()]);
+        Some(format!("{}:{}", hex::encode(signer.sign(&message)?), hex::encode(request_hash)))
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    let mut out = String::with_capacity(bytes.len() * 2);
-    for byte in bytes {
-        write!(out, "{byte:02x}").expect("writing to a string cannot fail");
-    }
-    out
 }
 
 #[cfg(test)]
@@ -71,13 +61,16 @@ mod tests {
     #[test]
     fn key_and_nonce_are_read_as_they_were_written() {
         let query = CupQuery::of("a=b&cup2key=7%3A0afe&cup2hreq=00");
-        assert_eq!(query, Some(CupQuery { key: 7, written: "7:0afe".to_owned() }));
+        assert_eq!(query, Some(CupQuery { key: 7, raw: "7:0afe".to_owned() }));
         assert_eq!((CupQuery::of("cup2key=7"), CupQuery::of("cup2key=x:1"), CupQuery::of("")), (None, None, None));
     }
 
     #[test]
     fn the_proof_names_the_request() {
         let proof = CupQuery::of("cup2key=7:0afe").and_then(|query| query.proof(&Plain, b"a", b"b"));
-        assert_eq!(proof.map(|proof| proof.split(':').nth(1).map(|asked| asked[..4].to_owned())), Some(Some("6100".to_owned())));
+        assert_eq!(
+            proof.map(|proof| proof.split(':').nth(1).map(|request_hash| request_hash[..4].to_owned())),
+            Some(Some("6100".to_owned()))
+        );
     }
 }

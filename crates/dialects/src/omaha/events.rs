@@ -4,7 +4,7 @@ use tidegate_proto::device::v1::InstallEventKind;
 
 /// An event as the client sent it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Reported {
+pub struct RawEvent {
     pub(super) kind: i64,
     pub(super) result: i64,
     pub(super) error_code: String,
@@ -13,22 +13,22 @@ pub struct Reported {
 
 /// An event that concerns an update.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Happened {
+pub struct UpdateEvent {
     /// The kind of install event.
     pub kind: InstallEventKind,
     /// `omaha-CODE` for a failure, else empty.
     pub code: String,
     /// Whether the reported version is already the new one.
-    pub is_after: bool,
+    pub is_after_update: bool,
     /// Stable across retries.
     pub id: String,
 }
 
-impl Reported {
+impl RawEvent {
     /// `session` and `number` make the id unique.
-    pub(super) fn happened(&self, session: &str, number: usize) -> Option<Happened> {
+    pub(super) fn update_event(&self, session: &str, number: usize) -> Option<UpdateEvent> {
         let is_first_start = self.previous_version.is_empty() || self.previous_version == "0.0.0.0";
-        let (kind, is_after) = match (self.kind, self.result) {
+        let (kind, is_after_update) = match (self.kind, self.result) {
             // Deferred or canceled, which is not a failure of the release.
             (_, 4 | 9) => (InstallEventKind::Deferred, false),
             (1..=3 | 5 | 6 | 12..=15 | 50..=59 | 800, 0 | 8 | 10) => (InstallEventKind::Failed, false),
@@ -43,7 +43,7 @@ impl Reported {
         let is_failure = kind == InstallEventKind::Failed;
         let code = if is_failure { format!("omaha-{}", self.error_code) } else { String::new() };
         let id = format!("omaha-{session}-{number}-{}-{}", self.kind, self.result);
-        Some(Happened { kind, code, is_after, id })
+        Some(UpdateEvent { kind, code, is_after_update, id })
     }
 }
 
@@ -54,8 +54,8 @@ mod tests {
     #[test]
     fn an_update_of_a_machine_is_followed_from_download_to_reboot() {
         let kind = |kind, result, previous: &str| {
-            let event = Reported { kind, result, previous_version: previous.to_owned(), ..Reported::default() };
-            event.happened("boot", 0).map(|happened| happened.kind)
+            let event = RawEvent { kind, result, previous_version: previous.to_owned(), ..RawEvent::default() };
+            event.update_event("boot", 0).map(|update_event| update_event.kind)
         };
         use InstallEventKind::{Deferred, Downloading, Failed, Installing, Rebooting, Succeeded};
         let life = [(13, 1), (14, 1), (3, 1), (800, 1)].map(|(number, result)| kind(number, result, ""));
@@ -69,10 +69,10 @@ mod tests {
 
     #[test]
     fn a_failure_keeps_its_code() {
-        let event = Reported { kind: 3, result: 0, error_code: "37".to_owned(), previous_version: String::new() };
-        let happened = event.happened("b1", 2);
+        let event = RawEvent { kind: 3, result: 0, error_code: "37".to_owned(), previous_version: String::new() };
+        let update_event = event.update_event("b1", 2);
         assert_eq!(
-            happened.map(|happened| (happened.code, happened.id)),
+            update_event.map(|update_event| (update_event.code, update_event.id)),
             Some(("omaha-37".to_owned(), "omaha-b1-2-3-0".to_owned()))
         );
     }

@@ -4,12 +4,12 @@ use serde_json::Value;
 use tidegate_check::json_writer::text;
 use tidegate_model::Protocol;
 
-use super::events::Reported;
+use super::events::RawEvent;
 use super::{App, AppAnswer, OmahaRequest, split};
 use crate::artifact::base64_of_hex;
 use crate::select_artifact;
 
-fn said(value: &Value, name: &str) -> String {
+fn field(value: &Value, name: &str) -> String {
     match &value[name] {
         Value::String(text) => text.clone(),
         Value::Number(number) => number.to_string(),
@@ -26,45 +26,45 @@ fn list(value: &Value) -> &[Value] {
 }
 
 pub(super) fn read(body: &[u8]) -> Result<OmahaRequest, String> {
-    let body: Value = serde_json::from_slice(body).map_err(|error| format!("the body is no JSON: {error}"))?;
+    let body: Value = serde_json::from_slice(body).map_err(|error| format!("the body is not valid JSON: {error}"))?;
     let request = &body["request"];
-    let session = said(request, "sessionid");
-    let platform = said(&request["os"], "platform");
-    let app = |written: &Value| {
+    let session = field(request, "sessionid");
+    let platform = field(&request["os"], "platform");
+    let app = |fields: &Value| {
         let mut app =
-            App { appid: said(written, "appid"), version: said(written, "version"), session: session.clone(), ..App::default() };
+            App { appid: field(fields, "appid"), version: field(fields, "version"), session: session.clone(), ..App::default() };
         // Without one of these optional fields the device has no key.
-        let own = ["machineid", "userid", "iid"].map(|name| said(written, name));
+        let own = ["machineid", "userid", "iid"].map(|name| field(fields, name));
         app.device = own.into_iter().find(|id| !id.is_empty()).unwrap_or_default();
-        let cohort = ["cohorthint", "cohort", "channel"].map(|name| said(written, name));
-        app.say("cohort", cohort.iter().find(|cohort| !cohort.is_empty()).map_or("", String::as_str));
-        app.say("arch", &said(&request["os"], "arch"));
-        app.say("platform", &platform);
-        app.has_updatecheck = !written["updatecheck"].is_null();
-        app.has_ping = !written["ping"].is_null();
-        app.events = list(&written["event"]).iter().map(reported).collect();
+        let cohort = ["cohorthint", "cohort", "channel"].map(|name| field(fields, name));
+        app.add_attribute("cohort", cohort.iter().find(|cohort| !cohort.is_empty()).map_or("", String::as_str));
+        app.add_attribute("arch", &field(&request["os"], "arch"));
+        app.add_attribute("platform", &platform);
+        app.has_updatecheck = !fields["updatecheck"].is_null();
+        app.has_ping = !fields["ping"].is_null();
+        app.events = list(&fields["event"]).iter().map(raw_event).collect();
         app
     };
     Ok(OmahaRequest { apps: list(&request["app"]).iter().map(app).collect() })
 }
 
-fn reported(event: &Value) -> Reported {
-    Reported {
-        kind: said(event, "eventtype").parse().unwrap_or(0),
-        result: said(event, "eventresult").parse().unwrap_or(1),
-        error_code: said(event, "errorcode"),
-        previous_version: said(event, "previousversion"),
+fn raw_event(event: &Value) -> RawEvent {
+    RawEvent {
+        kind: field(event, "eventtype").parse().unwrap_or(0),
+        result: field(event, "eventresult").parse().unwrap_or(1),
+        error_code: field(event, "errorcode"),
+        previous_version: field(event, "previousversion"),
     }
 }
 
 /// Writes directly: building a `Value` would cost as much as the decision.
-pub(super) fn write<'r, 'a: 'r>(answers: impl Iterator<Item = (&'r App, &'r AppAnswer<'a>)>) -> String {
+pub(super) fn write<'r, 'a: 'r>(responses: impl Iterator<Item = (&'r App, &'r AppAnswer<'a>)>) -> String {
     let mut out = String::with_capacity(1_024);
     out.push_str(
         r#"{"response":{"protocol":"3.0","server":"tidegate","daystart":{"elapsed_days":0,"elapsed_seconds":0},"app":["#,
     );
-    for (number, (app, answer)) in answers.enumerate() {
-        let status = if matches!(answer, AppAnswer::Unknown) { "error-unknownApplication" } else { "ok" };
+    for (number, (app, response)) in responses.enumerate() {
+        let status = if matches!(response, AppAnswer::Unknown) { "error-unknownApplication" } else { "ok" };
         out.push_str(if number == 0 { "{\"appid\":" } else { ",{\"appid\":" });
         text(&mut out, &app.appid);
         out.push_str(",\"status\":");
@@ -76,16 +76,16 @@ pub(super) fn write<'r, 'a: 'r>(answers: impl Iterator<Item = (&'r App, &'r AppA
             let events = vec!["{\"status\":\"ok\"}"; app.events.len()].join(",");
             out.extend([",\"event\":[", &events, "]"]);
         }
-        if app.has_updatecheck && !matches!(answer, AppAnswer::Unknown) {
-            updatecheck(&mut out, answer);
+        if app.has_updatecheck && !matches!(response, AppAnswer::Unknown) {
+            updatecheck(&mut out, response);
         }
         out.push('}');
     }
     out + "]}}"
 }
 
-fn updatecheck(out: &mut String, answer: &AppAnswer<'_>) {
-    let offer = if let AppAnswer::Update { offer, .. } = answer { Some(offer) } else { None };
+fn updatecheck(out: &mut String, response: &AppAnswer<'_>) {
+    let offer = if let AppAnswer::Update { offer, .. } = response { Some(offer) } else { None };
     let Some((offer, artifact)) =
         offer.and_then(|offer| Some((offer, select_artifact(offer.artifacts(), Protocol::Omaha, "", "")?)))
     else {
@@ -134,8 +134,8 @@ mod tests {
     #[test]
     fn apps_are_read_however_their_numbers_are_written() {
         let request = read(FUCHSIA).unwrap();
-        assert_eq!((request.apps[0].asks(), request.apps[1].asks()), (true, false));
-        let codes: Vec<String> = request.apps[0].happened().into_iter().map(|happened| happened.code).collect();
+        assert_eq!((request.apps[0].wants_update(), request.apps[1].wants_update()), (true, false));
+        let codes: Vec<String> = request.apps[0].happened().into_iter().map(|event| event.code).collect();
         assert_eq!(codes, ["", "omaha-7"]);
         assert_eq!(request.apps[0].to_check("app").unwrap().attribute("cohort"), Some("stable"));
         assert!(read(b"{\"request\":").is_err());
@@ -145,8 +145,8 @@ mod tests {
     fn every_app_is_answered_and_every_package_has_what_clients_insist_on() {
         let (request, artifacts) = (read(FUCHSIA).unwrap(), [artifact()]);
         let update = AppAnswer::Update { offer: &offer(&artifacts), retry_after_s: 300 };
-        let answer: Value = serde_json::from_str(&write(request.apps.iter().zip([&update, &AppAnswer::Unknown]))).unwrap();
-        let app = &answer["response"]["app"][0];
+        let response: Value = serde_json::from_str(&write(request.apps.iter().zip([&update, &AppAnswer::Unknown]))).unwrap();
+        let app = &response["response"]["app"][0];
         assert_eq!((&app["status"], app["event"].as_array().unwrap().len()), (&json!("ok"), 2));
         let package = &app["updatecheck"]["manifest"]["packages"]["package"][0];
         assert_eq!(
@@ -154,6 +154,6 @@ mod tests {
             (&json!("2.0.0"), &json!(true), &json!("app.AppImage"))
         );
         assert_eq!(app["updatecheck"]["urls"]["url"][0]["codebase"], "https://dl.example/2.0.0/");
-        assert_eq!(answer["response"]["app"][1], json!({"appid": "other", "status": "error-unknownApplication"}));
+        assert_eq!(response["response"]["app"][1], json!({"appid": "other", "status": "error-unknownApplication"}));
     }
 }

@@ -6,7 +6,7 @@ use quick_xml::escape::{escape, unescape};
 use quick_xml::events::{BytesStart, Event};
 use tidegate_model::Protocol;
 
-use super::events::Reported;
+use super::events::RawEvent;
 use super::{App, AppAnswer, OmahaRequest, split};
 use crate::artifact::base64_of_hex;
 use crate::select_artifact;
@@ -43,50 +43,50 @@ pub(super) fn read(text: &str) -> OmahaRequest {
                 let own = [of("machineid"), of("userid"), of("iid")];
                 app.device = own.into_iter().find(|id| !id.is_empty()).unwrap_or_default().to_owned();
                 app.session = if of("bootid").is_empty() { session.clone() } else { of("bootid").to_owned() };
-                app.say("cohort", of("track"));
+                app.add_attribute("cohort", of("track"));
                 // Flatcar reports its architecture only in the board name: amd64-usr.
-                app.say("arch", of("board").split('-').next().unwrap_or_default());
+                app.add_attribute("arch", of("board").split('-').next().unwrap_or_default());
                 for name in ["board", "oem", "hardware_class"] {
-                    app.say(name, of(name));
+                    app.add_attribute(name, of(name));
                 }
-                app.say("platform", &platform);
+                app.add_attribute("platform", &platform);
                 apps.push(app);
             }
             (b"updatecheck", Some(app)) => app.has_updatecheck = true,
             (b"ping", Some(app)) => app.has_ping = true,
-            (b"event", Some(app)) => app.events.push(Reported {
+            (b"event", Some(app)) => app.events.push(RawEvent {
                 kind: of("eventtype").parse().unwrap_or(0),
                 result: of("eventresult").parse().unwrap_or(1),
                 error_code: of("errorcode").to_owned(),
                 previous_version: of("previousversion").to_owned(),
             }),
-            _ => {} // Whatever else a client says.
+            _ => {} // Other elements are ignored.
         }
     }
     OmahaRequest { apps }
 }
 
-pub(super) fn write<'r, 'a: 'r>(answers: impl Iterator<Item = (&'r App, &'r AppAnswer<'a>)>) -> String {
+pub(super) fn write<'r, 'a: 'r>(responses: impl Iterator<Item = (&'r App, &'r AppAnswer<'a>)>) -> String {
     let mut out = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<response protocol=\"3.0\" server=\"tidegate\">\
                    <daystart elapsed_seconds=\"0\"/>"
         .to_owned();
-    for (app, answer) in answers {
-        let status = if matches!(answer, AppAnswer::Unknown) { "error-unknownApplication" } else { "ok" };
+    for (app, response) in responses {
+        let status = if matches!(response, AppAnswer::Unknown) { "error-unknownApplication" } else { "ok" };
         out.push_str(&format!("<app appid=\"{}\" status=\"{status}\">", escape(app.appid.as_str())));
         if app.has_ping {
             out.push_str("<ping status=\"ok\"/>");
         }
         out.push_str(&"<event status=\"ok\"/>".repeat(app.events.len()));
         if app.has_updatecheck {
-            updatecheck(&mut out, answer);
+            updatecheck(&mut out, response);
         }
         out.push_str("</app>");
     }
     out + "</response>\n"
 }
 
-fn updatecheck(out: &mut String, answer: &AppAnswer<'_>) {
-    let (offer, retry_after_s) = match answer {
+fn updatecheck(out: &mut String, response: &AppAnswer<'_>) {
+    let (offer, retry_after_s) = match response {
         AppAnswer::Unknown => return out.push_str("<updatecheck status=\"error-internal\"/>"),
         AppAnswer::Nothing { retry_after_s } => (None, retry_after_s),
         AppAnswer::Update { offer, retry_after_s } => (Some(offer), retry_after_s),
@@ -129,30 +129,30 @@ mod tests {
  </app></request>"#;
 
     #[test]
-    fn a_machine_says_who_it_is_and_what_happened() {
+    fn identity_and_events_are_parsed() {
         let request = read(FLATCAR);
         let [app] = request.apps.as_slice() else { panic!("there is one app") };
-        assert_eq!((app.product(), app.device(), app.asks()), ("E96281A6-d1af-4bde-9a0a-97b76e56dc57", "m1", true));
+        assert_eq!((app.product(), app.device(), app.wants_update()), ("E96281A6-d1af-4bde-9a0a-97b76e56dc57", "m1", true));
         let check = app.to_check("os").unwrap();
         assert_eq!(
             (check.attribute("cohort"), check.attribute("arch"), check.version.as_deref()),
             (Some("stable"), Some("amd64"), Some("4081.0.0"))
         );
-        assert!(app.happened()[0].is_after);
+        assert!(app.happened()[0].is_after_update);
     }
 
     #[test]
     fn an_update_has_both_digests_and_an_action() {
         let (request, artifacts) = (read(FLATCAR), [artifact()]);
         let update = AppAnswer::Update { offer: &offer(&artifacts), retry_after_s: 300 };
-        let answer = write([(&request.apps[0], &update)].into_iter());
+        let response = write([(&request.apps[0], &update)].into_iter());
         for part in [
             r#"<app appid="{E96281A6-d1af-4bde-9a0a-97b76e56dc57}" status="ok"><ping status="ok"/><event status="ok"/>"#,
             r#"<updatecheck status="ok" PollInterval="300"><urls><url codebase="https://dl.example/2.0.0/"/></urls><manifest version="2.0.0">"#,
             r#"<package name="app.AppImage" hash="qZk+NkcGgWq6PiVxeFDCbJzQ2J0=" size="3" required="true" "#,
             r#"<action event="postinstall" sha256="ungWv48Bz+pBQUDeXa4iI7ADYaOWF3qctBD/YfIAFa0=" "#,
         ] {
-            assert!(answer.contains(part), "{part}\n{answer}");
+            assert!(response.contains(part), "{part}\n{response}");
         }
         let nothing = write([(&request.apps[0], &AppAnswer::Nothing { retry_after_s: 7 })].into_iter());
         assert!(nothing.contains(r#"<updatecheck status="noupdate" PollInterval="7"/>"#), "{nothing}");
@@ -161,20 +161,20 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_was_not_escaped_does_not_silence_a_machine() {
+    fn an_unescaped_alias_is_tolerated() {
         for alias in ["Tom & Jerry", "a < b", "&bad;", "é"] {
             let text = FLATCAR.replace("oem=\"qemu\"", &format!("machinealias=\"{alias}\" oem=\"qemu\""));
             let request = read(&text);
-            assert!(request.apps.len() == 1 && request.apps[0].asks(), "{alias}: {request:?}");
+            assert!(request.apps.len() == 1 && request.apps[0].wants_update(), "{alias}: {request:?}");
         }
     }
 
     proptest::proptest! {
         #[test]
-        fn nothing_that_is_sent_makes_it_fail(text in ".{0,400}") {
+        fn no_input_causes_a_panic(text in ".{0,400}") {
             let request = read(&text);
-            let answers: Vec<_> = request.apps.iter().map(|app| (app, &AppAnswer::Unknown)).collect();
-            write(answers.into_iter());
+            let responses: Vec<_> = request.apps.iter().map(|app| (app, &AppAnswer::Unknown)).collect();
+            write(responses.into_iter());
         }
 
         #[test]
@@ -182,8 +182,8 @@ mod tests {
             let text = format!("<request><app appid=\"{}\"><updatecheck/></app></request>", escape(id.as_str()));
             let request = read(&text);
             proptest::prop_assert_eq!(&request.apps[0].appid, &id);
-            let answer = write([(&request.apps[0], &AppAnswer::Unknown)].into_iter());
-            proptest::prop_assert_eq!(&read(&answer).apps[0].appid, &id);
+            let response = write([(&request.apps[0], &AppAnswer::Unknown)].into_iter());
+            proptest::prop_assert_eq!(&read(&response).apps[0].appid, &id);
         }
     }
 }

@@ -2,12 +2,10 @@
 
 mod reconcile;
 
-use std::borrow::Cow;
-
 use http::header::{ACCEPT, CONTENT_TYPE};
 use http::{Method, Response, StatusCode};
 use prost::Message as _;
-use tidegate_dialects::ddi::action::{self, Heard};
+use tidegate_dialects::ddi::action::{self, FeedbackResult};
 use tidegate_dialects::ddi::{
     self, Address, ConfigData, Confirmation, DdiAction, DdiAutoConfirm, DdiDevice, Deployment, Feedback, Links, Resource,
 };
@@ -17,53 +15,48 @@ use tidegate_model::{DeviceKey, ProductId, Protocol};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
 use self::reconcile::Trigger;
-use super::{ProtocolHandler, ProtocolRequest, event_id, header, respond, tagged};
+use super::{ProtocolHandler, ProtocolRequest, event_id};
 use crate::admission::{self, DeviceToken, Discard, Sender};
 use crate::body::Body;
-use crate::memory::{Memory, Recall, RegisterWrite};
-use crate::pages;
-use crate::problem::Refusal;
-use crate::snapshot_view::SnapshotView;
+use crate::device_state::{Memory, Recall, RegisterWrite};
+use crate::problem::{HttpResult, Refusal};
+use crate::response::{JSON, head_only, header, respond, tagged};
+use crate::routes::require_method;
 
-const JSON: &str = "application/json";
 /// The default poll interval.
 const SLEEP_S: u64 = 300;
 /// The interval after a first poll that deferred an update.
 const DEFERRED_SLEEP_S: u64 = 30;
 /// Compare-and-set attempts per request; then 429.
 const ATTEMPTS_MAX: usize = 8;
+/// DDI clients retry after a 429.
+const BUSY: Refusal = Refusal::TooManyEvents { retry_after_s: 1 };
 
-pub(super) async fn answer(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> Result<Response<Body>, Refusal> {
+pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> HttpResult {
     let Some(address) = ddi::address(http.path) else { return Ok(not_found("no such resource")) };
-    let allow = match address.resource {
-        Resource::ConfigData | Resource::InstalledByName => "PUT, POST",
-        Resource::DeploymentFeedback(_)
-        | Resource::CancelFeedback(_)
-        | Resource::ConfirmationFeedback(_)
-        | Resource::AutoConfirm(_) => "POST",
-        _ => "GET, HEAD", // All others only look.
-    };
-    if !allow.split(", ").any(|method| http.method == method) {
-        return Err(Refusal::MethodNotAllowed { allow });
-    }
-    let is_written = http.headers.get(CONTENT_TYPE).is_some_and(|media| media.as_bytes().starts_with(b"application/cbor"));
-    if is_written {
+    require_method(Some(address.endpoint), http.method)?;
+    let is_cbor = http.headers.get(CONTENT_TYPE).is_some_and(|media| media.as_bytes().starts_with(b"application/cbor"));
+    if is_cbor {
         return Ok(respond(StatusCode::UNSUPPORTED_MEDIA_TYPE, JSON, ddi::error("rest.mediaType", "the body must be JSON")));
     }
     let (Ok(product), Ok(key)) = (ProductId::new(&address.product), DeviceKey::new(&address.device)) else {
         return Ok(not_found("no such device"));
     };
-    let admission = handler.with_snapshot(http, |view| admit(handler, view, http, &product, &key)).await?;
-    let (product, sleep_s) = match admission {
-        Admission::Unknown => return Ok(not_found("no such product")),
+    let found = handler.with_snapshot(http, |view| {
+        let product = handler.product(view.catalog(), product.as_str(), Protocol::Ddi)?;
+        let token = DeviceToken::from_headers(http.headers);
+        let admission = admission::admit(view.catalog(), product.id.as_str(), key.as_str(), Sender::Device(&token));
+        Some((product.id.clone(), product.poll_interval.map_or(SLEEP_S, |interval| interval.as_millis() / 1_000), admission))
+    });
+    let Some((product, sleep_s, admission)) = found.await? else { return Ok(not_found("no such product")) };
+    if admission == Err(Discard::Unauthenticated) {
         // DDI clients expect an empty 401 body.
-        Admission::Refused => return Ok(respond(StatusCode::UNAUTHORIZED, JSON, String::new())),
-        Admission::Admitted { product, sleep_s } => (product, sleep_s),
-    };
+        return Ok(respond(StatusCode::UNAUTHORIZED, JSON, ""));
+    }
     let register = format!("ddi/{product}/{key}");
     let device = Device { handler, http, product, key, register, base: base(handler, http, &address), sleep_s };
-    let response = device.answer(address.resource).await?;
-    Ok(if http.method == Method::HEAD { pages::head_only(response) } else { response })
+    let response = device.handle(address.resource).await?;
+    Ok(if http.method == Method::HEAD { head_only(response) } else { response })
 }
 
 fn not_found(what: &str) -> Response<Body> {
@@ -73,35 +66,6 @@ fn not_found(what: &str) -> Response<Body> {
 /// The device's base URL. DDI clients need absolute links.
 fn base(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>, address: &Address<'_>) -> String {
     format!("{}{}", http.origin(handler).base_url(), address.base)
-}
-
-/// Whether a device is answered.
-enum Admission {
-    /// Nobody speaks this protocol for that product.
-    Unknown,
-    /// Its token is missing or wrong.
-    Refused,
-    Admitted {
-        product: ProductId,
-        sleep_s: u64,
-    },
-}
-
-fn admit(
-    handler: &ProtocolHandler<'_>,
-    view: &SnapshotView<'_>,
-    http: &ProtocolRequest<'_>,
-    product: &ProductId,
-    key: &DeviceKey,
-) -> Admission {
-    let catalog = view.catalog();
-    let Some(product) = handler.product(catalog, product.as_str(), Protocol::Ddi) else { return Admission::Unknown };
-    let token = DeviceToken::from_headers(http.headers);
-    if admission::admit(catalog, product.id.as_str(), key.as_str(), Sender::Device(&token)) == Err(Discard::Unauthenticated) {
-        return Admission::Refused;
-    }
-    let sleep_s = product.poll_interval.map_or(SLEEP_S, |interval| interval.as_millis() / 1_000);
-    Admission::Admitted { product: product.id.clone(), sleep_s }
 }
 
 /// One request of one device.
@@ -116,7 +80,7 @@ struct Device<'r, 's> {
 }
 
 impl Device<'_, '_> {
-    async fn answer(&self, resource: Resource) -> Result<Response<Body>, Refusal> {
+    async fn handle(&self, resource: Resource) -> HttpResult {
         match resource {
             Resource::Root => Ok(self.poll().await),
             Resource::Deployment(id) => {
@@ -132,25 +96,25 @@ impl Device<'_, '_> {
                 Ok(self.describe(found.deployment.filter(|_| is_installed)))
             }
             Resource::Cancel(id) => {
-                let device = self.read(Recall::Exact).await?.1;
-                let is_there = action::open(&device).is_some_and(|action| action.id == id);
-                Ok(if is_there { self.tagged(ddi::cancel(id)) } else { not_found("no such action") })
+                let device = self.load(Recall::Exact).await?.1;
+                let is_open = action::open(&device).is_some_and(|action| action.id == id);
+                Ok(if is_open { self.tagged(ddi::cancel(id)) } else { not_found("no such action") })
             }
             Resource::DeploymentFeedback(id) => {
                 // The last chance to stop: SWUpdate downloads nothing if this report is refused, and cancels at its next poll.
                 if Feedback::read(self.http.body).is_ok_and(|feedback| feedback.is_start) {
                     let found = self.reconcile(Trigger::Start(id)).await?;
                     if found.deployment.is_none() && action::open(&found.device).is_some_and(|action| action.id == id) {
-                        return Ok(self.taken(&Heard::Gone));
+                        return Ok(self.feedback_response(&FeedbackResult::Gone));
                     }
                 }
-                self.hear(id, action::hear).await
+                self.apply_feedback(id, action::hear).await
             }
-            Resource::CancelFeedback(id) => self.hear(id, action::hear_of_cancel).await,
-            Resource::ConfigData => self.configure().await,
-            Resource::InstalledByName => self.declare().await,
+            Resource::CancelFeedback(id) => self.apply_feedback(id, action::hear_of_cancel).await,
+            Resource::ConfigData => self.set_attributes().await,
+            Resource::InstalledByName => self.set_installed().await,
             Resource::Confirmations => {
-                let device = self.read(Recall::Recent).await?.1;
+                let device = self.load(Recall::Recent).await?.1;
                 Ok(self.tagged(ddi::auto_confirm(&device, self.links())))
             }
             Resource::ConfirmationFeedback(id) => {
@@ -159,10 +123,10 @@ impl Device<'_, '_> {
                     Err(rule) => return Ok(malformed(&rule)),
                 };
                 let Confirmation { is_confirmed, details } = confirmation;
-                let heard = self.change(|device, _| action::confirm(device, id, is_confirmed, &details)).await?.1;
-                Ok(self.taken(&heard))
+                let result = self.change(|device| action::confirm(device, id, is_confirmed, &details)).await?;
+                Ok(self.feedback_response(&result))
             }
-            Resource::AutoConfirm(is_on) => self.confirm_alone(is_on).await,
+            Resource::AutoConfirm(is_on) => self.set_auto_confirm(is_on).await,
             Resource::Artifacts(id) => Ok(match self.reconcile(Trigger::Read(id)).await?.deployment {
                 Some(deployment) => self.tagged(ddi::artifacts(&deployment, self.links()).to_string()),
                 None => not_found("no such module"),
@@ -202,42 +166,42 @@ impl Device<'_, '_> {
         self.tagged(ddi::action_body(&deployment, self.links(), messages))
     }
 
-    async fn hear(&self, id: u32, hear: fn(&mut DdiDevice, u32, &Feedback) -> Heard) -> Result<Response<Body>, Refusal> {
+    async fn apply_feedback(&self, id: u32, apply_feedback: fn(&mut DdiDevice, u32, &Feedback) -> FeedbackResult) -> HttpResult {
         let feedback = match Feedback::read(self.http.body) {
             Ok(feedback) => feedback,
             Err(rule) => return Ok(malformed(&rule)),
         };
-        let mut recall = Recall::Recent;
+        let mut consistency = Recall::Recent;
         for _ in 0..ATTEMPTS_MAX {
-            let (revision, before, _) = self.recall(recall).await?;
+            let (revision, before, _) = self.load(consistency).await?;
             let mut device = before.clone();
-            let heard = hear(&mut device, id, &feedback);
+            let result = apply_feedback(&mut device, id, &feedback);
             // A stale read may have missed the action.
-            if recall == Recall::Recent && matches!(heard, Heard::Unknown | Heard::Gone) {
-                recall = Recall::Exact;
+            if consistency == Recall::Recent && matches!(result, FeedbackResult::Unknown | FeedbackResult::Gone) {
+                consistency = Recall::Exact;
                 continue;
             }
             // Record the event first: a retry is deduplicated.
-            if let (Heard::Taken { event: Some(kind) }, Some(action)) = (&heard, &device.action) {
-                self.handler
-                    .events
-                    .record(vec![self.event(action, *kind, &feedback)], DeviceToken::from_headers(self.http.headers))
-                    .await
-                    .map_err(|refusal| self.later(refusal))?;
+            if let (FeedbackResult::Applied { event: Some(kind) }, Some(action)) = (&result, &device.action) {
+                let token = DeviceToken::from_headers(self.http.headers);
+                match self.handler.events.record(vec![self.event(action, *kind, &feedback)], token).await {
+                    Err(Refusal::EventsUnavailable { .. } | Refusal::NotReady { .. }) => return Err(BUSY),
+                    result => result?,
+                };
             }
             if device == before || self.write(revision, &device).await? {
-                return Ok(self.taken(&heard));
+                return Ok(self.feedback_response(&result));
             }
-            recall = Recall::Exact;
+            consistency = Recall::Exact;
         }
-        Err(self.busy())
+        Err(BUSY)
     }
 
     fn event(&self, action: &DdiAction, kind: InstallEventKind, feedback: &Feedback) -> InstallEvent {
         let code = feedback.code.map_or_else(|| "ddi".to_owned(), |code| format!("ddi-{code}"));
         let text = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
         let (product, key, number) = (self.product.as_str(), self.key.as_str(), action.id.to_string());
-        let message = ddi::message_of(&feedback.details);
+        let message = feedback.details.join("; ");
         InstallEvent {
             event_id: event_id("ddi", &[product, key, &number, kind.as_str_name()]),
             product: product.to_owned(),
@@ -251,35 +215,35 @@ impl Device<'_, '_> {
         }
     }
 
-    fn taken(&self, heard: &Heard) -> Response<Body> {
-        match heard {
+    fn feedback_response(&self, result: &FeedbackResult) -> Response<Body> {
+        match result {
             // Some clients treat 201 and 204 as errors.
-            Heard::Taken { .. } => respond(StatusCode::OK, JSON, String::new()),
-            Heard::Gone => respond(StatusCode::GONE, JSON, ddi::error("repo.actionClosed", "the action is closed")),
-            Heard::Unknown => not_found("no such action"),
+            FeedbackResult::Applied { .. } => respond(StatusCode::OK, JSON, String::new()),
+            FeedbackResult::Gone => respond(StatusCode::GONE, JSON, ddi::error("repo.actionClosed", "the action is closed")),
+            FeedbackResult::Unknown => not_found("no such action"),
         }
     }
 
-    async fn configure(&self) -> Result<Response<Body>, Refusal> {
-        let told = match ConfigData::read(self.http.body) {
-            Ok(told) => told,
+    async fn set_attributes(&self) -> HttpResult {
+        let reported = match ConfigData::read(self.http.body) {
+            Ok(reported) => reported,
             Err(rule) => return Ok(malformed(&rule)),
         };
-        if let Some((name, _)) = told.data.iter().find(|(name, value)| name.len().max(value.len()) > ATTRIBUTE_BYTES_MAX) {
+        if let Some((name, _)) = reported.data.iter().find(|(name, value)| name.len().max(value.len()) > ATTRIBUTE_BYTES_MAX) {
             let name: String = name.chars().take(32).collect();
             return Ok(malformed(&format!("data.{name}: name and value must be at most {ATTRIBUTE_BYTES_MAX} bytes each")));
         }
-        let attributes = told.data.clone();
+        let attributes = reported.data.clone();
         let request = CheckRequest { product: self.product.to_string(), attributes, ..CheckRequest::default() };
         if let Err(bad) = request.finish() {
             return Ok(malformed(&format!("data: {bad}")));
         }
-        self.change(|device, _| told.clone().apply(device)).await?;
+        self.change(|device| reported.clone().apply(device)).await?;
         Ok(respond(StatusCode::OK, JSON, String::new()))
     }
 
     /// Records a version that was installed outside an action.
-    async fn declare(&self) -> Result<Response<Body>, Refusal> {
+    async fn set_installed(&self) -> HttpResult {
         let body = match ddi::read_json(self.http.body) {
             Ok(body) => body,
             Err(rule) => return Ok(malformed(&rule)),
@@ -294,7 +258,7 @@ impl Device<'_, '_> {
             Some((release.id.to_string(), release.bundle.to_string()))
         });
         let Some((release, bundle)) = found.await? else { return Ok(not_found("no release has this name or version")) };
-        let change = self.change(|device, _| {
+        let change = self.change(|device| {
             let installed = DdiAction { release: release.clone(), bundle: bundle.clone(), ..DdiAction::default() };
             let is_new = device.installed.as_ref().is_none_or(|known| known.release != release);
             if is_new {
@@ -305,26 +269,30 @@ impl Device<'_, '_> {
         Ok(respond(StatusCode::OK, JSON, String::new()))
     }
 
-    async fn confirm_alone(&self, is_on: bool) -> Result<Response<Body>, Refusal> {
+    async fn set_auto_confirm(&self, is_on: bool) -> HttpResult {
         let body = ddi::read_json(self.http.body).unwrap_or_default();
         let text = |name: &str| body[name].as_str().unwrap_or_default().chars().take(256).collect::<String>();
         let since_ms = self.handler.checks.source().decision_now().as_millis();
         let auto = DdiAutoConfirm { initiator: text("initiator"), remark: text("remark"), since_ms };
-        let was_on = self.change(|device, _| {
+        let was_on = self.change(|device| {
             let was_on = device.auto_confirm.is_some();
             if was_on != is_on {
                 device.auto_confirm = is_on.then(|| auto.clone());
             }
             was_on
         });
-        if was_on.await?.1 && is_on {
-            return Ok(respond(StatusCode::CONFLICT, JSON, ddi::error("repo.autoConfirmAlreadyActive", "it is on already")));
+        if was_on.await? && is_on {
+            return Ok(respond(
+                StatusCode::CONFLICT,
+                JSON,
+                ddi::error("repo.autoConfirmAlreadyActive", "auto-confirmation is already active"),
+            ));
         }
         Ok(respond(StatusCode::OK, JSON, String::new()))
     }
 
     /// Redirects to a file, or returns its MD5 checksum.
-    async fn artifact(&self, id: u32, name: &str) -> Result<Response<Body>, Refusal> {
+    async fn artifact(&self, id: u32, name: &str) -> HttpResult {
         let Some(deployment) = self.reconcile(Trigger::Read(id)).await?.deployment else {
             return Ok(not_found("no such module"));
         };
@@ -343,49 +311,32 @@ impl Device<'_, '_> {
         Ok(response)
     }
 
-    async fn recall(&self, recall: Recall) -> Result<(u64, DdiDevice, Box<dyn Memory>), Refusal> {
-        let memory = self.handler.checks.source().memory(recall).await.ok_or_else(|| self.busy())?;
-        let (revision, value) = memory.register(&self.register);
+    async fn load(&self, consistency: Recall) -> Result<(u64, DdiDevice, Box<dyn Memory>), Refusal> {
+        let state = self.handler.checks.source().memory(consistency).await.ok_or(BUSY)?;
+        let (revision, value) = state.register(&self.register);
         // Fields of newer builds are ignored.
-        let device = DdiDevice::decode(value).map_err(|_| self.busy())?;
-        Ok((revision, device, memory))
-    }
-
-    async fn read(&self, recall: Recall) -> Result<(u64, DdiDevice), Refusal> {
-        self.recall(recall).await.map(|(revision, device, _)| (revision, device))
+        let device = DdiDevice::decode(value).map_err(|_| BUSY)?;
+        Ok((revision, device, state))
     }
 
     async fn write(&self, expected_revision: u64, device: &DdiDevice) -> Result<bool, Refusal> {
         let write = RegisterWrite { key: self.register.clone(), expected_revision, value: device.encode_to_vec().into() };
-        self.handler.checks.source().write_register(write).await.map_err(|_| self.busy())
+        self.handler.checks.source().write_register(write).await.map_err(|_| BUSY)
     }
 
     /// Updates the device's state with compare-and-set, and returns the last result of `work`.
-    async fn change<T>(&self, work: impl Fn(&mut DdiDevice, &dyn Memory) -> T) -> Result<(DdiDevice, T), Refusal> {
-        let mut recall = Recall::Recent;
+    async fn change<T>(&self, work: impl Fn(&mut DdiDevice) -> T) -> Result<T, Refusal> {
+        let mut consistency = Recall::Recent;
         for _ in 0..ATTEMPTS_MAX {
-            let (revision, before, memory) = self.recall(recall).await?;
+            let (revision, before, _) = self.load(consistency).await?;
             let mut device = before.clone();
-            let done = work(&mut device, &*memory);
-            drop(memory);
+            let done = work(&mut device);
             if device == before || self.write(revision, &device).await? {
-                return Ok((device, done));
+                return Ok(done);
             }
-            recall = Recall::Exact;
+            consistency = Recall::Exact;
         }
-        Err(self.busy())
-    }
-
-    /// 429: clients say it again after a second.
-    fn busy(&self) -> Refusal {
-        Refusal::TooManyEvents { retry_after_s: 1 }
-    }
-
-    fn later(&self, refusal: Refusal) -> Refusal {
-        match refusal {
-            Refusal::EventsUnavailable { .. } | Refusal::NotReady { .. } => self.busy(),
-            other => other, // Said again, it would be refused again.
-        }
+        Err(BUSY)
     }
 }
 
@@ -394,10 +345,10 @@ fn malformed(rule: &str) -> Response<Body> {
 }
 
 /// The response of an edge that reaches no node: an empty poll, or 429 so that the client retries.
-pub(super) fn cut_off(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> Response<Body> {
+pub(super) fn unavailable(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> Response<Body> {
     let root = ddi::address(http.path).filter(|address| address.resource == Resource::Root);
-    let Some(address) = root else { return Refusal::TooManyEvents { retry_after_s: 1 }.to_http() };
-    let base: Cow<'_, str> = base(handler, http, &address).into();
+    let Some(address) = root else { return BUSY.to_http() };
+    let base = base(handler, http, &address);
     let quiet = DdiDevice { has_told: true, ..DdiDevice::default() };
     respond(StatusCode::OK, JSON, ddi::poll(&quiet, Links { base: &base }, SLEEP_S))
 }

@@ -1,39 +1,38 @@
 //! Cincinnati's graph.
 
+use http::StatusCode;
 use http::header::ACCEPT;
-use http::{Response, StatusCode};
 use tidegate_check::Query;
 use tidegate_dialects::cincinnati::{self, Form};
 use tidegate_eligibility::Reason;
 use tidegate_model::{Catalog, CohortId, Product, Protocol};
 
-use super::{ProtocolHandler, ProtocolRequest, header, respond};
-use crate::body::Body;
-use crate::problem::Refusal;
+use super::{ProtocolHandler, ProtocolRequest};
+use crate::problem::HttpResult;
+use crate::response::{JSON, header, respond};
 
-const JSON: &str = "application/json";
 const OPENSHIFT: &str = "application/vnd.redhat.cincinnati.v1+json";
 
-pub(super) async fn answer(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> Result<Response<Body>, Refusal> {
+pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> HttpResult {
     let refused = |status, kind: &str, value: &str| Ok(respond(status, JSON, cincinnati::error(kind, value)));
     let media_type = match header(http.headers, ACCEPT.as_str()).unwrap_or("*/*") {
         accept if accept.contains(OPENSHIFT) => OPENSHIFT,
         accept if ["*/*", "application/*", JSON].iter().any(|range| accept.contains(range)) => JSON,
         _ => return refused(StatusCode::NOT_ACCEPTABLE, "invalid_content_type", "the graph is application/json"),
     };
-    let question = match cincinnati::ask(http.query) {
-        Ok(question) => question,
+    let request = match cincinnati::ask(http.query) {
+        Ok(request) => request,
         Err(rule) => return refused(StatusCode::BAD_REQUEST, "missing_params", &rule),
     };
     let graph = handler
         .with_snapshot(http, |view| {
-            let product = product(handler, view.catalog(), &question.cohort)?;
-            let decided = view.check(&question.to_check(product.id.as_str()).ok()?, Query::Update);
+            let product = product(handler, view.catalog(), &request.cohort)?;
+            let decided = view.check(&request.to_check(product.id.as_str()).ok()?, Query::Update);
             let dead_end = (decided.reason == Reason::DeadEnd).then(|| decided.reason.meaning());
-            Some(question.answer(decided.offer.as_ref(), dead_end))
+            Some(request.answer(decided.offer.as_ref(), dead_end))
         })
         .await?;
-    match (graph, question.form) {
+    match (graph, request.form) {
         (Some(graph), _) => Ok(respond(StatusCode::OK, media_type, graph)),
         (None, Form::FedoraCoreos) => refused(StatusCode::NOT_FOUND, "unknown_stream", "no product here has this stream"),
         (None, Form::OpenShift) => refused(StatusCode::NOT_FOUND, "does_not_exist", "no product here has this channel"),
@@ -48,5 +47,5 @@ fn product<'c>(handler: &ProtocolHandler<'_>, catalog: &'c Catalog, cohort: &str
         .products()
         .values()
         .map(|product| &product.body)
-        .find(|product| handler.speaks(product, Protocol::Cincinnati) && has(product))
+        .find(|product| handler.serves(product, Protocol::Cincinnati) && has(product))
 }

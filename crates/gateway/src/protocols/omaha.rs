@@ -11,9 +11,10 @@ use tidegate_dialects::version_of;
 use tidegate_model::{Catalog, Product, Protocol};
 use tidegate_proto::device::v1::InstallEvent;
 
-use super::{ProtocolHandler, ProtocolRequest, event_id, respond};
+use super::{ProtocolHandler, ProtocolRequest, event_id};
 use crate::body::Body;
-use crate::problem::Refusal;
+use crate::problem::{HttpResult, Refusal};
+use crate::response::respond;
 use crate::snapshot_view::SnapshotView;
 
 /// Apps per request; more are reported as unknown.
@@ -23,36 +24,36 @@ const APPS_MAX: usize = 64;
 #[derive(Default)]
 pub struct CupKeys(pub BTreeMap<u64, Box<dyn CupKey + Send + Sync>>);
 
-pub(super) async fn answer(
-    handler: &ProtocolHandler<'_>,
-    form: Form,
-    http: &ProtocolRequest<'_>,
-) -> Result<Response<Body>, Refusal> {
+pub(super) async fn handle(handler: &ProtocolHandler<'_>, form: Form, http: &ProtocolRequest<'_>) -> HttpResult {
     if let Some(cup) = CupQuery::of(http.query).filter(|cup| !handler.cup.0.contains_key(&cup.key)) {
-        let rule = format!("{} is no key of this node", cup.key);
+        let rule = format!("{} is not a signing key of this node", cup.key);
         return Err(Refusal::InvalidRequest { field: Some("cup2key".to_owned()), rule });
     }
     let (status, retry_after_s, body) = match form.read(http.body) {
         Ok(request) => {
-            let (retry_after_s, body) = decided(handler, form, &request, http).await?;
+            let (retry_after_s, body) = ingest_and_decide(handler, form, &request, http).await?;
             (StatusCode::OK, retry_after_s, body)
         }
         // A well-formed response makes the client retry later.
         Err(rule) => {
-            tracing::debug!(rule, "an Omaha request cannot be read");
+            tracing::debug!(rule, "cannot parse an Omaha request");
             (StatusCode::BAD_REQUEST, handler.checks.retry_soon_s(), form.write(&OmahaRequest::default(), &[]))
         }
     };
     let proof = proof(handler, http, body.as_bytes());
-    Ok(proven(respond(status, form.media_type(), body), proof, retry_after_s))
+    Ok(with_omaha_headers(respond(status, form.media_type(), body), proof, retry_after_s))
 }
 
 /// A signed error response: clients verify the signature before anything else.
-pub(super) async fn refused(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>, refusal: &Refusal) -> Response<Body> {
+pub(super) async fn error_response(
+    handler: &ProtocolHandler<'_>,
+    http: &ProtocolRequest<'_>,
+    refusal: &Refusal,
+) -> Response<Body> {
     let (head, body) = refusal.to_http().into_parts();
     let body = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
     let proof = proof(handler, http, &body);
-    proven(Response::from_parts(head, Body::whole(body)), proof, handler.checks.retry_soon_s())
+    with_omaha_headers(Response::from_parts(head, Body::full(body)), proof, handler.checks.retry_soon_s())
 }
 
 /// The signature that the client has asked for, if this node has its key.
@@ -62,7 +63,7 @@ fn proof(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>, body: &[u8])
     HeaderValue::from_str(&cup.proof(key.as_ref(), http.body, body)?).ok()
 }
 
-fn proven(mut response: Response<Body>, proof: Option<HeaderValue>, retry_after_s: u64) -> Response<Body> {
+fn with_omaha_headers(mut response: Response<Body>, proof: Option<HeaderValue>, retry_after_s: u64) -> Response<Body> {
     let headers = response.headers_mut();
     headers.insert(HeaderName::from_static("x-retry-after"), HeaderValue::from(retry_after_s));
     if let Some(proof) = proof {
@@ -72,14 +73,14 @@ fn proven(mut response: Response<Body>, proof: Option<HeaderValue>, retry_after_
 }
 
 /// Ingests events before deciding, so that a device is not offered what it has just installed.
-async fn decided(
+async fn ingest_and_decide(
     handler: &ProtocolHandler<'_>,
     form: Form,
     request: &OmahaRequest,
     http: &ProtocolRequest<'_>,
 ) -> Result<(u64, String), Refusal> {
     let apps = || request.apps.iter().take(APPS_MAX);
-    let events = if apps().any(App::reports) {
+    let events = if apps().any(App::has_events) {
         handler.with_snapshot(http, |view| apps().flat_map(|app| events(handler, view, app)).collect::<Vec<_>>()).await?
     } else {
         Vec::new()
@@ -87,23 +88,23 @@ async fn decided(
     if !events.is_empty() {
         // Omaha cannot request a retry, but most clients report again at their next start.
         if let Err(refusal) = handler.events.record(events, http.origin(handler).device_token()).await {
-            tracing::warn!(%refusal, "what Omaha clients reported was not taken in");
+            tracing::warn!(%refusal, "cannot ingest Omaha events");
         }
     }
     handler
         .with_snapshot(http, |view| {
             let verdicts: Vec<_> = apps().map(|app| decide(handler, view, app)).collect();
-            let (mut answers, mut longest_s) = (vec![AppAnswer::Unknown; request.apps.len()], 0);
-            for (answer, verdict) in answers.iter_mut().zip(&verdicts) {
+            let (mut responses, mut longest_s) = (vec![AppAnswer::Unknown; request.apps.len()], 0);
+            for (response, verdict) in responses.iter_mut().zip(&verdicts) {
                 let Some(verdict) = verdict else { continue };
                 let retry_after_s = handler.checks.retry_after_s(verdict.retry_after);
                 longest_s = longest_s.max(retry_after_s);
-                *answer = match &verdict.offer {
+                *response = match &verdict.offer {
                     Some(offer) => AppAnswer::Update { offer, retry_after_s },
                     None => AppAnswer::Nothing { retry_after_s },
                 };
             }
-            (longest_s, form.write(request, &answers))
+            (longest_s, form.write(request, &responses))
         })
         .await
 }
@@ -115,31 +116,31 @@ fn product<'c>(handler: &ProtocolHandler<'_>, catalog: &'c Catalog, app: &App) -
 /// `None` for an unknown app or an invalid request.
 fn decide<'v>(handler: &ProtocolHandler<'_>, view: &'v SnapshotView<'_>, app: &App) -> Option<Verdict<'v>> {
     let check = app.to_check(product(handler, view.catalog(), app)?.id.as_str()).ok()?;
-    Some(if app.asks() { view.check(&check, Query::Update) } else { view.decide(&check, Query::Update) })
+    Some(if app.wants_update() { view.check(&check, Query::Update) } else { view.decide(&check, Query::Update) })
 }
 
 /// Converts an app's events. They concern the offered release, or the running one after the update.
 fn events(handler: &ProtocolHandler<'_>, view: &SnapshotView<'_>, app: &App) -> Vec<InstallEvent> {
-    let happened = app.happened();
-    let known = product(handler, view.catalog(), app).filter(|_| !happened.is_empty() && !app.device().is_empty());
+    let updates = app.happened();
+    let known = product(handler, view.catalog(), app).filter(|_| !updates.is_empty() && !app.device().is_empty());
     let Some(product) = known else { return Vec::new() };
     let Ok(check) = app.to_check(product.id.as_str()) else { return Vec::new() };
     let offered = view.decide(&check, Query::Update).offer.and_then(|offer| offer.release());
     let runs = running(view.catalog(), product, app.version());
-    let event = |happened: tidegate_dialects::omaha::Happened| {
-        let release = if happened.is_after { runs.clone() } else { offered.map(str::to_owned) };
+    let event = |update: tidegate_dialects::omaha::UpdateEvent| {
+        let release = if update.is_after_update { runs.clone() } else { offered.map(str::to_owned) };
         Some(InstallEvent {
-            event_id: event_id("omaha", &[app.device(), &happened.id, release.as_deref()?]),
+            event_id: event_id("omaha", &[app.device(), &update.id, release.as_deref()?]),
             product: product.id.to_string(),
             device: app.device().to_owned(),
             release,
             version: Some(app.version().to_owned()),
-            kind: happened.kind.into(),
-            code: happened.code,
+            kind: update.kind.into(),
+            code: update.code,
             ..InstallEvent::default()
         })
     };
-    happened.into_iter().filter_map(event).collect()
+    updates.into_iter().filter_map(event).collect()
 }
 
 /// The newest release of the product that has this version.

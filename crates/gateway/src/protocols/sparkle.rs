@@ -3,16 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use http::Response;
 use tidegate_check::Feed;
 use tidegate_dialects::segments;
 use tidegate_eligibility::Phasing;
 use tidegate_manifest::appcast;
 use tidegate_model::{CohortId, ProductId, Protocol, ReleaseId};
 
-use super::{ProtocolHandler, ProtocolRequest, tagged};
-use crate::body::Body;
-use crate::problem::Refusal;
+use super::{ProtocolHandler, ProtocolRequest};
+use crate::problem::{HttpResult, Refusal};
+use crate::response::tagged;
 
 /// Cached appcasts. At the limit, the one with the lowest key is evicted.
 const CACHED_MAX: usize = 64;
@@ -32,12 +31,8 @@ struct Content {
 #[derive(Default)]
 pub(crate) struct AppcastCache(Mutex<BTreeMap<CacheKey, Arc<(Content, String)>>>);
 
-pub(super) async fn answer(
-    handler: &ProtocolHandler<'_>,
-    rest: &str,
-    http: &ProtocolRequest<'_>,
-) -> Result<Response<Body>, Refusal> {
-    let [product, cohort] = rest.strip_suffix(".xml").and_then(segments::<2>).ok_or(Refusal::NotFound)?;
+pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> HttpResult {
+    let [product, cohort] = http.parameters.strip_suffix(".xml").and_then(segments::<2>).ok_or(Refusal::NotFound)?;
     let cohort = CohortId::new(&cohort).map_err(|_| Refusal::NotFound)?;
     let base_url = http.origin(handler).base_url();
     let xml = handler.with_snapshot(http, |view| {

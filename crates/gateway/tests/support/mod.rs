@@ -222,9 +222,9 @@ pub struct Fake {
 }
 
 /// What a fake holds for one check.
-struct FakeHeld<'a>(&'a Fake, Snapshot);
+struct FakeGuard<'a>(&'a Fake, Snapshot);
 
-impl Held for FakeHeld<'_> {
+impl Held for FakeGuard<'_> {
     fn snapshot(&self) -> &Snapshot {
         &self.1
     }
@@ -301,7 +301,7 @@ impl SnapshotSource for Fake {
     fn current(&self) -> Option<HeldSnapshot<'_>> {
         let mut script = self.script.lock().unwrap();
         script.calls.push("current");
-        script.snapshot.clone().map(|snapshot| Box::new(FakeHeld(self, snapshot)) as HeldSnapshot<'_>)
+        script.snapshot.clone().map(|snapshot| Box::new(FakeGuard(self, snapshot)) as HeldSnapshot<'_>)
     }
 
     fn decision_now(&self) -> Timestamp {
@@ -408,13 +408,13 @@ pub fn unshared(fake: &Fake, bounds: Bounds) -> Gateway {
 
 /// A buffered response.
 #[derive(Debug)]
-pub struct Answer {
+pub struct TestResponse {
     pub status: StatusCode,
     pub headers: http::HeaderMap,
     pub body: Bytes,
 }
 
-impl Answer {
+impl TestResponse {
     /// The body as JSON.
     pub fn json(&self) -> Value {
         serde_json::from_slice(&self.body).unwrap_or_else(|error| panic!("{error}: {:?}", self.body))
@@ -439,7 +439,7 @@ impl Answer {
 }
 
 /// Sends one request in process.
-pub async fn send(gateway: &Gateway, method: Method, target: &str, body: impl Into<Bytes>) -> Answer {
+pub async fn send(gateway: &Gateway, method: Method, target: &str, body: impl Into<Bytes>) -> TestResponse {
     send_with(gateway, method, target, &[], body).await
 }
 
@@ -450,15 +450,20 @@ pub async fn send_with(
     target: &str,
     headers: &[(&str, &str)],
     body: impl Into<Bytes>,
-) -> Answer {
+) -> TestResponse {
     let mut request = Request::builder().method(method).uri(target);
     for (name, value) in headers {
         request = request.header(*name, *value);
     }
-    Answer::read(gateway.handle(request.body(Full::new(body.into())).unwrap()).await).await
+    TestResponse::read(gateway.handle(request.body(Full::new(body.into())).unwrap()).await).await
 }
 
 /// Posts a check.
-pub async fn post(gateway: &Gateway, body: impl Into<Bytes>) -> Answer {
+pub async fn post(gateway: &Gateway, body: impl Into<Bytes>) -> TestResponse {
     send(gateway, Method::POST, "/v1/check", body).await
+}
+
+/// A gateway whose products serve every protocol.
+pub fn with_all_protocols(fake: &Fake) -> Arc<Gateway> {
+    gateway_within(fake, Bounds { speaks_all: true, ..Bounds::default() })
 }

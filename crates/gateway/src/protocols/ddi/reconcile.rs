@@ -8,10 +8,9 @@ use tidegate_dialects::select_artifact;
 use tidegate_eligibility::Reason;
 use tidegate_model::{Artifact, Bundle, BundleId, Protocol, ReleaseId};
 
-use super::{ATTEMPTS_MAX, Device};
-use crate::memory::{Memory, Recall};
+use super::{ATTEMPTS_MAX, BUSY, Device};
+use crate::device_state::{Memory, Recall};
 use crate::problem::Refusal;
-use crate::protocols::well_formed;
 use crate::snapshot_view::SnapshotView;
 
 /// The request that causes a decision.
@@ -39,32 +38,34 @@ impl Device<'_, '_> {
     /// Decides, and stores the device's new state with compare-and-set.
     pub(super) async fn reconcile(&self, trigger: Trigger) -> Result<Reconciled, Refusal> {
         // A fetch must see the action and the `configData` that another node has just stored.
-        let mut recall = if trigger == Trigger::Poll { Recall::Recent } else { Recall::Exact };
+        let mut consistency = if trigger == Trigger::Poll { Recall::Recent } else { Recall::Exact };
         for _ in 0..ATTEMPTS_MAX {
-            let (revision, before, memory) = match self.recall(recall).await {
+            let (revision, before, state) = match self.load(consistency).await {
                 // The quick read times out on a node that is merely busy, and SWUpdate drops its outcome after a poll with no link.
-                Err(_) if recall == Recall::Recent && self.handler.checks.snapshot_info().is_some_and(|info| info.is_ready) => {
-                    recall = Recall::Exact;
+                Err(_)
+                    if consistency == Recall::Recent && self.handler.checks.snapshot_info().is_some_and(|info| info.is_ready) =>
+                {
+                    consistency = Recall::Exact;
                     continue;
                 }
                 read => read?,
             };
             // An open action may just have ended on another node.
-            if recall == Recall::Exact || action::open(&before).is_none() {
-                let after = self.handler.with_snapshot(self.http, |view| self.decide(view, &*memory, &before, trigger)).await??;
+            if consistency == Recall::Exact || action::open(&before).is_none() {
+                let after = self.handler.with_snapshot(self.http, |view| self.decide(view, &*state, &before, trigger)).await??;
                 if after.device == before || self.write(revision, &after.device).await? {
                     return Ok(after);
                 }
             }
-            recall = Recall::Exact;
+            consistency = Recall::Exact;
         }
-        Err(self.busy())
+        Err(BUSY)
     }
 
     fn decide(
         &self,
         view: &SnapshotView<'_>,
-        memory: &dyn Memory,
+        state: &dyn Memory,
         before: &DdiDevice,
         trigger: Trigger,
     ) -> Result<Reconciled, Refusal> {
@@ -81,9 +82,8 @@ impl Device<'_, '_> {
         }
 
         let product = &catalog.products().get(&self.product).ok_or(Refusal::UnknownProduct)?.body;
-        let runs = memory.runs(&self.product, &self.key);
-        let request =
-            well_formed(ddi::check_request(catalog, product, self.key.as_str(), before, runs.as_ref().map(ReleaseId::as_str)))?;
+        let runs = state.runs(&self.product, &self.key);
+        let request = ddi::check_request(catalog, product, self.key.as_str(), before, runs.as_ref().map(ReleaseId::as_str))?;
         let query = Query::UpdateFromAnyVersion {
             required: RequiredReleases::Install,
             can_install: &|bundle: &Bundle| is_installable(&bundle.artifacts),
@@ -101,7 +101,7 @@ impl Device<'_, '_> {
         }
         // A stale node knows nothing against the action: it neither serves nor cancels it.
         if verdict.reason == Reason::SnapshotStale && action::open(&after.device).is_some_and(action::is_cancelable) {
-            return Err(self.busy());
+            return Err(BUSY);
         }
 
         let needs_consent = verdict.reason == Reason::HoldConsent;
@@ -109,7 +109,7 @@ impl Device<'_, '_> {
         let verdict =
             if needs_consent { view.decide(&CheckRequest { mode: Mode::Interactive, ..request }, query) } else { verdict };
         let offer = verdict.offer.filter(|offer| is_installable(offer.artifacts()));
-        let has_failed = |bundle| BundleId::new(bundle).is_ok_and(|bundle| memory.has_failed(&self.product, &self.key, &bundle));
+        let has_failed = |bundle| BundleId::new(bundle).is_ok_and(|bundle| state.has_failed(&self.product, &self.key, &bundle));
         let wanted = offer.as_ref().map(|offer| Wanted {
             offer,
             needs_consent,

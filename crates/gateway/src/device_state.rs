@@ -5,8 +5,10 @@ use tidegate_model::{BundleId, DeviceKey, ProductId, ReleaseId};
 use tidegate_proto::edge::v1::{RelayRequest, RelayResponse};
 
 /// A point-in-time view of per-device state.
+// RENAME: DeviceStateView
 pub trait Memory: Send + Sync {
     /// The last reported release of a device.
+    // RENAME: running_release
     fn runs(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId>;
 
     /// Whether the device failed to install the bundle, and the failure was not cleared.
@@ -18,10 +20,12 @@ pub trait Memory: Send + Sync {
 
 /// The consistency of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: ReadConsistency
 pub enum Recall {
     /// May be slightly stale, which is enough for polling devices.
     Recent,
     /// Includes every acknowledged write.
+    // RENAME: Linearizable
     Exact,
 }
 
@@ -66,16 +70,16 @@ impl From<Relayed> for RelayRequest {
 }
 
 impl From<RelayResponse> for Relayed {
-    fn from(answer: RelayResponse) -> Self {
-        let RelayResponse { status, headers, body } = answer;
+    fn from(response: RelayResponse) -> Self {
+        let RelayResponse { status, headers, body } = response;
         let status = u16::try_from(status).unwrap_or_default();
         Self { status, headers: headers.into_iter().collect(), body, ..Self::default() }
     }
 }
 
 impl From<Relayed> for RelayResponse {
-    fn from(answer: Relayed) -> Self {
-        let Relayed { status, headers, body, .. } = answer;
+    fn from(response: Relayed) -> Self {
+        let Relayed { status, headers, body, .. } = response;
         Self { status: status.into(), headers: headers.into_iter().collect(), body }
     }
 }

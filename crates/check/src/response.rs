@@ -8,6 +8,7 @@ use crate::trace::TraceLine;
 
 /// The response to a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: CheckResponse
 pub struct CheckAnswer<'a> {
     /// Whether there is an offer.
     pub eligible: bool,
@@ -53,13 +54,8 @@ impl CheckAnswer<'_> {
     /// Encodes all fields; `hypothetical` only when true.
     #[must_use]
     pub fn to_json(&self) -> String {
-        let mut out = String::with_capacity(1024);
-        self.write_json(&mut out);
-        out
-    }
-
-    /// Appends the JSON object to `out`.
-    pub fn write_json(&self, out: &mut String) {
+        let mut text = String::with_capacity(1024);
+        let out = &mut text;
         self.write_decision(out);
         json::field(out, "staleness_ms");
         json::optional(out, self.staleness_ms, json::number);
@@ -86,6 +82,7 @@ impl CheckAnswer<'_> {
             out.push('}');
         });
         out.push('}');
+        text
     }
 
     /// Appends the fields that are the decision, without the closing brace: what an entity tag covers. The same decision

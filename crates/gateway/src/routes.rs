@@ -1,0 +1,65 @@
+//! The route table of the device port: Tidegate's own routes, followed by those of other updaters ([`Route`]).
+//!
+//! Every HTTP request is dispatched through it, and a test compares [`endpoints`] with the OpenAPI document.
+
+use http::Method;
+use tidegate_dialects::{Endpoint, Route};
+
+use crate::problem::Refusal;
+
+/// The handler of a path.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Target {
+    Check,
+    Events,
+    Download,
+    Page(Page),
+    Protocol(Route),
+}
+
+/// A small read-only response that needs no I/O.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Page {
+    Live,
+    Ready,
+    Snapshot,
+    OpenApi,
+    Metrics,
+    Status,
+    Dashboard,
+}
+
+/// The hot path, which the gateway matches before it searches the table.
+pub(crate) const CHECK: Endpoint = Endpoint::new("GET, HEAD, POST", "/v1/check");
+
+const NATIVE: &[(Endpoint, Target)] = &[
+    (CHECK, Target::Check),
+    (Endpoint::new("POST", "/v1/events"), Target::Events),
+    (Endpoint::new("GET, HEAD", "/v1/payloads/{sha256}"), Target::Download),
+    (Endpoint::new("GET, HEAD", "/v1/payloads/{sha256}/pieces"), Target::Download),
+    (Endpoint::new("GET, HEAD", "/livez"), Target::Page(Page::Live)),
+    (Endpoint::new("GET, HEAD", "/readyz"), Target::Page(Page::Ready)),
+    (Endpoint::new("GET, HEAD", "/v1/snapshot"), Target::Page(Page::Snapshot)),
+    (Endpoint::new("GET, HEAD", "/openapi.json"), Target::Page(Page::OpenApi)),
+    (Endpoint::new("GET, HEAD", "/metrics"), Target::Page(Page::Metrics)),
+    (Endpoint::new("GET, HEAD", "/v1/status"), Target::Page(Page::Status)),
+    (Endpoint::new("GET, HEAD", "/"), Target::Page(Page::Dashboard)),
+];
+
+/// All HTTP endpoints of the device port.
+pub fn endpoints() -> impl Iterator<Item = &'static Endpoint> {
+    NATIVE.iter().map(|(endpoint, _)| endpoint).chain(Route::ALL.into_iter().flat_map(Route::endpoints))
+}
+
+/// The handler and endpoint of a path, and the path's parameters; see [`Route::of`].
+pub(crate) fn resolve(path: &str) -> Option<(Target, Option<&'static Endpoint>, &str)> {
+    let native = NATIVE.iter().find_map(|(endpoint, target)| Some((*target, Some(endpoint), endpoint.strip(path)?)));
+    native.or_else(|| Route::of(path).map(|(route, endpoint, parameters)| (Target::Protocol(route), endpoint, parameters)))
+}
+
+pub(crate) fn require_method(endpoint: Option<&Endpoint>, method: &Method) -> Result<(), Refusal> {
+    match endpoint {
+        Some(endpoint) if !endpoint.allows(method.as_str()) => Err(Refusal::MethodNotAllowed { allow: endpoint.allow }),
+        _ => Ok(()),
+    }
+}

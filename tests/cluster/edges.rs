@@ -131,7 +131,7 @@ async fn a_node_of_another_cluster_is_not_believed_and_changes_nothing() {
         (count.trim().parse::<u64>().ok()? > 0).then_some(())
     })
     .await;
-    let said = "what the upstream sent is not believed";
+    let said = "rejected the upstream's catalog";
     let line = edge.logged().lines().find(|line| line.contains(said)).map(str::to_owned).expect("it is said");
     assert!(line.contains(&stranger.nodes[0].addresses.admin) && line.contains("was offered that of cluster"), "{line}");
     edge.wait_for_reason(&request, "SNAPSHOT_STALE", TIMEOUT).await;
@@ -175,7 +175,7 @@ async fn a_cluster_made_anew_under_the_same_name_is_named_once_and_counted() {
     })
     .await;
     let log = edge.logged();
-    let said: Vec<&str> = log.lines().filter(|line| line.contains("what the upstream sent is not believed")).collect();
+    let said: Vec<&str> = log.lines().filter(|line| line.contains("rejected the upstream's catalog")).collect();
     assert!(said.len() == 1 && said[0].contains("the same name") && said[0].contains("catalog.copy"), "{log}");
     let ready = metrics.lock().await.get("/readyz", TIMEOUT).await.expect("it answers");
     assert!(ready.status == 503 && ready.body["why"].to_string().contains("the same name"), "{}", ready.body);

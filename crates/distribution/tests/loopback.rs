@@ -388,7 +388,7 @@ async fn an_upstream_of_another_cluster_is_refused_and_the_right_one_found() {
     theirs.commit(vec![hold("x", "foreign")]);
     let (first, second) = (serve(&theirs).await, serve(&ours).await);
     let mut lost = follow(&[first.address], Some(7), &[]);
-    lost.wait_for("the refusal", |note| matches!(note, SinkCall::Refused(text) if text.contains("of cluster"))).await;
+    lost.wait_for("the refusal", |note| matches!(note, SinkCall::Refused(text) if text.contains("to cluster"))).await;
     assert!(lost.verified.lock().unwrap().is_none(), "nothing foreign was taken over");
     assert_eq!(lost.freshness.current_staleness(), None);
     let mut follower = follow(&[first.address, second.address], Some(7), &[]);

@@ -52,7 +52,7 @@ impl Sink for CatalogSink {
                     match self.0.refuse(upstream, refused) {
                         Some(why) => tracing::error!(upstream, why, "rejected the upstream's catalog"),
                         // Already logged; the metric counts every occurrence.
-                        None => tracing::debug!(upstream, %refused, pause = ?delay, "rejected the upstream's catalog again"),
+                        None => tracing::debug!(upstream, %refused, pause = ?delay, "the upstream is still rejected"),
                     }
                 } else {
                     tracing::warn!(upstream, %reason, pause = ?delay, "not following");

@@ -1,4 +1,5 @@
-//! The only way into the evidence. Events and sightings of every route pass [`admit`] here, and leave their device tokens behind.
+//! The only entry to the evidence. Events and sightings from every route pass [`admit`] here, and their device tokens are
+//! dropped.
 
 use tidegate_controller::health::Attribution;
 use tidegate_gateway::admission::{Discard, Sender, admit};

@@ -7,79 +7,78 @@ use tidegate_replica::Result;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-/// Evidence that has not left this node.
+/// A request that waits to be forwarded to the leader.
 pub(crate) struct Outgoing {
     pub(crate) evidence: Evidence,
-    /// Until when somebody waits for the answer.
     pub(crate) deadline: Instant,
-    pub(crate) answer: oneshot::Sender<Result<TakenIn>>,
+    pub(crate) reply: oneshot::Sender<Result<TakenIn>>,
 }
 
-/// A request that is in no entry yet.
-pub(crate) struct Waiting {
+/// A request that waits on the leader to be proposed.
+pub(crate) struct Incoming {
     pub(crate) evidence: Evidence,
-    pub(crate) answer: oneshot::Sender<Result<TakenIn, AskRefused>>,
+    pub(crate) reply: oneshot::Sender<Result<TakenIn, AskRefused>>,
 }
 
-/// The first with what else waits, until they have so many bytes together. The last may go beyond.
+/// Batches queued requests up to `bytes_max`, which the last one may exceed.
 pub(crate) fn drain_batch<T>(first: T, queue: &mut mpsc::Receiver<T>, bytes_max: usize, bytes_of: fn(&T) -> usize) -> Vec<T> {
     let mut bytes = bytes_of(&first);
-    let mut together = vec![first];
+    let mut batch = vec![first];
     while bytes < bytes_max
         && let Ok(next) = queue.try_recv()
     {
         bytes += bytes_of(&next);
-        together.push(next);
+        batch.push(next);
     }
-    together
+    batch
 }
 
-/// What became of one event, as the answer to an entry says it.
-pub(crate) mod answer {
-    /// It counts for the stage that is open.
+/// The status byte of an event in the response to an entry.
+pub(crate) mod status {
+    /// It counts for the open stage.
     pub(crate) const COUNTED: u8 = 0;
-    /// It was taken in before.
+    /// It was ingested before.
     pub(crate) const DUPLICATE: u8 = 1;
-    /// It is new, and no stage is open that it could count for.
+    /// It is new, but belongs to no open stage.
     pub(crate) const NOT_ATTRIBUTED: u8 = 2;
 }
 
-/// How much of an answer is for one who waits.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Share {
+/// The callers of one batch, in the order of their requests.
+pub(crate) struct Waiters<E>(Vec<Waiter<E>>);
+
+struct Waiter<E> {
     events: usize,
     registers: usize,
+    reply: oneshot::Sender<Result<TakenIn, E>>,
 }
 
-impl Share {
-    pub(crate) fn of(evidence: &Evidence) -> Self {
-        Self { events: evidence.events.len(), registers: evidence.registers.len() }
+impl<E: Clone> Waiters<E> {
+    pub(crate) fn new() -> Self {
+        Self(Vec::new())
+    }
+
+    pub(crate) fn push(&mut self, evidence: &Evidence, reply: oneshot::Sender<Result<TakenIn, E>>) {
+        self.0.push(Waiter { events: evidence.events.len(), registers: evidence.registers.len(), reply });
+    }
+
+    /// Sends each caller the error, or its part of the status bytes. `event_count` includes the events that nobody waits for.
+    pub(crate) fn respond(self, result: &Result<Bytes, E>, event_count: usize) {
+        let take = |bytes: &mut Bytes, count: usize| bytes.split_to(count.min(bytes.len()));
+        let mut registers = result.clone().unwrap_or_default();
+        let mut events = take(&mut registers, event_count);
+        for waiter in self.0 {
+            let response = summarize(take(&mut events, waiter.events), take(&mut registers, waiter.registers));
+            drop(waiter.reply.send(result.clone().map(|_| response)));
+        }
     }
 }
 
-/// What is left of an answer.
-pub(crate) struct Answers {
-    events: Bytes,
-    registers: Bytes,
-}
-
-impl Answers {
-    /// `events`: how many there were.
-    pub(crate) fn new(mut answers: Bytes, events: usize) -> Self {
-        let registers = answers.split_off(events.min(answers.len()));
-        Self { events: answers, registers }
-    }
-
-    /// The next part, in the order in which things were asked.
-    pub(crate) fn next(&mut self, share: Share) -> TakenIn {
-        let events = self.events.split_to(share.events.min(self.events.len()));
-        let registers = self.registers.split_to(share.registers.min(self.registers.len()));
-        let count = |wanted: u8| events.iter().filter(|one| **one == wanted).count().try_into().unwrap_or(u32::MAX);
-        let unattributed: u32 = count(answer::NOT_ATTRIBUTED);
-        let (accepted, duplicates) = (count(answer::COUNTED) + unattributed, count(answer::DUPLICATE));
-        let answers = if registers.is_empty() { events } else { [events, registers].concat().into() };
-        TakenIn { accepted, duplicates, unattributed, answers }
-    }
+fn summarize(events: Bytes, registers: Bytes) -> TakenIn {
+    let count = |status: u8| events.iter().filter(|byte| **byte == status).count().try_into().unwrap_or(u32::MAX);
+    let unattributed: u32 = count(status::NOT_ATTRIBUTED);
+    let (accepted, duplicates) = (count(status::COUNTED) + unattributed, count(status::DUPLICATE));
+    let answers = if registers.is_empty() { events } else { [events, registers].concat().into() };
+    TakenIn { accepted, duplicates, unattributed, answers }
 }
 
 #[cfg(test)]
@@ -87,11 +86,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn everybody_gets_the_own_part() {
-        let mut answers = Answers::new(Bytes::from_static(&[0, 1, 2, 0, 7, 8]), 4);
-        let first = answers.next(Share { events: 2, registers: 1 });
-        assert_eq!((first.accepted, first.duplicates, &first.answers[..]), (1, 1, &[0, 1, 7][..]));
-        let second = answers.next(Share { events: 1, registers: 1 });
-        assert_eq!((second.accepted, second.unattributed, &second.answers[..]), (1, 1, &[2, 8][..]));
+    fn each_caller_receives_its_own_status_bytes() {
+        let ((to_first, mut first), (to_second, mut second)) = (oneshot::channel(), oneshot::channel());
+        let waiters = [(2, to_first), (1, to_second)].map(|(events, reply)| Waiter { events, registers: 1, reply });
+        Waiters::<()>(waiters.into()).respond(&Ok(Bytes::from_static(&[0, 1, 2, 0, 7, 8])), 4);
+        assert_eq!(
+            first.try_recv(),
+            Ok(Ok(TakenIn { accepted: 1, duplicates: 1, unattributed: 0, answers: vec![0, 1, 7].into() }))
+        );
+        assert_eq!(
+            second.try_recv(),
+            Ok(Ok(TakenIn { accepted: 1, duplicates: 0, unattributed: 1, answers: vec![2, 8].into() }))
+        );
     }
 }

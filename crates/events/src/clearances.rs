@@ -27,7 +27,7 @@ impl Events {
             result => result?,
         };
         if self.replica.whole().await?.state.requests().get(&write.principal, &write.request_id).is_none() {
-            self.take_in(Evidence { clearances, ..Evidence::default() }).await?;
+            self.ingest(Evidence { clearances, ..Evidence::default() }).await?;
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Entries and snapshot records of the event log as bytes, and back. What cannot be read is named; nothing is guessed or skipped.
+//! Encodes and decodes the entries and snapshots of the event log. Unreadable data is an error, and is never skipped.
 
 use std::io;
 
@@ -11,17 +11,16 @@ use tidegate_model::{BundleId, CohortId, DeviceKey, Invalid, Outcomes, ProductId
 use tidegate_proto::device::v1::InstallEventKind;
 use tidegate_proto::storage::v1 as storage;
 use tidegate_proto::storage::v1::event_state_record::Kind;
-use tidegate_replica::Result;
 
 use crate::convert::read_event;
-use crate::limits::EVENT_IDS_PER_RECORD;
+use crate::limits::IDS_PER_RECORD;
 use crate::records::WebhookStates;
 use crate::registers::Registers;
 
-/// Layout of the entries and records that this build writes, and the newest that it reads.
+/// The format that this build writes, and the newest that it reads.
 const FORMAT: u32 = 1;
 
-/// An entry as it is applied.
+/// A decoded entry.
 pub(crate) struct Entry {
     pub(crate) at: Timestamp,
     pub(crate) events: Vec<(Event, Option<Attribution>)>,
@@ -32,8 +31,8 @@ pub(crate) struct Entry {
     pub(crate) registers: Vec<storage::RegisterWrite>,
 }
 
-/// The number and age of a layout, in the entry that is being made.
-pub(crate) fn entry_of(at: Timestamp) -> storage::EventLogEntry {
+/// An empty entry in the current format.
+pub(crate) fn new_entry(at: Timestamp) -> storage::EventLogEntry {
     storage::EventLogEntry {
         format: FORMAT,
         min_reader: FORMAT,
@@ -42,26 +41,25 @@ pub(crate) fn entry_of(at: Timestamp) -> storage::EventLogEntry {
     }
 }
 
-fn readable(format: u32, min_reader: u32) -> Result<(), String> {
+fn check_format(format: u32, min_reader: u32) -> Result<(), String> {
     if format == 0 || min_reader > FORMAT {
-        return Err(format!("format {format} asks for a reader of {min_reader}, this build reads {FORMAT}"));
+        return Err(format!("format {format} requires reader version {min_reader}, but this build has {FORMAT}"));
     }
     Ok(())
 }
 
-fn wrong(invalid: Invalid) -> String {
+fn describe(invalid: Invalid) -> String {
     invalid.to_string()
 }
 
-/// Reads an entry.
-pub(crate) fn entry_in(payload: &[u8]) -> Result<Entry, String> {
+pub(crate) fn decode_entry(payload: &[u8]) -> Result<Entry, String> {
     let entry = storage::EventLogEntry::decode(payload).map_err(|error| error.to_string())?;
-    readable(entry.format, entry.min_reader)?;
+    check_format(entry.format, entry.min_reader)?;
     let at = Timestamp::from_millis(entry.proposed_at_ms);
     let attributions = entry.attributions.into_iter().map(attribution_in).collect::<Result<Vec<_>, String>>()?;
-    let event = |taken_in: storage::TakenInEvent| {
-        let event = read_event(taken_in.event.ok_or("an event is missing")?, at).map_err(wrong)?;
-        let about = match usize::try_from(taken_in.about).unwrap_or(usize::MAX).checked_sub(1) {
+    let event = |stored: storage::TakenInEvent| {
+        let event = read_event(stored.event.ok_or("an event is missing")?, at).map_err(describe)?;
+        let about = match usize::try_from(stored.about).unwrap_or(usize::MAX).checked_sub(1) {
             None => None,
             Some(number) => Some(attributions.get(number).cloned().ok_or("an attribution is missing")?),
         };
@@ -85,9 +83,9 @@ pub(crate) fn attribution_out(about: &Attribution) -> storage::Attribution {
 
 fn attribution_in(about: storage::Attribution) -> Result<Attribution, String> {
     Ok(Attribution {
-        release: ReleaseId::new(&about.release).map_err(wrong)?,
-        cohort: CohortId::new(&about.cohort).map_err(wrong)?,
-        bundle: BundleId::new(&about.bundle).map_err(wrong)?,
+        release: ReleaseId::new(&about.release).map_err(describe)?,
+        cohort: CohortId::new(&about.cohort).map_err(describe)?,
+        bundle: BundleId::new(&about.bundle).map_err(describe)?,
         stage: about.stage,
     })
 }
@@ -111,9 +109,9 @@ fn sighting_in(seen: storage::SeenDevice) -> Result<Sighting, String> {
 
 fn clearance_in(clearance: &storage::Clearance) -> Result<(ProductId, DeviceKey, BundleId), String> {
     Ok((
-        ProductId::new(&clearance.product).map_err(wrong)?,
-        DeviceKey::new(&clearance.device).map_err(wrong)?,
-        BundleId::new(&clearance.bundle).map_err(wrong)?,
+        ProductId::new(&clearance.product).map_err(describe)?,
+        DeviceKey::new(&clearance.device).map_err(describe)?,
+        BundleId::new(&clearance.bundle).map_err(describe)?,
     ))
 }
 
@@ -122,10 +120,10 @@ pub(crate) fn finished_out(finished: &Finished) -> storage::FinishedRelease {
 }
 
 fn finished_in(finished: &storage::FinishedRelease) -> Result<Finished, String> {
-    Ok(Finished { release: ReleaseId::new(&finished.release).map_err(wrong)?, is_deleted: finished.is_deleted })
+    Ok(Finished { release: ReleaseId::new(&finished.release).map_err(describe)?, is_deleted: finished.is_deleted })
 }
 
-/// The evidence frozen at one entry; shares everything with the living one.
+/// The state of the event log at one index. It shares its memory with the live state.
 pub(crate) struct FrozenEvents {
     pub(crate) health: Health,
     pub(crate) webhooks: WebhookStates,
@@ -142,7 +140,7 @@ impl Frozen for FrozenEvents {
         for row in self.health.rows() {
             if let HealthRow::Id(id) = row {
                 ids.extend_from_slice(&id);
-                if ids.len() >= EVENT_IDS_PER_RECORD * id.len() {
+                if ids.len() >= IDS_PER_RECORD * id.len() {
                     write(Kind::Ids(storage::EventIds { ids: std::mem::take(&mut ids).into() }))?;
                 }
                 continue;
@@ -203,7 +201,7 @@ impl FrozenEvents {
             }),
             HealthRow::Version(change) => Kind::Version(storage::VersionDevices {
                 product: change.product.to_string(),
-                release: text(change.runs.as_ref()),
+                release: release_out(change.runs.as_ref()),
                 hour: change.hour,
                 devices: change.devices,
             }),
@@ -211,45 +209,37 @@ impl FrozenEvents {
     }
 }
 
-/// What a snapshot holds.
-pub(crate) struct Installed {
-    pub(crate) health: Health,
-    pub(crate) webhooks: WebhookStates,
-    pub(crate) registers: Registers,
-    pub(crate) log_time: Timestamp,
-}
-
-/// Reads what [`FrozenEvents`] wrote, of the cluster `cluster_id`.
-pub(crate) fn read_events(
+/// Decodes what [`FrozenEvents`] wrote. Rejects snapshots of other clusters.
+pub(crate) fn decode_snapshot(
     records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>,
     cluster_id: u128,
-) -> Result<Installed, InstallError> {
-    let (mut health, mut webhooks, mut log_time) = (Health::new(), WebhookStates::new(), None);
+) -> Result<FrozenEvents, InstallError> {
+    let (mut health, mut webhooks, mut header) = (Health::new(), WebhookStates::new(), None);
     let mut registers = Registers::default();
     for (number, record) in (0_u64..).zip(records) {
         let record = record.map_err(InstallError::Read)?;
-        let broken = |reason: String| InstallError::Record { number, reason };
-        let record = storage::EventStateRecord::decode(&record[..]).map_err(|error| broken(error.to_string()))?;
-        let kind = record.kind.ok_or_else(|| broken("record of a kind that this build does not know".to_owned()))?;
+        let invalid = |reason: String| InstallError::Record { number, reason };
+        let record = storage::EventStateRecord::decode(&record[..]).map_err(|error| invalid(error.to_string()))?;
+        let kind = record.kind.ok_or_else(|| invalid("record of a kind that this build does not know".to_owned()))?;
         if let Kind::Meta(meta) = &kind {
-            log_time = Some(meta_in(meta, cluster_id).map_err(broken)?);
-        } else if log_time.is_none() {
-            return Err(broken("no meta record came before it".to_owned()));
+            header = Some((meta_in(meta, cluster_id).map_err(invalid)?, meta.epoch));
+        } else if header.is_none() {
+            return Err(invalid("no meta record came before it".to_owned()));
         }
         match kind {
             Kind::Webhook(state) => drop(webhooks.insert(state.id.clone(), state)),
             Kind::Register(register) => registers.restore(register),
             evidence => {
-                rows_in(evidence).and_then(|rows| rows.into_iter().try_for_each(|row| health.restore(row))).map_err(broken)?
+                rows_in(evidence).and_then(|rows| rows.into_iter().try_for_each(|row| health.restore(row))).map_err(invalid)?
             }
         }
     }
-    let log_time = log_time.ok_or_else(|| InstallError::State { reason: "there is no meta record".to_owned() })?;
-    Ok(Installed { health, webhooks, registers, log_time })
+    let (log_time, epoch) = header.ok_or_else(|| InstallError::State { reason: "there is no meta record".to_owned() })?;
+    Ok(FrozenEvents { health, webhooks, registers, log_time, cluster_id, epoch })
 }
 
 fn meta_in(meta: &storage::EventStateMeta, cluster_id: u128) -> Result<Timestamp, String> {
-    readable(meta.format, meta.min_reader)?;
+    check_format(meta.format, meta.min_reader)?;
     if meta.cluster_id[..] != cluster_id.to_be_bytes() {
         return Err("state of another cluster".to_owned());
     }
@@ -258,37 +248,37 @@ fn meta_in(meta: &storage::EventStateMeta, cluster_id: u128) -> Result<Timestamp
 
 fn rows_in(kind: Kind) -> Result<Vec<HealthRow>, String> {
     Ok(vec![match kind {
-        // It is no evidence.
+        // These are not part of the evidence.
         Kind::Webhook(_) | Kind::Register(_) => return Ok(Vec::new()),
         Kind::Meta(meta) => HealthRow::Arrivals(meta.arrivals),
         Kind::Ids(ids) => {
-            let (whole, rest) = ids.ids.as_chunks::<16>();
+            let (chunks, rest) = ids.ids.as_chunks::<16>();
             if !rest.is_empty() {
                 return Err(format!("ids of {} bytes must have 16 bytes each", ids.ids.len()));
             }
-            return Ok(whole.iter().map(|id| HealthRow::Id(*id)).collect());
+            return Ok(chunks.iter().map(|id| HealthRow::Id(*id)).collect());
         }
         Kind::Seen(seen) => HealthRow::Seen(seen_in(seen)?),
         Kind::RollBack(row) => {
-            let product = ProductId::new(&row.product).map_err(wrong)?;
-            HealthRow::RollBack(product, BundleId::new(&row.bundle).map_err(wrong)?, device_in(&row.device)?)
+            let product = ProductId::new(&row.product).map_err(describe)?;
+            HealthRow::RollBack(product, BundleId::new(&row.bundle).map_err(describe)?, device_in(&row.device)?)
         }
         Kind::Release(row) => {
-            let release = ReleaseId::new(&row.release).map_err(wrong)?;
-            let product = ProductId::new(&row.product).map_err(wrong)?;
-            HealthRow::Release(release, product, BundleId::new(&row.bundle).map_err(wrong)?)
+            let release = ReleaseId::new(&row.release).map_err(describe)?;
+            let product = ProductId::new(&row.product).map_err(describe)?;
+            HealthRow::Release(release, product, BundleId::new(&row.bundle).map_err(describe)?)
         }
-        Kind::Code(code) => HealthRow::Code(ReleaseId::new(&code.release).map_err(wrong)?, code_in(code)?),
+        Kind::Code(code) => HealthRow::Code(ReleaseId::new(&code.release).map_err(describe)?, code_in(code)?),
         Kind::Attempt(attempt) => {
-            let (release, device) = (ReleaseId::new(&attempt.release).map_err(wrong)?, device_in(&attempt.device)?);
+            let (release, device) = (ReleaseId::new(&attempt.release).map_err(describe)?, device_in(&attempt.device)?);
             HealthRow::Trial(release, device, trial_in(attempt)?)
         }
-        Kind::Troubles(told) => {
-            if told.hours.len() != told.millionths.len() {
-                return Err(format!("{} hours must have a number each, not {}", told.hours.len(), told.millionths.len()));
+        Kind::Troubles(row) => {
+            if row.hours.len() != row.millionths.len() {
+                return Err(format!("found {} hours but {} values", row.hours.len(), row.millionths.len()));
             }
-            let release = ReleaseId::new(&told.release).map_err(wrong)?;
-            let storage::ReleaseTroubles { crashes, restarts, run_minutes, compared, hours, millionths, .. } = told;
+            let release = ReleaseId::new(&row.release).map_err(describe)?;
+            let storage::ReleaseTroubles { crashes, restarts, run_minutes, compared, hours, millionths, .. } = row;
             let hours = hours.into_iter().zip(millionths).collect();
             HealthRow::Troubles(release, Troubles { crashes, restarts, run_minutes, compared, hours })
         }
@@ -301,10 +291,10 @@ fn rows_in(kind: Kind) -> Result<Vec<HealthRow>, String> {
                 running: forgotten.running,
                 silent: 0,
             };
-            HealthRow::Forgotten(ReleaseId::new(&forgotten.release).map_err(wrong)?, forgotten.stage, counted)
+            HealthRow::Forgotten(ReleaseId::new(&forgotten.release).map_err(describe)?, forgotten.stage, counted)
         }
         Kind::Version(version) => HealthRow::Version(VersionChange {
-            product: ProductId::new(&version.product).map_err(wrong)?,
+            product: ProductId::new(&version.product).map_err(describe)?,
             runs: release_in(&version.release)?,
             hour: version.hour,
             devices: version.devices,
@@ -312,18 +302,17 @@ fn rows_in(kind: Kind) -> Result<Vec<HealthRow>, String> {
     }])
 }
 
-/// The text of a release; empty: none.
-fn text(release: Option<&ReleaseId>) -> String {
+/// An absent release is stored as the empty string.
+fn release_out(release: Option<&ReleaseId>) -> String {
     release.map(ReleaseId::to_string).unwrap_or_default()
 }
 
-/// A release, unless the text is empty.
 fn release_in(release: &str) -> Result<Option<ReleaseId>, String> {
-    Some(release).filter(|release| !release.is_empty()).map(ReleaseId::new).transpose().map_err(wrong)
+    Some(release).filter(|release| !release.is_empty()).map(ReleaseId::new).transpose().map_err(describe)
 }
 
 fn device_in(device: &str) -> Result<DeviceKey, String> {
-    DeviceKey::new(device).map_err(wrong)
+    DeviceKey::new(device).map_err(describe)
 }
 
 fn seen_out(seen: SeenRow) -> storage::SeenDevice {
@@ -334,14 +323,14 @@ fn seen_out(seen: SeenRow) -> storage::SeenDevice {
         at_ms: seen.at.as_millis(),
         attributes: attributes.collect(),
         tags: seen.tags.into_iter().collect(),
-        runs: text(seen.runs.as_ref()),
-        offered: text(seen.offered.as_ref()),
+        runs: release_out(seen.runs.as_ref()),
+        offered: release_out(seen.offered.as_ref()),
     }
 }
 
 fn seen_in(seen: storage::SeenDevice) -> Result<SeenRow, String> {
     Ok(SeenRow {
-        product: ProductId::new(&seen.product).map_err(wrong)?,
+        product: ProductId::new(&seen.product).map_err(describe)?,
         device: device_in(&seen.device)?,
         at: Timestamp::from_millis(seen.at_ms),
         attributes: seen.attributes.into_iter().map(|fact| (fact.name, fact.value)).collect(),
@@ -375,9 +364,9 @@ fn code_out(release: &ReleaseId, row: CodeRow) -> storage::FailureCode {
 }
 
 fn code_in(code: storage::FailureCode) -> Result<CodeRow, String> {
-    let reporters = |told: storage::Reporters| {
-        let devices = told.devices.iter().map(|device| device_in(device)).collect::<Result<_, String>>()?;
-        Ok((told.stage, devices))
+    let reporters = |row: storage::Reporters| {
+        let devices = row.devices.iter().map(|device| device_in(device)).collect::<Result<_, String>>()?;
+        Ok((row.stage, devices))
     };
     Ok(CodeRow {
         code: code.code,
@@ -407,7 +396,7 @@ fn attempt_out(release: &ReleaseId, device: &DeviceKey, trial: Trial) -> storage
         outcomes: trial.outcomes.into_iter().map(outcome).collect(),
         failures_ms: trial.failures.into_iter().map(Timestamp::as_millis).collect(),
         heard_at_ms: trial.heard_at.map(Timestamp::as_millis),
-        before: text(trial.before.as_ref()),
+        before: release_out(trial.before.as_ref()),
         is_downloading: trial.is_downloading,
     }
 }

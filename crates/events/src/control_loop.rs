@@ -1,4 +1,5 @@
-//! The loop on the leader: asks what is due, proposes it, asks again, and sleeps until something can have changed.
+//! The controller loop on the leader: proposes the steps that are due, then sleeps until its inputs change or the next step is
+//! due.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,12 +11,13 @@ use tidegate_proto::types::v1 as types;
 use tokio::time::{Instant, timeout_at};
 
 use crate::events::Events;
-use crate::limits::{STEER_PAUSE_MAX, STEER_PAUSE_MIN, STEER_REST, STEER_ROUNDS_MAX, STEER_SLEEP_MAX, STEER_SPACING};
+use crate::limits::{
+    CONTROLLER_INTERVAL_MAX, CONTROLLER_INTERVAL_MIN, CONTROLLER_ROUNDS_MAX, IDLE_FACTOR, STEP_BACKOFF_MAX, STEP_BACKOFF_MIN,
+};
 
-/// Steers while this node leads, until it is gone.
-pub async fn run(service: Arc<Events>) {
+pub(crate) async fn run(service: Arc<Events>) {
     let (mut leadership, mut versions) = (service.replica.consensus.leadership(), service.replica.snapshots.versions());
-    let mut backoff = Backoff::new(STEER_PAUSE_MIN, STEER_PAUSE_MAX);
+    let mut backoff = Backoff::new(STEP_BACKOFF_MIN, STEP_BACKOFF_MAX);
     loop {
         if !leadership.borrow_and_update().is_here {
             if leadership.changed().await.is_err() {
@@ -25,114 +27,113 @@ pub async fn run(service: Arc<Events>) {
         }
         versions.mark_unchanged();
         let began_at = Instant::now();
-        let next = service.steer_on().await;
+        let next = service.run_pass().await;
         let took = began_at.elapsed();
         let wake_at = match next {
-            Next::At(at) => {
+            Next::After(delay) => {
                 backoff.reset();
-                let looked_at = Instant::now();
-                // What comes in meanwhile is waiting when the spacing is over. A look at millions of devices takes long: most of the
-                // time is for others.
-                tokio::time::sleep(STEER_SPACING.max(took * STEER_REST)).await;
-                looked_at + at
+                let ended_at = Instant::now();
+                // Changes during this sleep stay pending. A pass over millions of devices is slow, and must not monopolize a
+                // core.
+                tokio::time::sleep(CONTROLLER_INTERVAL_MIN.max(took * IDLE_FACTOR)).await;
+                ended_at + delay
             }
-            // Only the time helps: news would only bring the same refusal again.
-            Next::Again => {
+            // New input does not end the backoff: it would only cause the same rejection.
+            Next::Retry => {
                 let until = Instant::now() + backoff.next_delay();
                 let _is_elapsed = timeout_at(until, leadership.changed()).await.is_err();
                 continue;
             }
         };
-        let news = async {
+        let changed = async {
             tokio::select! {
+                biased;
                 changed = versions.changed() => changed.is_ok(),
                 changed = leadership.changed() => changed.is_ok(),
-                () = service.records.news() => true,
+                () = service.records.changed() => true,
             }
         };
-        if timeout_at(wake_at, news).await.is_ok_and(|goes_on| !goes_on) {
+        if timeout_at(wake_at, changed).await.is_ok_and(|is_open| !is_open) {
             return;
         }
     }
 }
 
-/// When to look again.
+/// When to run the next pass.
 enum Next {
-    /// Nothing is due for so long, unless something happens.
-    At(Duration),
-    /// Something is due that could not be done.
-    Again,
+    /// After this time, or earlier if an input changes.
+    After(Duration),
+    /// After a backoff, because a due step failed.
+    Retry,
 }
 
-/// What became of a command.
-enum Steered {
-    Done,
-    /// Somebody else was faster: look again.
-    Overtaken,
-    /// Not now.
+enum StepResult {
+    Applied,
+    /// Usually a concurrent write came first.
+    Rejected,
+    /// No result was received.
     Failed,
 }
 
 impl Events {
-    /// Does what is due, round by round, until nothing is left or nothing moves.
-    async fn steer_on(&self) -> Next {
-        for _ in 0..STEER_ROUNDS_MAX {
-            let Ok(published) = self.replica.published() else { return Next::Again };
+    /// Proposes due steps until none is left or a round makes no progress.
+    async fn run_pass(&self) -> Next {
+        for _ in 0..CONTROLLER_ROUNDS_MAX {
+            let Ok(published) = self.replica.published() else { return Next::Retry };
             let health = self.evidence();
             let now = self.replica.now();
-            let looked_at = Arc::clone(&published);
-            let look = move || {
-                let due = tidegate_controller::due(&looked_at.state, &health, now);
-                let next = tidegate_controller::next_due(&looked_at.state, &health, now);
+            let input = Arc::clone(&published);
+            let evaluate = move || {
+                let due = tidegate_controller::due(&input.state, &health, now);
+                let next = tidegate_controller::next_due(&input.state, &health, now);
                 (due, next)
             };
-            let Ok((due, next)) = self.replica.blocking("steering", look).await else { return Next::Again };
+            let Ok((due, next)) = self.replica.blocking("controller pass", evaluate).await else { return Next::Retry };
             if due.is_empty() {
-                let wait = next.map_or(STEER_SLEEP_MAX, |at| Duration::from_millis(at.since(now).as_millis()));
-                return Next::At(wait.clamp(Duration::from_millis(1), STEER_SLEEP_MAX));
+                let wait = next.map_or(CONTROLLER_INTERVAL_MAX, |at| Duration::from_millis(at.since(now).as_millis()));
+                return Next::After(wait.clamp(Duration::from_millis(1), CONTROLLER_INTERVAL_MAX));
             }
-            let mut has_moved = false;
+            let mut has_progressed = false;
             for command in due {
-                match self.steer_by(command).await {
-                    Steered::Done => has_moved = true,
-                    Steered::Overtaken => {}
-                    Steered::Failed => return Next::Again,
+                match self.propose_step(command).await {
+                    StepResult::Applied => has_progressed = true,
+                    StepResult::Rejected => {}
+                    StepResult::Failed => return Next::Retry,
                 }
             }
-            // Overtaken, the next look is at another state than this one; refused, it may be at the same.
-            let shown = self.replica.snapshots.load().state.config_version();
-            if !has_moved && shown == published.state.config_version() {
-                return Next::Again;
+            // On an unchanged state, the next round would get the same rejections.
+            let current = self.replica.snapshots.load().state.config_version();
+            if !has_progressed && current == published.state.config_version() {
+                return Next::Retry;
             }
         }
-        Next::Again
+        Next::Retry
     }
 
-    async fn steer_by(&self, command: Command) -> Steered {
+    async fn propose_step(&self, command: Command) -> StepResult {
         let summary = summary(&command);
         match self.replica.propose_as_controller(command).await {
             Some(types::Result { kind: Some(types::result::Kind::Outcome(_)) }) => {
-                tracing::info!(step = summary, "steered");
-                Steered::Done
+                tracing::info!(step = summary, "applied a controller step");
+                StepResult::Applied
             }
             Some(types::Result { kind: Some(types::result::Kind::Rejection(rejection)) }) => {
-                if rejection.code == Code::Conflict.as_str() {
-                    return Steered::Overtaken;
+                if rejection.code != Code::Conflict.as_str() {
+                    tracing::warn!(step = summary, code = rejection.code, "a controller step was rejected");
                 }
-                tracing::warn!(step = summary, code = rejection.code, "a due step was refused");
-                Steered::Overtaken
+                StepResult::Rejected
             }
-            Some(types::Result { kind: None }) | None => Steered::Failed,
+            Some(types::Result { kind: None }) | None => StepResult::Failed,
         }
     }
 }
 
-/// A step in a few words, however many devices it is about.
+/// A short description for the log, however many devices the step affects.
 fn summary(command: &Command) -> String {
     match command {
-        Command::ControllerStep(steer) => format!("{} {}", steer.step.as_str(), steer.release),
+        Command::ControllerStep(step) => format!("{} {}", step.step.as_str(), step.release),
         Command::Apply(documents) => format!("remember {}", documents.len()),
-        // The controller has no other words today.
+        // The controller proposes none of these.
         Command::Transition(_) | Command::Delete(_) | Command::Batch(_) | Command::Settings(_) | Command::Token(_) => {
             "other".to_owned()
         }

@@ -1,4 +1,4 @@
-//! Between wire and evidence. A malformed event refuses its batch; a malformed sighting says nothing and is left out.
+//! Converts between protobuf messages and evidence. A malformed event fails its batch; a malformed sighting is dropped.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -12,16 +12,13 @@ use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::storage::v1::DiscardedReports;
 use tidegate_replica::{RequestError, Result};
 
-/// Reads install events taken in at `at`.
-///
-/// # Errors
-/// [`RequestError::Invalid`], with the number of the first malformed one.
+/// Validates and converts events ingested at `at`. The error has the index of the first malformed one.
 pub(crate) fn events_in(events: Vec<device::InstallEvent>, at: Timestamp) -> Result<Vec<Event>> {
     event_rules::check(&events)?;
     events.into_iter().map(|event| read_event(event, at).map_err(RequestError::from)).collect()
 }
 
-/// Reads an event that was taken in at `at`, now or long ago: what it may hold was judged then.
+/// Converts an event without checking the ingest limits, which may have been different when it entered the log.
 pub(crate) fn read_event(event: device::InstallEvent, at: Timestamp) -> Result<Event, Invalid> {
     let invalid = |field: &'static str| move |invalid: Invalid| Invalid { field: field.to_owned(), ..invalid };
     let no_kind =
@@ -41,7 +38,7 @@ pub(crate) fn read_event(event: device::InstallEvent, at: Timestamp) -> Result<E
     })
 }
 
-/// The way back, for an event that a node has found out by itself.
+/// Converts an event that the leader inferred from a sighting.
 pub(crate) fn write_event(event: Event) -> device::InstallEvent {
     device::InstallEvent {
         event_id: event.event_id,
@@ -91,9 +88,9 @@ fn kind_in(kind: i32) -> Option<EventKind> {
     })
 }
 
-/// Reads sightings; those with names that nothing can have are left out.
+/// Converts sightings, dropping those with invalid ids.
 pub(crate) fn sightings_in(sightings: Vec<wire::Sighting>, catalog: &Catalog) -> Vec<Sighting> {
-    // Most devices say the same few things, and a version is looked for in all releases.
+    // Cached, because most devices report the same few versions and a lookup scans all releases.
     let mut found: BTreeMap<_, Option<ReleaseId>> = BTreeMap::new();
     let sighting = |sighting: wire::Sighting| {
         let product = ProductId::new(&sighting.product).ok()?;
@@ -114,7 +111,6 @@ pub(crate) fn sightings_in(sightings: Vec<wire::Sighting>, catalog: &Catalog) ->
     sightings.into_iter().filter_map(sighting).collect()
 }
 
-/// A rollout's progress as callers see it.
 pub(crate) fn progress_out(progress: &Progress, discarded: &DiscardedReports, node: u64) -> admin::RolloutProgress {
     admin::RolloutProgress {
         counts: Some(counts_out(&progress.counts)),

@@ -15,9 +15,9 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::archive::EventArchive;
-use crate::batch::{Outgoing, Waiting};
+use crate::batch::{Incoming, Outgoing};
 use crate::discard_counter::Discards;
-use crate::limits::RECALL_AGE_MAX;
+use crate::limits::REGISTER_STALENESS_MAX;
 use crate::records::Records;
 use crate::registers;
 
@@ -36,7 +36,7 @@ pub struct Events {
     /// Waits to be forwarded to the leader.
     pub(crate) outgoing: mpsc::Sender<Outgoing>,
     /// On the leader: waits to be proposed.
-    pub(crate) incoming: mpsc::Sender<Waiting>,
+    pub(crate) incoming: mpsc::Sender<Incoming>,
 }
 
 impl Events {
@@ -49,7 +49,7 @@ impl Events {
     /// What this node knows about devices.
     #[must_use]
     pub fn evidence(&self) -> Health {
-        if self.uses_log() { self.records.replicated() } else { self.records.frozen() }
+        if self.uses_log() { self.records.replicated() } else { self.records.in_memory() }
     }
 
     /// Registers the counters of discarded reports.
@@ -57,10 +57,10 @@ impl Events {
         self.discards.register(registry);
     }
 
-    /// Waits until the registers have every write that was acknowledged [`RECALL_AGE_MAX`] ago. Usually they do, at no cost.
+    /// Waits until the registers have every write that was acknowledged [`REGISTER_STALENESS_MAX`] ago. Usually they do, at no cost.
     pub async fn sync_registers_recent(&self) -> Result<()> {
         self.replica.require_version(PROTOCOLS)?;
-        self.log.freshness().ensure_fresh(RECALL_AGE_MAX).await.map(drop).map_err(|_| RequestError::NotConfirmed)
+        self.log.freshness().ensure_fresh(REGISTER_STALENESS_MAX).await.map(drop).map_err(|_| RequestError::NotConfirmed)
     }
 
     /// Waits until the registers have every write that was acknowledged before the call.
@@ -73,10 +73,10 @@ impl Events {
     /// Compare-and-set of a register; `false` on a conflict. After an error the write may still take effect.
     pub async fn write_register(&self, write: RegisterWrite) -> Result<bool> {
         self.replica.require_version(PROTOCOLS)?;
-        let response = self.take_in(Evidence { registers: vec![write], ..Evidence::default() }).await?;
+        let response = self.ingest(Evidence { registers: vec![write], ..Evidence::default() }).await?;
         match response.answers.last() {
-            Some(&registers::answer::WRITTEN) => Ok(true),
-            Some(&registers::answer::CHANGED) => Ok(false),
+            Some(&registers::status::WRITTEN) => Ok(true),
+            Some(&registers::status::CONFLICT) => Ok(false),
             Some(_) => Err(RequestError::Busy),
             // An older build leads the log, or its response was lost.
             None => Err(RequestError::NoLeader),

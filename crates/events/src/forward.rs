@@ -1,4 +1,4 @@
-//! The way to the log's leader: what waits on this node goes there in one request, while earlier ones are on their way.
+//! Forwards reports to the leader of the event log, in pipelined batches.
 
 use std::sync::Arc;
 
@@ -12,35 +12,41 @@ use tidegate_replica::{RequestError, Result};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 
-use crate::batch::{Answers, Outgoing, Share, drain_batch};
+use crate::batch::{Outgoing, Waiters, drain_batch};
 use crate::events::Events;
-use crate::limits::{EVENT_REQUEST_BYTES_MAX, EVENT_REQUESTS_IN_FLIGHT_MAX, EVENT_RETRY_PAUSE};
+use crate::limits::{REQUEST_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX, RETRY_DELAY};
 
-/// What became of a request.
-type TakenInOrNot = Result<TakenIn>;
+pub(crate) async fn run(service: Arc<Events>, mut queue: mpsc::Receiver<Outgoing>) {
+    let in_flight = Arc::new(Semaphore::new(REQUESTS_IN_FLIGHT_MAX));
+    while let Some(first) = queue.recv().await {
+        let Ok(slot) = Arc::clone(&in_flight).acquire_owned().await else { return };
+        let mut batch = drain_batch(first, &mut queue, REQUEST_BYTES_MAX, |request| request.evidence.encoded_len());
+        batch.retain(|request| !request.reply.is_closed());
+        let (spawner, service) = (&service.replica.platform.spawner, Arc::clone(&service));
+        let request = async move {
+            service.send_batch(batch).await;
+            drop(slot);
+        };
+        spawner.spawn("events to the leader", Box::pin(request));
+    }
+}
 
 impl Events {
-    /// Has evidence taken in.
-    ///
-    /// # Errors
-    /// No leader took it in time, or it takes no more at the moment.
-    pub(crate) async fn take_in(&self, evidence: Evidence) -> TakenInOrNot {
-        let (answer, taken_in) = oneshot::channel();
+    /// Commits evidence to the event log. Fails if no leader accepts it in time, or a queue is full.
+    pub(crate) async fn ingest(&self, evidence: Evidence) -> Result<TakenIn> {
+        let (reply, response) = oneshot::channel();
         let deadline = Instant::now() + LEADER_WAIT_MAX;
-        self.outgoing.try_send(Outgoing { evidence, deadline, answer }).map_err(|_| RequestError::Busy)?;
-        match timeout_at(deadline, taken_in).await {
-            Ok(Ok(told)) => told,
-            Ok(Err(_)) | Err(_) => Err(RequestError::NoLeader),
-        }
+        self.outgoing.try_send(Outgoing { evidence, deadline, reply }).map_err(|_| RequestError::Busy)?;
+        timeout_at(deadline, response).await.ok().and_then(Result::ok).unwrap_or(Err(RequestError::NoLeader))
     }
 
-    /// Asks whoever leads the log, again and again until it has the evidence or the time is up: sent twice, events count once.
-    async fn ask_leader(&self, evidence: Evidence, deadline: Instant) -> TakenInOrNot {
+    /// Retries until a leader accepts the evidence or the deadline passes. That is safe because events are deduplicated.
+    async fn send_to_leader(&self, evidence: Evidence, deadline: Instant) -> Result<TakenIn> {
         let request = encode_question(question::Kind::Evidence(evidence));
         loop {
             let error = match self.log.ask(Target::Leader, request.clone(), deadline).await {
-                Ok(answer) => match decode_answer(&answer) {
-                    Some(answer::Kind::TakenIn(taken_in)) => return Ok(taken_in),
+                Ok(response) => match decode_answer(&response) {
+                    Some(answer::Kind::TakenIn(ingested)) => return Ok(ingested),
                     Some(_) | None => return Err(RequestError::NoLeader),
                 },
                 Err(error) => error,
@@ -52,61 +58,33 @@ impl Events {
                 }
                 AskError::NotDelivered { .. } | AskError::Refused { .. } | AskError::Unknown { .. } => {}
             }
-            let again = Instant::now() + EVENT_RETRY_PAUSE;
-            if again >= deadline {
+            let retry_at = Instant::now() + RETRY_DELAY;
+            if retry_at >= deadline {
                 return Err(RequestError::NoLeader);
             }
-            tokio::time::sleep_until(again).await;
+            tokio::time::sleep_until(retry_at).await;
         }
     }
-}
 
-/// Sends what waits to the log's leader.
-pub(crate) async fn forward(service: Arc<Events>, mut queue: mpsc::Receiver<Outgoing>) {
-    let under_way = Arc::new(Semaphore::new(EVENT_REQUESTS_IN_FLIGHT_MAX));
-    while let Some(first) = queue.recv().await {
-        let Ok(slot) = Arc::clone(&under_way).acquire_owned().await else { return };
-        let mut together = drain_batch(first, &mut queue, EVENT_REQUEST_BYTES_MAX, |one| one.evidence.encoded_len());
-        together.retain(|one| !one.answer.is_closed());
-        let (spawner, service) = (&service.replica.platform.spawner, Arc::clone(&service));
-        let request = async move {
-            send(&service, together).await;
-            drop(slot);
-        };
-        spawner.spawn("events to the leader", Box::pin(request));
+    async fn send_batch(&self, batch: Vec<Outgoing>) {
+        let Some(deadline) = batch.iter().map(|request| request.deadline).max() else { return };
+        let (mut all, mut waiters) = (Evidence::default(), Waiters::new());
+        for Outgoing { evidence, reply, .. } in batch {
+            waiters.push(&evidence, reply);
+            all.events.extend(evidence.events);
+            all.sightings.extend(evidence.sightings);
+            all.clearances.extend(evidence.clearances);
+            all.registers.extend(evidence.registers);
+        }
+        let event_count = all.events.len();
+        waiters.respond(&self.send_to_leader(all, deadline).await.map(|response| response.answers), event_count);
     }
-}
 
-/// Sends these in one request, and gives everybody the own part of the answer.
-async fn send(log: &Events, together: Vec<Outgoing>) {
-    let Some(deadline) = together.iter().map(|one| one.deadline).max() else { return };
-    let (mut all, mut waiting) = (Evidence::default(), Vec::with_capacity(together.len()));
-    for Outgoing { evidence, answer, .. } in together {
-        waiting.push((Share::of(&evidence), answer));
-        all.events.extend(evidence.events);
-        all.sightings.extend(evidence.sightings);
-        all.clearances.extend(evidence.clearances);
-        all.registers.extend(evidence.registers);
-    }
-    let events = all.events.len();
-    let told = log.ask_leader(all, deadline).await;
-    let mut answers = Answers::new(told.as_ref().map(|taken_in| taken_in.answers.clone()).unwrap_or_default(), events);
-    for (share, answer) in waiting {
-        let own = answers.next(share);
-        // Who asked may have gone.
-        let _is_heard = answer.send(told.as_ref().map(|_| own).map_err(Clone::clone)).is_ok();
-    }
-}
-
-impl Events {
-    /// Has events taken in, however many bytes they are.
-    ///
-    /// # Errors
-    /// No leader took them in time, or it takes no more at the moment.
-    pub(crate) async fn take_in_events(&self, events: Vec<InstallEvent>) -> Result<TakenIn> {
+    /// Ingests any number of events, one chunk after the other.
+    pub(crate) async fn ingest_events(&self, events: Vec<InstallEvent>) -> Result<TakenIn> {
         let mut total = TakenIn::default();
-        for events in in_parts(events) {
-            let part = self.take_in(Evidence { events, ..Evidence::default() }).await?;
+        for events in chunks(events) {
+            let part = self.ingest(Evidence { events, ..Evidence::default() }).await?;
             total.accepted += part.accepted;
             total.duplicates += part.duplicates;
             total.unattributed += part.unattributed;
@@ -114,26 +92,26 @@ impl Events {
         Ok(total)
     }
 
-    /// The same for devices seen by checks. What is not taken in is lost.
-    pub(crate) async fn take_in_sightings(&self, sightings: Vec<Sighting>) {
-        for sightings in in_parts(sightings) {
-            if self.take_in(Evidence { sightings, ..Evidence::default() }).await.is_err() {
+    /// Ingests sightings. After an error the rest is dropped.
+    pub(crate) async fn ingest_sightings(&self, sightings: Vec<Sighting>) {
+        for sightings in chunks(sightings) {
+            if self.ingest(Evidence { sightings, ..Evidence::default() }).await.is_err() {
                 return;
             }
         }
     }
 }
 
-/// Messages in parts that fit an entry each.
-fn in_parts<M: prost::Message>(messages: Vec<M>) -> Vec<Vec<M>> {
-    let (mut parts, mut bytes) = (vec![Vec::new()], 0);
+/// Splits messages into chunks that each fit an entry.
+fn chunks<M: prost::Message>(messages: Vec<M>) -> Vec<Vec<M>> {
+    let (mut chunks, mut bytes) = (vec![Vec::new()], 0);
     for message in messages {
         bytes += message.encoded_len();
-        if bytes > EVENT_REQUEST_BYTES_MAX {
+        if bytes > REQUEST_BYTES_MAX {
             bytes = message.encoded_len();
-            parts.push(Vec::new());
+            chunks.push(Vec::new());
         }
-        parts.last_mut().expect("there is one from the beginning").push(message);
+        chunks.last_mut().expect("starts with one chunk").push(message);
     }
-    parts
+    chunks
 }

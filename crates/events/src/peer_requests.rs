@@ -7,20 +7,19 @@ use tidegate_model::ReleaseId;
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::peer::v1::{answer, question};
 use tidegate_replica::limits::PEER_QUESTION_MAX;
-use tidegate_replica::peer;
-use tidegate_replica::peer::Handled;
+use tidegate_replica::peer::{self, Handled};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::batch::Waiting;
+use crate::batch::Incoming;
 use crate::events::Events;
 
 /// Requests on the connections of the event log.
 pub(crate) async fn handle_log_group(events: Arc<Events>, request: question::Kind) -> Handled {
     Ok(match request {
         question::Kind::Evidence(evidence) => {
-            let (answer, response) = oneshot::channel();
-            events.incoming.try_send(Waiting { evidence, answer }).map_err(|_| AskRefused::Busy)?;
+            let (reply, response) = oneshot::channel();
+            events.incoming.try_send(Incoming { evidence, reply }).map_err(|_| AskRefused::Busy)?;
             answer::Kind::TakenIn(response.await.unwrap_or(Err(AskRefused::Busy))?)
         }
         question::Kind::Change(wire::Change { kind: Some(wire::change::Kind::Remove(node)), .. }) => {
@@ -32,8 +31,10 @@ pub(crate) async fn handle_log_group(events: Arc<Events>, request: question::Kin
         }
         question::Kind::Events(request) => {
             let archive = Arc::clone(&events.archive);
-            let read = events.replica.blocking("events read", move || archive.answer(&request));
-            answer::Kind::Events(read.await.map_err(|_| AskRefused::Busy)?)
+            let read = events.replica.blocking("events read", move || {
+                archive.store.first_kept(request.after.saturating_add(1)).map(|first| archive.read_blocks(first))
+            });
+            answer::Kind::Events(wire::EventsAnswer { blocks: read.await.map_err(|_| AskRefused::Busy)?.unwrap_or_default() })
         }
         other => return Err(other.into()),
     })
@@ -42,10 +43,10 @@ pub(crate) async fn handle_log_group(events: Arc<Events>, request: question::Kin
 /// Requests on the connections of the configuration's group: for its leader, or from before the event log.
 pub(crate) async fn handle_config_group(events: Arc<Events>, request: question::Kind) -> Handled {
     Ok(match request {
-        question::Kind::Evidence(evidence) => answer::Kind::TakenIn(events.keep(evidence).map_err(peer::invalid)?),
+        question::Kind::Evidence(evidence) => answer::Kind::TakenIn(events.ingest_in_memory(evidence).map_err(peer::invalid)?),
         question::Kind::Progress(request) => {
             let (own, release) = (Arc::clone(&events), ReleaseId::new(&request.release).map_err(peer::invalid)?);
-            let progress = events.replica.blocking("progress", move || own.own_progress(&release));
+            let progress = events.replica.blocking("progress", move || own.local_progress(&release));
             answer::Kind::Progress(progress.await.map_err(|_| AskRefused::Busy)?.unwrap_or_default())
         }
         other => return Err(other.into()),

@@ -1,4 +1,4 @@
-//! How a rollout is getting on, by the evidence of whoever judges it: the leader.
+//! The progress of a rollout, computed on the leader, whose evidence decides.
 
 use std::sync::Arc;
 
@@ -6,32 +6,29 @@ use tidegate_consensus::Target;
 use tidegate_model::ReleaseId;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::peer::v1 as wire;
-use tidegate_replica::codec::{decode_answer, encode_question};
 use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::peer;
 use tokio::time::Instant;
 
 use crate::convert;
 use crate::events::Events;
 
 impl Events {
-    /// The rollout's progress as the leader sees it; `None` if no leader could be asked, or there is no such release.
+    /// The rollout's progress; `None` if no leader responds or the release does not exist.
     pub async fn progress(self: &Arc<Self>, release: &ReleaseId) -> Option<admin::RolloutProgress> {
-        let handle = &self.replica.consensus;
-        if handle.leadership().borrow().is_here {
+        if self.replica.is_leader() {
             let (here, release) = (Arc::clone(self), release.clone());
-            return self.replica.blocking("progress", move || here.own_progress(&release)).await.ok()?;
+            return self.replica.blocking("progress", move || here.local_progress(&release)).await.ok()?;
         }
-        let question = wire::ProgressQuestion { release: release.to_string() };
-        let request = encode_question(wire::question::Kind::Progress(question));
-        let answer = handle.ask(Target::Leader, request, Instant::now() + PEER_QUESTION_MAX).await.ok()?;
-        match decode_answer(&answer)? {
-            wire::answer::Kind::Progress(progress) => Some(progress).filter(|progress| !progress.node.is_empty()),
-            _ => None, // A build that does not know the question refuses it.
-        }
+        let request = wire::question::Kind::Progress(wire::ProgressQuestion { release: release.to_string() });
+        let response =
+            peer::request(&self.replica.consensus, Target::Leader, request, Instant::now() + PEER_QUESTION_MAX).await?;
+        let wire::answer::Kind::Progress(progress) = response else { return None };
+        Some(progress).filter(|progress| !progress.node.is_empty())
     }
 
-    /// The same by this node's own evidence.
-    pub(crate) fn own_progress(&self, release: &ReleaseId) -> Option<admin::RolloutProgress> {
+    /// The progress according to this node's evidence.
+    pub(crate) fn local_progress(&self, release: &ReleaseId) -> Option<admin::RolloutProgress> {
         let published = self.replica.published().ok()?;
         let now = self.replica.now();
         let progress = tidegate_controller::explain(&published.state, &self.evidence(), release, now)?;

@@ -1,4 +1,4 @@
-//! Reads events back, from any position on, from the archive of this node or, where that has a gap, from those of others.
+//! Reads events by position from this node's archive, and from peers where it has gaps.
 
 use std::sync::Arc;
 
@@ -10,20 +10,19 @@ use tidegate_replica::{RequestError, Result, is_linearizable};
 use tokio::time::Instant;
 
 use crate::backfill::Found;
-use crate::blocks::events_in;
 use crate::events::Events;
-use crate::limits::{EVENT_PAGE_BYTES, EVENT_PAGE_SCAN_MAX, EVENT_READ_BYTES};
+use crate::limits::{EVENT_PAGE_SCAN_MAX, PAGE_BYTES};
 
-/// Some events, and where to go on.
+/// A page of events.
 #[derive(Debug, Default)]
 pub struct Page {
     /// The events that match the filter.
     pub events: Vec<RecordedEvent>,
-    /// Everything up to here was looked at.
+    /// The last position scanned: the cursor for the next page.
     pub next: u64,
 }
 
-/// Refuses a filter that no event can pass.
+/// Rejects a filter with an unknown event kind.
 pub fn check_filter(filter: &EventFilter) -> Result<()> {
     match InstallEventKind::try_from(filter.kind) {
         Ok(_) => Ok(()),
@@ -31,25 +30,25 @@ pub fn check_filter(filter: &EventFilter) -> Result<()> {
     }
 }
 
-fn admits(filter: &EventFilter, event: &InstallEvent) -> bool {
-    let is_so = |wanted: &Option<String>, found: Option<&str>| wanted.as_deref().is_none_or(|wanted| found == Some(wanted));
-    is_so(&filter.product, Some(&event.product))
-        && is_so(&filter.device, Some(&event.device))
-        && is_so(&filter.release, event.release.as_deref())
+fn matches_filter(filter: &EventFilter, event: &InstallEvent) -> bool {
+    let matches = |wanted: &Option<String>, found: Option<&str>| wanted.as_deref().is_none_or(|wanted| found == Some(wanted));
+    matches(&filter.product, Some(&event.product))
+        && matches(&filter.device, Some(&event.device))
+        && matches(&filter.release, event.release.as_deref())
         && (filter.kind == 0 || filter.kind == event.kind)
 }
 
 impl Page {
-    /// Adds the events of a block that come after `next`; false once there are enough.
+    /// Adds the block's matching events after `next`; `false` once the page is full.
     fn add(&mut self, block: EventBlock, filter: &EventFilter, events_max: usize, bytes: &mut usize) -> bool {
         let EventBlock { first, taken_in_at_ms, events } = block;
         let known = self.next;
         for (position, event) in (first..).zip(events).skip_while(|(position, _)| *position <= known) {
             self.next = position;
-            if admits(filter, &event) {
+            if matches_filter(filter, &event) {
                 *bytes += prost::Message::encoded_len(&event);
                 self.events.push(RecordedEvent { position, taken_in_at_ms, event: Some(event) });
-                if self.events.len() >= events_max || *bytes >= EVENT_PAGE_BYTES {
+                if self.events.len() >= events_max || *bytes >= PAGE_BYTES {
                     return false;
                 }
             }
@@ -65,10 +64,7 @@ impl Events {
         Ok(self.archive.newest())
     }
 
-    /// Waits until every event that was acknowledged before the call can be read here, if the caller asks for that.
-    ///
-    /// # Errors
-    /// No majority confirmed it in time, or the number means nothing.
+    /// For a linearizable read, waits until every acknowledged event is readable here. Fails without a quorum.
     pub async fn read_barrier(&self, consistency: i32) -> Result<()> {
         self.replica.require_version(EVENT_LOG)?;
         if !is_linearizable(consistency)? {
@@ -80,10 +76,8 @@ impl Events {
         if self.archive.wait_for(arrivals, timeout).await { Ok(()) } else { Err(RequestError::NotConfirmed) }
     }
 
-    /// The next events after a position that the filter admits, at most `events_max`; without a position, from the oldest that is kept.
-    ///
-    /// # Errors
-    /// [`RequestError::EventsCompacted`] if the next event is gone.
+    /// Up to `events_max` matching events after a position, or from the oldest retained one. Fails with
+    /// [`RequestError::EventsCompacted`] if the next event was deleted.
     pub async fn events_after(&self, after: Option<u64>, filter: &EventFilter, events_max: usize) -> Result<Page> {
         self.replica.require_version(EVENT_LOG)?;
         let next = match after {
@@ -104,22 +98,17 @@ impl Events {
     /// The blocks that begin with the event after a position; never empty.
     async fn event_blocks(&self, after: u64) -> Result<Vec<EventBlock>> {
         let archive = Arc::clone(&self.archive);
-        let read = move || {
-            let blocks = archive.store.read(after + 1, EVENT_READ_BYTES);
-            let blocks = blocks.inspect_err(|fault| tracing::warn!(%fault, "events cannot be read")).unwrap_or_default();
-            blocks.iter().map_while(|block| events_in(block).ok()).collect::<Vec<_>>()
-        };
-        let own = self.replica.blocking("events read", read).await?;
-        if !own.is_empty() {
-            return Ok(own);
+        let local = self.replica.blocking("events read", move || archive.read_blocks(after + 1)).await?;
+        if !local.is_empty() {
+            return Ok(local);
         }
         self.archive.gaps.notify_one();
-        let own_oldest = self.archive.store.first_kept(after + 1);
-        let oldest = match self.others_after(after).await {
+        let local_oldest = self.archive.store.first_kept(after + 1);
+        let oldest = match self.fetch_from_peers(after).await {
             Found::Blocks(blocks) if blocks[0].first <= after + 1 => return Ok(blocks),
-            Found::Blocks(blocks) => own_oldest.map_or(blocks[0].first, |own| own.min(blocks[0].first)),
-            Found::Nothing => own_oldest.unwrap_or(self.archive.newest() + 1),
-            Found::NobodyThere => return Err(RequestError::EventsElsewhere { after }),
+            Found::Blocks(blocks) => local_oldest.map_or(blocks[0].first, |local| local.min(blocks[0].first)),
+            Found::Nothing => local_oldest.unwrap_or(self.archive.newest() + 1),
+            Found::Unreachable => return Err(RequestError::EventsElsewhere { after }),
         };
         Err(RequestError::EventsCompacted { after, oldest })
     }

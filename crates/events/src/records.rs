@@ -1,4 +1,4 @@
-//! The evidence that this node keeps, shared by whoever takes it in and the loop that acts on it.
+//! This node's evidence, shared by ingestion, readers and the controller loop.
 
 use std::sync::{Mutex, MutexGuard};
 
@@ -13,18 +13,16 @@ use crate::registers::Registers;
 /// The delivery state of each webhook, by its id.
 pub(crate) type WebhookStates = imbl::OrdMap<String, WebhookState>;
 
-/// Evidence of devices.
+/// Evidence, registers and webhook states.
 #[derive(Default)]
 pub struct Records {
-    /// What this process heard. It counts until the cluster has an event log, and lives as long as the process.
-    health: Mutex<Health>,
-    /// What the event log has come to here. Changed in place: what somebody looks at meanwhile has to be copied before it changes, so that
-    /// nobody holds a view for longer than needed.
+    /// In-memory evidence, used until the cluster has an event log.
+    in_memory: Mutex<Health>,
+    /// The evidence of the event log. It is copy-on-write, so holding a clone makes applying slower.
     replicated: Mutex<Health>,
-    /// Registers of the event log.
     registers: Mutex<Registers>,
     webhooks: Mutex<WebhookStates>,
-    news: Notify,
+    changed: Notify,
 }
 
 impl Records {
@@ -35,92 +33,93 @@ impl Records {
     }
 
     pub(crate) fn webhooks(&self) -> MutexGuard<'_, WebhookStates> {
-        self.webhooks.lock().expect("no panic happens under this lock")
+        lock(&self.webhooks)
     }
 
-    fn health(&self) -> MutexGuard<'_, Health> {
-        self.health.lock().expect("no panic happens under this lock")
-    }
-
-    /// The evidence of this process as it is now. Costs nothing.
+    /// A cheap clone of the in-memory evidence.
     #[must_use]
-    pub(crate) fn frozen(&self) -> Health {
-        self.health().clone()
+    pub(crate) fn in_memory(&self) -> Health {
+        lock(&self.in_memory).clone()
     }
 
-    /// That of the event log. Costs nothing.
+    /// A cheap clone of the event log's evidence.
     #[must_use]
     pub fn replicated(&self) -> Health {
-        self.replicated.lock().expect("no panic happens under this lock").clone()
+        lock(&self.replicated).clone()
     }
 
-    /// Changes what the event log has come to, all at once for whoever looks at it.
+    /// Changes the event log's evidence, atomically for readers.
     pub(crate) fn change_replicated<T>(&self, change: impl FnOnce(&mut Health) -> T) -> T {
-        change(&mut self.replicated.lock().expect("no panic happens under this lock"))
+        change(&mut lock(&self.replicated))
     }
 
-    /// The registers of the event log. Costs nothing.
+    /// A cheap clone of the registers.
     #[must_use]
     pub fn registers(&self) -> Registers {
-        self.registers.lock().expect("no panic happens under this lock").clone()
+        lock(&self.registers).clone()
     }
 
-    /// Looks something up in the evidence of the event log, without holding it.
-    pub fn look_at_replicated<T>(&self, look: impl FnOnce(&Health) -> T) -> T {
-        look(&self.replicated.lock().expect("no panic happens under this lock"))
+    /// Reads the event log's evidence under its lock, without a clone.
+    // RENAME: with_replicated
+    pub fn look_at_replicated<T>(&self, read: impl FnOnce(&Health) -> T) -> T {
+        read(&lock(&self.replicated))
     }
 
-    /// Looks something up in the registers.
-    pub fn look_at_registers<T>(&self, look: impl FnOnce(&Registers) -> T) -> T {
-        look(&self.registers.lock().expect("no panic happens under this lock"))
+    /// Reads the registers under their lock.
+    // RENAME: with_registers
+    pub fn look_at_registers<T>(&self, read: impl FnOnce(&Registers) -> T) -> T {
+        read(&lock(&self.registers))
     }
 
-    /// Changes them.
     pub(crate) fn change_registers(&self, change: impl FnOnce(&mut Registers)) {
-        change(&mut self.registers.lock().expect("no panic happens under this lock"));
+        change(&mut lock(&self.registers));
     }
 
-    /// The event log has come to something else.
-    pub(crate) fn tell_news(&self) {
-        self.news.notify_one();
+    /// Wakes the controller loop.
+    pub(crate) fn notify_changed(&self) {
+        self.changed.notify_one();
     }
 
-    /// Takes in what devices sent, at `at`.
-    pub(crate) fn take_in(&self, catalog: &Catalog, events: &[Event], sightings: &[Sighting], at: Timestamp) -> wire::TakenIn {
-        let mut taken_in = wire::TakenIn::default();
+    /// Adds reports to the in-memory evidence.
+    pub(crate) fn ingest(&self, catalog: &Catalog, events: &[Event], sightings: &[Sighting], at: Timestamp) -> wire::TakenIn {
+        let mut counts = wire::TakenIn::default();
         {
-            let mut health = self.health();
+            let mut health = lock(&self.in_memory);
             for sighting in sightings {
                 health.sight(sighting, at);
             }
             for event in events {
                 match health.take_in(catalog, event, at) {
-                    Intake::Counted => taken_in.accepted += 1,
-                    Intake::Duplicate => taken_in.duplicates += 1,
+                    Intake::Counted => counts.accepted += 1,
+                    Intake::Duplicate => counts.duplicates += 1,
                     Intake::NotAttributed => {
-                        taken_in.accepted += 1;
-                        taken_in.unattributed += 1;
+                        counts.accepted += 1;
+                        counts.unattributed += 1;
                     }
                 }
             }
         }
-        self.news.notify_one();
-        taken_in
+        self.changed.notify_one();
+        counts
     }
 
-    /// Notes what applied entries changed; a registration counts as being seen.
+    /// Applies catalog changes to the in-memory evidence. A registration counts as a sighting.
     pub(crate) fn learn(&self, changes: &[CatalogChange], at: Timestamp) {
-        self.health().learn(changes, at);
+        lock(&self.in_memory).learn(changes, at);
     }
 
     /// Forgets a device's failures and local roll-back of a bundle.
     pub(crate) fn clear(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) {
-        self.health().clear(product, device, bundle);
-        self.news.notify_one();
+        lock(&self.in_memory).clear(product, device, bundle);
+        self.changed.notify_one();
     }
 
-    /// Resolves when something was taken in since the last call. For the one loop that acts on it.
-    pub(crate) async fn news(&self) {
-        self.news.notified().await;
+    /// Resolves once the evidence has changed since the last call. Supports only one waiter.
+    pub(crate) async fn changed(&self) {
+        self.changed.notified().await;
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().expect("no panic happens under this lock")
 }

@@ -5,11 +5,10 @@ use std::sync::Arc;
 use tokio::time::MissedTickBehavior;
 
 use crate::events::Events;
-use crate::limits::{ARCHIVE_TRIM_TICKS, ARCHIVE_UPKEEP_INTERVAL};
+use crate::limits::{ARCHIVE_TRIM_TICKS, RETENTION_INTERVAL};
 
-/// Removes old events. While the disk has no room for the logs, the archive gives them its own.
 pub(crate) async fn run(service: Arc<Events>) {
-    let mut ticks = tokio::time::interval(ARCHIVE_UPKEEP_INTERVAL);
+    let mut ticks = tokio::time::interval(RETENTION_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     for tick in 0_u64.. {
         ticks.tick().await;
@@ -25,8 +24,8 @@ pub(crate) async fn run(service: Arc<Events>) {
             }
             is_disk_low && archive.store.give_room()
         };
-        if service.replica.blocking("event archive upkeep", work).await == Ok(true) {
-            tracing::warn!("the disk is nearly full: the oldest events are removed");
+        if service.replica.blocking("event retention", work).await == Ok(true) {
+            tracing::warn!("low disk space: deleted the oldest archived events");
         }
     }
 }

@@ -13,7 +13,7 @@ use tracing::{Instrument as _, Span};
 
 use crate::archive::EventArchive;
 use crate::events::Events;
-use crate::limits::{EVENT_GROUP, EVENT_LOG_ENTRIES, EVENT_LOG_ENTRIES_KEPT, EVENT_LOG_SEGMENT_BYTES, EVENT_REQUESTS_MAX};
+use crate::limits::{LOG_ENTRIES_RETAINED, LOG_SEGMENT_BYTES, RAFT_GROUP, REQUESTS_MAX, SNAPSHOT_ENTRIES};
 use crate::records::Records;
 use crate::state::{EventState, Growth};
 use crate::{archive, backfill, control_loop, discards, forward, members, peer_requests, propose, replicate, retention};
@@ -61,31 +61,31 @@ impl EventsBuilder {
     #[must_use]
     pub fn start(self, log: Handle, config_peers: &Router, log_peers: &Router, tasks: &TaskGroup) -> Arc<Events> {
         let Self { replica, records, archive, growth, .. } = self;
-        let (outgoing, to_forward) = mpsc::channel(EVENT_REQUESTS_MAX);
-        let (incoming, to_propose) = mpsc::channel(EVENT_REQUESTS_MAX);
+        let (outgoing, to_forward) = mpsc::channel(REQUESTS_MAX);
+        let (incoming, to_propose) = mpsc::channel(REQUESTS_MAX);
         let (sightings, discards) = Default::default();
         let events = Arc::new(Events { log, records, archive, sightings, replica, discards, outgoing, incoming });
         config_peers.add(&events, peer_requests::handle_config_group);
         log_peers.add(&events, peer_requests::handle_log_group);
         let handle = || Arc::clone(&events);
-        tasks.spawn("event forwarding", forward::forward(handle(), to_forward));
-        tasks.spawn("event proposals", propose::gather(handle(), to_propose));
-        tasks.spawn("event log members", members::keep_members(handle(), growth));
-        tasks.spawn("event backfill", backfill::fetch(handle()));
+        tasks.spawn("event forwarding", forward::run(handle(), to_forward));
+        tasks.spawn("event proposals", propose::run(handle(), to_propose));
+        tasks.spawn("event log members", members::run(handle(), growth));
+        tasks.spawn("event backfill", backfill::run(handle()));
         tasks.spawn("event retention", retention::run(handle()));
-        tasks.spawn("sightings", replicate::spread(handle()));
+        tasks.spawn("sightings", replicate::flush_sightings(handle()));
         tasks.spawn("discarded reports", discards::replicate_discards(handle()));
         tasks.spawn("controller", control_loop::run(handle()));
         events
     }
 }
 
-/// Settings of the event log's group, from those of the configuration's. A new leader may be slower to come: events are sent again.
+/// Derives the event log's Raft settings from the configuration's. Elections may be slower, because senders retry.
 fn settings(settings: &Settings) -> Settings {
     let Timing { heartbeat, election_min, election_max, quorum_loss_probe, probe } = settings.timing;
     let max_staleness = election_max * 16;
     Settings {
-        group: EVENT_GROUP,
+        group: RAFT_GROUP,
         data_dir: settings.data_dir.join("events"),
         max_staleness,
         timing: Timing {
@@ -96,15 +96,15 @@ fn settings(settings: &Settings) -> Settings {
             probe: (probe * 5).min(max_staleness / 4),
         },
         retention: Retention {
-            snapshot_entries: EVENT_LOG_ENTRIES,
-            log_entries_kept: EVENT_LOG_ENTRIES_KEPT,
-            segment_bytes: EVENT_LOG_SEGMENT_BYTES,
+            snapshot_entries: SNAPSHOT_ENTRIES,
+            log_entries_kept: LOG_ENTRIES_RETAINED,
+            segment_bytes: LOG_SEGMENT_BYTES,
         },
         ..settings.clone()
     }
 }
 
-/// Has the log say that what it tells is about this group.
+/// Runs tasks in a tracing span, so that log lines name their Raft group.
 struct InSpan {
     spawner: Arc<dyn Spawner>,
     span: Span,

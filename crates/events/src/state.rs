@@ -1,4 +1,4 @@
-//! What the entries of the event log make: the evidence, the same on every node at the same position.
+//! The state machine of the event log. Nodes have equal evidence at equal indexes.
 
 use std::io;
 use std::sync::Arc;
@@ -11,9 +11,8 @@ use tidegate_model::Timestamp;
 use tidegate_replica::{Result, SnapshotStore};
 
 use crate::archive::ArchiveWriter;
-use crate::batch::answer;
-use crate::codec;
-use crate::codec::{Entry, FrozenEvents, Installed};
+use crate::batch::status;
+use crate::codec::{self, Entry, FrozenEvents};
 use crate::limits::WEBHOOK_STATES_MAX;
 use crate::records::Records;
 
@@ -33,7 +32,7 @@ pub struct EventState {
     cluster_id: u128,
     epoch: u64,
     records: Arc<Records>,
-    /// Where the node is told that it cannot go on.
+    /// Poisoned to stop the node when an entry cannot be decoded.
     snapshots: Arc<SnapshotStore>,
     growth: Arc<Growth>,
     archive: ArchiveWriter,
@@ -63,9 +62,9 @@ impl EventState {
         }
     }
 
-    /// The answer, and the number of events until then and now.
-    fn carry_out(&mut self, index: u64, entry: Entry) -> (Bytes, u64, u64) {
-        // Time never goes back, whoever leads.
+    /// Returns the status bytes, and the total number of events before and after the entry.
+    fn execute(&mut self, index: u64, entry: Entry) -> (Bytes, u64, u64) {
+        // Log time is monotonic across leaders.
         self.log_time = self.log_time.max(entry.at);
         let at = self.log_time;
         for state in entry.webhooks {
@@ -75,7 +74,7 @@ impl EventState {
             }
         }
         let Entry { events, sightings, clearances, finished, registers, .. } = entry;
-        let (mut answers, before, now) = self.records.change_replicated(|health| {
+        let (mut statuses, before, after) = self.records.change_replicated(|health| {
             let before = health.arrivals();
             for (product, device, bundle) in &clearances {
                 health.clear(product, device, bundle);
@@ -87,43 +86,43 @@ impl EventState {
             for sighting in &sightings {
                 health.sight(sighting, at);
             }
-            let taken_in = events.iter().map(|(event, about)| match health.record(event, about.as_ref(), at) {
-                Intake::Counted => answer::COUNTED,
-                Intake::Duplicate => answer::DUPLICATE,
-                Intake::NotAttributed => answer::NOT_ATTRIBUTED,
+            let statuses = events.iter().map(|(event, about)| match health.record(event, about.as_ref(), at) {
+                Intake::Counted => status::COUNTED,
+                Intake::Duplicate => status::DUPLICATE,
+                Intake::NotAttributed => status::NOT_ATTRIBUTED,
             });
-            (taken_in.collect::<Vec<u8>>(), before, health.arrivals())
+            (statuses.collect::<Vec<u8>>(), before, health.arrivals())
         });
         if !registers.is_empty() {
-            self.records.change_registers(|all| answers.extend(registers.into_iter().map(|write| all.write(index, write))));
+            self.records.change_registers(|all| statuses.extend(registers.into_iter().map(|write| all.write(index, write))));
         }
-        (answers.into(), before, now)
+        (statuses.into(), before, after)
     }
 }
 
 impl Application for EventState {
     fn apply(&mut self, index: u64, payload: &[u8]) -> Bytes {
         self.growth.0.fetch_add(payload.len() as u64, Ordering::Relaxed);
-        match codec::entry_in(payload) {
+        match codec::decode_entry(payload) {
             Ok(entry) => {
                 #[cfg(feature = "testing")]
                 let entry = if self.counts_duplicates { with_unique_ids(entry, index) } else { entry };
-                let (answers, before, now) = self.carry_out(index, entry);
-                if now > before {
-                    self.archive.write(before, self.log_time, payload, &answers);
+                let (statuses, before, after) = self.execute(index, entry);
+                if after > before {
+                    self.archive.write(before, self.log_time, payload, &statuses);
                 }
-                answers
+                statuses
             }
             // Skipping it would make this node differ from the others.
             Err(error) => {
-                self.snapshots.poison(format!("event log entry {index} cannot be carried out by this build: {error}"));
+                self.snapshots.poison(format!("event log entry {index} cannot be applied by this build: {error}"));
                 Bytes::new()
             }
         }
     }
 
     fn publish(&mut self, _applied_index: u64) {
-        self.records.tell_news();
+        self.records.notify_changed();
     }
 
     fn freeze(&self) -> Box<dyn Frozen> {
@@ -136,7 +135,7 @@ impl Application for EventState {
     }
 
     fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {
-        let Installed { health, webhooks, registers, log_time } = codec::read_events(records, self.cluster_id)?;
+        let FrozenEvents { health, webhooks, registers, log_time, .. } = codec::decode_snapshot(records, self.cluster_id)?;
         (*self.records.webhooks(), self.log_time) = (webhooks, log_time);
         self.archive.reached(health.arrivals());
         self.records.change_registers(|all| *all = registers);

@@ -1,7 +1,7 @@
-//! Entries and snapshots of the event log, without a cluster around them.
+//! Encoding of entries, snapshots and archive blocks.
 //!
-//! Bytes once written are readable for ever: samples are in `tests/compat/proto`, each message behind its length. They are made with
-//! `TIDEGATE_FREEZE=1` if they are missing, and never written again.
+//! Stored bytes must stay readable. `tests/compat/proto` has length-prefixed samples; `TIDEGATE_FREEZE=1` creates missing ones
+//! and never overwrites any.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::io;
@@ -70,28 +70,28 @@ fn records(health: &Health) -> Vec<Vec<u8>> {
 }
 
 fn records_with(health: &Health, registers: Registers) -> Vec<Vec<u8>> {
-    let told = storage::WebhookState { id: "ops".to_owned(), config_version: 7, ..storage::WebhookState::default() };
-    let webhooks = [(told.id.clone(), told)].into_iter().collect();
+    let stored = storage::WebhookState { id: "ops".to_owned(), config_version: 7, ..storage::WebhookState::default() };
+    let webhooks = [(stored.id.clone(), stored)].into_iter().collect();
     let frozen = FrozenEvents { health: health.clone(), webhooks, registers, log_time: at(5), cluster_id: CLUSTER, epoch: 1 };
     let mut records = Vec::new();
-    let mut keep = |record: &[u8]| {
+    let mut sink = |record: &[u8]| {
         records.push(record.to_vec());
         Ok(())
     };
-    frozen.write(&mut keep).unwrap();
+    frozen.write(&mut sink).unwrap();
     records
 }
 
 fn read(records: Vec<Vec<u8>>, cluster: u128) -> Result<(Health, Timestamp), String> {
     let mut records = records.into_iter().map(Ok::<_, io::Error>);
-    let read = codec::read_events(&mut records, cluster).map_err(|error| error.to_string())?;
-    let told: Vec<u64> = read.webhooks.values().map(|state| state.config_version).collect();
-    assert!(told.is_empty() || told == [7], "{told:?}");
+    let read = codec::decode_snapshot(&mut records, cluster).map_err(|error| error.to_string())?;
+    let stored: Vec<u64> = read.webhooks.values().map(|state| state.config_version).collect();
+    assert!(stored.is_empty() || stored == [7], "{stored:?}");
     Ok((read.health, read.log_time))
 }
 
 #[test]
-fn a_snapshot_gives_back_all_evidence() {
+fn snapshots_round_trip() {
     let health = evidence(5_000);
     let (again, log_time) = read(records(&health), CLUSTER).unwrap();
     assert_eq!(again.rows().collect::<Vec<HealthRow>>(), health.rows().collect::<Vec<_>>());
@@ -99,23 +99,23 @@ fn a_snapshot_gives_back_all_evidence() {
 }
 
 #[test]
-fn a_snapshot_that_is_not_this_clusters_or_not_whole_is_refused() {
-    let whole = records(&evidence(90));
-    assert_eq!(read(whole.clone(), 8).unwrap_err(), "snapshot record 0 cannot be understood: state of another cluster");
-    let headless = whole[1..].to_vec();
+fn foreign_or_incomplete_snapshots_are_rejected() {
+    let complete = records(&evidence(90));
+    assert_eq!(read(complete.clone(), 8).unwrap_err(), "snapshot record 0 cannot be understood: state of another cluster");
+    let headless = complete[1..].to_vec();
     assert_eq!(read(headless, CLUSTER).unwrap_err(), "snapshot record 0 cannot be understood: no meta record came before it");
     assert_eq!(read(Vec::new(), CLUSTER).unwrap_err(), "snapshot does not form a state: there is no meta record");
-    let unknown = vec![whole[0].clone(), Vec::new()];
+    let unknown = vec![complete[0].clone(), Vec::new()];
     let refused = "snapshot record 1 cannot be understood: record of a kind that this build does not know";
     assert_eq!(read(unknown, CLUSTER).unwrap_err(), refused);
 }
 
 #[test]
-fn an_entry_that_asks_for_a_later_build_or_lacks_a_part_is_refused() {
-    let refused = |entry: storage::EventLogEntry| codec::entry_in(&entry.encode_to_vec()).err().unwrap();
-    let entry = codec::entry_of(at(1));
+fn newer_or_incomplete_entries_are_rejected() {
+    let refused = |entry: storage::EventLogEntry| codec::decode_entry(&entry.encode_to_vec()).err().unwrap();
+    let entry = codec::new_entry(at(1));
     let later = storage::EventLogEntry { format: 2, min_reader: 2, ..entry.clone() };
-    assert_eq!(refused(later), "format 2 asks for a reader of 2, this build reads 1");
+    assert_eq!(refused(later), "format 2 requires reader version 2, but this build has 1");
     let event = tidegate_proto::device::v1::InstallEvent {
         event_id: "e".to_owned(),
         product: "os".to_owned(),
@@ -181,14 +181,14 @@ fn sample_entry() -> storage::EventLogEntry {
         sightings: vec![seen],
         clearances: vec![storage::Clearance { product: "os".to_owned(), device: "d8".to_owned(), bundle: "b0".to_owned() }],
         finished: vec![storage::FinishedRelease { release: "r0".to_owned(), is_deleted: true }],
-        ..codec::entry_of(at(1))
+        ..codec::new_entry(at(1))
     }
 }
 
 #[test]
 fn entries_of_the_first_format_are_read() {
     let messages = frozen("event-entries-v1.bin", || vec![sample_entry().encode_to_vec()]);
-    let entry = codec::entry_in(&messages[0]).unwrap();
+    let entry = codec::decode_entry(&messages[0]).unwrap();
     assert_eq!((entry.at, entry.events.len(), entry.finished.len()), (at(1), 9, 1));
     assert!(entry.events.iter().enumerate().all(|(number, (_, about))| about.is_some() == (number != 4)));
     assert_eq!(entry.events[4].0.kind, EventKind::Succeeded);
@@ -198,7 +198,7 @@ fn entries_of_the_first_format_are_read() {
     assert_eq!(storage::EventLogEntry::decode(&messages[0][..]).unwrap(), sample_entry(), "every field is still there");
 }
 
-/// A row without what was added last: the release that a device was offered, the one that it ran before, and whether it downloads.
+/// Clears the newest fields: the offered release, the previous release and the download flag.
 fn without_offers(row: HealthRow) -> HealthRow {
     match row {
         HealthRow::Seen(seen) => HealthRow::Seen(SeenRow { offered: None, ..seen }),
@@ -209,7 +209,7 @@ fn without_offers(row: HealthRow) -> HealthRow {
     }
 }
 
-/// A row without all that was added to the format later: also the release that a device runs, and when it told of its attempt last.
+/// Clears all fields that the first format lacked.
 fn as_first_written(row: HealthRow) -> Option<HealthRow> {
     Some(match without_offers(row) {
         HealthRow::Seen(seen) => HealthRow::Seen(SeenRow { runs: None, ..seen }),
@@ -227,16 +227,16 @@ fn snapshots_of_the_first_format_are_read() {
 }
 
 #[test]
-fn snapshots_that_say_what_devices_run_are_read() {
+fn snapshots_with_running_releases_are_read() {
     let records = frozen("event-state-v1-running.bin", || records(&evidence(90)));
-    let read_whole = codec::read_events(&mut records.clone().into_iter().map(Ok), CLUSTER).map_err(|error| error.to_string());
-    assert_eq!(read_whole.unwrap().webhooks["ops"].config_version, 7);
+    let decoded = codec::decode_snapshot(&mut records.clone().into_iter().map(Ok), CLUSTER).map_err(|error| error.to_string());
+    assert_eq!(decoded.unwrap().webhooks["ops"].config_version, 7);
     let (health, _) = read(records, CLUSTER).unwrap();
     assert_eq!(health.rows().collect::<Vec<_>>(), evidence(90).rows().map(without_offers).collect::<Vec<_>>());
 }
 
 #[test]
-fn snapshots_that_say_what_devices_were_offered_are_read() {
+fn snapshots_with_offered_releases_are_read() {
     let mut offered = evidence(90);
     let (product, device, release) = ("os", "seen", ReleaseId::new("r2").unwrap());
     let about =
@@ -294,7 +294,7 @@ fn snapshots_with_registers_are_read() {
         registers.write(index, storage::RegisterWrite { key: key.to_owned(), expected_revision: 0, value: value.into() });
     }
     let mut frozen = frozen("event-state-v1-registers.bin", || records_with(&evidence(9), registers.clone())).into_iter().map(Ok);
-    let read = codec::read_events(&mut frozen, CLUSTER).map_err(|error| error.to_string()).unwrap();
+    let read = codec::decode_snapshot(&mut frozen, CLUSTER).map_err(|error| error.to_string()).unwrap();
     assert_eq!(read.registers, registers);
     assert_eq!(storage::DdiDevice::decode(read.registers.get("ddi/os/d1").1), Ok(device), "every field is still there");
     assert_eq!(storage::RebootGroup::decode(read.registers.get("reboot/default").1), Ok(group));
@@ -309,15 +309,15 @@ fn a_ddi_register_keeps_the_first_poll_and_a_confirmation() {
 }
 
 #[test]
-fn blocks_of_the_archive_are_read_and_hold_what_counted_as_it_was_sent() {
-    use super::state::answer::{COUNTED, DUPLICATE, NOT_ATTRIBUTED};
-    let answers = [COUNTED, DUPLICATE, NOT_ATTRIBUTED, COUNTED, DUPLICATE, COUNTED, COUNTED, COUNTED, DUPLICATE];
-    let made = blocks::block_of(sample_entry().encode_to_vec().into(), &answers, 41, at(7)).unwrap();
+fn archive_blocks_contain_new_events_unchanged() {
+    use super::batch::status::{COUNTED, DUPLICATE, NOT_ATTRIBUTED};
+    let statuses = [COUNTED, DUPLICATE, NOT_ATTRIBUTED, COUNTED, DUPLICATE, COUNTED, COUNTED, COUNTED, DUPLICATE];
+    let made = blocks::block_of(sample_entry().encode_to_vec().into(), &statuses, 41, at(7)).unwrap();
     assert_eq!((made.first, made.end(), made.at_ms), (41, 47, at(7).as_millis()));
     let frozen = frozen("event-blocks-v1.bin", || vec![made.body.to_vec()]);
     assert_eq!(frozen, [made.body.to_vec()], "this build writes other bytes");
     let block = storage::EventBlock::decode(&frozen[0][..]).unwrap();
-    let sent = sample_entry().events.into_iter().zip(answers).filter(|(_, answer)| *answer != DUPLICATE);
+    let sent = sample_entry().events.into_iter().zip(statuses).filter(|(_, answer)| *answer != DUPLICATE);
     assert_eq!(block.events, sent.filter_map(|(taken_in, _)| taken_in.event).collect::<Vec<_>>());
     assert_eq!(blocks::block_in(&block), Some(made), "nodes send one another what they keep");
     assert!(blocks::block_of(sample_entry().encode_to_vec().into(), &[DUPLICATE; 9], 41, at(7)).is_none());

@@ -1,4 +1,4 @@
-//! Which nodes have a file, and that no bundle is ready without its files.
+//! Finds the nodes that store a file, and rejects a ready bundle whose files are not durable.
 
 use futures_util::future::{BoxFuture, join_all};
 use tidegate_consensus::MemberKind;
@@ -10,31 +10,31 @@ use tidegate_replica::{Precondition, RequestError, Result};
 use tidegate_store::ContentId;
 use tokio::time::Instant;
 
-use crate::payloads::{Payloads, about, id};
+use crate::payloads::{Payloads, file_request, parse_id};
 
-/// Where a file is.
+/// The nodes that store a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Holders {
-    /// Voters that have all of it on disk.
+    /// Voters that have the complete file.
     pub(crate) nodes: Vec<u64>,
-    /// As many make a majority.
+    /// The size of a majority.
     pub(crate) needed: usize,
-    /// Voters that answered.
-    answered: usize,
+    /// Voters that responded.
+    responded: usize,
 }
 
 impl Holders {
-    pub(crate) fn are_enough(&self) -> bool {
+    pub(crate) fn is_majority(&self) -> bool {
         self.nodes.len() >= self.needed
     }
 
-    /// A stored file is on a majority, so it is missing only if a majority answers and none of them has it. Between that and a majority of
-    /// holders there is no result: nodes that come and go cannot make a hold flap.
+    /// An uploaded file is on a majority, so it is missing only if a majority responds and none of them has it. Between that and
+    /// a majority of holders there is no result, so unreachable nodes cannot make a hold flap.
     pub(crate) fn presence(&self) -> Option<FilePresence> {
-        if self.are_enough() {
+        if self.is_majority() {
             return Some(FilePresence::Present);
         }
-        (self.nodes.is_empty() && self.answered >= self.needed).then_some(FilePresence::Missing)
+        (self.nodes.is_empty() && self.responded >= self.needed).then_some(FilePresence::Missing)
     }
 }
 
@@ -46,44 +46,45 @@ impl Precondition for Payloads {
 
 impl Payloads {
     /// The holders of a file that every voter can serve.
-    pub(crate) fn all_voters(&self) -> Result<Holders> {
+    pub(crate) fn all_voters(&self) -> Holders {
         let status = self.replica.consensus.status();
         let voters = status.members.iter().filter(|line| line.kind == MemberKind::Voter).map(|line| line.member.id);
         let nodes: Vec<u64> = voters.collect();
-        Ok(Holders { needed: nodes.len() / 2 + 1, answered: nodes.len(), nodes })
+        Holders { needed: nodes.len() / 2 + 1, responded: nodes.len(), nodes }
     }
 
-    /// Which voters have every piece of a file. If the question has its list, the others start to fetch it.
-    pub(crate) async fn holders(&self, question: PayloadQuestion) -> Result<Holders> {
-        let voters = self.all_voters()?;
-        if let Some((bucket, file)) = self.bucket.as_ref().zip(id(&question.file)) {
+    /// Finds the voters that have the complete file. If the request includes the piece list, the others start fetching it.
+    pub(crate) async fn holders(&self, request: PayloadQuestion) -> Result<Holders> {
+        let voters = self.all_voters();
+        if let Some((bucket, file)) = self.bucket.as_ref().zip(parse_id(&request.file)) {
             return Ok(if bucket.is_complete(file).await? { voters } else { Holders { nodes: Vec::new(), ..voters } });
         }
         let deadline = Instant::now() + PEER_QUESTION_MAX;
-        let ask = async |node: u64| {
-            let answer = if node == self.replica.config.node {
-                self.payload_for_another(question.clone()).await
+        let query = async |node: u64| {
+            let response = if node == self.replica.config.node {
+                self.handle_file_request(request.clone()).await
             } else {
-                match self.transport.request(node, question::Kind::Payload(question.clone()), deadline).await? {
-                    answer::Kind::Payload(answer) => answer,
+                match self.transport.request(node, question::Kind::Payload(request.clone()), deadline).await? {
+                    answer::Kind::Payload(response) => response,
                     _ => return None,
                 }
             };
-            Some((!answer.list.is_empty()).then_some(node))
+            Some((!response.list.is_empty()).then_some(node))
         };
-        let answers: Vec<Option<u64>> =
-            join_all(voters.nodes.iter().map(|node| ask(*node))).await.into_iter().flatten().collect();
-        Ok(Holders { answered: answers.len(), nodes: answers.into_iter().flatten().collect(), ..voters })
+        let responses: Vec<Option<u64>> =
+            join_all(voters.nodes.iter().map(|node| query(*node))).await.into_iter().flatten().collect();
+        Ok(Holders { responded: responses.len(), nodes: responses.into_iter().flatten().collect(), ..voters })
     }
 
-    /// Whether a majority has the files of each bundle that a command makes ready, if the cluster is to keep them.
+    /// Fails unless a majority stores every hosted file of the bundles that `command` makes ready.
     async fn check_payloads(&self, command: &Command) -> Result<()> {
         for (bundle, sha256) in self.files_made_ready(command)? {
-            let file = ContentId::parse(&sha256).ok_or_else(|| RequestError::field("sha256", &*sha256, "is no SHA-256"))?;
+            let file = ContentId::parse(&sha256)
+                .ok_or_else(|| RequestError::field("sha256", &*sha256, "must be 64 hexadecimal digits"))?;
             if let Some(bucket) = self.bucket.as_ref() {
                 bucket.retain(file, self.fresh_ms(2)).await?;
             }
-            let Holders { nodes, needed, .. } = self.holders(about(file)).await?;
+            let Holders { nodes, needed, .. } = self.holders(file_request(file)).await?;
             if nodes.len() < needed {
                 return Err(RequestError::NotAvailable { bundle, file: sha256, nodes, needed });
             }
@@ -91,7 +92,7 @@ impl Payloads {
         Ok(())
     }
 
-    /// The files of new bundles, each with its bundle. What is ready already was looked at then.
+    /// The bundle id and SHA-256 of each file to check. Bundles that are ready already were checked before.
     fn files_made_ready(&self, command: &Command) -> Result<Vec<(String, String)>> {
         let mut files = Vec::new();
         match command {
@@ -136,7 +137,7 @@ mod tests {
 
     #[test]
     fn unreachable_nodes_neither_lose_a_file_nor_bring_it_back() {
-        let presence = |nodes: &[u64], answered| Holders { nodes: nodes.to_vec(), needed: 2, answered }.presence();
+        let presence = |nodes: &[u64], responded| Holders { nodes: nodes.to_vec(), needed: 2, responded }.presence();
         assert_eq!(presence(&[1, 2], 2), Some(FilePresence::Present));
         assert_eq!([presence(&[1], 1), presence(&[1], 2), presence(&[1], 3), presence(&[], 1)], [None; 4]);
         assert_eq!([presence(&[], 2), presence(&[], 3)], [Some(FilePresence::Missing); 2]);

@@ -1,4 +1,4 @@
-//! Files in a store of objects that all nodes share.
+//! Writes uploads and locally stored files to the shared bucket.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,20 +18,20 @@ impl Payloads {
         self.replica.platform.clock.wall_ms().saturating_sub(i64::try_from(age.as_millis()).unwrap_or(i64::MAX))
     }
 
-    /// Has others have a piece that has come here: the store that all share, or the other nodes.
-    pub(crate) async fn spread(&self, piece: ContentId, bytes: Bytes) -> Result<()> {
+    /// Replicates an uploaded piece to the bucket or, without one, to the peers.
+    pub(crate) async fn replicate_piece(&self, piece: ContentId, bytes: Bytes) -> Result<()> {
         match self.bucket.as_ref() {
             Some(bucket) => bucket.put(piece, bytes).await?,
-            None => self.pass_on(piece, u32::try_from(bytes.len()).unwrap_or(u32::MAX)).await,
+            None => self.offer_to_peers(piece, u32::try_from(bytes.len()).unwrap_or(u32::MAX)).await,
         }
         Ok(())
     }
 
-    /// Completes a file whose pieces make it up.
+    /// Stores the piece list of a verified file, which marks it as complete.
     pub(crate) async fn complete(&self, list: &PieceList) -> Result<()> {
         match self.bucket.as_ref() {
             Some(bucket) => bucket.put_list(list).await?,
-            None => self.pieces.obtain(list).await?,
+            None => self.pieces.fetch_file(list).await?,
         }
         Ok(())
     }
@@ -60,26 +60,26 @@ impl Payloads {
         wanted: &BTreeSet<ContentId>,
         copied: &mut BTreeSet<(ContentId, bool)>,
     ) -> Result<()> {
-        let (vfs, folder) = (Arc::clone(&self.replica.platform.vfs), self.config.data_dir.join(STORE_FOLDER));
-        if !vfs.exists(&folder).unwrap_or(false) {
+        let (vfs, directory) = (Arc::clone(&self.replica.platform.vfs), self.config.data_dir.join(STORE_FOLDER));
+        if !vfs.exists(&directory).unwrap_or(false) {
             return Ok(());
         }
-        let own = self.pieces.on_disk(move |_| PieceStore::open(vfs, &folder).map(Arc::new)).await?;
+        let local = self.pieces.on_disk(move |_| PieceStore::open(vfs, &directory).map(Arc::new)).await?;
         let held = held_files(self.replica.published()?.state.catalog());
         copied.retain(|(file, was_held)| wanted.contains(file) && *was_held == held.contains(file));
         for file in wanted {
             let attempt = (*file, held.contains(file));
             if !copied.contains(&attempt) {
-                self.copy_file(&own, bucket, *file).await?;
+                self.copy_file(&local, bucket, *file).await?;
                 copied.insert(attempt);
             }
         }
         Ok(())
     }
 
-    async fn copy_file(&self, own: &Arc<PieceStore>, bucket: &Bucket, file: ContentId) -> Result<()> {
-        let (payloads, store) = (&self.pieces, Arc::clone(own));
-        let list = payloads.on_disk(move |_| store.list(file)).await;
+    async fn copy_file(&self, local: &Arc<PieceStore>, bucket: &Bucket, file: ContentId) -> Result<()> {
+        let (cache, store) = (&self.pieces, Arc::clone(local));
+        let list = cache.on_disk(move |_| store.list(file)).await;
         let list = list.inspect_err(|error| tracing::warn!(%file, %error, "cannot read a piece list on the disk"));
         let Ok(Some(list)) = list else { return Ok(()) };
         self.ensure_claim().await?;
@@ -88,12 +88,12 @@ impl Payloads {
             return Ok(());
         }
         for number in pieces {
-            let (store, piece, length) = (Arc::clone(own), list.pieces()[number as usize], list.piece_len(number));
-            let read = payloads.on_disk(move |_| {
+            let (store, piece, length) = (Arc::clone(local), list.pieces()[number as usize], list.piece_len(number));
+            let read = cache.on_disk(move |_| {
                 let mut bytes = vec![0; usize::try_from(length).unwrap_or(0)];
-                let is_it =
+                let is_intact =
                     store.len(piece)? == Some(length) && store.read(piece, 0, &mut bytes)? && ContentId::of(&bytes) == piece;
-                Ok(is_it.then_some(bytes))
+                Ok(is_intact.then_some(bytes))
             });
             // Another node may have it.
             let Some(bytes) = read.await? else { return Ok(()) };

@@ -15,7 +15,7 @@ pub(crate) struct Findings {
     pub(crate) presence: BTreeMap<ContentId, FilePresence>,
     /// Per file, the pieces that a node could not read from the bucket. They may have the right size and the wrong content.
     pub(crate) suspects: BTreeMap<ContentId, BTreeSet<ContentId>>,
-    /// Of the last scan.
+    /// The result of the last scan.
     pub(crate) inventory: Arc<Inventory>,
 }
 

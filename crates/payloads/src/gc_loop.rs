@@ -54,12 +54,12 @@ impl Payloads {
     }
 
     async fn collect_on_disk(&self) -> Result<()> {
-        let (payloads, inventory) = (&self.pieces, self.inventory().await?);
+        let (cache, inventory) = (&self.pieces, self.inventory().await?);
         let mut collector = self.collector.lock().await;
         for item in self.plan_gc(&mut collector, &inventory)? {
             match item {
-                Item::File(file) => payloads.forget(file).await?,
-                Item::Piece(piece) => payloads.on_disk(move |payloads| payloads.store().remove(piece)).await?,
+                Item::File(file) => cache.remove_list(file).await?,
+                Item::Piece(piece) => cache.on_disk(move |cache| cache.store().remove(piece)).await?,
             }
             item.log_deleted("disk");
         }

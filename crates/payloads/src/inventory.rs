@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tidegate_replica::Result;
 use tidegate_store::{ContentId, Fault, PieceList, PieceStore};
 
 /// The piece lists and pieces in one storage location.
@@ -16,10 +15,7 @@ pub struct Inventory {
 }
 
 impl Inventory {
-    /// Scans a local folder. Blocks on the disk.
-    ///
-    /// # Errors
-    /// The folder cannot be listed.
+    /// Scans a local directory. Blocks on the disk.
     pub fn of_disk(store: &PieceStore) -> Result<Self, Fault> {
         store.recreate_folders()?;
         let mut inventory = Self::default();

@@ -15,8 +15,8 @@ use tokio::time::Instant;
 
 use crate::findings::Findings;
 use crate::inventory::Inventory;
-use crate::limits::{BUCKET_SCAN_PAUSE, CHECKS_MAX, MONITOR_TICK, PAYLOAD_LOOK};
-use crate::payloads::{Payloads, about, scan_pause, wanted};
+use crate::limits::{BUCKET_SCAN_INTERVAL, CHECKS_MAX, DISK_SCAN_INTERVAL, MONITOR_TICK};
+use crate::payloads::{Payloads, file_request, scan_interval, wanted};
 
 /// Scans for missing files while this node leads, starting as soon as it does.
 pub(crate) async fn run_monitor(service: Arc<Payloads>) {
@@ -28,8 +28,8 @@ pub(crate) async fn run_monitor(service: Arc<Payloads>) {
             *service.findings() = Findings::default();
             due_at = Instant::now();
         } else if Instant::now() >= due_at {
-            let pause = service.scan_files().await.inspect_err(|error| tracing::warn!(%error, "cannot scan for missing files"));
-            due_at = Instant::now() + pause.unwrap_or(BUCKET_SCAN_PAUSE);
+            let delay = service.scan_files().await.inspect_err(|error| tracing::warn!(%error, "cannot scan for missing files"));
+            due_at = Instant::now() + delay.unwrap_or(BUCKET_SCAN_INTERVAL);
         } else if std::mem::replace(&mut synced_version, version) != version
             && service.findings().presence.values().any(|presence| *presence == FilePresence::Missing)
         {
@@ -50,12 +50,12 @@ impl Payloads {
         self.findings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Compares the catalog with the storage, and returns the pause until the next scan.
+    /// Compares the catalog with the storage, and returns the delay until the next scan.
     pub(crate) async fn scan_files(&self) -> Result<Duration> {
         let catalog = self.replica.published()?.state.catalog().clone();
         let (wanted, held, has_bucket) = (wanted(&catalog), held_files(&catalog), self.bucket.is_some());
         let inventory = Arc::new(match self.inventory().await {
-            // Other nodes may have what this disk cannot show.
+            // If this disk is unreadable, peers may still have the files.
             Err(_) if !has_bucket => Inventory::default(),
             inventory => inventory?,
         });
@@ -75,7 +75,7 @@ impl Payloads {
             self.check_files(files).await;
         }
         self.check_files(&[]).await;
-        Ok(scan_pause(if has_bucket { BUCKET_SCAN_PAUSE } else { PAYLOAD_LOOK }, &inventory))
+        Ok(scan_interval(if has_bucket { BUCKET_SCAN_INTERVAL } else { DISK_SCAN_INTERVAL }, &inventory))
     }
 
     /// Checks the files that depend on a file or piece which a node could not read.
@@ -106,10 +106,10 @@ impl Payloads {
         }
     }
 
-    /// Looks for these files, and updates all holds.
+    /// Checks the presence of these files, and updates all holds.
     async fn check_files(&self, files: &[ContentId]) {
         let _one_at_a_time = self.checking.lock().await;
-        let results = join_all(files.iter().map(|file| self.look_for(*file))).await;
+        let results = join_all(files.iter().map(|file| self.probe(*file))).await;
         for (file, result) in files.iter().zip(results) {
             let result = result.inspect_err(|error| tracing::warn!(%file, %error, "cannot check a file"));
             let Ok(Some(presence)) = result else { continue };
@@ -130,9 +130,9 @@ impl Payloads {
         }
     }
 
-    async fn look_for(&self, file: ContentId) -> Result<Option<FilePresence>> {
+    async fn probe(&self, file: ContentId) -> Result<Option<FilePresence>> {
         let suspects = self.findings().suspects.get(&file).cloned().unwrap_or_default();
-        let presence = self.holders(about(file)).await?.presence();
+        let presence = self.holders(file_request(file)).await?.presence();
         // A former leader may have held the file for a corrupt piece, and only that leader knew which one.
         let is_unchecked = !self.findings().presence.contains_key(&file);
         let is_inherited = is_unchecked && held_files(self.replica.snapshots.load().state.catalog()).contains(&file);

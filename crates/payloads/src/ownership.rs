@@ -8,7 +8,7 @@ use tidegate_replica::{RequestError, Result};
 use tokio::time::Instant;
 
 use crate::bucket::{Bucket, Claimant, Claims, Ownership};
-use crate::limits::{BUCKET_SCAN_PAUSE, MONITOR_TICK};
+use crate::limits::{BUCKET_SCAN_INTERVAL, MONITOR_TICK};
 use crate::payloads::{Payloads, wanted};
 
 /// Reads the claims periodically on every node, which also tests the node's credentials. The leader updates the cluster's claim.
@@ -22,7 +22,7 @@ pub(crate) async fn watch_claims(service: Arc<Payloads>) {
             continue;
         }
         // A cluster whose claim was removed must write it again well within the adopter's grace period.
-        (due_at, last_members) = (Instant::now() + BUCKET_SCAN_PAUSE.min(service.config.gc_grace / 4), members);
+        (due_at, last_members) = (Instant::now() + BUCKET_SCAN_INTERVAL.min(service.config.gc_grace / 4), members);
         let wanted = wanted(service.replica.snapshots.load().state.catalog());
         let result = async {
             let (claims, cluster) = service.read_claims(bucket).await?;
@@ -78,7 +78,7 @@ impl Payloads {
         Ok(claims.ownership(&cluster))
     }
 
-    /// Makes this cluster the only owner of the bucket, and says which files that exposes to garbage collection.
+    /// Makes this cluster the only owner of the bucket, and reports the files that this exposes to garbage collection.
     pub async fn adopt_bucket(&self, is_dry_run: bool) -> Result<AdoptBucketResponse> {
         let bucket =
             self.bucket.as_ref().ok_or_else(|| RequestError::field("payloads.bucket", "", "must be set on the nodes"))?;

@@ -20,10 +20,11 @@ use crate::checksums::Checksums;
 use crate::findings::Findings;
 use crate::gc::Collector;
 use crate::inventory::Inventory;
-use crate::limits::{PIECE_PART_BYTES, SCAN_PAUSE_PER_PIECE};
+use crate::limits::{PIECE_PART_BYTES, SCAN_INTERVAL_PER_PIECE};
 use crate::transport::Transport;
 
 /// The directory of the files that a node stores, within its data directory.
+// RENAME: STORE_DIR
 pub const STORE_FOLDER: &str = "payloads";
 
 /// Settings of the payloads service.
@@ -61,22 +62,22 @@ pub struct Payloads {
 /// The files that bundles of a catalog name, unless they are recalled.
 pub(crate) fn wanted(catalog: &Catalog) -> BTreeSet<ContentId> {
     let bundles = catalog.bundles().values().map(|bundle| &bundle.body).filter(|bundle| bundle.state != BundleState::Recalled);
-    let kept = bundles.flat_map(|bundle| &bundle.artifacts).filter(|artifact| artifact.is_kept());
-    kept.filter_map(|artifact| ContentId::parse(&artifact.sha256)).collect()
+    let hosted = bundles.flat_map(|bundle| &bundle.artifacts).filter(|artifact| artifact.is_kept());
+    hosted.filter_map(|artifact| ContentId::parse(&artifact.sha256)).collect()
 }
 
-pub(crate) fn id(bytes: &[u8]) -> Option<ContentId> {
+pub(crate) fn parse_id(bytes: &[u8]) -> Option<ContentId> {
     Some(ContentId(bytes.try_into().ok()?))
 }
 
-pub(crate) fn scan_pause(shortest: Duration, inventory: &Inventory) -> Duration {
-    shortest + SCAN_PAUSE_PER_PIECE * u32::try_from(inventory.pieces.len()).unwrap_or(u32::MAX)
+pub(crate) fn scan_interval(shortest: Duration, inventory: &Inventory) -> Duration {
+    shortest + SCAN_INTERVAL_PER_PIECE * u32::try_from(inventory.pieces.len()).unwrap_or(u32::MAX)
 }
 
 impl Payloads {
-    /// The pieces of a file that a bundle names and that may be fetched.
+    /// The piece list of a file, if a bundle that is not recalled references it.
     pub async fn served_payload(&self, sha256: &[u8]) -> Result<Arc<PieceList>> {
-        let file = id(sha256).ok_or_else(|| RequestError::field("sha256", "", "must have 32 bytes"))?;
+        let file = parse_id(sha256).ok_or_else(|| RequestError::field("sha256", "", "must have 32 bytes"))?;
         let not_found = || RequestError::NotFound(format!("file {file}"), None);
         if !wanted(self.replica.published()?.state.catalog()).contains(&file) {
             return Err(not_found());
@@ -84,9 +85,9 @@ impl Payloads {
         self.pieces.list(file).await?.ok_or_else(not_found)
     }
 
-    /// Some bytes of a piece for an edge; a node that does not have it yet gets it from the others.
+    /// Reads a part of a piece for an edge, fetching the piece first if necessary.
     pub async fn piece_for_edge(&self, request: &FetchPieceRequest) -> Result<Bytes> {
-        let piece = id(&request.piece).ok_or_else(|| RequestError::field("piece", "", "must have 32 bytes"))?;
+        let piece = parse_id(&request.piece).ok_or_else(|| RequestError::field("piece", "", "must have 32 bytes"))?;
         let bytes_max = Some(request.bytes_max as usize).filter(|max| *max > 0).unwrap_or(PIECE_PART_BYTES).min(PIECE_PART_BYTES);
         let part = self.pieces.part(piece, request.from, bytes_max, request.piece_bytes.into());
         Ok(part.await?.0)
@@ -101,23 +102,23 @@ impl Payloads {
     pub(crate) async fn inventory(&self) -> Result<Inventory> {
         Ok(match self.bucket.as_ref() {
             Some(bucket) => bucket.inventory().await?,
-            None => self.pieces.on_disk(|payloads| Inventory::of_disk(payloads.store())).await?,
+            None => self.pieces.on_disk(|cache| Inventory::of_disk(cache.store())).await?,
         })
     }
 
-    /// The list of a file that is here whole.
-    pub(crate) async fn whole_payload(&self, file: ContentId) -> Option<PieceList> {
-        let here = self.pieces.on_disk(move |payloads| {
-            let list = payloads.store().list(file)?;
-            let is_whole =
-                list.as_ref().map(|list| payloads.store().missing(list)).transpose()?.is_some_and(|lacks| lacks.is_empty());
-            Ok(list.filter(|_| is_whole))
+    /// The piece list of a file, if this node stores all its pieces.
+    pub(crate) async fn complete_list(&self, file: ContentId) -> Option<PieceList> {
+        let stored = self.pieces.on_disk(move |cache| {
+            let list = cache.store().list(file)?;
+            let is_complete =
+                list.as_ref().map(|list| cache.store().missing(list)).transpose()?.is_some_and(|missing| missing.is_empty());
+            Ok(list.filter(|_| is_complete))
         });
-        here.await.inspect_err(|error| tracing::warn!(%file, %error, "a file cannot be looked at")).ok().flatten()
+        stored.await.inspect_err(|error| tracing::warn!(%file, %error, "cannot check a stored file")).ok().flatten()
     }
 }
 
-/// A message with nothing but the id of a file.
-pub(crate) fn about(file: ContentId) -> PayloadQuestion {
+/// A request for the presence and piece list of a file.
+pub(crate) fn file_request(file: ContentId) -> PayloadQuestion {
     PayloadQuestion { file: Bytes::copy_from_slice(&file.0), list: Bytes::new() }
 }

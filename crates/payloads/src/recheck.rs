@@ -9,12 +9,12 @@ use futures_util::future::BoxFuture;
 use tidegate_consensus::Target;
 use tidegate_pieces::{Source, Unavailable};
 use tidegate_proto::peer::v1::{PayloadAnswer, RecheckFile, question};
-use tidegate_replica::{Result, codec};
+use tidegate_replica::peer;
 use tidegate_store::{ContentId, PieceList};
 use tokio::time::Instant;
 
-use crate::limits::RECHECK_WAIT_MAX;
-use crate::payloads::{Payloads, id, wanted};
+use crate::limits::RECHECK_TIMEOUT;
+use crate::payloads::{Payloads, parse_id, wanted};
 
 /// A source that reports its losses to the leader.
 pub(crate) struct Reporting<S>(pub(crate) S, pub(crate) Arc<OnceLock<Weak<Payloads>>>);
@@ -56,13 +56,12 @@ impl Payloads {
 
     /// Best effort: the leader may be unreachable, or run a build that does not know the request.
     async fn request_recheck(&self, request: RecheckFile) {
-        let deadline = Instant::now() + RECHECK_WAIT_MAX;
+        let deadline = Instant::now() + RECHECK_TIMEOUT;
         let recheck = async {
             if self.leads() {
                 self.recheck_file(request).await;
             } else {
-                let question = codec::encode_question(question::Kind::RecheckFile(request));
-                self.replica.consensus.ask(Target::Leader, question, deadline).await.ok()?;
+                peer::request(&self.replica.consensus, Target::Leader, question::Kind::RecheckFile(request), deadline).await?;
             }
             // Makes the changed hold visible here.
             self.replica.read_linearizable().await.ok()
@@ -73,13 +72,13 @@ impl Payloads {
     /// Handles a report on the leader.
     pub(crate) async fn recheck_file(&self, request: RecheckFile) -> PayloadAnswer {
         let check = async {
-            match id(&request.content).filter(|_| self.leads()) {
+            match parse_id(&request.content).filter(|_| self.leads()) {
                 Some(file) if request.is_uploaded => self.check_upload(file).await,
                 Some(content) => self.check_loss(content).await,
                 None => {}
             }
         };
-        let _is_done = tokio::time::timeout(RECHECK_WAIT_MAX, check).await.is_ok();
+        let _is_done = tokio::time::timeout(RECHECK_TIMEOUT, check).await.is_ok();
         PayloadAnswer::default()
     }
 }

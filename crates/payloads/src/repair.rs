@@ -9,12 +9,12 @@ use tidegate_replica::Result;
 use tidegate_store::ContentId;
 use tokio::time::{Instant, MissedTickBehavior};
 
-use crate::limits::{BUCKET_SCAN_PAUSE, PAYLOAD_LOOK};
-use crate::payloads::{Payloads, scan_pause, wanted};
+use crate::limits::{BUCKET_SCAN_INTERVAL, DISK_SCAN_INTERVAL};
+use crate::payloads::{Payloads, scan_interval, wanted};
 
 /// Repairs: periodically, and when the set of wanted files changes.
 pub(crate) async fn run_repair(service: Arc<Payloads>) {
-    let mut ticks = tokio::time::interval(PAYLOAD_LOOK);
+    let mut ticks = tokio::time::interval(DISK_SCAN_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut due_at, mut last_wanted) = (Instant::now(), BTreeSet::new());
     let (mut unscrubbed, mut copied) = (Vec::new(), BTreeSet::new());
@@ -36,22 +36,22 @@ pub(crate) async fn run_repair(service: Arc<Payloads>) {
         let mut collector = service.collector.lock().await;
         wanted.iter().for_each(|file| collector.use_file(*file));
         drop(collector);
-        let pause = match service.bucket.as_ref() {
-            Some(bucket) => service.copy_to_bucket(bucket, &wanted, &mut copied).await.map(|()| BUCKET_SCAN_PAUSE),
+        let delay = match service.bucket.as_ref() {
+            Some(bucket) => service.copy_to_bucket(bucket, &wanted, &mut copied).await.map(|()| BUCKET_SCAN_INTERVAL),
             None => service.fetch_missing(&wanted).await,
         };
-        let pause = pause.inspect_err(|error| tracing::warn!(%error, "cannot repair the stored files"));
-        (due_at, last_wanted) = (Instant::now() + pause.unwrap_or_default(), wanted);
+        let delay = delay.inspect_err(|error| tracing::warn!(%error, "cannot repair the stored files"));
+        (due_at, last_wanted) = (Instant::now() + delay.unwrap_or_default(), wanted);
     }
 }
 
 /// Compares the next piece with its SHA-256; `false` if it was corrupt and has been deleted.
-async fn scrub_next(payloads: &Arc<PieceCache>, unscrubbed: &mut Vec<ContentId>) -> Result<bool, Unavailable> {
+async fn scrub_next(cache: &Arc<PieceCache>, unscrubbed: &mut Vec<ContentId>) -> Result<bool, Unavailable> {
     if unscrubbed.is_empty() {
-        *unscrubbed = payloads.on_disk(|payloads| payloads.store().pieces()).await?;
+        *unscrubbed = cache.on_disk(|cache| cache.store().pieces()).await?;
     }
     let Some(piece) = unscrubbed.pop() else { return Ok(true) };
-    let is_intact = payloads.on_disk(move |payloads| payloads.store().check(piece)).await?;
+    let is_intact = cache.on_disk(move |cache| cache.store().check(piece)).await?;
     if !is_intact {
         tracing::error!(%piece, "deleted a corrupt piece from the disk; it will be fetched again");
     }
@@ -59,24 +59,24 @@ async fn scrub_next(payloads: &Arc<PieceCache>, unscrubbed: &mut Vec<ContentId>)
 }
 
 impl Payloads {
-    /// Fetches the files that are incomplete on this node, and returns the pause until the next scan.
+    /// Fetches the files that are incomplete on this node, and returns the delay until the next scan.
     async fn fetch_missing(&self, wanted: &BTreeSet<ContentId>) -> Result<Duration> {
-        let (payloads, inventory) = (&self.pieces, self.inventory().await?);
-        let mut pause = scan_pause(Duration::ZERO, &inventory);
+        let (cache, inventory) = (&self.pieces, self.inventory().await?);
+        let mut delay = scan_interval(Duration::ZERO, &inventory);
         for file in wanted.iter().copied().filter(|file| !inventory.is_complete(*file)) {
             let fetch = async {
-                let list = payloads.list(file).await?.ok_or(Unavailable::Missing(file))?;
-                payloads.obtain(&list).await.map(|()| list.size())
+                let list = cache.list(file).await?.ok_or(Unavailable::Missing(file))?;
+                cache.fetch_file(&list).await.map(|()| list.size())
             };
             match fetch.await {
                 Ok(bytes) => tracing::info!(%file, bytes, "file fetched from another node"),
                 Err(error @ (Unavailable::Full | Unavailable::Disk(_))) => return Err(error.into()),
                 Err(error @ (Unavailable::Source(_) | Unavailable::Missing(_) | Unavailable::Wrong(_))) => {
                     tracing::debug!(%file, %error, "no reachable node has the file");
-                    pause = pause.min(BUCKET_SCAN_PAUSE);
+                    delay = delay.min(BUCKET_SCAN_INTERVAL);
                 }
             }
         }
-        Ok(pause)
+        Ok(delay)
     }
 }

@@ -16,7 +16,7 @@ use crate::transport::Transport;
 use crate::{gc_loop, monitor, ownership, peer_requests, repair};
 
 /// The directory that caches a bucket. It is apart from [`STORE_FOLDER`], whose files may exist nowhere else.
-const CACHE_FOLDER: &str = "payload-cache";
+const CACHE_DIR: &str = "payload-cache";
 
 /// Why the storage cannot be opened.
 #[derive(Debug, thiserror::Error)]
@@ -44,7 +44,7 @@ impl Payloads {
         let (spawner, reporter) = (Arc::clone(&platform.spawner), Arc::clone(&service));
         let pieces = match bucket.clone() {
             Some(bucket) => {
-                PieceCache::bounded(open(CACHE_FOLDER)?, Arc::new(Reporting(bucket, reporter)), spawner, config.cache_bytes)?
+                PieceCache::bounded(open(CACHE_DIR)?, Arc::new(Reporting(bucket, reporter)), spawner, config.cache_bytes)?
             }
             None => {
                 let peers = PeerSource::new(replica.consensus.clone(), Arc::clone(&transport));

@@ -11,7 +11,7 @@ use tidegate_replica::RequestError;
 use tokio::time::timeout;
 
 use crate::bucket::{Bucket, Ownership};
-use crate::limits::{MISSING_LISTED_MAX, PROBE_WAIT_MAX, RECHECK_WAIT_MAX};
+use crate::limits::{MISSING_LISTED_MAX, PROBE_TIMEOUT, RECHECK_TIMEOUT};
 use crate::payloads::Payloads;
 
 /// Gauges of the file storage.
@@ -49,7 +49,7 @@ impl Payloads {
         let is_leader = self.leads();
         if is_leader {
             // If the storage is too large for this, the last periodic scan answers.
-            drop(timeout(RECHECK_WAIT_MAX, self.scan_files()).await);
+            drop(timeout(RECHECK_TIMEOUT, self.scan_files()).await);
         }
         let mut missing = self.missing_files();
         let missing_count = missing.len() as u64;
@@ -70,12 +70,12 @@ impl Payloads {
                 Ownership::Shared(others) => (BucketOwnership::Shared, others),
             })
         };
-        match timeout(PROBE_WAIT_MAX, probe).await {
+        match timeout(PROBE_TIMEOUT, probe).await {
             Ok(Ok((ownership, others))) => (status.ownership, status.other_clusters) = (ownership.into(), others),
             Ok(Err(RequestError::NotServing { why })) => status.error = why,
             // The cluster has no quorum, which is no fault of the bucket.
             Ok(Err(_)) => {}
-            Err(_) => status.error = format!("no response within {} s", PROBE_WAIT_MAX.as_secs()),
+            Err(_) => status.error = format!("no response within {} s", PROBE_TIMEOUT.as_secs()),
         }
         status
     }

@@ -1,4 +1,4 @@
-//! Taking in a file as it comes, for callers that do not cut it into pieces themselves.
+//! Streamed uploads, for clients that do not split files into pieces.
 
 use std::sync::Arc;
 
@@ -10,70 +10,72 @@ use tidegate_replica::{RequestError, Result};
 use tidegate_store::{ContentId, PieceList};
 use tokio::time::Instant;
 
-use crate::limits::{PAYLOAD_BYTES_MAX, PAYLOAD_SPREAD_MAX, PIECE_BYTES};
-use crate::payloads::{Payloads, about};
+use crate::limits::{FILE_BYTES_MAX, PIECE_BYTES, REPLICATION_TIMEOUT};
+use crate::payloads::{Payloads, file_request};
 
-/// A file of which some bytes have come.
+/// An upload in progress.
 pub struct StreamedUpload {
     service: Arc<Payloads>,
     size: u64,
     hash: Sha256,
     pieces: Vec<ContentId>,
-    /// What makes no piece yet.
-    rest: BytesMut,
+    /// Buffered bytes, less than one piece.
+    buffer: BytesMut,
 }
 
 impl Payloads {
-    /// Begins to take in a file.
+    /// Starts a streamed upload.
+    // RENAME: begin_streamed_upload
     pub async fn receive(self: &Arc<Self>) -> Result<StreamedUpload> {
-        self.can_take_files().await?;
-        let (hash, rest) = (Sha256::new(), BytesMut::new());
-        Ok(StreamedUpload { service: Arc::clone(self), size: 0, hash, pieces: Vec::new(), rest })
+        self.ensure_uploadable().await?;
+        let (hash, buffer) = (Sha256::new(), BytesMut::new());
+        Ok(StreamedUpload { service: Arc::clone(self), size: 0, hash, pieces: Vec::new(), buffer })
     }
 }
 
 impl StreamedUpload {
-    /// Takes the next bytes.
+    /// Appends bytes to the file.
+    // RENAME: append
     pub async fn take(&mut self, bytes: Bytes) -> Result<()> {
         self.size += bytes.len() as u64;
-        if self.size > PAYLOAD_BYTES_MAX {
-            let rule = format!("must come to <= {PAYLOAD_BYTES_MAX} bytes");
+        if self.size > FILE_BYTES_MAX {
+            let rule = format!("must total <= {FILE_BYTES_MAX} bytes");
             return Err(RequestError::field("data", self.size.to_string(), rule));
         }
-        self.rest.extend_from_slice(&bytes);
-        while self.rest.len() >= PIECE_BYTES as usize {
-            let piece = self.rest.split_to(PIECE_BYTES as usize).freeze();
-            self.keep(piece).await?;
+        self.buffer.extend_from_slice(&bytes);
+        while self.buffer.len() >= PIECE_BYTES as usize {
+            let piece = self.buffer.split_to(PIECE_BYTES as usize).freeze();
+            self.store_piece(piece).await?;
         }
         Ok(())
     }
 
-    async fn keep(&mut self, bytes: Bytes) -> Result<()> {
-        self.service.can_take_files().await?;
+    async fn store_piece(&mut self, bytes: Bytes) -> Result<()> {
+        self.service.ensure_uploadable().await?;
         let (mut hash, content) = (std::mem::take(&mut self.hash), bytes.clone());
-        let kept = self.service.pieces.on_disk(move |payloads| {
+        let stored = self.service.pieces.on_disk(move |cache| {
             hash.update(&bytes);
-            Ok((hash, payloads.store().put(&bytes)?))
+            Ok((hash, cache.store().put(&bytes)?))
         });
-        let (hash, piece) = kept.await?;
+        let (hash, piece) = stored.await?;
         self.hash = hash;
         self.pieces.push(piece);
-        self.service.spread(piece, content).await
+        self.service.replicate_piece(piece, content).await
     }
 
-    /// That was all: waits until a majority has the whole file.
+    /// Ends the upload, and waits until a majority stores the file.
     pub async fn finish(mut self) -> Result<PieceList> {
-        if !self.rest.is_empty() {
-            let rest = std::mem::take(&mut self.rest).freeze();
-            self.keep(rest).await?;
+        if !self.buffer.is_empty() {
+            let buffer = std::mem::take(&mut self.buffer).freeze();
+            self.store_piece(buffer).await?;
         }
         let file = ContentId(self.hash.finalize().into());
         let list = PieceList::new(file, self.size, PIECE_BYTES, self.pieces);
         let list = list.ok_or_else(|| RequestError::field("data", "", "must not be empty"))?;
         self.service.complete(&list).await?;
-        let deadline = Instant::now() + PAYLOAD_SPREAD_MAX;
-        let question = PayloadQuestion { list: list.encode().into(), ..about(file) };
-        while !self.service.holders(question.clone()).await?.are_enough() {
+        let deadline = Instant::now() + REPLICATION_TIMEOUT;
+        let request = PayloadQuestion { list: list.encode().into(), ..file_request(file) };
+        while !self.service.holders(request.clone()).await?.is_majority() {
             if Instant::now() > deadline {
                 return Err(RequestError::NotServing { why: format!("file {file} is on too few nodes; send it again") });
             }

@@ -1,4 +1,4 @@
-//! Taking files in, piece by piece: any node takes any piece, and each call may be repeated.
+//! Uploads by piece. Any node accepts any piece, and every request is idempotent.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,7 +6,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use tidegate_consensus::MemberKind;
 use tidegate_machine::settings::EVENT_LOG;
 use tidegate_pieces::{Source as _, Unavailable};
 use tidegate_proto::admin::v1 as admin;
@@ -16,17 +15,16 @@ use tidegate_replica::{RequestError, Result};
 use tidegate_store::{ContentId, PieceList};
 use tokio::time::Instant;
 
-use crate::checksums::Checked;
-use crate::limits::{PAYLOAD_BYTES_MAX, PIECE_BYTES, PIECE_OFFER_WAIT_MAX};
-use crate::payloads::{Payloads, about, id};
+use crate::checksums::Verification;
+use crate::limits::{FILE_BYTES_MAX, PIECE_BYTES, PIECE_OFFER_TIMEOUT};
+use crate::payloads::{Payloads, file_request, parse_id};
 
-/// Reads the list of a file that is to be uploaded.
-fn list(list: Option<admin::PieceList>) -> Result<PieceList> {
+fn parse_list(list: Option<admin::PieceList>) -> Result<PieceList> {
     let list = list.ok_or_else(|| RequestError::field("list", "", "must be set"))?;
-    let file = id(&list.sha256).ok_or_else(|| RequestError::field("list.sha256", "", "must have 32 bytes"))?;
+    let file = parse_id(&list.sha256).ok_or_else(|| RequestError::field("list.sha256", "", "must have 32 bytes"))?;
     let size = list.size;
-    if !(1..=PAYLOAD_BYTES_MAX).contains(&size) {
-        return Err(RequestError::field("list.size", size.to_string(), format!("must be 1 to {PAYLOAD_BYTES_MAX} bytes")));
+    if !(1..=FILE_BYTES_MAX).contains(&size) {
+        return Err(RequestError::field("list.size", size.to_string(), format!("must be 1 to {FILE_BYTES_MAX} bytes")));
     }
     PieceList::from_ids(file, size, PIECE_BYTES, &list.pieces).ok_or_else(|| {
         let rule = format!("must have 32 bytes for each {PIECE_BYTES} bytes of the file");
@@ -35,20 +33,20 @@ fn list(list: Option<admin::PieceList>) -> Result<PieceList> {
 }
 
 impl Payloads {
-    /// Which pieces of a file are to be sent to this node.
+    /// Returns the numbers of the pieces that the client must upload.
     pub async fn begin_upload(&self, wanted: Option<admin::PieceList>) -> Result<Vec<u32>> {
-        let list = list(wanted)?;
-        self.can_take_files().await?;
+        let list = parse_list(wanted)?;
+        self.ensure_uploadable().await?;
         if let Some(bucket) = self.bucket.as_ref() {
             return self.pieces_to_upload(bucket, &list).await;
         }
         self.collector.lock().await.use_pieces(&list);
-        Ok(self.pieces.on_disk(move |payloads| payloads.store().missing(&list)).await?)
+        Ok(self.pieces.on_disk(move |cache| cache.store().missing(&list)).await?)
     }
 
-    /// Whether a file can be taken in. Nodes give each other files on the way of the event log, which a cluster of older builds gets when
-    /// it is raised to it, and a new one in its first moments.
-    pub(crate) async fn can_take_files(&self) -> Result<()> {
+    /// Fails unless this node can accept uploads. Files travel on the event log's connections, which exist shortly after a
+    /// cluster is initialized or its version is raised.
+    pub(crate) async fn ensure_uploadable(&self) -> Result<()> {
         let deadline = Instant::now() + PEER_QUESTION_MAX;
         while self.transport.peers().is_none() {
             let published = self.replica.snapshots.load();
@@ -58,35 +56,34 @@ impl Payloads {
             }
             drop(published);
             if Instant::now() > deadline {
-                return Err(RequestError::NotServing { why: "the event log is being founded".to_owned() });
+                return Err(RequestError::NotServing { why: "the event log is being initialized".to_owned() });
             }
             tokio::time::sleep(WRITE_RETRY_PAUSE).await;
         }
         if self.replica.consensus.status().is_disk_low { Err(RequestError::DiskLow) } else { self.ensure_claim().await }
     }
 
-    /// Takes in one piece. The other nodes get it meanwhile: so the disks of all work at once.
+    /// Stores one piece and replicates it at once, so that all disks work in parallel.
     pub async fn put_piece(&self, request: admin::PutPieceRequest) -> Result<()> {
-        let piece = id(&request.sha256).ok_or_else(|| RequestError::field("sha256", "", "must have 32 bytes"))?;
+        let piece = parse_id(&request.sha256).ok_or_else(|| RequestError::field("sha256", "", "must have 32 bytes"))?;
         if !(1..=PIECE_BYTES as usize).contains(&request.data.len()) {
             let rule = format!("must have 1 to {PIECE_BYTES} bytes");
             return Err(RequestError::field("data", request.data.len().to_string(), rule));
         }
-        self.can_take_files().await?;
-        if !self.pieces.keep(piece, request.data.clone()).await? {
+        self.ensure_uploadable().await?;
+        if !self.pieces.put(piece, request.data.clone()).await? {
             let found = ContentId::of(&request.data);
             return Err(RequestError::field("data", found.to_string(), format!("must have the SHA-256 {piece}")));
         }
-        self.spread(piece, request.data).await
+        self.replicate_piece(piece, request.data).await
     }
 
-    /// Has the other nodes fetch a piece. Waits until a majority has it, or for a moment: what they lack in the end they get later.
-    pub(crate) async fn pass_on(&self, piece: ContentId, bytes: u32) {
-        let status = self.replica.consensus.status();
-        let voters = status.members.iter().filter(|line| line.kind == MemberKind::Voter).map(|line| line.member.id);
-        let others: Vec<u64> = voters.filter(|node| *node != status.node).collect();
+    /// Offers a piece to the other voters, and waits for a majority or a timeout. They fetch what they still lack when the upload
+    /// ends.
+    pub(crate) async fn offer_to_peers(&self, piece: ContentId, bytes: u32) {
+        let others: Vec<u64> = self.all_voters().nodes.into_iter().filter(|node| *node != self.replica.config.node).collect();
         let offer = PieceOffer { piece: Bytes::copy_from_slice(&piece.0), bytes };
-        let deadline = Instant::now() + PIECE_OFFER_WAIT_MAX;
+        let deadline = Instant::now() + PIECE_OFFER_TIMEOUT;
         let mut offers: FuturesUnordered<_> = others
             .iter()
             .map(|node| self.transport.request(*node, question::Kind::PieceOffer(offer.clone()), deadline))
@@ -94,53 +91,53 @@ impl Payloads {
         // This node is one of the majority.
         let mut lacking = others.len().div_ceil(2);
         while lacking > 0
-            && let Some(taken) = offers.next().await
+            && let Some(response) = offers.next().await
         {
-            lacking -= usize::from(taken.is_some());
+            lacking -= usize::from(response.is_some());
         }
     }
 
-    /// Puts a file together, as far as that goes in a moment.
+    /// Verifies and replicates a file for a bounded time. The client repeats the request until the file is ready.
     pub async fn finish_upload(&self, wanted: Option<admin::PieceList>) -> Result<admin::FinishUploadResponse> {
-        let list = list(wanted)?;
-        let (file, payloads) = (list.file(), &self.pieces);
-        let is_whole = match self.bucket.as_ref() {
+        let list = parse_list(wanted)?;
+        let (file, cache) = (list.file(), &self.pieces);
+        let is_complete = match self.bucket.as_ref() {
             Some(bucket) => self.retain_list(bucket, &list).await? && bucket.missing(&list, None).await?.is_empty(),
-            None => self.whole_payload(file).await.is_some(),
+            None => self.complete_list(file).await.is_some(),
         };
-        if !is_whole {
-            self.can_take_files().await?;
-            self.have_pieces(&list).await?;
-            match self.checksums.go_on(payloads, &list).await? {
-                Checked::Partly(verified_bytes) => {
+        if !is_complete {
+            self.ensure_uploadable().await?;
+            self.ensure_pieces(&list).await?;
+            match self.checksums.resume(cache, &list).await? {
+                Verification::InProgress(verified_bytes) => {
                     return Ok(admin::FinishUploadResponse { verified_bytes, ..Default::default() });
                 }
-                Checked::Same => self.complete(&list).await?,
-                Checked::Other(found) => {
+                Verification::Match => self.complete(&list).await?,
+                Verification::Mismatch(found) => {
                     let rule = format!("must be that of the file, which is {found}");
                     return Err(RequestError::field("list.sha256", file.to_string(), rule));
                 }
             }
         }
-        let question = PayloadQuestion { list: list.encode().into(), ..about(file) };
-        let holders = self.holders(question).await?;
-        if holders.are_enough() {
+        let request = PayloadQuestion { list: list.encode().into(), ..file_request(file) };
+        let holders = self.holders(request).await?;
+        if holders.is_majority() {
             self.report_upload(file).await;
         }
-        Ok(admin::FinishUploadResponse { ready: holders.are_enough(), verified_bytes: list.size(), nodes: holders.nodes })
+        Ok(admin::FinishUploadResponse { ready: holders.is_majority(), verified_bytes: list.size(), nodes: holders.nodes })
     }
 
-    /// Sees that all pieces of a file have come, be it to other nodes.
-    async fn have_pieces(&self, list: &PieceList) -> Result<()> {
-        let lacking = |number: u32| RequestError::field("list.pieces", number.to_string(), "has to be sent first");
+    /// Fails unless every piece was uploaded. Fetches those that went to other nodes.
+    async fn ensure_pieces(&self, list: &PieceList) -> Result<()> {
+        let lacking = |number: u32| RequestError::field("list.pieces", number.to_string(), "must be uploaded first");
         if let Some(bucket) = self.bucket.as_ref() {
             let missing = bucket.missing(list, Some(self.fresh_ms(3))).await?;
             return missing.first().map_or(Ok(()), |number| Err(lacking(*number)));
         }
-        let (payloads, wanted) = (&self.pieces, list.clone());
-        for number in payloads.on_disk(move |payloads| payloads.store().missing(&wanted)).await? {
+        let (cache, wanted) = (&self.pieces, list.clone());
+        for number in cache.on_disk(move |cache| cache.store().missing(&wanted)).await? {
             let piece = list.pieces()[number as usize];
-            payloads.fetch(piece, list.piece_len(number)).await.map_err(|error| match error {
+            cache.fetch(piece, list.piece_len(number)).await.map_err(|error| match error {
                 Unavailable::Source(_) | Unavailable::Missing(_) => lacking(number),
                 other => other.into(),
             })?;
@@ -148,7 +145,7 @@ impl Payloads {
         Ok(())
     }
 
-    /// Where a file is.
+    /// The size of a file, and the nodes that store it.
     pub async fn payload_state(&self, request: &admin::GetPayloadRequest) -> Result<admin::GetPayloadResponse> {
         let sha256 = request.sha256.as_str();
         let file =
@@ -158,7 +155,7 @@ impl Payloads {
             None => self.pieces.list(file).await?,
         };
         let is_trusted = request.quick && known.is_some() && self.bucket.is_some();
-        let holders = if is_trusted { self.all_voters()? } else { self.holders(about(file)).await? };
+        let holders = if is_trusted { self.all_voters() } else { self.holders(file_request(file)).await? };
         if holders.nodes.is_empty() && !request.quick {
             self.report_loss(file).await;
         }

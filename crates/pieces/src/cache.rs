@@ -1,7 +1,7 @@
-//! Reading a file, and getting what is missing of it.
+//! Reads files from disk, and fetches missing pieces on demand.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::{Bytes, BytesMut};
 use futures_util::future::BoxFuture;
@@ -12,23 +12,24 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use crate::limits::{ATTEMPTS_MAX, FETCHES_MAX, LISTS_MAX, PIECE_BYTES_MAX, READS_MAX};
 use crate::lru::Lru;
 
-/// Why a file, or a part of it, cannot be had now.
+/// Why a file or piece cannot be read now.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unavailable {
-    /// Whoever may have it cannot be asked, or does not answer.
+    /// The source is unreachable or has failed.
     #[error("{0}")]
     Source(String),
     /// The source does not have the piece.
     #[error("piece {0} is missing")]
     Missing(ContentId),
-    /// There is no room for it.
-    #[error("there is no room on the disk")]
+    /// The disk is full.
+    #[error("the disk is full")]
     Full,
-    /// The disk.
+    /// A disk operation failed.
     #[error("{0}")]
     Disk(String),
-    /// What came was something else, again and again.
-    #[error("piece {0} came with other bytes")]
+    /// The piece failed verification repeatedly, or the requested range is invalid.
+    #[error("piece {0} does not match its SHA-256")]
+    // RENAME: Corrupt
     Wrong(ContentId),
 }
 
@@ -41,15 +42,15 @@ impl From<Fault> for Unavailable {
     }
 }
 
-/// Where a process gets what it lacks.
+/// Where a cache fetches from: peers, a bucket or an upstream.
 pub trait Source: Send + Sync + 'static {
-    /// The pieces of a file; nothing if nobody has it.
+    /// The piece list of a file; `None` if the source does not have it.
     fn list(&self, file: ContentId) -> BoxFuture<'_, Result<Option<PieceList>, Unavailable>>;
 
-    /// Some bytes of a piece, from a position on; at least one.
+    /// At least one byte of a piece, starting at offset `from`.
     fn part(&self, piece: ContentId, from: u64, piece_bytes: u64) -> BoxFuture<'_, Result<Bytes, Unavailable>>;
 
-    /// What was got lately was wrong: others should be asked.
+    /// Called when a fetched piece failed verification, so that the source can switch to another peer.
     fn distrust(&self) {}
 
     /// Called when a file or piece turns out to be missing or corrupt at the source, before any reader gets the error.
@@ -58,16 +59,16 @@ pub trait Source: Send + Sync + 'static {
     }
 }
 
-/// Whether something had to be fetched.
+/// Whether a read had to fetch its piece.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fetch {
-    /// It was here.
+    /// The piece was on disk.
     NotNeeded,
-    /// It came from elsewhere.
+    /// The piece was fetched from the source.
     Done,
 }
 
-/// What became of a fetch; nothing while it is under way.
+/// The result of a fetch; `None` while it is in flight.
 type Fetched = Option<Result<(), Unavailable>>;
 
 /// The files of one process.
@@ -77,121 +78,93 @@ pub struct PieceCache {
     spawner: Arc<dyn Spawner>,
     fetches: Semaphore,
     reads: Semaphore,
-    under_way: Mutex<HashMap<ContentId, watch::Receiver<Fetched>>>,
-    lists: Mutex<HashMap<ContentId, Arc<PieceList>>>,
-    /// What may go; absent: everything stays until it is removed.
-    kept: Option<Mutex<Lru>>,
+    in_flight: Mutex<BTreeMap<ContentId, watch::Receiver<Fetched>>>,
+    lists: Mutex<BTreeMap<ContentId, Arc<PieceList>>>,
+    /// `None` if pieces are never evicted.
+    lru: Option<Mutex<Lru>>,
 }
 
 impl PieceCache {
-    /// Files whose pieces stay until somebody removes them.
+    /// A cache that never evicts.
     #[must_use]
     pub fn new(store: PieceStore, source: Arc<dyn Source>, spawner: Arc<dyn Spawner>) -> Arc<Self> {
         Arc::new(Self::with(store, source, spawner, None))
     }
 
-    /// Files of which as many bytes are kept as there is room for. Blocks on the disk, to see what is there.
-    ///
-    /// # Errors
-    /// The disk.
+    /// A cache that evicts pieces beyond `bytes_max`. Blocks while it scans the disk.
     pub fn bounded(
         store: PieceStore,
         source: Arc<dyn Source>,
         spawner: Arc<dyn Spawner>,
         bytes_max: u64,
     ) -> Result<Arc<Self>, Fault> {
-        let mut kept = Lru::new(bytes_max);
+        let mut lru = Lru::new(bytes_max);
         for piece in store.pieces()? {
-            for gone in kept.use_piece(piece, store.len(piece)?.unwrap_or_default()) {
-                store.remove(gone)?;
+            for evicted in lru.use_piece(piece, store.len(piece)?.unwrap_or_default()) {
+                store.remove(evicted)?;
             }
         }
-        Ok(Arc::new(Self::with(store, source, spawner, Some(Mutex::new(kept)))))
+        Ok(Arc::new(Self::with(store, source, spawner, Some(Mutex::new(lru)))))
     }
 
-    fn with(store: PieceStore, source: Arc<dyn Source>, spawner: Arc<dyn Spawner>, kept: Option<Mutex<Lru>>) -> Self {
+    fn with(store: PieceStore, source: Arc<dyn Source>, spawner: Arc<dyn Spawner>, lru: Option<Mutex<Lru>>) -> Self {
         let (fetches, reads) = (Semaphore::new(FETCHES_MAX), Semaphore::new(READS_MAX));
-        Self { store, source, spawner, fetches, reads, under_way: Mutex::default(), lists: Mutex::default(), kept }
+        Self { store, source, spawner, fetches, reads, in_flight: Mutex::default(), lists: Mutex::default(), lru }
     }
 
-    /// The folder beneath. Its calls block.
+    /// The underlying store, whose methods block.
     #[must_use]
     pub fn store(&self) -> &PieceStore {
         &self.store
     }
 
-    /// Does something on the disk, away from the async threads.
-    ///
-    /// # Errors
-    /// What `work` fails with, or the process is on its way out.
+    /// Runs blocking `work` off the async threads. Also fails during shutdown.
     pub async fn on_disk<T: Send + 'static>(
         self: &Arc<Self>,
         work: impl FnOnce(&Self) -> Result<T, Fault> + Send + 'static,
     ) -> Result<T, Unavailable> {
         let (done, result) = oneshot::channel();
         let this = Arc::clone(self);
-        let work = move || {
-            // Who asked may have gone.
-            let _is_wanted = done.send(work(&this)).is_ok();
-        };
-        self.spawner.spawn_short("payload", Box::new(work));
-        let result = result.await.map_err(|_| Unavailable::Disk("the process is being stopped".to_owned()))?;
+        self.spawner.spawn_short("payload", Box::new(move || drop(done.send(work(&this)))));
+        let result = result.await.map_err(|_| shutting_down())?;
         result.map_err(Unavailable::from)
     }
 
-    /// A file to read from; nothing if nobody has it.
-    ///
-    /// # Errors
-    /// Nobody can say that now.
+    /// Opens a file; `None` if neither the disk nor the source has it.
     pub async fn open(self: &Arc<Self>, file: ContentId) -> Result<Option<Payload>, Unavailable> {
-        Ok(self.list(file).await?.map(|list| Payload { payloads: Arc::clone(self), list }))
+        Ok(self.list(file).await?.map(|list| Payload { cache: Arc::clone(self), list }))
     }
 
-    /// The pieces of a file, by what is known here or elsewhere.
-    ///
-    /// # Errors
-    /// As [`open`](Self::open).
+    /// The piece list of a file, from memory, the disk or the source.
     pub async fn list(self: &Arc<Self>, file: ContentId) -> Result<Option<Arc<PieceList>>, Unavailable> {
-        if let Some(list) = self.lists().get(&file) {
+        if let Some(list) = lock(&self.lists).get(&file) {
             return Ok(Some(Arc::clone(list)));
         }
-        let here = self.on_disk(move |this| this.store.list(file)).await;
-        let list = match here {
+        let stored = self.on_disk(move |this| this.store.list(file)).await;
+        let list = match stored.inspect_err(|error| tracing::warn!(%file, %error, "cannot read a piece list; fetching it")) {
             Ok(Some(list)) => Some(list),
-            Ok(None) => self.source.list(file).await?,
-            Err(error) => {
-                tracing::warn!(%file, %error, "the list of a file cannot be read here, and is asked for");
-                self.source.list(file).await?
-            }
+            Ok(None) | Err(_) => self.source.list(file).await?,
         };
         if list.is_none() {
             self.source.report_loss(file).await;
         }
-        Ok(list.map(|list| self.remember(list)))
+        Ok(list.map(|list| self.cache_list(list)))
     }
 
-    /// Keeps a list in memory.
-    fn remember(&self, list: PieceList) -> Arc<PieceList> {
+    fn cache_list(&self, list: PieceList) -> Arc<PieceList> {
         let list = Arc::new(list);
-        let mut lists = self.lists();
-        if lists.len() >= LISTS_MAX
-            && let Some(other) = lists.keys().next().copied()
-        {
-            lists.remove(&other);
+        let mut lists = lock(&self.lists);
+        if lists.len() >= LISTS_MAX {
+            // Ids are hashes, so the successor is as good as a random choice, and repeatable.
+            let evicted = lists.range(list.file()..).chain(lists.iter()).next().map(|(file, _)| *file);
+            lists.retain(|file, _| Some(*file) != evicted);
         }
         lists.insert(list.file(), Arc::clone(&list));
         list
     }
 
-    fn lists(&self) -> std::sync::MutexGuard<'_, HashMap<ContentId, Arc<PieceList>>> {
-        self.lists.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Gets all pieces that are missing of a file, and then keeps its list: where there is a list, there is the file.
-    ///
-    /// # Errors
-    /// Some piece cannot be had now. Those that were got stay.
-    pub async fn obtain(self: &Arc<Self>, list: &PieceList) -> Result<(), Unavailable> {
+    /// Fetches the missing pieces of a file, then stores its list, which marks it as complete. Fetched pieces survive an error.
+    pub async fn fetch_file(self: &Arc<Self>, list: &PieceList) -> Result<(), Unavailable> {
         let wanted = list.clone();
         for number in self.on_disk(move |this| this.store.missing(&wanted)).await? {
             let piece = list.pieces()[number as usize];
@@ -201,107 +174,92 @@ impl PieceCache {
         self.on_disk(move |this| this.store.put_list(&list)).await
     }
 
-    /// Forgets a file; its pieces stay.
-    ///
-    /// # Errors
-    /// The disk.
-    pub async fn forget(self: &Arc<Self>, file: ContentId) -> Result<(), Unavailable> {
-        self.lists().remove(&file);
+    /// Deletes the piece list of a file, but not its pieces.
+    pub async fn remove_list(self: &Arc<Self>, file: ContentId) -> Result<(), Unavailable> {
+        lock(&self.lists).remove(&file);
         self.on_disk(move |this| this.store.remove_list(file)).await
     }
 
-    /// Gets a piece from elsewhere, once for all who want it meanwhile, whether or not they wait.
-    ///
-    /// # Errors
-    /// It cannot be had now.
+    /// Fetches a piece. Concurrent callers share one download, which continues if they are cancelled.
     pub async fn fetch(self: &Arc<Self>, piece: ContentId, bytes: u64) -> Result<(), Unavailable> {
-        let mut fetched = {
-            let mut under_way = self.under_way.lock().unwrap_or_else(PoisonError::into_inner);
-            under_way.entry(piece).or_insert_with(|| self.start(piece, bytes)).clone()
-        };
+        let mut fetched = lock(&self.in_flight).entry(piece).or_insert_with(|| self.spawn_fetch(piece, bytes)).clone();
         let result = fetched.wait_for(Option::is_some).await.map(|result| result.clone());
-        result.ok().flatten().unwrap_or_else(|| Err(Unavailable::Disk("the process is being stopped".to_owned())))
+        result.ok().flatten().unwrap_or_else(|| Err(shutting_down()))
     }
 
-    fn start(self: &Arc<Self>, piece: ContentId, bytes: u64) -> watch::Receiver<Fetched> {
+    fn spawn_fetch(self: &Arc<Self>, piece: ContentId, bytes: u64) -> watch::Receiver<Fetched> {
         let (done, fetched) = watch::channel(None);
         let this = Arc::clone(self);
         let task = async move {
-            let result = this.bring(piece, bytes).await;
+            let result = this.download(piece, bytes).await;
             if let Err(error) = &result {
-                tracing::debug!(%piece, %error, "a piece cannot be had now");
+                tracing::debug!(%piece, %error, "cannot fetch a piece");
             }
             if let Err(Unavailable::Missing(_) | Unavailable::Wrong(_)) = result {
                 this.source.report_loss(piece).await;
             }
-            this.under_way.lock().unwrap_or_else(PoisonError::into_inner).remove(&piece);
+            lock(&this.in_flight).remove(&piece);
             done.send_replace(Some(result));
         };
         self.spawner.spawn("piece", Box::pin(task));
         fetched
     }
 
-    async fn bring(self: &Arc<Self>, piece: ContentId, bytes: u64) -> Result<(), Unavailable> {
+    async fn download(self: &Arc<Self>, piece: ContentId, bytes: u64) -> Result<(), Unavailable> {
         if !(1..=PIECE_BYTES_MAX).contains(&bytes) {
             return Err(Unavailable::Wrong(piece));
         }
-        let _place = self.fetches.acquire().await.map_err(|_| Unavailable::Disk("closed".to_owned()))?;
-        // It may have come between the look that missed it and this fetch.
+        let _permit = self.fetches.acquire().await.map_err(|_| shutting_down())?;
+        // The piece may have arrived since the cache miss.
         if self.on_disk(move |this| this.store.len(piece)).await? == Some(bytes) {
             return Ok(());
         }
         for _ in 0..ATTEMPTS_MAX {
-            let mut whole = BytesMut::new();
-            while (whole.len() as u64) < bytes {
-                let part = self.source.part(piece, whole.len() as u64, bytes).await?;
+            let mut content = BytesMut::new();
+            while (content.len() as u64) < bytes {
+                let part = self.source.part(piece, content.len() as u64, bytes).await?;
                 if part.is_empty() {
-                    return Err(Unavailable::Source(format!("piece {piece} came without bytes")));
+                    return Err(Unavailable::Source(format!("empty response for piece {piece}")));
                 }
-                whole.extend_from_slice(&part);
+                content.extend_from_slice(&part);
             }
-            if self.keep(piece, whole.freeze()).await? {
+            if self.put(piece, content.freeze()).await? {
                 return Ok(());
             }
-            tracing::warn!(%piece, "a piece came with other bytes than it has");
+            tracing::warn!(%piece, "a fetched piece does not match its SHA-256");
             self.source.distrust();
         }
         Err(Unavailable::Wrong(piece))
     }
 
-    /// Keeps a piece that came from elsewhere; false if the bytes are not those of the piece.
-    ///
-    /// # Errors
-    /// The disk.
-    pub async fn keep(self: &Arc<Self>, piece: ContentId, bytes: Bytes) -> Result<bool, Unavailable> {
+    /// Stores a piece; `false` if the bytes do not match its SHA-256.
+    pub async fn put(self: &Arc<Self>, piece: ContentId, bytes: Bytes) -> Result<bool, Unavailable> {
         self.on_disk(move |this| {
             let put = || this.store.put_as(piece, &bytes);
-            let is_it = match (put(), &this.kept) {
-                (Err(Fault::Full { .. }), Some(kept)) => {
-                    let gone = kept.lock().unwrap_or_else(PoisonError::into_inner).make_room();
-                    gone.into_iter().try_for_each(|piece| this.store.remove(piece))?;
+            let is_valid = match (put(), &this.lru) {
+                (Err(Fault::Full { .. }), Some(lru)) => {
+                    let evicted = lock(lru).free_space();
+                    evicted.into_iter().try_for_each(|piece| this.store.remove(piece))?;
                     put()?
                 }
-                (is_it, _) => is_it?,
+                (is_valid, _) => is_valid?,
             };
-            if is_it {
+            if is_valid {
                 this.use_piece(piece, bytes.len() as u64)?;
             }
-            Ok(is_it)
+            Ok(is_valid)
         })
         .await
     }
 
-    /// Notes that a piece is used, and makes room. Blocks on the disk.
+    /// Marks a piece as recently used, and evicts others if necessary. Blocks on the disk.
     fn use_piece(&self, piece: ContentId, bytes: u64) -> Result<(), Fault> {
-        let Some(kept) = &self.kept else { return Ok(()) };
-        let gone = kept.lock().unwrap_or_else(PoisonError::into_inner).use_piece(piece, bytes);
-        gone.into_iter().try_for_each(|piece| self.store.remove(piece))
+        let Some(lru) = &self.lru else { return Ok(()) };
+        let evicted = lock(lru).use_piece(piece, bytes);
+        evicted.into_iter().try_for_each(|piece| self.store.remove(piece))
     }
 
-    /// Some bytes of a piece from a position on, at least one; it is fetched if it is not here. Also says whether it was.
-    ///
-    /// # Errors
-    /// They cannot be had now, or the piece ends before.
+    /// Reads at least one byte of a piece at offset `from`, fetching the piece if necessary. Fails if the offset is out of range.
     pub async fn part(
         self: &Arc<Self>,
         piece: ContentId,
@@ -321,10 +279,7 @@ impl PieceCache {
         }
     }
 
-    /// Some bytes of a piece that is here; nothing if it is not.
-    ///
-    /// # Errors
-    /// The disk, or the bytes go beyond the end of the piece.
+    /// Reads a range of a piece from disk; `None` if the piece is not stored. Fails if the range exceeds the piece.
     pub async fn read(
         self: &Arc<Self>,
         piece: ContentId,
@@ -332,7 +287,7 @@ impl PieceCache {
         bytes: usize,
         piece_bytes: u64,
     ) -> Result<Option<Bytes>, Unavailable> {
-        let _place = self.reads.acquire().await.map_err(|_| Unavailable::Disk("closed".to_owned()))?;
+        let _permit = self.reads.acquire().await.map_err(|_| shutting_down())?;
         self.on_disk(move |this| {
             let mut out = BytesMut::zeroed(bytes);
             match this.store.read(piece, from, &mut out) {
@@ -350,10 +305,10 @@ impl PieceCache {
     }
 }
 
-/// A file to read from. What is not here is fetched when it is read.
+/// An open file. Missing pieces are fetched as they are read.
 #[derive(Clone)]
 pub struct Payload {
-    payloads: Arc<PieceCache>,
+    cache: Arc<PieceCache>,
     list: Arc<PieceList>,
 }
 
@@ -370,35 +325,40 @@ impl Payload {
         &self.list
     }
 
-    /// The next bytes from a position on, `bytes_max` at most; none at the end.
-    ///
-    /// # Errors
-    /// They cannot be had now.
+    /// Reads up to `bytes_max` bytes at offset `from`; empty at the end of the file.
     pub async fn read(&self, from: u64, bytes_max: usize) -> Result<Bytes, Unavailable> {
         if from >= self.size() {
             return Ok(Bytes::new());
         }
         let (number, within) = self.list.locate(from);
         let (piece, piece_bytes) = (self.list.pieces()[number as usize], self.list.piece_len(number));
-        let (read, fetch) = self.payloads.part(piece, within, bytes_max, piece_bytes).await?;
+        let (read, fetch) = self.cache.part(piece, within, bytes_max, piece_bytes).await?;
         if fetch == Fetch::Done {
-            self.look_ahead(number + 1);
+            self.prefetch(number + 1);
         }
         Ok(read)
     }
 
-    /// Has the next piece fetched, if it is not here either: whoever lacked one lacks the others, too.
-    fn look_ahead(&self, number: u32) {
+    /// Fetches a piece in the background, because one cache miss predicts the next.
+    fn prefetch(&self, number: u32) {
         let Some(piece) = self.list.pieces().get(number as usize).copied() else { return };
-        let (payloads, bytes) = (Arc::clone(&self.payloads), self.list.piece_len(number));
+        let (cache, bytes) = (Arc::clone(&self.cache), self.list.piece_len(number));
         let task = async move {
-            if let Ok(None) = payloads.on_disk(move |this| this.store.len(piece)).await {
-                // Whoever reads it hears what became of it.
-                let _is_here = payloads.fetch(piece, bytes).await.is_ok();
+            if let Ok(None) = cache.on_disk(move |this| this.store.len(piece)).await {
+                // After a failure, the reader fetches it again and gets the error.
+                let _is_stored = cache.fetch(piece, bytes).await.is_ok();
             }
         };
-        self.payloads.spawner.spawn("next piece", Box::pin(task));
+        self.cache.spawner.spawn("next piece", Box::pin(task));
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn shutting_down() -> Unavailable {
+    Unavailable::Disk("the process is shutting down".to_owned())
 }
 
 #[cfg(test)]

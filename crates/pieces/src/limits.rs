@@ -6,7 +6,7 @@ pub const PIECE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 pub const FETCHES_MAX: usize = 8;
 /// Reads from the disk at once, each on a thread. The next one waits.
 pub const READS_MAX: usize = 8;
-/// How often a piece is asked for that comes with other bytes than it should have. Then whoever reads it is told.
+/// Downloads of a piece that fails verification. Then the reader gets an error.
 pub const ATTEMPTS_MAX: u32 = 3;
-/// Lists of files that are kept in memory. One more, and one of the others is read from the disk again.
+/// Piece lists cached in memory. At the limit, an arbitrary one is evicted.
 pub const LISTS_MAX: usize = 64;

@@ -1,4 +1,4 @@
-//! Which pieces a process with bounded room keeps: the least recently used ones go.
+//! Least-recently-used eviction of pieces.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -9,7 +9,7 @@ use tidegate_store::ContentId;
 pub(crate) struct Lru {
     bytes_max: u64,
     bytes: u64,
-    /// Number of the next use.
+    /// The sequence number of the next use.
     next: u64,
     by_use: BTreeMap<u64, ContentId>,
     /// Last use and length of each.
@@ -21,7 +21,7 @@ impl Lru {
         Self { bytes_max, bytes: 0, next: 0, by_use: BTreeMap::new(), pieces: HashMap::new() }
     }
 
-    /// A piece is there, and is used now. Which ones have to go for it.
+    /// Records a use of a stored piece, and returns the pieces to evict.
     pub(crate) fn use_piece(&mut self, piece: ContentId, bytes: u64) -> Vec<ContentId> {
         if let Some((last, known)) = self.pieces.insert(piece, (self.next, bytes)) {
             self.by_use.remove(&last);
@@ -30,25 +30,25 @@ impl Lru {
         self.by_use.insert(self.next, piece);
         self.next += 1;
         self.bytes += bytes;
-        self.go_down_to(self.bytes_max, 1)
+        self.evict_to(self.bytes_max, 1)
     }
 
-    /// The disk is full before the bound is reached: which ones have to go, at least one.
-    pub(crate) fn make_room(&mut self) -> Vec<ContentId> {
-        self.go_down_to((self.bytes - self.bytes / 10).saturating_sub(1), 0)
+    /// Returns a tenth of the cache to evict, at least one piece. For a disk that fills up below the limit.
+    pub(crate) fn free_space(&mut self) -> Vec<ContentId> {
+        self.evict_to((self.bytes - self.bytes / 10).saturating_sub(1), 0)
     }
 
-    /// Forgets the oldest pieces beyond a bound, but for the last `left`.
-    fn go_down_to(&mut self, bytes_max: u64, left: usize) -> Vec<ContentId> {
-        let mut gone = Vec::new();
+    /// Evicts the oldest pieces down to `bytes_max`, but retains the newest `left`.
+    fn evict_to(&mut self, bytes_max: u64, left: usize) -> Vec<ContentId> {
+        let mut evicted = Vec::new();
         while self.bytes > bytes_max
             && self.pieces.len() > left
             && let Some((_, oldest)) = self.by_use.pop_first()
         {
             self.bytes -= self.pieces.remove(&oldest).map_or(0, |(_, bytes)| bytes);
-            gone.push(oldest);
+            evicted.push(oldest);
         }
-        gone
+        evicted
     }
 }
 
@@ -57,16 +57,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_not_asked_for_longest_goes_first() {
+    fn the_least_recently_used_piece_is_evicted_first() {
         let [a, b, c, d] = [b"a", b"b", b"c", b"d"].map(|name| ContentId::of(name));
-        let mut kept = Lru::new(100);
-        assert_eq!(kept.use_piece(a, 40), []);
-        assert_eq!(kept.use_piece(b, 40), []);
-        assert_eq!(kept.use_piece(a, 40), []);
-        assert_eq!(kept.use_piece(c, 40), [b]);
-        assert_eq!(kept.use_piece(d, 90), [a, c]);
-        assert_eq!(kept.use_piece(b, 500), [d], "the one that is wanted stays, however large it is");
-        assert_eq!(kept.make_room(), [b]);
-        assert_eq!(kept.make_room(), []);
+        let mut lru = Lru::new(100);
+        assert_eq!(lru.use_piece(a, 40), []);
+        assert_eq!(lru.use_piece(b, 40), []);
+        assert_eq!(lru.use_piece(a, 40), []);
+        assert_eq!(lru.use_piece(c, 40), [b]);
+        assert_eq!(lru.use_piece(d, 90), [a, c]);
+        assert_eq!(lru.use_piece(b, 500), [d], "the one that is wanted stays, however large it is");
+        assert_eq!(lru.free_space(), [b]);
+        assert_eq!(lru.free_space(), []);
     }
 }

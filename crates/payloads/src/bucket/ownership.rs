@@ -8,9 +8,6 @@ use tidegate_pieces::Unavailable;
 
 impl Bucket {
     /// Whether the bucket has no files or pieces.
-    ///
-    /// # Errors
-    /// A request failed.
     pub async fn is_empty(&self) -> Result<bool, Unavailable> {
         for folder in [LISTS, PIECES] {
             if self.store.list(Some(&self.folder(folder))).try_next().await.map_err(failed)?.is_some() {
@@ -21,9 +18,6 @@ impl Bucket {
     }
 
     /// The claims of all clusters.
-    ///
-    /// # Errors
-    /// A request failed.
     pub async fn claims(&self) -> Result<Claims, Unavailable> {
         let mut claims = Claims::default();
         for object in self.objects(self.folder(CLAIMS)).await? {
@@ -38,9 +32,6 @@ impl Bucket {
     }
 
     /// Writes or updates a cluster's claim. The first cluster on a bucket that was empty before `claims` were read becomes its owner.
-    ///
-    /// # Errors
-    /// A request failed.
     pub async fn claim(&self, claims: &mut Claims, cluster: &Claimant, was_empty: bool) -> Result<(), Unavailable> {
         let is_owner = claims.own(cluster).map_or(was_empty && claims.0.is_empty(), |(_, claim)| claim.is_owner);
         let (key, claim) = (claims.key_for(cluster), Claim::new(cluster.clone(), is_owner));
@@ -49,10 +40,7 @@ impl Bucket {
         Ok(())
     }
 
-    /// Makes a cluster the owner, and removes all other claims. A cluster that still runs writes its claim again.
-    ///
-    /// # Errors
-    /// A request failed. The call can be repeated.
+    /// Makes a cluster the owner and removes all other claims; safe to retry. A cluster that still runs writes its claim again.
     pub async fn adopt(&self, claims: &Claims, cluster: &Claimant) -> Result<(), Unavailable> {
         let own = claims.key_for(cluster);
         self.write(&self.folder(CLAIMS).join(own.as_str()), Claim::new(cluster.clone(), true).encode().into()).await?;

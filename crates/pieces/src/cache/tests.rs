@@ -1,4 +1,4 @@
-//! Reading and fetching against a source that counts, lies, and has one file.
+//! Reads and fetches against a fake source.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
@@ -10,19 +10,19 @@ use super::*;
 
 const PIECE_BYTES: u32 = 1_000;
 
-/// Has one file, and counts what it gives.
+/// Serves one file, and counts the bytes sent.
 struct Origin {
     bytes: Vec<u8>,
-    given: AtomicUsize,
-    /// Parts that are wrong before the right ones come.
-    wrong: AtomicU32,
+    sent: AtomicUsize,
+    /// How many of the next responses are corrupt.
+    corrupt: AtomicU32,
     distrusted: AtomicU32,
 }
 
 impl Origin {
-    fn new(size: usize, wrong: u32) -> Arc<Self> {
+    fn new(size: usize, corrupt: u32) -> Arc<Self> {
         let bytes = (0..size).map(|at| u8::try_from(at * 31 % 251).unwrap()).collect();
-        Arc::new(Self { bytes, given: AtomicUsize::new(0), wrong: AtomicU32::new(wrong), distrusted: AtomicU32::new(0) })
+        Arc::new(Self { bytes, sent: AtomicUsize::new(0), corrupt: AtomicU32::new(corrupt), distrusted: AtomicU32::new(0) })
     }
 
     fn list(&self) -> PieceList {
@@ -40,12 +40,12 @@ impl Source for Origin {
         Box::pin(async move {
             tokio::task::yield_now().await;
             let mut pieces = self.bytes.chunks(PIECE_BYTES as usize);
-            let whole = pieces.find(|bytes| ContentId::of(bytes) == piece).unwrap();
+            let content = pieces.find(|bytes| ContentId::of(bytes) == piece).unwrap();
             let from = usize::try_from(from).unwrap();
-            let part = &whole[from..whole.len().min(from + 300)];
-            self.given.fetch_add(part.len(), Ordering::Relaxed);
-            let is_wrong = self.wrong.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok();
-            Ok(if is_wrong { Bytes::from(vec![0; part.len()]) } else { Bytes::copy_from_slice(part) })
+            let part = &content[from..content.len().min(from + 300)];
+            self.sent.fetch_add(part.len(), Ordering::Relaxed);
+            let is_corrupt = self.corrupt.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1)).is_ok();
+            Ok(if is_corrupt { Bytes::from(vec![0; part.len()]) } else { Bytes::copy_from_slice(part) })
         })
     }
 
@@ -58,7 +58,7 @@ fn store(vfs: &FaultVfs) -> PieceStore {
     PieceStore::open(Arc::new(vfs.clone()), Path::new("/payloads")).unwrap()
 }
 
-fn payloads(vfs: &FaultVfs, origin: &Arc<Origin>, bytes_max: Option<u64>) -> Arc<PieceCache> {
+fn open_cache(vfs: &FaultVfs, origin: &Arc<Origin>, bytes_max: Option<u64>) -> Arc<PieceCache> {
     let (source, spawner) = (Arc::clone(origin) as Arc<dyn Source>, Arc::new(TokioSpawner));
     match bytes_max {
         None => PieceCache::new(store(vfs), source, spawner),
@@ -66,7 +66,7 @@ fn payloads(vfs: &FaultVfs, origin: &Arc<Origin>, bytes_max: Option<u64>) -> Arc
     }
 }
 
-async fn whole(payload: &Payload) -> Result<Vec<u8>, Unavailable> {
+async fn read_all(payload: &Payload) -> Result<Vec<u8>, Unavailable> {
     let mut bytes = Vec::new();
     loop {
         let next = payload.read(bytes.len() as u64, 333).await?;
@@ -78,47 +78,47 @@ async fn whole(payload: &Payload) -> Result<Vec<u8>, Unavailable> {
 }
 
 #[tokio::test]
-async fn each_piece_is_fetched_once_however_many_ask() {
+async fn concurrent_readers_share_each_fetch() {
     let (vfs, origin) = (FaultVfs::new(), Origin::new(9_500, 0));
-    let payloads = payloads(&vfs, &origin, Some(1_000_000));
-    let payload = payloads.open(origin.list().file()).await.unwrap().unwrap();
-    let readers = futures_util::future::join_all((0..50).map(|_| whole(&payload))).await;
+    let cache = open_cache(&vfs, &origin, Some(1_000_000));
+    let payload = cache.open(origin.list().file()).await.unwrap().unwrap();
+    let readers = futures_util::future::join_all((0..50).map(|_| read_all(&payload))).await;
     assert!(readers.into_iter().all(|read| read.unwrap() == origin.bytes));
-    assert_eq!(origin.given.load(Ordering::Relaxed), 9_500);
-    assert!(payloads.open(ContentId::of(b"else")).await.unwrap().is_none());
+    assert_eq!(origin.sent.load(Ordering::Relaxed), 9_500);
+    assert!(cache.open(ContentId::of(b"else")).await.unwrap().is_none());
 }
 
 #[tokio::test]
-async fn as_much_is_kept_as_there_is_room_for() {
+async fn the_cache_stays_within_its_limit() {
     let (vfs, origin) = (FaultVfs::new(), Origin::new(9_500, 0));
     for _ in 0..2 {
-        let payloads = payloads(&vfs, &origin, Some(4_000));
-        let payload = payloads.open(origin.list().file()).await.unwrap().unwrap();
-        assert_eq!(whole(&payload).await.unwrap(), origin.bytes);
-        assert!(payloads.store().pieces().unwrap().len() <= 4);
+        let cache = open_cache(&vfs, &origin, Some(4_000));
+        let payload = cache.open(origin.list().file()).await.unwrap().unwrap();
+        assert_eq!(read_all(&payload).await.unwrap(), origin.bytes);
+        assert!(cache.store().pieces().unwrap().len() <= 4);
     }
 }
 
 #[tokio::test]
-async fn a_full_disk_makes_room_for_what_is_wanted() {
+async fn a_full_disk_causes_eviction() {
     let (vfs, origin) = (FaultVfs::new(), Origin::new(9_500, 0));
-    let payloads = payloads(&vfs, &origin, Some(1_000_000));
+    let cache = open_cache(&vfs, &origin, Some(1_000_000));
     vfs.set_capacity(Some(vfs.used() + 3_500));
-    let payload = payloads.open(origin.list().file()).await.unwrap().unwrap();
-    assert_eq!(whole(&payload).await.unwrap(), origin.bytes);
+    let payload = cache.open(origin.list().file()).await.unwrap().unwrap();
+    assert_eq!(read_all(&payload).await.unwrap(), origin.bytes);
 }
 
 #[tokio::test]
-async fn wrong_bytes_are_not_kept() {
+async fn corrupt_pieces_are_not_stored() {
     let (vfs, origin) = (FaultVfs::new(), Origin::new(500, 1));
-    let kept = payloads(&vfs, &origin, None);
-    kept.obtain(&origin.list()).await.unwrap();
+    let cache = open_cache(&vfs, &origin, None);
+    cache.fetch_file(&origin.list()).await.unwrap();
     assert_eq!(origin.distrusted.load(Ordering::Relaxed), 1);
-    assert_eq!(kept.store().list(origin.list().file()).unwrap(), Some(origin.list()));
+    assert_eq!(cache.store().list(origin.list().file()).unwrap(), Some(origin.list()));
 
     let (vfs, origin) = (FaultVfs::new(), Origin::new(500, u32::MAX));
-    let payloads = payloads(&vfs, &origin, None);
+    let cache = open_cache(&vfs, &origin, None);
     let piece = origin.list().pieces()[0];
-    assert_eq!(payloads.obtain(&origin.list()).await, Err(Unavailable::Wrong(piece)));
-    assert_eq!((payloads.store().pieces().unwrap(), payloads.store().lists().unwrap()), (Vec::new(), Vec::new()));
+    assert_eq!(cache.fetch_file(&origin.list()).await, Err(Unavailable::Wrong(piece)));
+    assert_eq!((cache.store().pieces().unwrap(), cache.store().lists().unwrap()), (Vec::new(), Vec::new()));
 }

@@ -132,7 +132,8 @@ async fn a_node_of_another_cluster_is_not_believed_and_changes_nothing() {
     })
     .await;
     let said = "rejected the upstream's catalog";
-    let line = edge.logged().lines().find(|line| line.contains(said)).map(str::to_owned).expect("it is said");
+    let logged = || async { edge.logged().lines().find(|line| line.contains(said)).map(str::to_owned) };
+    let line = wait::until("the rejection is logged", TIMEOUT, logged).await;
     assert!(line.contains(&stranger.nodes[0].addresses.admin) && line.contains("was offered that of cluster"), "{line}");
     edge.wait_for_reason(&request, "SNAPSHOT_STALE", TIMEOUT).await;
     assert_eq!(edge.readiness().await, 503);

@@ -90,7 +90,9 @@ async fn a_dead_node_is_replaced_by_an_empty_one_under_a_new_id() {
     .await;
     let fresh = cluster.add(4, "", Build::Product).await;
     let peer = cluster.nodes[fresh].addresses.peer_proxy.clone();
-    cluster.run(&["cluster", "remove", "1"]).await;
+    // A new leader refuses until it has heard from the other survivor.
+    let is_removed = || async { (cluster.try_run(&["cluster", "remove", "1"]).await.0 == Some(0)).then_some(()) };
+    wait::until("the dead node is removed", TIMEOUT, is_removed).await;
     cluster.run(&["cluster", "join", &peer]).await;
     cluster.wait_node_ready(&cluster.nodes[fresh]).await;
     wait_for_reason(cluster.device(fresh), "OFFER_LATEST").await;

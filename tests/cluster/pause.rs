@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use tidegate_harness::cluster::Cluster;
 use tidegate_harness::process::Build;
-use tidegate_harness::wait;
+use tidegate_harness::{permit, wait};
 use tidegate_model::{ReleaseId, Transition, Verb};
 use tokio::sync::Mutex;
 use tokio::time::MissedTickBehavior;
@@ -45,9 +45,11 @@ async fn listen_to_a_cut_off_follower(build: Build) -> Record {
     let mut heard = Vec::new();
     let mut ticks = tokio::time::interval(Duration::from_millis(10));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    while acknowledged.elapsed() < BOUND + Duration::from_secs(2) {
+    let mut late_checks = 0;
+    while late_checks < 200 {
         ticks.tick().await;
         let sent = Instant::now();
+        late_checks += u32::from(sent > acknowledged + BOUND);
         let answer = device.check(&fleet::request("dev-1"), Duration::from_secs(2)).await.expect("a node never stops answering");
         assert_eq!(answer.status, 200);
         heard.push((sent, answer.body["reason"].as_str().expect("a decision has a reason").to_owned()));
@@ -92,6 +94,7 @@ async fn a_build_that_never_expires_is_caught() {
 /// Where everything is connected, a pause is everywhere within milliseconds of its acknowledgement.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pause_reaches_connected_nodes_at_once() {
+    let _permit = permit::exclusive().await;
     let cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
     cluster.run(&["rollout", "pause", fleet::NEW, "--reason", "looks bad"]).await;

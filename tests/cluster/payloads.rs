@@ -157,6 +157,8 @@ async fn refusals(cluster: &Cluster, path: &Path, push: &[&str]) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_is_uploaded_sent_to_machines_and_reported() {
     let cluster = Cluster::start(3).await;
+    // A new cluster refuses writes until its event log is founded. The CLI retries; the raw client below does not.
+    cluster.apply(PRODUCT).await;
     let channel = tonic::transport::Endpoint::from_shared(format!("http://{}", cluster.nodes[1].addresses.admin));
     let channel = channel.expect("it is an address").connect().await.expect("the node listens");
     let mut owner = DeploymentServiceClient::new(channel);

@@ -20,5 +20,6 @@ pub mod ports;
 pub mod process;
 pub mod report;
 pub mod small_disk;
+mod socket_owner;
 pub mod updaters;
 pub mod wait;

@@ -14,6 +14,8 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
+use crate::socket_owner;
+
 /// A direction between two nodes, by id.
 pub type Direction = (u64, u64);
 
@@ -96,14 +98,15 @@ impl Links {
     }
 
     async fn carry(&self, near: TcpStream, from: SocketAddr, to_node: u64, target: SocketAddr) {
-        let Some(from_node) = near.local_addr().ok().and_then(|to| self.owner_of(from, to)) else {
+        let Ok(far) = TcpStream::connect(target).await else { return };
+        let (links, to) = (self.clone(), near.local_addr());
+        let Ok(Some(from_node)) = tokio::task::spawn_blocking(move || links.owner_of(from, to.ok()?)).await else {
             // A node that has just been killed may leave one behind; while all of them run there is none.
             if self.all_run() {
                 crate::report::line(format!("a connection to node {to_node} from {from}, which is no node's, was closed"));
             }
             return;
         };
-        let Ok(far) = TcpStream::connect(target).await else { return };
         near.set_nodelay(true).ok();
         far.set_nodelay(true).ok();
         let (near_read, near_write) = near.into_split();
@@ -160,11 +163,9 @@ impl Links {
 
     /// The node whose process owns the socket of the connection between these two addresses.
     fn owner_of(&self, local: SocketAddr, remote: SocketAddr) -> Option<u64> {
-        // The table is no snapshot: a read can miss a row while other sockets close.
-        let mut tables = (0..3).filter_map(|_| std::fs::read_to_string("/proc/net/tcp").ok());
-        let wanted = tables.find_map(|table| Some(format!("socket:[{}]", inode_in(&table, local, remote)?)))?;
+        let inode = socket_owner::inode(local, remote)?;
         let pids = self.pids.lock().expect("no panic under this lock").clone();
-        pids.into_iter().find(|(_, pid)| owns(*pid, &wanted)).map(|(node, _)| node)
+        pids.into_iter().find(|(_, pid)| socket_owner::is_owner(*pid, inode)).map(|(node, _)| node)
     }
 }
 
@@ -178,26 +179,6 @@ fn lost(loss: &mut u32, ppm: u32) -> Duration {
     RETRANSMIT_DELAY
 }
 
-/// The inode of the IPv4 socket between these addresses. The local address alone is ambiguous: the kernel reuses a port while an
-/// earlier connection from it is in TIME_WAIT.
-fn inode_in(table: &str, local: SocketAddr, remote: SocketAddr) -> Option<&str> {
-    let wanted = [in_table(local)?, in_table(remote)?];
-    table.lines().skip(1).find_map(|line| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        (fields.get(1..3) == Some(&[wanted[0].as_str(), wanted[1].as_str()])).then(|| fields.get(9).copied())?
-    })
-}
-
-fn in_table(address: SocketAddr) -> Option<String> {
-    let SocketAddr::V4(v4) = address else { return None };
-    Some(format!("{:08X}:{:04X}", u32::from_le_bytes(v4.ip().octets()), v4.port()))
-}
-
-fn owns(pid: u32, wanted: &str) -> bool {
-    let Ok(files) = std::fs::read_dir(format!("/proc/{pid}/fd")) else { return false };
-    files.flatten().any(|file| std::fs::read_link(file.path()).is_ok_and(|target| target.as_os_str() == wanted))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -207,16 +188,5 @@ mod tests {
         let mut loss = 0;
         let held_up = (0..1_000).filter(|_| !lost(&mut loss, 50_000).is_zero()).count();
         assert_eq!(held_up, 50);
-    }
-
-    #[test]
-    fn a_socket_is_found_by_both_ends_of_its_connection() {
-        let table = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n\
-               0: 0100007F:9C40 0100007F:1F90 06 00000000:00000000 03:00001000 00000000     0        0 0 3 0\n\
-               1: 0100007F:9C40 0100007F:1F91 01 00000000:00000000 00:00000000 00000000     0        0 4711 1 0\n";
-        let [from, old, new, other] = [40_000, 8_080, 8_081, 8_082].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
-        assert_eq!(inode_in(table, from, new), Some("4711"), "the earlier connection from that port is another one");
-        assert_eq!(inode_in(table, from, old), Some("0"));
-        assert_eq!(inode_in(table, from, other), None);
     }
 }

@@ -35,7 +35,9 @@ fn omission(manifest: &Table, main: &str, file: &str, text: &str) -> Option<&'st
         let is_omitted = has_tests && is_off(manifest.get("package"), "autotests") && !is_listed;
         return is_omitted.then_some("has tests, but is not a module of tests/main.rs");
     }
-    let target = target("bin").or(manifest.get(if file == "src/main.rs" { "bin" } else { "lib" }));
+    // `src` belongs to the library unless that has its root elsewhere.
+    let is_in_library = |lib: &&Value| file != "src/main.rs" && file.starts_with("src/") == lib.get("path").is_none();
+    let target = target("bin").or(manifest.get("lib").filter(is_in_library));
     if has_tests && is_off(target, "test") {
         return Some("has tests; remove `test = false` from the manifest");
     }
@@ -60,6 +62,7 @@ mod tests {
             ("lib.doctest = false", "src/a.rs", "//! ```text\n//! ```", false),
             ("", "src/a.rs", "/// ```\n/// ```", false),
             ("lib.test = false", "src/a.rs", TEST, true),
+            ("lib = {path = 'other.rs', test = false}", "src/a.rs", TEST, false),
             ("lib.test = false", "tests/new.rs", TEST, false),
             ("bin = [{path = 'src/main.rs', test = false}]", "src/main.rs", TEST, true),
             ("bin = [{path = 'src/main.rs', test = false}]", "src/a.rs", TEST, false),

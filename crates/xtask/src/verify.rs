@@ -48,8 +48,8 @@ pub fn run(root: &Path, extent: Extent) -> Result<()> {
     ];
     if extent >= Extent::NoTests {
         steps.push(("clippy", |root| cargo(root, &CLIPPY, &[])));
-        steps.push(("instructions", |root| cargo(root, &INSTRUCTIONS, &[])));
         steps.push(("docs", |root| cargo(root, &Vec::from_iter(DOC.split(' ')), &[("RUSTDOCFLAGS", "-D warnings")])));
+        steps.push(("instructions", |root| cargo(root, &INSTRUCTIONS, &[])));
     }
     if extent >= Extent::Full {
         steps.push(("tests", |root| cargo(root, &["test", "--workspace", "--locked"], &[])));

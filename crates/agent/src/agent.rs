@@ -1,7 +1,7 @@
-//! The agent at work: it tells the [`Machine`] what happens, keeps its state on disk, and does what it wants next.
+//! The agent's event loop: feeds the [`Machine`], persists its state, and executes its decisions.
 //!
-//! One round of the loop writes what has changed, starts what is due, and waits for the first thing to happen. Nothing is started
-//! before the state that led to it is on disk.
+//! Each iteration saves changes, starts due work, and waits for the next event. No work starts before the state that led to it is
+//! on disk.
 
 use std::ffi::OsString;
 use std::future::{Future, pending};
@@ -27,25 +27,25 @@ use crate::talk::{Answered, Receipt, Upstreams, is_refusal, retry_after_ms};
 use crate::token::{self, TokenError};
 use crate::web::Web;
 
-/// Pause before the state is written again after the disk refused it.
+/// Delay before a failed state write is retried.
 const SAVE_PAUSE: Duration = Duration::from_secs(30);
 
-/// What an agent is told while it runs.
+/// A message to a running agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Nudge {
-    /// The wishes of the person at the device have changed.
+    /// Reload the user's choices.
     Look,
-    /// It is to end, and the payload with it.
+    /// Stop the payload and exit.
     Stop,
 }
 
-/// Why an agent ends, or does not even begin.
+/// Why an agent cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
-    /// Its folder cannot be used.
+    /// The data directory is unusable.
     #[error(transparent)]
     Folder(#[from] FolderError),
-    /// The authorities cannot be read.
+    /// The CA file cannot be loaded.
     #[error(transparent)]
     Tls(#[from] TlsError),
     /// The device token cannot be read.
@@ -65,12 +65,12 @@ struct Agent {
     platform: Platform,
     folder: Folder,
     machine: Machine,
-    /// What is on disk.
+    /// The state on disk.
     saved: State,
-    /// Wall clock less boot clock.
+    /// Wall clock minus boot clock.
     offset_ms: i64,
     upstreams: Upstreams,
-    /// Number of the upstream that worked last.
+    /// Index of the upstream that last responded.
     upstream: usize,
     downloads: Downloads,
     talk: Option<Work<Talked>>,
@@ -78,17 +78,17 @@ struct Agent {
     proof: Option<(Proof, Work<()>)>,
     payloads: Vec<(String, Running)>,
     hook: Option<Running>,
-    /// Digests of the files that were kept when the folder was tidied last.
+    /// Digests of the files that the last cleanup retained.
     kept: Vec<String>,
-    /// Whoever serves others ends with it.
+    /// Dropping it stops the server for peers.
     _running: watch::Sender<()>,
     _lock: Arc<dyn VfsFile>,
 }
 
-/// Runs an agent until it is told to stop, or nobody is left who could tell it.
+/// Runs an agent until it receives a stop message or the channel closes.
 ///
 /// # Errors
-/// It cannot begin: another agent has the folder, the system refuses, or the authorities cannot be read.
+/// The directory is locked or unwritable, or the CA or token file cannot be read.
 pub async fn run(settings: Settings, platform: Platform, mut nudges: mpsc::Receiver<Nudge>) -> Result<(), AgentError> {
     let mut agent = Agent::begin(settings, platform).await?;
     loop {
@@ -166,7 +166,7 @@ impl Agent {
         Ok(agent)
     }
 
-    /// The wall clock. If somebody has set it, what is to happen is moved along.
+    /// Reads the wall clock. If it was stepped, shifts all deadlines by the step.
     fn now(&mut self) -> i64 {
         let (boot, wall_ms) = self.platform.clock.both();
         let offset_ms = wall_ms - ms(boot.0);
@@ -178,7 +178,7 @@ impl Agent {
         wall_ms
     }
 
-    /// Tells the machine what a new version says, in case that it has to be given up.
+    /// Passes the output of the version on trial to the machine, for the failure report.
     fn listen(&mut self) {
         let Some(Proof::Payload(tried, _)) = self.machine.proof() else { return };
         if let Some((_, running)) = self.payloads.iter().find(|(sha256, _)| *sha256 == tried) {
@@ -192,11 +192,10 @@ impl Agent {
 
     fn is_changed(&self) -> bool {
         let (state, saved) = (self.machine.state(), &self.saved);
-        // Compared without the time of writing.
         state.saved_at_ms != saved.saved_at_ms || state != saved
     }
 
-    /// Writes what has changed. `false` if the disk refuses.
+    /// Saves the state if it has changed. Returns `false` if the write fails.
     fn save(&mut self) -> bool {
         if !self.is_changed() {
             return true;
@@ -210,7 +209,7 @@ impl Agent {
             }
             Err(error) => {
                 tracing::error!(%error, "cannot write the state: nothing is installed until that works");
-                // Half a file may be what fills the disk.
+                // A partial download may be what fills the disk.
                 if let Some((sha256, _)) = self.download.take() {
                     drop(self.folder.vfs().remove_file(&self.folder.file(&sha256).with_extension("part")));
                 }
@@ -219,7 +218,7 @@ impl Agent {
         }
     }
 
-    /// Stops payloads that are not wanted, and starts those that are due. While nothing can be written, only what ran before runs.
+    /// Stops unwanted payloads and starts due ones. While the state cannot be saved, only the installed version starts.
     async fn run_payloads(&mut self, now: i64, is_saved: bool) {
         let wanted = self.machine.wanted();
         let is_wanted = |sha256: &str| wanted.iter().any(|wanted| wanted.sha256 == sha256);
@@ -270,7 +269,7 @@ impl Agent {
         }
     }
 
-    /// What programs are told about the release that they belong to.
+    /// The variables that describe a release to child processes.
     fn environment(&self, target: &Target, sha256: &str) -> Vec<(&'static str, OsString)> {
         vec![
             ("TIDEGATE_DIR", self.folder.path().into()),
@@ -301,7 +300,7 @@ impl Agent {
         }
     }
 
-    /// Starts what is due beside the programs: a proof of health, a download, a conversation with an upstream.
+    /// Starts the health probe, download, report or check that is due.
     fn start_work(&mut self, now: i64) {
         let proof = self.machine.proof();
         if self.proof.as_ref().map(|(proof, _)| proof) != proof.as_ref() {
@@ -329,7 +328,7 @@ impl Agent {
         let delta = self.machine.download().and_then(|update| update.delta.clone());
         if let Some((sha256, _)) = &self.download {
             let is_wanted = wanted.as_ref().is_some_and(|(artifact, _)| artifact.sha256 == *sha256);
-            // Once the whole file is there it is being unpacked, which has to come to its end.
+            // A complete file is being unpacked, which must not be cancelled.
             if is_wanted || self.folder.vfs().exists(&self.folder.file(sha256)).unwrap_or(false) {
                 return;
             }
@@ -374,7 +373,7 @@ impl Agent {
         let state = self.machine.state();
         let update = state.update.iter().flat_map(|update| std::iter::once(&update.artifact).chain(&update.delta));
         let update = update.map(|artifact| &artifact.sha256);
-        // What a command has installed is elsewhere.
+        // In hook mode the installed software lives elsewhere.
         let run = state.installed.iter().chain(state.fallback.as_ref().map(|fallback| &fallback.software));
         let software = run.filter(|_| self.machine.is_service() || self.settings.keeps_file);
         let kept: Vec<String> = software.filter_map(|software| software.sha256.as_ref()).chain(update).cloned().collect();
@@ -384,8 +383,8 @@ impl Agent {
         }
     }
 
-    /// Waits until something happens, and tells the machine. What was due at the instant `looked` has been begun; what has fallen due
-    /// since then is not waited for.
+    /// Waits for the next event and passes it to the machine. Work due at `ticked_ms` has started; if more has fallen due since,
+    /// this returns at once.
     async fn wait(&mut self, nudges: &mut mpsc::Receiver<Nudge>, is_saved: bool, looked: i64) -> Option<Nudge> {
         let now = self.now();
         let due = self.machine.due_ms(looked).saturating_sub(now).max(0);
@@ -464,11 +463,11 @@ impl Agent {
         }
     }
 
-    /// Ends in order: the next agent knows that nothing crashed.
+    /// Shuts down gracefully, so that the next start counts no crash.
     async fn stop(mut self) {
         let now = self.now();
         if let Some(mut hook) = self.hook.take() {
-            // It may be what asked for the reboot that ends this agent.
+            // The hook may have requested the reboot that stops this agent.
             match tokio::time::timeout(self.settings.grace, hook.ended()).await {
                 Ok(exit) if exit.how == Ending::Code(0) => self.machine.hook_ended(&exit, now),
                 Ok(_) | Err(_) => {
@@ -490,7 +489,7 @@ fn ms(time: Duration) -> i64 {
     i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
 }
 
-/// The end of the first payload that ends.
+/// Waits until any payload exits.
 async fn first_end(payloads: &mut [(String, Running)]) -> (usize, Exit) {
     if payloads.is_empty() {
         return pending().await;

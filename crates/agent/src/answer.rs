@@ -1,10 +1,10 @@
-//! What is asked of an upstream and what it answers, as values. Nothing here acts.
+//! The JSON messages of checks and install events.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// What a device runs or is to run, as the cluster calls it.
+/// Identifies installed or offered software.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Target {
     /// Id of the release; none if an override names a bundle only.
@@ -19,13 +19,13 @@ pub struct Target {
 }
 
 impl Target {
-    /// What it is told apart by: the release, else the bundle. `None` if the cluster does not know it.
+    /// The release id, else the bundle id. `None` for software that the cluster does not know.
     #[must_use]
     pub fn key(&self) -> Option<&str> {
         self.release.as_deref().or(self.bundle.as_deref())
     }
 
-    /// Its name for people.
+    /// A name for display.
     #[must_use]
     pub fn name(&self) -> &str {
         self.key().or(self.version.as_deref()).unwrap_or("unknown")
@@ -41,10 +41,10 @@ pub struct Artifact {
     pub size: u64,
     /// 64 hexadecimal digits.
     pub sha256: String,
-    /// File that it is the difference to; none for a whole file.
+    /// For a delta, the SHA-256 of its base file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub base_sha256: Option<String>,
-    /// Where it is; one that begins with `/` is at the upstream that named it.
+    /// Download URL, possibly relative to the upstream.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
 }
@@ -70,10 +70,10 @@ pub struct Question {
     pub pending: Option<String>,
 }
 
-/// The part of an answer that the agent goes by. Unknown fields are ignored.
+/// The fields of a check response that the agent uses. Unknown fields are ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 pub struct Answer {
-    /// Whether the device may take the target.
+    /// Whether the device may install the target.
     pub eligible: bool,
     /// A stable code.
     pub reason: String,
@@ -92,16 +92,16 @@ pub struct Answer {
     /// `auto`, `ask` or `info`.
     #[serde(default)]
     pub install_mode: Option<String>,
-    /// Seconds after which to ask again, with jitter.
+    /// Seconds until the next check, with jitter.
     #[serde(default)]
     pub retry_after_s: u64,
-    /// First instant at which the answer may become positive by itself.
+    /// Earliest time at which the device may become eligible without a configuration change.
     #[serde(default)]
     pub next_eligible_at: Option<String>,
 }
 
 impl Answer {
-    /// What is offered or named.
+    /// The software that the response names.
     #[must_use]
     pub fn target(&self) -> Option<Target> {
         let target =
@@ -116,7 +116,7 @@ impl Answer {
     }
 }
 
-/// What happened, in the words of install events.
+/// The kind of an install event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
@@ -128,26 +128,26 @@ pub enum Kind {
     Rebooting,
     /// It runs, and is healthy.
     Succeeded,
-    /// It did not work out.
+    /// The update failed.
     Failed,
-    /// The device went back to what it ran before.
+    /// The device rolled back to its previous version.
     RolledBackLocally,
-    /// Somebody at the device does not want it now.
+    /// The user or the installer postponed the update.
     Deferred,
-    /// It has run for some time.
+    /// Periodic heartbeat of the installed version.
     Running,
-    /// What had been installed ended in daily use.
+    /// The installed version crashed after its probation.
     Crashed,
 }
 
-/// An install event that waits for an upstream.
+/// A queued install event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
-    /// The same over restarts, so that it counts once.
+    /// Stable across restarts, for deduplication.
     pub event_id: String,
     /// What happened.
     pub kind: Kind,
-    /// What it is about.
+    /// The software concerned.
     #[serde(flatten)]
     pub target: Target,
     /// When, in milliseconds since the Unix epoch.
@@ -155,7 +155,7 @@ pub struct Event {
     /// Code of a failure.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub code: String,
-    /// For people.
+    /// Human-readable detail.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
     /// Minutes that it has run since the last such event.

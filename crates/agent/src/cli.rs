@@ -1,4 +1,4 @@
-//! The command line: every command and flag of the agent, and what each one runs.
+//! The agent's commands and flags.
 
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -22,17 +22,17 @@ use crate::machine::{Mode, Rules};
 use crate::settings::{Health, Job, Settings, Sharing};
 use crate::status::Status;
 
-/// Keep this device up to date: fetch, verify and install what the cluster offers, and fall back if it does not work.
+/// Keep this device up to date: download, verify and install updates, and roll back if they fail.
 #[derive(Debug, Clone, Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub struct Arguments {
-    /// Folder that the agent keeps everything in
+    /// Data directory of the agent
     #[arg(long, global = true, env = "TIDEGATE_DIR", default_value = "/var/lib/tidegate-agent", value_name = "DIR")]
     pub dir: PathBuf,
-    /// What is said without a command.
+    /// The flags of `run`, when no command is given.
     #[command(flatten)]
     pub run: RunArguments,
-    /// Else what the command says.
+    /// The command, if any.
     #[command(subcommand)]
     pub command: Option<Command>,
 }
@@ -40,102 +40,102 @@ pub struct Arguments {
 /// Commands of the agent.
 #[derive(Debug, Clone, Subcommand)]
 pub enum Command {
-    /// Run the agent; also without this word
+    /// Run the agent (default)
     Run(Box<RunArguments>),
-    /// Show what runs, what is pending and why, and when the agent asks again
+    /// Show the installed version, the pending update and the next check
     Status,
-    /// Say that what was just installed works
+    /// Confirm that the installed update works
     Confirm,
-    /// Install the pending release now, also one that failed here before
+    /// Install the pending release now, even if it failed on this device before
     Approve,
-    /// Install nothing until `opt-in`
+    /// Disable updates until `opt-in`
     OptOut,
-    /// Install updates again
+    /// Enable updates again
     OptIn,
-    /// Install nothing for some time
+    /// Postpone installation
     Defer {
-        /// Such as 30m, 2h or 1d; 0s ends it
+        /// Duration, e.g. 30m, 2h or 1d; 0s cancels the deferral
         #[arg(value_parser = duration)]
         time: Duration,
     },
 }
 
-/// How the agent works.
+/// The flags of `run`.
 #[derive(Debug, Clone, Args)]
 pub struct RunArguments {
-    /// Id of the product
+    /// Product id
     #[arg(long, required = true, value_name = "ID")]
     pub product: Option<String>,
-    /// Device listeners of nodes or edges; the next one is asked if one fails
+    /// Device URLs of nodes or edges, in failover order
     #[arg(long, required = true, value_delimiter = ',', value_name = "URL[,URL...]")]
     pub upstream: Vec<Uri>,
-    /// Device key; left out, one is drawn and kept
+    /// Device key [default: generated on first start]
     #[arg(long, value_name = "KEY")]
     pub device: Option<String>,
     /// File with the token of the device or its product, sent with checks and reports
     #[arg(long, value_name = "FILE")]
     pub device_token_file: Option<PathBuf>,
-    /// Attribute of the device
+    /// Device attribute (repeatable)
     #[arg(long = "with", value_name = "ATTRIBUTE=VALUE", value_parser = attribute)]
     pub attributes: Vec<(String, String)>,
-    /// Tag of the device
+    /// Device tag (repeatable)
     #[arg(long = "tag", value_name = "TAG")]
     pub tags: Vec<String>,
-    /// Release that the device runs before the agent has installed one
+    /// Release installed before the agent's first update
     #[arg(long, value_name = "RELEASE")]
     pub from_release: Option<String>,
-    /// Version that the device runs before the agent has installed one; with --run 0.0.0, which is none
+    /// Version installed before the agent's first update [default with --run: 0.0.0]
     #[arg(long, value_name = "VERSION")]
     pub from_version: Option<String>,
     /// Name of the file to install, for releases that have several
     #[arg(long, value_name = "NAME")]
     pub artifact: Option<String>,
-    /// The file is a program: keep it running, with the arguments after `--`
+    /// Run the file as a supervised service, with the arguments after `--`
     #[arg(long = "run", required_unless_present = "install", conflicts_with = "install")]
     pub is_run: bool,
-    /// The file is installed by this command, which finds it in $TIDEGATE_FILE
+    /// Install the file with this shell command; its path is in $TIDEGATE_FILE
     #[arg(long, value_name = "COMMAND")]
     pub install: Option<String>,
-    /// The file is an archive, and this is the program in it
+    /// Unpack the file as an archive and run this executable in it
     #[arg(long, value_name = "PATH", conflicts_with = "install")]
     pub entry: Option<PathBuf>,
-    /// Start a new version beside the old one, which ends once the new one is healthy
+    /// Keep the old version running until the new one is healthy
     #[arg(long, conflicts_with_all = ["install", "health_port"])]
     pub beside: bool,
-    /// The install command leads to a reboot: only what is healthy after it counts
+    /// The install command reboots the device; check health only after the reboot
     #[arg(long, conflicts_with = "is_run")]
     pub reboots: bool,
-    /// Command that ends with exit code 0 if the new version works
+    /// Health check: a shell command that exits with 0
     #[arg(long, value_name = "COMMAND")]
     pub health: Option<String>,
-    /// Port of this machine that accepts connections if the new version works
+    /// Health check: a local TCP port that accepts connections
     #[arg(long, value_name = "PORT", conflicts_with = "health")]
     pub health_port: Option<u16>,
-    /// How long a new version has to become healthy
+    /// Time limit for a new version to become healthy
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
     pub health_within: Duration,
-    /// How long an installed file waits for its confirmation
+    /// Time limit for confirming an installation
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration)]
     pub confirm_within: Duration,
-    /// How long a healthy new version may still be given up if it crashes
+    /// Period after an update in which repeated crashes cause a rollback
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration)]
     pub probation: Duration,
-    /// How long a program may take to end
+    /// Time between SIGTERM and SIGKILL
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
     pub grace: Duration,
-    /// Keep the installed file, so that the next one can come as the difference to it; a program that is no archive is kept anyway
+    /// Keep the installed file as the base for delta updates; plain executables are always kept
     #[arg(long)]
     pub keep_file: bool,
-    /// Share large files with other devices of the site, which reach this one at this address of a private network
+    /// Share large files with peers of the site, listening on this private address
     #[arg(long, value_name = "ADDRESS:PORT", requires = "site")]
     pub share: Option<SocketAddr>,
-    /// Name of the site, the same for all devices that reach each other
+    /// Site name, shared by all devices that can reach each other
     #[arg(long, value_name = "NAME", requires = "share")]
     pub site: Option<String>,
-    /// Certificates that servers are trusted by (PEM); left out, those of the system
+    /// CA certificates (PEM) for verifying servers [default: the system's]
     #[arg(long, value_name = "FILE")]
     pub ca: Option<PathBuf>,
-    /// Arguments of the program
+    /// Arguments for the service
     #[arg(last = true, value_name = "ARGUMENTS", conflicts_with = "install")]
     pub arguments: Vec<OsString>,
 }
@@ -143,19 +143,19 @@ pub struct RunArguments {
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Something was said wrongly.
+    /// Invalid arguments.
     #[error("{0}")]
     Usage(String),
-    /// What was asked for makes no sense now.
+    /// The command does not apply in the current state.
     #[error("{0}")]
     Refused(&'static str),
     /// The agent cannot run.
     #[error(transparent)]
     Agent(#[from] AgentError),
-    /// The folder cannot be used.
+    /// The data directory is unusable.
     #[error(transparent)]
     Folder(#[from] FolderError),
-    /// The system refuses.
+    /// An I/O error.
     #[error(transparent)]
     Io(#[from] std::io::Error),
 }
@@ -171,8 +171,8 @@ impl Error {
     }
 }
 
-/// Does what was said. `is_json` is about what `status` prints. The agent itself runs until SIGTERM or SIGINT, and logs through
-/// `tracing`; the caller starts the subscriber.
+/// Executes a command; `is_json` selects the format of `status`. The agent runs until SIGTERM or SIGINT. The caller installs the
+/// `tracing` subscriber.
 ///
 /// # Errors
 /// See [`Error`].
@@ -224,7 +224,7 @@ async fn run_agent(run: &RunArguments, arguments: &Arguments, platform: Platform
 }
 
 impl RunArguments {
-    /// The same as values, judged.
+    /// Validates the flags.
     ///
     /// # Errors
     /// [`Error::Usage`] names the flag.
@@ -268,11 +268,11 @@ impl RunArguments {
             confirm_within_ms: ms(self.confirm_within),
             ..Rules::new(mode)
         };
-        // A device without the service gets the newest release, as one with the oldest does.
+        // A device without the service updates like one with the oldest version.
         let nothing = (self.is_run && self.from_release.is_none()).then(|| "0.0.0".to_owned());
         let version = self.from_version.clone().or(nothing);
         Ok(Settings {
-            // Programs are started elsewhere, and get paths in it.
+            // Children have another working directory, and receive paths below this one.
             folder: std::path::absolute(folder)?,
             product,
             device: self.device.clone(),
@@ -301,7 +301,6 @@ fn attribute(text: &str) -> Result<(String, String), String> {
     if name.is_empty() { Err("the attribute has no name".to_owned()) } else { Ok((name.to_owned(), value.to_owned())) }
 }
 
-/// A time such as `30s`, `10m`, `2h` or `1d`.
 fn duration(text: &str) -> Result<Duration, String> {
     let digits = text.find(|character: char| !character.is_ascii_digit()).unwrap_or(text.len());
     let (count, unit) = text.split_at(digits);
@@ -330,7 +329,7 @@ mod tests {
         arguments: Arguments,
     }
 
-    /// As another program takes the agent in.
+    /// Embeds the agent as a subcommand.
     #[derive(Debug, Parser)]
     struct Outer {
         #[arg(long, global = true)]

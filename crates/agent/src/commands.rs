@@ -1,4 +1,4 @@
-//! The commands of the person at the device. They write a small file, and wake the agent to read it.
+//! The device user's commands. They write a small file and signal the agent to reload it.
 
 use std::time::Duration;
 
@@ -8,26 +8,26 @@ use crate::cli::Error;
 use crate::folder::Folder;
 use crate::state::{Phase, Wishes};
 
-/// What the person at the device wants.
+/// A command of the device's user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Wish {
-    /// What was installed works.
+    /// Confirm that the installation works.
     Confirm,
-    /// The pending release is to be installed.
+    /// Install the pending release.
     Approve,
-    /// Nothing is to be installed.
+    /// Disable updates.
     OptOut,
-    /// Updates are to be installed again.
+    /// Enable updates.
     OptIn,
-    /// Nothing is to be installed for this time.
+    /// Postpone installation for this long.
     Defer(Duration),
 }
 
 impl Wish {
-    /// Whether it can have an effect.
+    /// Checks that the command applies in the current state.
     ///
     /// # Errors
-    /// It has none now.
+    /// It would have no effect.
     pub fn check(&self, folder: &Folder) -> Result<(), Error> {
         match self {
             Self::Confirm => {
@@ -43,7 +43,7 @@ impl Wish {
     }
 
     fn add_to(&self, wishes: &mut Wishes, now: i64) {
-        // A second wish within the same millisecond, or after the clock was set back, is a new one all the same.
+        // The timestamp must change even within one millisecond, or the agent would miss the command.
         let after = |before: Option<i64>| Some(before.map_or(now, |before| if before == now { now + 1 } else { now }));
         match self {
             Self::Confirm => wishes.confirmed_at_ms = after(wishes.confirmed_at_ms),
@@ -58,20 +58,20 @@ impl Wish {
     }
 }
 
-/// Writes a wish for the agent of a folder.
+/// Stores a command for the agent.
 ///
 /// # Errors
-/// The system refuses.
+/// The write failed.
 pub fn write(folder: &Folder, wish: &Wish, now: i64) -> Result<(), Error> {
     let mut wishes = folder.wishes();
     wish.add_to(&mut wishes, now);
     Ok(folder.wish(&wishes)?)
 }
 
-/// [Writes](write()) a wish, and wakes the agent. `false` if none runs.
+/// [Stores](write()) a command and signals the agent. Returns `false` if none is running.
 ///
 /// # Errors
-/// The system refuses, or no agent has ever run there.
+/// The write failed, or no agent has ever run in the directory.
 pub fn tell(folder: &Folder, wish: &Wish, now: i64) -> Result<bool, Error> {
     if !folder.vfs().exists(&folder.path().join("lock"))? {
         return Err(crate::folder::FolderError::Empty(folder.path().to_owned()).into());

@@ -1,7 +1,7 @@
-//! Fetches the file of a release, bit by bit if need be, and makes it ready to be installed.
+//! Downloads the file of a release and prepares it for installation.
 //!
-//! A cut download goes on where it was: as far as the bytes are durable, and if the server still has the same file. What is whole
-//! is believed only by its size and its SHA-256.
+//! An interrupted download resumes after its last durable byte, if the server still has the same file. A complete file is
+//! verified by size and SHA-256.
 
 use std::io;
 use std::path::PathBuf;
@@ -26,43 +26,43 @@ use crate::text::hex;
 use crate::web::{Web, resolve};
 use crate::{patch, unpack};
 
-/// Bytes that are read at once to check what is there.
+/// Buffer size for hashing a partial download.
 const READ_BYTES: usize = 256 * 1024;
 
-/// What a file becomes before it is installed.
+/// How a downloaded file is prepared.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Payload {
-    /// A command takes it as it is.
+    /// Passed unchanged to the install command.
     File,
-    /// It is a program.
+    /// Made executable.
     Program,
-    /// It is an archive, in which this file is the program.
+    /// Unpacked; the path names the executable in it.
     Archive(PathBuf),
 }
 
-/// Fetches files into a folder.
+/// Downloads files into the data directory.
 #[derive(Clone)]
 pub struct Downloads {
-    /// Makes the requests.
+    /// The HTTP client.
     pub web: Web,
-    /// Where files go.
+    /// The data directory.
     pub folder: Folder,
-    /// Unpacks archives away from the loop of the agent.
+    /// Runs unpacking and patching off the event loop.
     pub spawner: Arc<dyn Spawner>,
-    /// What files become.
+    /// How files are prepared.
     pub payload: Payload,
-    /// Whether the file of an archive is kept, for the next one to be made out of it.
+    /// Whether an unpacked archive is retained as the base for the next delta.
     pub keeps_archive: bool,
-    /// How files are shared with other devices, if they are.
+    /// Peer-to-peer sharing, if enabled.
     pub sharing: Option<Sharing>,
 }
 
-/// How far a file is; beside it on disk.
+/// The resume point, stored beside a partial file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
     /// Bytes that survive a power loss.
     pub durable: u64,
-    /// By which the server tells this file from another one.
+    /// `ETag` or `Last-Modified`, for `If-Range`.
     pub validator: Option<String>,
 }
 
@@ -75,7 +75,7 @@ fn of_disk(error: &io::Error) -> FetchFailure {
     failure(if is_full { "DISK_FULL" } else { "DISK_FAILED" }, Gravity::Told, error.to_string())
 }
 
-/// A file that is not whole yet.
+/// A partial download.
 struct Part {
     path: PathBuf,
     progress_path: PathBuf,
@@ -86,7 +86,7 @@ struct Part {
 }
 
 impl Downloads {
-    /// Whether the file needs no fetching.
+    /// Whether the file is already downloaded and prepared.
     #[must_use]
     pub fn is_ready(&self, sha256: &str) -> bool {
         let path = match self.payload {
@@ -96,11 +96,10 @@ impl Downloads {
         self.folder.vfs().exists(&path).unwrap_or(false)
     }
 
-    /// Fetches a file that `upstream` named, and makes it ready. Returns at once if it is. With `delta` it comes as the difference to
-    /// another file, if that is here and works; else it comes whole.
+    /// Downloads and prepares a file that `upstream` offered, unless it is ready. Tries `delta` first.
     ///
     /// # Errors
-    /// Says what went wrong, and whether trying again can help. Of a file that is no good, nothing stays.
+    /// The failure says whether to retry. An invalid file is removed.
     pub async fn fetch(&self, artifact: &Artifact, delta: Option<&Artifact>, upstream: &Uri) -> Result<(), FetchFailure> {
         if self.is_ready(&artifact.sha256) {
             return Ok(());
@@ -117,14 +116,14 @@ impl Downloads {
         self.prepare(&artifact.sha256).await
     }
 
-    /// Makes a file out of one that is here. `false` if it has to come whole.
+    /// Builds the file from a local base and a delta. Returns `false` if a full download is needed.
     ///
     /// # Errors
-    /// The download of the difference was cut, and may go on.
+    /// The download of the delta was interrupted and can be resumed.
     async fn make(&self, artifact: &Artifact, delta: &Artifact, upstream: &Uri) -> Result<bool, FetchFailure> {
         let vfs = self.folder.vfs();
         let Some(old) = delta.base_sha256.as_ref().map(|sha256| self.folder.file(sha256)) else { return Ok(false) };
-        // Once the whole file has begun to come, the difference was of no use.
+        // A partial full download means that the delta has already failed.
         let has_begun = vfs.exists(&self.folder.file(&artifact.sha256).with_extension("part")).unwrap_or(false);
         if has_begun || !vfs.exists(&old).unwrap_or(false) {
             return Ok(false);
@@ -180,7 +179,7 @@ impl Downloads {
             Err(_) => return Err(failure("BAD_ARCHIVE", Gravity::Final, "unpacking it panicked")),
         }
         if matches!(self.payload, Payload::Archive(_)) && !self.keeps_archive {
-            // It takes room, and what was in it is there.
+            // Free the disk space.
             drop(self.folder.vfs().remove_file(&self.folder.file(sha256)));
         }
         Ok(())
@@ -208,7 +207,7 @@ impl Downloads {
         })
     }
 
-    /// Removes what is there of a file.
+    /// Removes a partial download.
     fn spoilt(&self, artifact: &Artifact, error: FetchFailure) -> FetchFailure {
         for ending in ["part", "from"] {
             drop(self.folder.vfs().remove_file(&self.folder.file(&artifact.sha256).with_extension(ending)));
@@ -216,7 +215,7 @@ impl Downloads {
         error
     }
 
-    /// Opens the half file, and reads what is there of it.
+    /// Opens or creates the partial file, and hashes its durable bytes.
     async fn open(&self, artifact: &Artifact) -> io::Result<Part> {
         let vfs = self.folder.vfs();
         let path = self.folder.file(&artifact.sha256).with_extension("part");
@@ -226,7 +225,7 @@ impl Downloads {
             Err(error) if error.kind() == io::ErrorKind::NotFound => (vfs.open(&path, OpenMode::CreateNew)?, Progress::default()),
             Err(error) => return Err(error),
         };
-        // Says now what the end of a long download would say.
+        // Detect a full disk now, not at the end of a long download.
         file.allocate(artifact.size)?;
         let durable = progress.durable.min(artifact.size);
         let mut part = Part { path, progress_path, file, written: 0, progress, digest: Sha256::new() };
@@ -241,7 +240,7 @@ impl Downloads {
         Ok(part)
     }
 
-    /// Gets as much from other devices of the site as they have.
+    /// Downloads as much as the site's peers can provide.
     async fn fill_from_neighbours(
         &self,
         part: &mut Part,
@@ -258,7 +257,7 @@ impl Downloads {
         Ok(())
     }
 
-    /// Asks for what is missing and writes it.
+    /// Downloads the remaining bytes.
     async fn fill(&self, part: &mut Part, artifact: &Artifact, upstream: &Uri) -> Result<(), FetchFailure> {
         if part.written == artifact.size {
             return Ok(());
@@ -304,7 +303,7 @@ impl Downloads {
         }
     }
 
-    /// The answer that has the file or the rest of it, behind a few redirects.
+    /// Requests the remaining range, or the entire file if the server rejects the range.
     async fn ask(&self, part: &mut Part, artifact: &Artifact, upstream: &Uri) -> Result<Response<Incoming>, FetchFailure> {
         let bad_url = |error: crate::web::WebError| failure("BAD_URL", Gravity::Told, error.message);
         let mut url = resolve(upstream, artifact.url.as_deref().unwrap_or_default()).map_err(bad_url)?;
@@ -339,11 +338,11 @@ impl Downloads {
         }
     }
 
-    /// Believes a whole file or removes it.
+    /// Verifies the digest, and gives the file its final name.
     fn finish(&self, part: &mut Part, artifact: &Artifact, was_resumed: bool) -> Result<(), FetchFailure> {
         let digest = hex(&part.digest.finalize_reset());
         if digest != artifact.sha256 {
-            // Its beginning may be of another day: from the start it may be right.
+            // The resumed prefix may be stale, so a fresh download can succeed.
             let gravity = if was_resumed { Gravity::Passing } else { Gravity::Told };
             return Err(failure("WRONG_DIGEST", gravity, format!("its SHA-256 is {digest}, not {}", artifact.sha256)));
         }
@@ -375,7 +374,7 @@ impl Part {
         }
     }
 
-    /// Notes how much is there, once that survives a power loss.
+    /// Syncs the file, then records the resume point.
     fn make_durable(&mut self, folder: &Folder) -> io::Result<()> {
         self.file.sync_data()?;
         self.progress.durable = self.written;
@@ -387,7 +386,7 @@ fn wrong_size(found: u64, artifact: &Artifact) -> FetchFailure {
     failure("WRONG_SIZE", Gravity::Told, format!("it has {found} bytes, not the {} offered", artifact.size))
 }
 
-/// First byte and whole length of `bytes 5-9/10`.
+/// First byte and total length of `bytes 5-9/10`.
 fn content_range(headers: &HeaderMap) -> (Option<u64>, Option<u64>) {
     let range = headers.get(CONTENT_RANGE).and_then(|value| value.to_str().ok()?.trim().strip_prefix("bytes "));
     let Some((part, total)) = range.and_then(|range| range.split_once('/')) else { return (None, None) };

@@ -1,11 +1,11 @@
-//! The agent's folder: its lock, its state, the wishes of the person at the device, and the files of releases.
+//! The agent's data directory.
 //!
 //! ```text
 //! lock              held by the running agent; holds its process id
-//! state.json        what it remembers
-//! wishes.json       what `approve`, `confirm`, `defer`, `opt-out` and `opt-in` ask for
-//! files/SHA256      a verified file;  SHA256.part, SHA256.from: half a file, and how much of it is durable
-//! apps/SHA256/      an unpacked archive;  SHA256.new/: half of one
+//! state.json        the persistent state
+//! wishes.json       the user's choices: `approve`, `confirm`, `defer`, `opt-out`, `opt-in`
+//! files/SHA256      a verified file;  SHA256.part, SHA256.from: a partial download and its resume point
+//! apps/SHA256/      an unpacked archive;  SHA256.new/: one being unpacked
 //! ```
 //!
 //! Names of releases and files never become paths: only digests do.
@@ -21,22 +21,22 @@ use tidegate_platform::{OpenMode, Random, Vfs, VfsFile};
 use crate::limits::STATE_BYTES_MAX;
 use crate::state::{FORMAT, State, Wishes};
 
-/// Where the machine tells one boot from another, and how long that is.
+/// Path and length of the kernel's boot id.
 const BOOT_ID: (&str, usize) = ("/proc/sys/kernel/random/boot_id", 36);
 
-/// Why a folder cannot be used.
+/// Why a data directory is unusable.
 #[derive(Debug, thiserror::Error)]
 pub enum FolderError {
-    /// The system refuses.
+    /// An I/O error.
     #[error("{}", .path.display())]
     Io {
-        /// What was touched.
+        /// The file or directory.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         #[source]
         source: io::Error,
     },
-    /// Two agents on one folder would undo each other's work.
+    /// Locked: two agents would undo each other's work.
     #[error("another agent runs in {}", .0.display())]
     Taken(PathBuf),
     /// Written by another version of the agent.
@@ -52,7 +52,7 @@ pub enum FolderError {
     Empty(PathBuf),
 }
 
-/// See the module text.
+/// Access to the files of one agent.
 #[derive(Clone, Debug)]
 pub struct Folder {
     vfs: Arc<dyn Vfs>,
@@ -60,13 +60,13 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// The folder at `path`; nothing is touched yet.
+    /// Does not access the file system.
     #[must_use]
     pub fn new(vfs: Arc<dyn Vfs>, path: PathBuf) -> Self {
         Self { vfs, path }
     }
 
-    /// Where it is.
+    /// The directory's path.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
@@ -90,10 +90,10 @@ impl Folder {
         self.path.join("apps").join(sha256)
     }
 
-    /// Makes the folder and takes it, for as long as the answer is kept.
+    /// Creates the directory, and locks it until the result is dropped.
     ///
     /// # Errors
-    /// Another agent has it, or the system refuses.
+    /// Another agent holds the lock, or I/O failed.
     pub fn take(&self) -> Result<Arc<dyn VfsFile>, FolderError> {
         for folder in ["files", "apps"] {
             let folder = self.path.join(folder);
@@ -121,7 +121,7 @@ impl Folder {
         }
     }
 
-    /// The process id of the agent that has this folder, if one has.
+    /// The process id of the agent that holds the lock.
     #[must_use]
     pub fn holder(&self) -> Option<i32> {
         let path = self.path.join("lock");
@@ -132,11 +132,11 @@ impl Folder {
         String::from_utf8(self.read(&path).ok()??).ok()?.parse().ok()
     }
 
-    /// What the last agent remembered, or a new state. A file that cannot be read is put aside: a device that never asks again
-    /// would be worse than one that has forgotten what it runs.
+    /// The stored state, or a new one. A corrupt file is moved aside: a device that never checks again would be worse than one
+    /// that has forgotten its version.
     ///
     /// # Errors
-    /// The system refuses, or the file is of another format.
+    /// I/O failed, or the file has an unsupported format.
     pub fn load(&self, random: &dyn Random) -> Result<State, FolderError> {
         match self.known()? {
             Some(state) => Ok(state),
@@ -144,7 +144,7 @@ impl Folder {
         }
     }
 
-    /// What an agent remembers here, if one has ever run.
+    /// The stored state, if any.
     ///
     /// # Errors
     /// Like those of [`Folder::load`].
@@ -165,29 +165,29 @@ impl Folder {
         Ok(None)
     }
 
-    /// Writes the state: after a power loss the file is the old one or the new one.
+    /// Replaces the state atomically and durably.
     ///
     /// # Errors
-    /// The system refuses; the old one stays.
+    /// The write failed; the old state remains.
     pub fn save(&self, state: &State) -> io::Result<()> {
         self.write_json(&self.path.join("state.json"), state)
     }
 
-    /// What the person at the device asks for. Nothing, if the file is not there or cannot be read.
+    /// The user's choices; the defaults if the file is missing or unreadable.
     #[must_use]
     pub fn wishes(&self) -> Wishes {
         self.read_json(&self.path.join("wishes.json")).unwrap_or_default()
     }
 
-    /// Writes what the person at the device asks for.
+    /// Stores the user's choices.
     ///
     /// # Errors
-    /// The system refuses.
+    /// The write failed.
     pub fn wish(&self, wishes: &Wishes) -> io::Result<()> {
         self.write_json(&self.path.join("wishes.json"), wishes)
     }
 
-    /// A small file of JSON, if it is there and can be read.
+    /// Reads a small JSON file; `None` if it is missing or unreadable.
     #[must_use]
     pub fn read_json<T: DeserializeOwned>(&self, path: &Path) -> Option<T> {
         serde_json::from_slice(&self.read(path).ok()??).ok()
@@ -207,10 +207,10 @@ impl Folder {
         Ok(Some(content))
     }
 
-    /// Writes a small file of JSON: a new one is made durable, and gets the name of the old one.
+    /// Replaces a small JSON file atomically and durably.
     ///
     /// # Errors
-    /// The system refuses; the old one stays.
+    /// The write failed; the old file remains.
     pub fn write_json(&self, path: &Path, value: &impl Serialize) -> io::Result<()> {
         let content = serde_json::to_vec(value)?;
         let mut fresh = path.as_os_str().to_owned();
@@ -227,7 +227,7 @@ impl Folder {
         self.vfs.sync_dir(path.parent().unwrap_or(&self.path))
     }
 
-    /// Removes files and unpacked archives, but those with these digests and what belongs to them.
+    /// Removes all downloads and unpacked archives except those with these digests.
     pub fn tidy(&self, kept: &[&str]) {
         for folder in ["files", "apps"].map(|name| self.path.join(name)) {
             for name in self.vfs.read_dir(&folder).unwrap_or_default() {
@@ -244,7 +244,7 @@ impl Folder {
         }
     }
 
-    /// What tells this boot of the machine from others.
+    /// Identifies the current boot.
     #[must_use]
     pub fn boot_id(&self) -> Option<String> {
         let (path, len) = BOOT_ID;

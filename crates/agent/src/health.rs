@@ -1,4 +1,4 @@
-//! Finds out whether what was installed works.
+//! Health probes of a new version.
 
 use std::ffi::OsString;
 use std::sync::Arc;
@@ -11,12 +11,11 @@ use crate::machine::Ending;
 use crate::process::{Running, Start};
 use crate::settings::Health;
 
-/// First pause after a look that failed; it grows by half each time.
+/// Delay between failed probes. The cap is low so that a slow starter is noticed before its deadline.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
-/// Longest such pause.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
-/// Returns once it works. Whoever waits decides how long.
+/// Probes until the version is healthy. The caller applies the timeout.
 pub async fn prove(
     health: Health,
     is_service: bool,

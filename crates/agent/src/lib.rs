@@ -1,8 +1,7 @@
-//! The device agent: a small process that asks a node or an edge for updates, fetches, verifies and installs them, finds out whether
-//! they work, reports, and falls back.
+//! The device agent: checks for updates, downloads, verifies and installs them, probes their health, reports, and rolls back.
 //!
-//! It must not know how a cluster decides. [`Arguments`] is its command line, which another program can take in as a command of its
-//! own, and [`run`] does what it says. Inside, `machine` decides and does nothing, `agent` does and decides nothing.
+//! It must not know how a cluster decides. [`Arguments`] is its command line, which another binary can embed, and [`run`]
+//! executes it. `machine` is the pure state machine; `agent` performs its I/O.
 
 pub mod agent;
 pub mod answer;

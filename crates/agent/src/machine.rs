@@ -1,10 +1,9 @@
-//! The decisions: what to do next, given what is known. It reads no clock, draws no numbers and does nothing itself.
+//! The agent's pure state machine: no clock, no randomness, no I/O.
 //!
-//! The shell (`agent`) tells a [`Machine`] what happened, writes its [`State`] to disk whenever it has changed, and only then does
-//! what the machine wants next. So whatever ends the agent at any point, the next one goes on from the last step that is known,
-//! and does at most that step again.
+//! `agent` feeds events to a [`Machine`] and saves its [`State`] before acting on it. After a crash at any point, the agent
+//! resumes from the last saved step and repeats at most that step.
 //!
-//! `offer` judges answers, `install` follows an installation to its end, `events` keeps what is to be told.
+//! `offer` handles check responses and downloads, `install` installations and rollbacks, `events` the report queue.
 
 mod events;
 mod install;
@@ -21,7 +20,7 @@ use crate::answer::Target;
 use crate::limits::{APPROVAL_MS, UNOFFERED_KEPT_MS};
 use crate::state::{Phase, State, Trouble, Wishes};
 
-/// How installing works on this device.
+/// How this device installs updates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
     /// The agent runs the payload.
@@ -31,37 +30,37 @@ pub enum Mode {
     },
     /// A command installs the file.
     Hook {
-        /// Whether only what is healthy after a reboot is confirmed.
+        /// Whether health counts only after a reboot.
         awaits_reboot: bool,
     },
 }
 
-/// Times and counts that decisions go by, in milliseconds.
+/// The machine's parameters. Durations are in milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rules {
-    /// How installing works.
+    /// How updates are installed.
     pub mode: Mode,
     /// Name of the artifact to install, if there are several.
     pub artifact: Option<String>,
     /// How long a new version has to become healthy.
     pub health_within_ms: i64,
-    /// How long a new version that is healthy may still be given up for the last good one.
+    /// How long a healthy new version can still be rolled back.
     pub probation_ms: i64,
-    /// Crashes in a row after which that happens.
+    /// Consecutive crashes that cause a rollback.
     pub crashes_max: u32,
     /// How long an installation by a command waits for its confirmation.
     pub confirm_within_ms: i64,
-    /// First pause before a payload that ended is started again; it doubles.
+    /// Initial backoff before a crashed payload restarts.
     pub restart_ms: i64,
-    /// Longest such pause.
+    /// Maximum restart backoff.
     pub restart_ms_max: i64,
-    /// First pause after an upstream could not be reached; it doubles.
+    /// Initial backoff after a failed request.
     pub retry_ms: i64,
-    /// Longest such pause.
+    /// Maximum request backoff.
     pub retry_ms_max: i64,
-    /// Time between two reports that the software runs.
+    /// Interval of `running` events.
     pub report_every_ms: i64,
-    /// Pause before the check that follows an installation.
+    /// Delay of the check that follows an installation.
     pub settle_ms: i64,
 }
 
@@ -86,7 +85,7 @@ impl Rules {
     }
 }
 
-/// A pause that doubles with each failure in a row. `chance` takes up to half of it away, so that a fleet does not return at once.
+/// The delay after this many consecutive failures. Jitter keeps a fleet from retrying all at once.
 #[must_use]
 pub fn pause(first_ms: i64, max_ms: i64, failures: u32, chance: u64) -> i64 {
     let doublings = failures.saturating_sub(1).min(32);
@@ -96,27 +95,27 @@ pub fn pause(first_ms: i64, max_ms: i64, failures: u32, chance: u64) -> i64 {
     whole - i64::try_from(part).unwrap_or(0)
 }
 
-/// See the module text.
+/// Decides the agent's next step from its state.
 #[derive(Debug)]
 pub struct Machine {
     rules: Rules,
     state: State,
-    /// From when on the minutes count that the software runs.
+    /// Start of the period that the next `running` event covers.
     running_since_ms: i64,
-    /// Events to send at once; fewer after a batch was refused.
+    /// Batch size; reduced after a rejected batch.
     batch_max: usize,
-    /// What the payload that is being tried said last.
+    /// Latest output of the payload on trial.
     last_words: String,
 }
 
 impl Machine {
-    /// Goes on from a state at `now`. `boot` tells one boot of the machine from another, where that is known.
+    /// Resumes from a stored state. `boot` is the boot id, if known.
     #[must_use]
     pub fn wake(rules: Rules, state: State, boot: Option<&str>, now: i64) -> Self {
         let mut machine =
             Self { rules, state, running_since_ms: now, batch_max: crate::limits::EVENTS_BATCH_MAX, last_words: String::new() };
         let saved = machine.state.saved_at_ms;
-        // A device without a battery begins in 1970 each time. As far as is known, no time has passed.
+        // A device without a real-time clock boots in 1970. Assume that no time has passed.
         if now < saved {
             machine.clock_was_set(now - saved);
             machine.running_since_ms = now;
@@ -125,7 +124,7 @@ impl Machine {
         machine
     }
 
-    /// What is to be written to disk.
+    /// The state to persist.
     #[must_use]
     pub fn state(&self) -> &State {
         &self.state
@@ -137,12 +136,12 @@ impl Machine {
         &self.rules
     }
 
-    /// The state is about to be written.
+    /// Stamps the state before it is saved.
     pub fn saving(&mut self, now: i64) {
         self.state.saved_at_ms = now;
     }
 
-    /// Somebody set the wall clock by this much: what is to happen in an hour still happens in an hour.
+    /// Shifts all timestamps by a step of the wall clock, so that remaining delays are preserved.
     pub fn clock_was_set(&mut self, by_ms: i64) {
         let state = &mut self.state;
         let mut moved =
@@ -170,7 +169,7 @@ impl Machine {
         }
     }
 
-    /// Lets time pass: what is over ends.
+    /// Processes expired deadlines.
     pub fn tick(&mut self, now: i64) {
         let person = &mut self.state.person;
         person.approved_until_ms = person.approved_until_ms.filter(|until| now < *until);
@@ -192,8 +191,7 @@ impl Machine {
         self.tell_running(now);
     }
 
-    /// The next instant after `now` at which something is due by itself. What was due before has been begun, or waits for something
-    /// that is.
+    /// The next deadline after `now`. Work that was due earlier has started, or waits for work that has.
     #[must_use]
     pub fn due_ms(&self, now: i64) -> i64 {
         let state = &self.state;
@@ -214,7 +212,7 @@ impl Machine {
         due.filter(|due| *due > now).min().unwrap_or(i64::MAX)
     }
 
-    /// Heeds what the person at the device wants, as far as it is new.
+    /// Applies the user's choices that changed since the last call.
     pub fn heed(&mut self, wishes: &Wishes, now: i64) {
         let heeded = std::mem::replace(&mut self.state.person.heeded, wishes.clone());
         if heeded == *wishes {
@@ -245,12 +243,12 @@ impl Machine {
         }
     }
 
-    /// Notes what went wrong, for `status`.
+    /// Records the last error, for `status`.
     pub fn trouble(&mut self, code: &str, message: &str, now: i64) {
         self.state.trouble = Some(trouble(code, message, now));
     }
 
-    /// Remembers that this release failed here.
+    /// Blocks a release that failed on this device.
     fn refuse(&mut self, target: &Target, code: &str, message: &str, now: i64) {
         let refused = &mut self.state.refused;
         let Some(key) = target.key() else { return };
@@ -261,7 +259,7 @@ impl Machine {
         }
     }
 
-    /// Asks at once if a release waits on disk for nothing but an answer.
+    /// Schedules an immediate check if a downloaded release needs only that.
     fn ask_if_ready(&mut self, now: i64) {
         if self.state.update.as_ref().is_some_and(|update| update.phase == Phase::Ready) && self.may_install() {
             self.state.asking.due_ms = now;
@@ -270,7 +268,7 @@ impl Machine {
 }
 
 impl Phase {
-    /// Whether installing has begun: from then on answers do not matter.
+    /// Whether installation has started. From then on, check responses do not affect the update.
     #[must_use]
     pub fn is_begun(&self) -> bool {
         match self {

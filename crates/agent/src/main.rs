@@ -1,4 +1,4 @@
-//! The agent as a program of its own, for devices on which `tidegate` is too large.
+//! The standalone agent binary, for devices on which `tidegate` is too large.
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -8,25 +8,25 @@ use tidegate_agent::{Arguments, run};
 use tidegate_platform::causes;
 use tracing::level_filters::LevelFilter;
 
-/// Keeps a device up to date.
+/// Keep this device up to date: download, verify and install updates, and roll back if they fail
 #[derive(Debug, Parser)]
 #[command(name = "tidegate-agent", version, about, max_term_width = 100, disable_help_subcommand = true)]
 struct Cli {
     #[command(flatten)]
     arguments: Arguments,
-    /// How `status` prints
+    /// Output format of `status`
     #[arg(short, long, global = true, value_enum, default_value_t = Output::Text)]
     output: Output,
-    /// What is logged: off, error, warn, info or debug
+    /// Log level: off, error, warn, info or debug
     #[arg(long, global = true, default_value = "info", value_name = "LEVEL")]
     log_level: LevelFilter,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Output {
-    /// For people
+    /// Human-readable
     Text,
-    /// For programs
+    /// Machine-readable
     Json,
 }
 
@@ -40,7 +40,7 @@ fn main() -> ExitCode {
         Err(error) => Err(error.into()),
     };
     let Err(error) = ended else { return ExitCode::SUCCESS };
-    // There is nobody left to tell if that fails.
+    // A failure to write to stderr cannot be reported.
     let _is_said = writeln!(std::io::stderr(), "error: {}", causes(&error)).is_ok();
     ExitCode::from(error.exit_code())
 }

@@ -1,5 +1,5 @@
-//! Gets a file from other devices of the site, piece by piece. A piece is believed by its SHA-256, which the upstream names; a device that
-//! sends another one, or none in time, is not asked again.
+//! Downloads a file piece by piece from peers of the site. Each piece is verified against the upstream's SHA-256; a peer that
+//! sends a wrong piece or times out is dropped.
 
 use std::net::SocketAddr;
 
@@ -20,7 +20,7 @@ use crate::web::{Web, resolve};
 const SHARES: HeaderName = HeaderName::from_static("tidegate-shares");
 const NEIGHBOURS: HeaderName = HeaderName::from_static("tidegate-neighbours");
 
-/// What a file consists of.
+/// The piece list of a file.
 #[derive(Debug, Deserialize)]
 struct List {
     size: u64,
@@ -28,7 +28,7 @@ struct List {
     pieces: Vec<String>,
 }
 
-/// The devices that have a file, and what it consists of.
+/// The peers that have a file.
 pub struct Neighbours<'a> {
     web: &'a Web,
     sha256: &'a str,
@@ -36,7 +36,7 @@ pub struct Neighbours<'a> {
     devices: Vec<SocketAddr>,
 }
 
-/// Asks an upstream about a file.
+/// Sends a request with this device's site and address to the upstream.
 async fn ask(web: &Web, method: Method, url: &Uri, sharing: &Sharing) -> Option<Response<Incoming>> {
     let request = Request::builder().method(method).uri(url.clone());
     let request = request.header(SHARES, format!("{} {}", sharing.site, sharing.address)).body(Full::default()).ok()?;
@@ -44,22 +44,22 @@ async fn ask(web: &Web, method: Method, url: &Uri, sharing: &Sharing) -> Option<
     (response.status() == StatusCode::OK).then_some(response)
 }
 
-/// The address of a file that an upstream serves; nothing for one that is kept elsewhere.
+/// The URL of a file, if the cluster hosts it.
 fn url_of(artifact: &Artifact, upstream: &Uri) -> Option<Uri> {
     let url = resolve(upstream, artifact.url.as_deref()?).ok()?;
     url.path().ends_with(&format!("/v1/payloads/{}", artifact.sha256)).then_some(url)
 }
 
-/// Tells the upstream that this device has a file now.
+/// Announces to the upstream that this device has a file.
 pub async fn tell(web: &Web, artifact: &Artifact, upstream: &Uri, sharing: &Sharing) {
     if let Some(url) = url_of(artifact, upstream) {
-        // Who does not hear it names others.
+        // Best effort: otherwise the upstream names other peers.
         let _is_heard = ask(web, Method::HEAD, &url, sharing).await.is_some();
     }
 }
 
 impl<'a> Neighbours<'a> {
-    /// Those that the upstream knows of; nothing if there are none.
+    /// Fetches the peers and the piece list; `None` if there are no peers.
     pub async fn find(web: &'a Web, artifact: &'a Artifact, upstream: &Uri, sharing: &Sharing) -> Option<Self> {
         let url = format!("{}/pieces", url_of(artifact, upstream)?).parse().ok()?;
         let response = ask(web, Method::GET, &url, sharing).await?;
@@ -74,14 +74,14 @@ impl<'a> Neighbours<'a> {
         (is_right && !devices.is_empty()).then_some(Self { web, sha256: &artifact.sha256, list, devices })
     }
 
-    /// The bytes of the file from `position` to the end of the piece that it lies in; nothing if nobody has them.
+    /// The bytes from `position` to the end of its piece; `None` if no peer has them.
     pub async fn read(&mut self, position: u64) -> Option<Bytes> {
         let number = position / self.list.piece_bytes;
         let start = number * self.list.piece_bytes;
         let length = self.list.piece_bytes.min(self.list.size.checked_sub(start)?);
         let wanted = self.list.pieces.get(usize::try_from(number).ok()?)?.clone();
         while !self.devices.is_empty() {
-            // In turn, so that all have their share of the work.
+            // Round robin spreads the load.
             let device = usize::try_from(number).unwrap_or(0) % self.devices.len();
             let address = self.devices[device];
             let piece = tokio::time::timeout(NEIGHBOUR_WAIT_MAX, self.fetch(address, start, length)).await.ok().flatten();

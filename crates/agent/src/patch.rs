@@ -1,7 +1,6 @@
-//! Makes a new file out of an old one and the difference between them. The seam of `platform` reads at positions only, so this file goes
-//! past it.
+//! Applies a delta to a local file.
 
-// past the seam: differences are read and written as streams
+// past the seam: deltas need streams, and `Vfs` has only positional I/O
 use std::fs::{self, File};
 use std::io::{self, BufReader, BufWriter, Write};
 use std::path::Path;
@@ -10,13 +9,13 @@ use sha2::{Digest as _, Sha256};
 
 use crate::text::hex;
 
-/// Why there is no new file.
+/// Why a delta could not be applied.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The difference does not fit, or the disk refuses.
+    /// The delta does not match its base, or I/O failed.
     #[error(transparent)]
     Delta(#[from] tidegate_delta::Error),
-    /// It made another file.
+    /// The result has the wrong digest.
     #[error("it makes a file with SHA-256 {0}")]
     Other(String),
 }
@@ -27,7 +26,7 @@ impl From<io::Error> for Error {
     }
 }
 
-/// Writes to a file, and knows the SHA-256 of what was written.
+/// A writer that hashes its output.
 struct Hashing(BufWriter<File>, Sha256);
 
 impl Write for Hashing {
@@ -42,10 +41,10 @@ impl Write for Hashing {
     }
 }
 
-/// Gives the new file its name once it is durable and has this SHA-256.
+/// Builds the new file, and renames it to `into` once it is durable and verified.
 ///
 /// # Errors
-/// Nothing is there then.
+/// No file is left behind.
 pub fn make(old: &Path, delta: &Path, into: &Path, sha256: &str, size: u64) -> Result<(), Error> {
     let fresh = into.with_extension("new");
     let made = write(old, delta, &fresh, sha256, size).and_then(|()| {

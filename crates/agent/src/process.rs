@@ -1,12 +1,11 @@
-//! Child processes: the payload, the install command, the health command. The seams of `platform` know none, so this is the one file
-//! that starts any.
+//! Child processes: the payload, the install command and the health command. `platform` has no seam for them.
 //!
-//! Each child leads a process group of its own, so that what it has started ends with it. A mark in its environment tells the next
-//! agent what a killed one has left behind.
+//! Each child leads its own process group, so that its descendants stop with it. A marker in its environment lets the next agent
+//! find the orphans of a killed one.
 
 use std::collections::VecDeque;
 use std::ffi::OsString;
-// past the seam: what is looked at belongs to processes, which have no seam
+// past the seam: reads executables and /proc
 use std::fs;
 use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -22,32 +21,32 @@ use tokio::task::JoinHandle;
 use crate::limits::OUTPUT_KEPT_BYTES;
 use crate::machine::{Ending, Exit};
 
-/// Variable that marks the children of the agent of one folder.
+/// The variable that marks the children of one agent.
 const MARK: &str = "TIDEGATE_AGENT";
-/// Longest wait for the rest of the output of a child that has ended. What it left in the background may hold the pipe.
+/// Time limit for draining the output of an exited child. Its background processes may hold the pipe open.
 const OUTPUT_WAIT_MAX: Duration = Duration::from_millis(200);
-/// Pause before a file is tried again that somebody still has open for writing.
+/// Poll interval for `ETXTBSY` and for exiting orphans.
 const BUSY_PAUSE: Duration = Duration::from_millis(20);
-/// Times that it is tried. A child that is just being started has it open for a moment.
+/// Retries after `ETXTBSY`. A concurrently forked child holds the file open briefly.
 const BUSY_TRIES: u32 = 50;
 
-/// What to start.
+/// How to start a child.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Start {
-    /// A program.
+    /// The executable.
     pub program: PathBuf,
-    /// What it is called with.
+    /// Its arguments.
     pub arguments: Vec<OsString>,
-    /// Where; else where the agent was started.
+    /// Working directory; by default the agent's.
     pub folder: Option<PathBuf>,
-    /// Variables beside those of the agent.
+    /// Variables added to the agent's environment.
     pub environment: Vec<(&'static str, OsString)>,
-    /// Value of the mark.
+    /// Value of the marker variable.
     pub mark: String,
 }
 
 impl Start {
-    /// A line for the shell.
+    /// A shell command.
     #[must_use]
     pub fn shell(command: &str, environment: Vec<(&'static str, OsString)>, mark: &str) -> Self {
         let arguments = vec!["-c".into(), command.into()];
@@ -68,7 +67,7 @@ impl Running {
     /// Starts a child.
     ///
     /// # Errors
-    /// It cannot be started, and how that is told.
+    /// The spawn failure, as an [`Exit`] to report.
     pub async fn start(start: &Start) -> Result<Self, Exit> {
         let failed = |error: String| Exit { how: Ending::NotStarted, output: error };
         is_program(&start.program).map_err(failed)?;
@@ -88,13 +87,13 @@ impl Running {
         };
         let group = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
         let output = Arc::new(Mutex::new(VecDeque::new()));
-        // past the seam: they end with the child, and only move its words
+        // past the seam: these tasks only forward output, and end with the child
         let stdout = child.stdout.take().map(|pipe| tokio::spawn(pass_on(pipe, Arc::clone(&output))));
         let stderr = child.stderr.take().map(|pipe| tokio::spawn(pass_on(pipe, Arc::clone(&output))));
         Ok(Self { child, group, output, readers: stdout.into_iter().chain(stderr).collect() })
     }
 
-    /// Waits for its end. May be given up and called again.
+    /// Waits for the child to exit. Cancel safe.
     pub async fn ended(&mut self) -> Exit {
         use std::os::unix::process::ExitStatusExt as _;
         let status = self.child.wait().await;
@@ -116,21 +115,21 @@ impl Running {
         Exit { how, output: self.output() }
     }
 
-    /// The end of what it has said up to now.
+    /// The tail of its output so far.
     pub fn output(&self) -> String {
         let kept: Vec<u8> = self.output.lock().unwrap_or_else(PoisonError::into_inner).iter().copied().collect();
         String::from_utf8_lossy(&kept).into_owned()
     }
 
-    /// Ends whatever of its group still runs, at once.
+    /// Sends SIGKILL to its process group.
     pub fn end_rest(&self) {
         if let Some(group) = self.group {
-            // There is mostly nobody left.
+            // The group is usually empty by now.
             let _was_there = kill_process_group(group, Signal::KILL).is_ok();
         }
     }
 
-    /// Asks it to end, waits for at most `grace`, and then ends it and all that it has started.
+    /// Sends SIGTERM to its process group, and SIGKILL after at most `grace`.
     pub async fn stop(mut self, grace: Duration) -> Exit {
         if let Some(group) = self.group {
             let _was_there = kill_process_group(group, Signal::TERM).is_ok();
@@ -147,11 +146,11 @@ impl Running {
     }
 }
 
-/// Shows what a child says where the agent logs, and keeps the end of it.
+/// Copies a child's output to stderr, and retains its tail.
 async fn pass_on(mut pipe: impl AsyncRead + Unpin, output: Arc<Mutex<VecDeque<u8>>>) {
     let mut bytes = vec![0; 4_096];
     while let Ok(count @ 1..) = pipe.read(&mut bytes).await {
-        // A log that cannot be written must not end the payload.
+        // An unwritable log must not stop the payload.
         let _is_shown = io::stderr().write_all(&bytes[..count]).is_ok();
         let mut kept = output.lock().unwrap_or_else(PoisonError::into_inner);
         kept.extend(&bytes[..count]);
@@ -160,7 +159,7 @@ async fn pass_on(mut pipe: impl AsyncRead + Unpin, output: Arc<Mutex<VecDeque<u8
     }
 }
 
-/// Refuses what the system would hand to a shell, which would make nonsense of it.
+/// Rejects unknown executable formats, which `execvp` would run as shell scripts.
 fn is_program(path: &Path) -> Result<(), String> {
     let mut start = [0; 4];
     let file = fs::File::open(path).map_err(|error| format!("{}: {error}", path.display()))?;
@@ -173,8 +172,8 @@ fn is_program(path: &Path) -> Result<(), String> {
     }
 }
 
-/// Ends what a killed agent of the same folder has left running: it must not run twice. `only_leaders` spares what an install command
-/// has put into the background. Returns how many there were. Where there is no `/proc`, nothing is found.
+/// Stops the orphans of a killed agent, so that nothing runs twice, and returns their number. `only_leaders` spares the
+/// background processes of an install command. Finds nothing without `/proc`.
 pub async fn end_leftovers(mark: &str, only_leaders: bool, grace: Duration) -> usize {
     let mark = format!("{MARK}={mark}");
     let found = leftovers(&mark, only_leaders);
@@ -194,7 +193,7 @@ pub async fn end_leftovers(mark: &str, only_leaders: bool, grace: Duration) -> u
     found.len()
 }
 
-/// Whether a process is dead, and its group: 0 for one outside of a container.
+/// Whether a process is a zombie, and its group: 0 if that is outside the PID namespace.
 fn state(process: &Path) -> Option<(bool, i32)> {
     // After the name, which may hold anything: state, parent, group.
     let stat = fs::read_to_string(process.join("stat")).ok()?;
@@ -203,7 +202,7 @@ fn state(process: &Path) -> Option<(bool, i32)> {
     Some((is_dead, fields.nth(1)?.parse().ok()?))
 }
 
-/// Process groups with a process that has the mark, but for the one of this process.
+/// The groups of all marked processes, except our own group.
 fn leftovers(mark: &str, only_leaders: bool) -> Vec<Pid> {
     let own = state(Path::new("/proc/self")).map(|(_, group)| group);
     let mut groups: Vec<Pid> = fs::read_dir("/proc")

@@ -1,4 +1,4 @@
-//! What an agent is told when it is started.
+//! The agent's configuration.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -12,14 +12,14 @@ use crate::answer::Target;
 use crate::download::Payload;
 use crate::machine::Rules;
 
-/// See the module text.
+/// Validated settings of one agent.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Folder that the agent keeps everything in.
+    /// The data directory.
     pub folder: PathBuf,
     /// Id of the product.
     pub product: String,
-    /// Device key; else one is drawn and kept.
+    /// Device key; generated and stored if absent.
     pub device: Option<String>,
     /// File with the token of the device or its product.
     pub device_token_file: Option<PathBuf>,
@@ -31,52 +31,52 @@ pub struct Settings {
     pub tags: Vec<String>,
     /// What the device runs before the agent has installed anything.
     pub runs: Target,
-    /// What decisions go by.
+    /// Parameters of the state machine.
     pub rules: Rules,
-    /// What installing means.
+    /// How updates are installed.
     pub job: Job,
-    /// How the agent finds out that it works.
+    /// The health check.
     pub health: Health,
-    /// How long a program may take to end after it was asked to.
+    /// Time between SIGTERM and SIGKILL.
     pub grace: Duration,
-    /// Whether the file of an installed release is kept although it is not needed any more: the next one may come as the difference to it.
+    /// Whether the installed file is retained as the base for the next delta.
     pub keeps_file: bool,
-    /// Whether files are shared with other devices of the site, and how.
+    /// Peer-to-peer sharing, if enabled.
     pub sharing: Option<Sharing>,
-    /// PEM file of the authorities that servers have to be certified by; else those of the system.
+    /// PEM file of trusted CAs; by default the system's.
     pub authority: Option<PathBuf>,
 }
 
 /// How files are shared with other devices of the same site.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sharing {
-    /// Name of the site; devices elsewhere have another one.
+    /// Name of the site.
     pub site: String,
-    /// Where this device serves others, as they reach it.
+    /// The address at which peers reach this device.
     pub address: SocketAddr,
-    /// Smallest file that others are asked for.
+    /// Smallest file that is requested from peers.
     pub bytes_min: u64,
 }
 
-/// What installing means.
+/// How updates are installed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Job {
     /// The agent runs the payload.
     Service {
-        /// The program in it, if it is an archive.
+        /// The executable, if the payload is an archive.
         entry: Option<PathBuf>,
-        /// What the program is called with.
+        /// Its arguments.
         arguments: Vec<OsString>,
     },
-    /// A line for the shell installs the file.
+    /// A shell command installs the file.
     Hook {
-        /// The line.
+        /// The command.
         command: String,
     },
 }
 
 impl Job {
-    /// What a downloaded file becomes.
+    /// How a downloaded file is prepared.
     #[must_use]
     pub fn payload(&self) -> Payload {
         match self {
@@ -87,13 +87,13 @@ impl Job {
     }
 }
 
-/// How the agent finds out that something works.
+/// A health check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Health {
-    /// A line for the shell that ends with exit code 0.
+    /// A shell command exits with 0.
     Command(String),
-    /// A port of this machine that accepts a connection.
+    /// A local port accepts a connection.
     Port(u16),
-    /// Service mode: it is still there after this time. Hook mode: somebody says so.
+    /// The service still runs after this time. In hook mode, only `confirm` counts.
     Alive(Duration),
 }

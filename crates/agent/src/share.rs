@@ -1,4 +1,4 @@
-//! Serves the files that this device has to others of its site, which compare what they get with its SHA-256.
+//! Serves downloaded files to peers of the site, which verify them by SHA-256.
 
 use std::convert::Infallible;
 use std::io;
@@ -24,7 +24,7 @@ use crate::settings::Sharing;
 
 type Body = BoxBody<Bytes, io::Error>;
 
-/// Serves until `running` is gone.
+/// Serves until the sender of `running` is dropped.
 pub async fn serve(platform: Platform, folder: Folder, sharing: Sharing, mut running: watch::Receiver<()>) {
     let mut listener = match platform.network.listen(sharing.address).await {
         Ok(listener) => listener,
@@ -37,7 +37,7 @@ pub async fn serve(platform: Platform, folder: Folder, sharing: Sharing, mut run
             accepted = listener.accept() => accepted,
             _ = running.changed() => return,
         };
-        // Whoever comes when all places are taken goes elsewhere.
+        // At the limit the connection is closed, and the peer tries another source.
         let (Ok(Accepted { io, .. }), Ok(place)) = (accepted, Arc::clone(&places).try_acquire_owned()) else { continue };
         let folder = folder.clone();
         let service = service_fn(move |request| {
@@ -48,7 +48,7 @@ pub async fn serve(platform: Platform, folder: Folder, sharing: Sharing, mut run
         let task = async move {
             let _place = place;
             tokio::select! {
-                // What became of it is the other's business.
+                // The peer handles connection errors.
                 _ = http1::Builder::new().serve_connection(TokioIo::new(io), service) => {}
                 _ = ended.changed() => {}
             }
@@ -66,7 +66,7 @@ fn nothing(status: StatusCode) -> Response<Body> {
 fn answer(folder: &Folder, request: &Request<Incoming>) -> Response<Body> {
     let sha256 = request.uri().path().strip_prefix("/v1/payloads/").filter(|sha256| is_digest(sha256));
     let (Some(sha256), &Method::GET) = (sha256, request.method()) else { return nothing(StatusCode::NOT_FOUND) };
-    // Only whole and verified files have this name.
+    // Only verified files have this name.
     let opened = folder.vfs().open(&folder.file(sha256), OpenMode::Read).and_then(|file| Ok((file.len()?, file)));
     let Ok((size, file)) = opened else { return nothing(StatusCode::NOT_FOUND) };
     let range = request.headers().get(RANGE).and_then(|range| range.to_str().ok()?.strip_prefix("bytes=")?.split_once('-'));

@@ -1,7 +1,6 @@
-//! What the agent remembers: one value, written as one file, so that a decision and the events that tell of it are on disk
-//! together or not at all.
+//! The agent's persistent state. It is one file, so that a decision and its events are saved atomically.
 //!
-//! All instants are milliseconds of the device's wall clock; if somebody sets that clock, they are moved along with it.
+//! Timestamps are milliseconds of the device's wall clock, and are shifted when that clock is stepped.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -9,15 +8,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::answer::{Artifact, Event, Target};
 
-/// Version of the file. A file of another one is refused.
+/// Format version of the file. Other versions are rejected.
 pub const FORMAT: u32 = 1;
 
-/// See the module text.
+/// The content of `state.json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
     /// [`FORMAT`].
     pub format: u32,
-    /// Drawn once; the beginning of all event ids, and the device key where none was given.
+    /// Random; the prefix of event ids, and the default device key.
     pub id: String,
     /// Device key of the last agent, for `status`.
     pub device: Option<String>,
@@ -25,28 +24,28 @@ pub struct State {
     pub saved_at_ms: i64,
     /// Number of the last event.
     pub events_made: u64,
-    /// What runs, or is installed; it once proved healthy.
+    /// The installed software.
     pub installed: Option<Installed>,
-    /// What to go back to, as long as the installed software is on probation.
+    /// The rollback target, during probation.
     pub fallback: Option<Fallback>,
-    /// The offer that is being followed.
+    /// The update in progress.
     pub update: Option<Update>,
-    /// Releases that failed here, by [`Target::key`]; not taken again until somebody approves.
+    /// Releases that failed here, by [`Target::key`]; blocked until `approve`.
     pub refused: BTreeMap<String, Trouble>,
-    /// Checks.
+    /// The check schedule.
     pub asking: Asking,
-    /// What the person at the device wants.
+    /// The user's choices in effect.
     pub person: Person,
-    /// Events that no upstream has taken yet, oldest first.
+    /// Unacknowledged events, oldest first.
     pub events: VecDeque<Event>,
     /// When to send them, after a failure.
     pub report_due_ms: i64,
-    /// What went wrong last.
+    /// The last error.
     pub trouble: Option<Trouble>,
 }
 
 impl State {
-    /// Of a device that has never asked.
+    /// The state of a new device.
     #[must_use]
     pub fn new(id: String) -> Self {
         Self {
@@ -68,23 +67,23 @@ impl State {
     }
 }
 
-/// Software that once proved healthy.
+/// Software that has passed its health check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Installed {
-    /// What the cluster calls it.
+    /// Its release.
     pub target: Target,
-    /// Its file; none for what the device came with.
+    /// Digest of its file; none for preinstalled software.
     pub sha256: Option<String>,
-    /// How it runs, if it is run by the agent.
+    /// Its process, in service mode.
     pub run: Run,
 }
 
-/// How a payload fares.
+/// Supervision state of a payload.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
-    /// Whether it was started and has not ended, as far as is known.
+    /// Whether it is believed to be running.
     pub is_up: bool,
-    /// Ends in a row that nobody had asked for.
+    /// Consecutive unexpected exits.
     pub crashes: u32,
     /// Since when it is up.
     pub since_ms: i64,
@@ -92,7 +91,7 @@ pub struct Run {
     pub due_ms: i64,
 }
 
-/// What to go back to.
+/// A rollback target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fallback {
     /// The last good software.
@@ -101,95 +100,94 @@ pub struct Fallback {
     pub until_ms: i64,
 }
 
-/// An offer that is being followed.
+/// An update in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Update {
     /// What is offered.
     pub target: Target,
     /// The file that is installed.
     pub artifact: Artifact,
-    /// What makes it out of the file that was installed before, if there is such a thing.
+    /// The delta from the installed file, if offered.
     #[serde(default)]
     pub delta: Option<Artifact>,
-    /// Whether the last answer still named it.
+    /// Whether the last response still offered it.
     pub is_offered: bool,
-    /// Whether the person at the device has to agree.
+    /// Whether the user must approve it.
     pub needs_approval: bool,
-    /// When an answer named it last.
+    /// When it was last offered.
     pub offered_ms: i64,
-    /// How far it is.
+    /// Its progress.
     pub phase: Phase,
     /// Failed downloads in a row.
     pub fetch_failures: u32,
     /// When to download next.
     pub fetch_due_ms: i64,
-    /// Codes and kinds of events that were told of it and are told once.
+    /// Codes and kinds of the events already reported for it.
     pub told: Vec<String>,
 }
 
-/// How far an update is.
+/// The progress of an update.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "is")]
 pub enum Phase {
-    /// The file is not there yet, or not whole.
+    /// The download is incomplete.
     Fetching,
-    /// The file is there, verified and unpacked. It waits for an answer that still offers it.
+    /// Verified and unpacked; awaits a check that still offers it.
     Ready,
-    /// Service mode: it is started, and has to prove healthy.
+    /// Service mode: on trial until it is healthy.
     Trying {
-        /// How it fares.
+        /// Its process.
         run: Run,
-        /// Until when it has to be healthy; set with its first start.
+        /// Health deadline; set at the first start.
         until_ms: Option<i64>,
     },
     /// Hook mode: the install command has to run, or runs.
     Installing {
-        /// How often it was begun.
+        /// Number of attempts.
         starts: u32,
-        /// Which boot of the machine it was begun in.
+        /// Boot id at the last attempt.
         boot: Option<String>,
-        /// Whether the agent was told to stop while it ran: such a command may have asked for a reboot.
+        /// Whether the agent was stopped meanwhile: the command may have requested a reboot.
         is_stopped: bool,
     },
-    /// Hook mode: the command is done, and somebody or the health command has to confirm.
+    /// Hook mode: awaits `confirm` or the health check.
     Confirming {
-        /// Until when.
+        /// The deadline.
         until_ms: i64,
-        /// Which boot of the machine the command ran in.
+        /// Boot id when the command ran.
         boot: Option<String>,
         /// Whether the machine has rebooted since.
         has_rebooted: bool,
     },
 }
 
-/// Checks.
+/// The next check, and the result of the last one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Asking {
-    /// When to ask next.
+    /// When the next check is due.
     pub due_ms: i64,
-    /// Checks in a row that nobody answered.
+    /// Consecutive failed checks.
     pub failures: u32,
-    /// When the last answer came.
+    /// Time of the last response.
     pub answered_ms: Option<i64>,
     /// Its reason code.
     pub reason: Option<String>,
-    /// A release that is named for information only.
+    /// An informational release.
     pub news: Option<Target>,
 }
 
-/// What the person at the device wants.
+/// The user's choices in effect.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Person {
-    /// Serial number of the wishes that were heeded last.
+    /// The choices that were applied last.
     pub heeded: Wishes,
-    /// Until when checks ask as a user does, and what they offer is installed.
+    /// Until then, checks are interactive and their offer is installed.
     pub approved_until_ms: Option<i64>,
     /// Until when nothing is installed.
     pub deferred_until_ms: Option<i64>,
 }
 
-/// The file that the commands of the person at the device write, and the agent only reads. Each instant is that of the command,
-/// and tells a new wish from one that was heeded.
+/// The content of `wishes.json`, which user commands write and the agent only reads. A changed timestamp marks a new command.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Wishes {
@@ -205,12 +203,12 @@ pub struct Wishes {
     pub deferred_for_ms: i64,
 }
 
-/// Something that went wrong.
+/// A recorded error.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trouble {
     /// A stable code.
     pub code: String,
-    /// For people.
+    /// Human-readable detail.
     pub message: String,
     /// When.
     pub at_ms: i64,

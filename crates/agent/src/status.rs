@@ -1,4 +1,4 @@
-//! What `status` shows: the agent's state in words, for people and for programs.
+//! The output of `status`, as text or JSON.
 
 use std::fmt;
 
@@ -20,25 +20,25 @@ pub struct Status {
     pub device: Option<String>,
     /// What the device runs, if the agent has installed it.
     pub runs: Option<Target>,
-    /// The release that is being followed.
+    /// The update in progress.
     pub pending: Option<Pending>,
-    /// A release that is named for information only.
+    /// An informational release.
     pub news: Option<Target>,
-    /// Reason code of the last answer.
+    /// Reason code of the last response.
     pub reason: Option<String>,
-    /// When that came.
+    /// Time of the last response.
     pub answered_at: Option<String>,
-    /// When the agent asks again.
+    /// Time of the next check.
     pub asks_again_at: Option<String>,
     /// Whether nothing is installed until `opt-in`.
     pub is_opted_out: bool,
     /// Until when nothing is installed.
     pub deferred_until: Option<String>,
-    /// Install events that no upstream has taken yet.
+    /// Number of queued install events.
     pub events_waiting: usize,
-    /// What went wrong last.
+    /// The last error.
     pub error: Option<Value>,
-    /// Releases that failed here and are not tried again by themselves.
+    /// Releases that failed here and are blocked until `approve`.
     pub refused: Vec<String>,
     #[serde(skip)]
     now: i64,
@@ -46,25 +46,25 @@ pub struct Status {
     state: Box<State>,
 }
 
-/// A release on its way.
+/// An update in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Pending {
-    /// What it is.
+    /// Its release.
     #[serde(flatten)]
     pub target: Target,
-    /// A word for how far it is.
+    /// Its state.
     pub is: &'static str,
-    /// Bytes of its file that are there, while it is being downloaded.
+    /// Bytes downloaded.
     pub bytes: u64,
     /// Bytes of its file.
     pub size: u64,
 }
 
 impl Status {
-    /// Reads it from the folder of an agent.
+    /// Reads the status from a data directory.
     ///
     /// # Errors
-    /// No agent has run there, or the system refuses.
+    /// No agent has run there, or I/O failed.
     pub fn read(folder: &Folder, now: i64) -> Result<Self, FolderError> {
         let state = folder.known()?.ok_or_else(|| FolderError::Empty(folder.path().to_owned()))?;
         let pending = state.update.as_ref().map(|update| {
@@ -97,14 +97,14 @@ impl Status {
         })
     }
 
-    /// For programs.
+    /// The status as JSON.
     #[must_use]
     pub fn to_json(&self) -> String {
         serde_json::to_string_pretty(self).unwrap_or_default()
     }
 }
 
-/// How far an update is, and what it waits for.
+/// The state name of an update. Scripts match on it.
 fn word(update: &Update, state: &State) -> &'static str {
     match &update.phase {
         Phase::Trying { .. } => "being tried",
@@ -123,7 +123,7 @@ fn instant(at_ms: i64) -> Option<String> {
     jiff::Timestamp::from_millisecond(at_ms).ok().map(|at| at.to_string())
 }
 
-/// A time that has passed or is to pass, as coarse as people say it.
+/// A rounded relative time.
 fn roughly(ms: i64) -> String {
     let secs = ms.abs() / 1_000;
     let (count, unit) = match secs {

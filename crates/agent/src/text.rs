@@ -1,4 +1,4 @@
-//! Text that comes from programs and servers, made harmless for terminals and for events.
+//! Sanitizes text from child processes and servers, for terminals and events.
 
 use crate::limits::EVENT_TEXT_BYTES_MAX;
 
@@ -16,14 +16,14 @@ pub fn harmless(text: &str) -> String {
     lines.join(" | ")
 }
 
-/// A character that a terminal only shows. Those that turn the direction of text would let it lie about itself.
+/// Replaces control, zero-width and bidirectional characters, which can disguise text.
 fn visible(character: char) -> char {
     let is_hidden = character.is_control()
         || matches!(character, '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}');
     if is_hidden { '\u{fffd}' } else { character }
 }
 
-/// The end of a text as long as an event may carry, and harmless: what a program says last is mostly why it ended.
+/// Sanitizes and truncates text for an event. Keeps the tail, which usually explains a crash.
 #[must_use]
 pub fn for_event(text: &str) -> String {
     let text = harmless(text);

@@ -1,11 +1,10 @@
-//! Unpacks archives without letting them write anywhere else.
+//! Unpacks archives, rejecting path traversal.
 //!
-//! Files come first and links last, so that no file is ever written through a link. The seam of `platform` knows no links and no
-//! rights, so this file goes past it.
+//! Links are created last, so that no file is ever written through a link.
 
 mod formats;
 
-// past the seam: it knows neither links nor rights, and an archive is nothing without them
+// past the seam: `Vfs` has neither links nor permissions
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, Read, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _, symlink};
@@ -19,42 +18,42 @@ use crate::limits::{ARCHIVE_BYTES_MAX, ARCHIVE_ENTRIES_MAX};
 /// Why an archive is not unpacked.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The system refuses to write.
+    /// A write failed.
     #[error("cannot unpack")]
     Io(#[from] io::Error),
-    /// It is no archive, or a broken one.
+    /// The archive is corrupt.
     #[error("the archive cannot be read")]
     Unreadable(#[source] io::Error),
-    /// It begins like nothing that is known.
+    /// The magic bytes are unknown.
     #[error("must be a zip archive, or a tar archive, plain or compressed with gzip or Zstandard")]
     UnknownFormat,
-    /// It holds something that it must not.
+    /// An entry is forbidden.
     #[error("{} {rule}", crate::text::harmless(.name))]
     Refused {
         /// Name of the entry.
         name: String,
-        /// What it must not be.
+        /// The rule that it breaks.
         rule: &'static str,
     },
-    /// It is larger than anything that is installed.
+    /// The archive exceeds the limits.
     #[error("has more than {ARCHIVE_ENTRIES_MAX} entries or {ARCHIVE_BYTES_MAX} bytes")]
     TooLarge,
-    /// The program that is to be run is not there.
+    /// The entry point is missing.
     #[error("has no file {}", .0.display())]
     NoEntry(PathBuf),
 }
 
-/// A link that is made once all files are there.
+/// A link to create after all files.
 struct Link {
     at: PathBuf,
     target: PathBuf,
     is_hard: bool,
 }
 
-/// Unpacks `archive` and gives the result the name `into`, in which `entry` has to be a file.
+/// Unpacks `archive` atomically to the directory `into`, in which `entry` must be a file.
 ///
 /// # Errors
-/// Nothing is there then.
+/// Nothing is left behind.
 pub fn unpack(archive: &Path, into: &Path, entry: &Path) -> Result<(), Error> {
     let fresh = into.with_extension("new");
     if fs::symlink_metadata(&fresh).is_ok() {
@@ -67,7 +66,7 @@ pub fn unpack(archive: &Path, into: &Path, entry: &Path) -> Result<(), Error> {
             return Err(Error::NoEntry(entry.to_owned()));
         }
         make_executable(&program)?;
-        // All files at once, and the names of folders with them.
+        // One sync covers all files and directories.
         rustix::fs::sync();
         fs::rename(&fresh, into)?;
         into.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all()).map_err(Error::from)
@@ -81,13 +80,13 @@ pub fn unpack(archive: &Path, into: &Path, entry: &Path) -> Result<(), Error> {
 /// Lets the owner run a file.
 ///
 /// # Errors
-/// Those of the system.
+/// An I/O error.
 pub fn make_executable(path: &Path) -> io::Result<()> {
     let mode = fs::metadata(path)?.permissions().mode();
     fs::set_permissions(path, fs::Permissions::from_mode(mode | 0o500))
 }
 
-/// An archive whose entries are in each other's way is to blame itself, and not the disk.
+/// Attributes conflicts between entries to the archive, not to the disk.
 fn blamed(error: Error) -> Error {
     use io::ErrorKind::{AlreadyExists, InvalidFilename, IsADirectory, NotADirectory, NotFound};
     match error {
@@ -113,19 +112,18 @@ fn fill(archive: &Path, root: &Path) -> Result<(), Error> {
     unpacker.finish()
 }
 
-/// What an entry of an archive is.
+/// The type of an archive entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Kind {
     Folder,
     File {
-        /// Rights.
         mode: u32,
     },
     Link {
         target: PathBuf,
         is_hard: bool,
     },
-    /// A device, a pipe, and what later formats bring.
+    /// A device, a FIFO or an unknown type.
     Other,
 }
 
@@ -150,7 +148,7 @@ impl Unpacker<'_> {
             Kind::Folder => Ok(fs::create_dir_all(&at)?),
             Kind::File { mode } => {
                 at.parent().map_or(Ok(()), fs::create_dir_all)?;
-                // One name twice: the last one counts, as with `tar`.
+                // For duplicate names the last entry wins, as with `tar`.
                 drop(fs::remove_file(&at));
                 let mode = 0o600 | mode & 0o111;
                 let file = OpenOptions::new().write(true).create_new(true).mode(mode).open(&at)?;
@@ -164,7 +162,7 @@ impl Unpacker<'_> {
         }
     }
 
-    /// Tells a broken archive from a full disk. What an archive says about its sizes is not believed.
+    /// Distinguishes read errors from write errors, and counts actual bytes: declared sizes are untrusted.
     fn copy(&mut self, from: &mut dyn Read, mut to: File) -> Result<(), Error> {
         let mut buffer = vec![0; 64 * 1024];
         loop {
@@ -177,11 +175,11 @@ impl Unpacker<'_> {
         }
     }
 
-    /// Makes the links.
+    /// Creates the links.
     fn finish(self) -> Result<(), Error> {
         self.links.iter().try_for_each(|link| make(link, self.root))?;
         let root = self.root.canonicalize()?;
-        // What a link means may hang on other links.
+        // A link may escape through other links.
         let is_outside = |link: &&Link| root.join(&link.at).canonicalize().is_ok_and(|target| !target.starts_with(&root));
         match self.links.iter().find(is_outside) {
             Some(link) => Err(outside(&link.at)),
@@ -194,7 +192,7 @@ fn outside(name: &Path) -> Error {
     Error::Refused { name: name.display().to_string(), rule: "must not lead out of the archive" }
 }
 
-/// A name without the parts that lead nowhere.
+/// Normalizes a name; rejects absolute paths and `..`.
 fn inside(name: &Path) -> Result<PathBuf, Error> {
     let mut inside = PathBuf::new();
     for part in name.components() {
@@ -245,7 +243,7 @@ mod tests {
 
     use super::*;
 
-    /// An archive of entries (type, name, content or target of a link), unpacked; says what is there, or why not.
+    /// Unpacks entries (type, name, content or link target), and lists `bin`.
     fn check(entries: &[(EntryType, &str, &str)]) -> Result<Vec<String>, String> {
         let dir = tempfile::tempdir().unwrap();
         let mut builder = Builder::new(GzEncoder::new(Vec::new(), Compression::fast()));
@@ -309,7 +307,7 @@ mod tests {
         }
     }
 
-    /// Unpacks these bytes, and says what the program in them is.
+    /// Unpacks an archive, and returns the content of its entry point.
     fn program(bytes: &[u8]) -> Result<String, String> {
         let dir = tempfile::tempdir().unwrap();
         let (archive, into) = (dir.path().join("archive"), dir.path().join("app"));
@@ -353,7 +351,7 @@ mod tests {
     #[test]
     fn a_link_in_the_way_of_a_file_is_not_followed() {
         let entries = [(EntryType::Symlink, "bin", "elsewhere"), APP];
-        // The file makes the folder, and the link does not replace it.
+        // The file creates the directory, and the link does not replace it.
         assert!(check(&entries).is_err());
     }
 }

@@ -1,4 +1,4 @@
-//! The agent against an upstream of its own, with small scripts as payloads.
+//! The agent against a fake upstream, with shell scripts as payloads.
 #![allow(clippy::unwrap_used, missing_docs, reason = "tests")]
 
 mod upstream;
@@ -30,7 +30,7 @@ use upstream::{Upstream, nothing};
 /// Longest wait for anything.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// The way to an agent that runs, and its end.
+/// The control channel and task of a running agent.
 type Agent = (mpsc::Sender<Nudge>, JoinHandle<Result<(), AgentError>>);
 
 struct Device {
@@ -118,7 +118,7 @@ impl Device {
         log.lines().map(str::to_owned).collect()
     }
 
-    /// A payload that notes its start and its end, and runs on.
+    /// A service that logs its start and stop.
     fn payload(&self) -> String {
         let log = self.dir.path().join("log");
         format!(
@@ -148,7 +148,7 @@ async fn an_update_takes_the_place_of_the_old_version() {
         let event = &known.events[0];
         assert_eq!((event["device"].as_str(), event["release"].as_str()), (Some("dev-1"), Some("os-1")));
     }
-    // Another agent on the same folder is refused, and the first one goes on.
+    // A second agent on the same directory is rejected, and the first continues.
     let (_nudge, nudges) = mpsc::channel(1);
     let second = agent::run(device.settings.clone(), Platform::system(), nudges).await;
     assert!(matches!(second, Err(AgentError::Folder(FolderError::Taken(_)))), "{second:?}");
@@ -162,11 +162,11 @@ async fn an_update_takes_the_place_of_the_old_version() {
     device.stop().await;
 }
 
-/// A new version is made out of the old one where that works, and comes whole where it does not.
+/// A delta that does not apply falls back to the full download.
 #[tokio::test]
 async fn a_version_comes_as_the_difference_to_the_last_one() {
     let mut device = Device::service().await;
-    // Nothing that can be made much smaller by itself.
+    // Poorly compressible content.
     let noise: String =
         (0_u64..20_000).map(|number| format!("# {:016x}\n", number.wrapping_mul(0x9e37_79b9_7f4a_7c15))).collect();
     let payload = |version: &str| format!("{}\n# {version}\n{noise}", device.payload());
@@ -195,7 +195,7 @@ async fn a_version_comes_as_the_difference_to_the_last_one() {
     device.stop().await;
 }
 
-/// A file comes to a site once. Whoever does not answer, or has something else, is left alone.
+/// A site downloads a file once. A broken peer is skipped.
 #[tokio::test]
 async fn devices_of_a_site_fetch_from_each_other() {
     let mut first = Device::service().await;
@@ -226,7 +226,7 @@ async fn devices_of_a_site_fetch_from_each_other() {
     second.stop().await;
 }
 
-/// Clocks that go on by a fifth of a second whenever one is read, as if the machine had much else to do.
+/// Advances 200 ms at every reading, as on an overloaded machine.
 #[derive(Default)]
 struct Hurried(AtomicU64);
 
@@ -417,7 +417,7 @@ async fn upstreams_are_trusted_by_their_certificates() {
 
 #[tokio::test]
 async fn a_full_disk_is_named() {
-    /// Room for the state of an agent, and for no release.
+    /// Enough for the state, but not for the release.
     const ROOM: u64 = 50_000;
     let device = Device::service().await;
     let vfs = FaultVfs::new();
@@ -448,7 +448,7 @@ async fn a_power_loss_costs_only_what_was_not_durable() {
         let web = Web::new(&platform, None).unwrap();
         Downloads { web, folder, spawner, payload: Payload::File, keeps_archive: false, sharing: None }
     };
-    // How many changes a whole download makes hangs on how the bytes arrive.
+    // The number of disk operations depends on how the bytes arrive.
     for cut in (1..).step_by(2) {
         let vfs = FaultVfs::new();
         let first = downloads(&vfs);

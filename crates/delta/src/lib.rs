@@ -1,13 +1,12 @@
-//! The difference between two versions of a file: a device that has the old one makes the new one out of it.
+//! Binary deltas: a device builds the new version of a file from the old one.
 //!
 //! ```text
 //! magic "TGDELTA\0", format u32
 //! for each 8 MiB of the new file: length u32, and so many bytes: a Zstandard frame
 //! ```
 //!
-//! Numbers are little endian. The dictionary of a frame is the old file around the same position, from 8 MiB before it to 16 MiB behind it:
-//! so both sides need little memory, however long the files are. This crate must not know what a file is for, and does not check that the
-//! result is the right one: whoever applies a difference knows the SHA-256 of the new file.
+//! Numbers are little endian. A frame's dictionary is the old file from 8 MiB before to 16 MiB after the frame's offset, so
+//! memory use does not depend on file size. This crate does not verify the result: the caller checks its SHA-256.
 
 use std::io::{self, Read, Seek, SeekFrom, Write};
 
@@ -18,22 +17,22 @@ const MAGIC: [u8; 8] = *b"TGDELTA\0";
 const FORMAT: u32 = 1;
 /// Bytes of the new file in one frame.
 const SEGMENT_BYTES: u64 = 8 * 1024 * 1024;
-/// How far the old file may be read before and behind the same segment of it.
+/// How far the dictionary extends before and after the segment.
 const REACH_BYTES: u64 = 8 * 1024 * 1024;
-/// A frame may look back over its whole dictionary: 2 to this power.
+/// Log2 of the window size, which covers the entire dictionary.
 const WINDOW_LOG: u32 = 25;
-/// Longest frame: what cannot be made smaller grows a little.
+/// Largest frame: incompressible data grows slightly.
 const FRAME_BYTES_MAX: u32 = 9 * 1024 * 1024;
-/// A compromise: higher ones take many times as long for a few percent, and whoever pushes a file waits for it.
+/// Higher levels make uploads many times slower to save a few percent.
 const LEVEL: i32 = 3;
 
-/// Why a difference cannot be applied.
+/// Why a delta cannot be applied.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A file cannot be read or written.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// It is none, of a later format, cut, or made for another file.
+    /// It is malformed, truncated, of a newer format, or for another base.
     #[error("{0}")]
     Unusable(&'static str),
 }
@@ -47,7 +46,7 @@ fn dictionary(old: &mut (impl Read + Seek), segment: u64) -> io::Result<Vec<u8>>
     Ok(bytes)
 }
 
-/// Writes the difference from `old` to `new`. `told` hears after each segment how many bytes of the new file are done.
+/// Writes the delta from `old` to `new`. Calls `progress` after each segment with the bytes of `new` processed so far.
 ///
 /// # Errors
 /// A file cannot be read or written.
@@ -82,10 +81,10 @@ pub fn make(
     Ok(())
 }
 
-/// Writes the new file, of which no more than `bytes_max` bytes are wanted.
+/// Writes the new file, of at most `bytes_max` bytes.
 ///
 /// # Errors
-/// The difference is of no use. What was written then is worth nothing.
+/// The delta is invalid or I/O failed; discard the output.
 pub fn apply(old: &mut (impl Read + Seek), delta: &mut impl Read, out: &mut impl Write, bytes_max: u64) -> Result<(), Error> {
     let mut head = [0; 12];
     delta.read_exact(&mut head).map_err(cut)?;
@@ -112,7 +111,7 @@ pub fn apply(old: &mut (impl Read + Seek), delta: &mut impl Read, out: &mut impl
         let dictionary = dictionary(old, segment)?;
         let mut decoder = read::Decoder::with_ref_prefix(frame.as_slice(), &dictionary)?;
         decoder.window_log_max(WINDOW_LOG)?;
-        // One byte more than there may be, to see that there are too many.
+        // Read one extra byte to detect an overrun.
         let mut content = Vec::new();
         let read = decoder.take(left.min(SEGMENT_BYTES) + 1).read_to_end(&mut content);
         read.map_err(|_| Error::Unusable("it was made for another file, or is damaged"))?;

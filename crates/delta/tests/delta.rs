@@ -1,4 +1,4 @@
-//! Files that change a little, a lot, or not at all; differences that are damaged or of another file; and the frozen format.
+//! Round trips, corrupt deltas, and the frozen format.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::io::Cursor;

@@ -1,17 +1,17 @@
-//! Whether a folder can be used, asked without making it.
+//! Preflight checks of a directory that may not exist yet.
 
 use std::io;
 use std::path::Path;
 
 use rustix::fs::Access;
 
-/// Whether this process could make `folder`, or write to it if it is there. Nothing is made.
+/// Checks that this process can write to `dir`, or create it. Creates nothing.
 ///
 /// # Errors
-/// What the system would say, naming what is in the way.
+/// The I/O error, with the offending path.
 pub fn can_hold_files(folder: &Path) -> io::Result<()> {
     for path in folder.ancestors() {
-        // The last ancestor of a relative path is the empty one: here.
+        // The last ancestor of a relative path is empty.
         let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
         let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
         match std::fs::metadata(path) {
@@ -26,19 +26,19 @@ pub fn can_hold_files(folder: &Path) -> io::Result<()> {
     Err(io::ErrorKind::NotFound.into())
 }
 
-/// Room on the disk of a folder, in bytes.
+/// Disk space, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Room {
-    /// What this process may still write.
+    /// Available to this process.
     pub free: u64,
-    /// What the disk holds in all.
+    /// Total capacity.
     pub whole: u64,
 }
 
-/// The room where `folder` is, or would be made.
+/// The disk space at `dir`, or at its nearest existing ancestor.
 ///
 /// # Errors
-/// What the system said.
+/// An I/O error.
 pub fn room(folder: &Path) -> io::Result<Room> {
     let there = folder.ancestors().find(|path| path.exists()).unwrap_or(Path::new("."));
     let disk = rustix::fs::statvfs(there)?;

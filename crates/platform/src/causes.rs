@@ -1,6 +1,6 @@
-//! An error with its causes, for one line of a log or an answer: the outermost one of a transport says little.
+//! Formats an error chain as one line.
 
-/// The error and everything behind it, outermost first, separated by colons. Some pass on what the next one says, or quote it.
+/// The error and its sources, outermost first, separated by colons. Skips a source that its parent already quotes.
 #[must_use]
 pub fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     let chain = std::iter::successors(Some(error), |error| error.source());

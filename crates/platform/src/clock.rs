@@ -23,8 +23,8 @@ pub trait Clock: Send + Sync + 'static {
     /// Wall clock, milliseconds since the Unix epoch (UTC).
     fn wall_ms(&self) -> i64;
 
-    /// Both clocks as of one moment: what they are apart means something only then. A thread that is held up between the
-    /// two, as on a machine with too much to do, reads them again, so that it does not take that for a clock that was set.
+    /// Both clocks at the same instant. Retries if the thread was preempted between the readings, which would look like a clock
+    /// step.
     fn both(&self) -> (BootTime, i64) {
         let read = || {
             let before = self.boot();
@@ -75,7 +75,7 @@ mod tests {
 
     use super::*;
 
-    /// Clocks that go on by the next of these steps, in milliseconds, whenever one is read.
+    /// Advances by the next step, in milliseconds, at every reading.
     struct HeldUp(Mutex<(i64, Vec<i64>)>);
 
     impl HeldUp {

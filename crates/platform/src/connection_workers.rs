@@ -1,9 +1,7 @@
-//! Connection workers: threads of their own for connections whose questions are short of work.
+//! Pins connections with cheap requests to single-threaded runtimes.
 //!
-//! A runtime that moves tasks between its threads makes each of them pay for being movable. A connection that stays on one
-//! thread is answered for less, once there are enough of them to keep the threads awake. A listener may leave the first few
-//! that are open at once to the runtime of whoever accepts them. A worker ends when its listener and its last connection have
-//! gone.
+//! This avoids the cost of work stealing, but pays off only with enough connections to keep the threads awake, so the first few
+//! stay on the accepting runtime. A worker exits when its listener and its last connection are dropped.
 
 use std::io;
 use std::sync::Arc;
@@ -21,14 +19,14 @@ const THREAD: &str = "connections";
 #[derive(Debug)]
 pub(crate) struct ConnectionWorkers {
     threads: Vec<RuntimeThread>,
-    /// Connections that get none, while as many or fewer are open.
+    /// The number of concurrent connections that stay on the accepting runtime.
     few: usize,
     /// Connections that are open, wherever they run.
     open: Arc<AtomicUsize>,
     next: AtomicUsize,
 }
 
-/// Where the tasks of a connection run. A listener counts its connections by it.
+/// Where the tasks of a connection run. Counts as an open connection until dropped.
 #[derive(Debug, Default)]
 pub struct ConnectionWorker {
     thread: Option<RuntimeThread>,
@@ -36,14 +34,14 @@ pub struct ConnectionWorker {
 }
 
 impl ConnectionWorkers {
-    /// Starts one for each processor. The first `few` connections that are open at once go without.
+    /// Starts one worker per CPU.
     pub(crate) fn start(few: usize) -> io::Result<Self> {
         let count = std::thread::available_parallelism().map_or(1, usize::from);
         let threads = (0..count).map(|_| RuntimeThread::start(THREAD)).collect::<io::Result<_>>()?;
         Ok(Self { threads, few, open: Arc::default(), next: AtomicUsize::new(0) })
     }
 
-    /// Gives a connection its place: the stream is heard of there from now on.
+    /// Assigns a worker, and registers the stream with its reactor.
     pub(crate) fn place(&self, stream: TcpStream) -> io::Result<(TcpStream, ConnectionWorker)> {
         let before = self.open.fetch_add(1, Ordering::Relaxed);
         let mut worker = ConnectionWorker { thread: None, open: Some(Arc::clone(&self.open)) };
@@ -61,8 +59,7 @@ impl ConnectionWorkers {
 }
 
 impl ConnectionWorker {
-    /// Runs the task of the connection: on its worker, else through `spawner`. Tasks that it starts on the current runtime in turn
-    /// run beside it. The connection counts until the task has ended.
+    /// Spawns the connection's task on its worker, else through `spawner`. Its subtasks run on the same runtime.
     pub fn spawn(self, spawner: &dyn Spawner, name: &'static str, task: Task) {
         let runtime = self.thread.as_ref().map(|thread| thread.runtime().clone());
         let counted: Task = Box::pin(async move {
@@ -94,7 +91,7 @@ mod tests {
     use crate::net::{Accepted, Network as _, TcpNetwork};
     use crate::spawn::TokioSpawner;
 
-    /// Answers one byte with itself, and tells the thread on which it does.
+    /// Echoes one byte, and reports the name of its thread.
     fn echo(accepted: Accepted, told: mpsc::UnboundedSender<Option<String>>) -> watch::Sender<()> {
         let Accepted { mut io, worker, .. } = accepted;
         let (alive, mut end) = watch::channel(());
@@ -144,7 +141,7 @@ mod tests {
         let runtime = last.thread.as_ref().unwrap().runtime().clone();
         placed.clear();
         assert_eq!(workers.open.load(Ordering::Relaxed), 1);
-        // A task that never ends by itself is dropped with the runtime, which the listener's end alone does not take away.
+        // The runtime outlives the listener, and drops its pending tasks when it ends.
         drop(workers);
         let (held, gone) = tokio::sync::oneshot::channel::<()>();
         runtime.spawn(async move {

@@ -1,14 +1,12 @@
-//! How old a copy of the cluster's state provably is at most, and the time that decisions are made at on it: the same record for
-//! members of the cluster and for edges.
+//! A proven upper bound on the staleness of a replica, and the time at which it decides. Used by members and edges.
 //!
-//! The promise: at the moment a decision was made, the copy contained every change acknowledged at least so long before. No
-//! clocks of two machines are compared for it. Whoever keeps the copy up to date reads the boot clock, asks somebody who knows,
-//! and has its proof once the copy covers the answer. Where that one answers from a copy itself, its age is added.
+//! The guarantee: when a decision was made, the replica contained every change acknowledged at least that long before. It
+//! compares no clocks across machines. The replica reads its boot clock, probes an up-to-date source, and has a proof once it has
+//! caught up with the response. If the source is a replica too, its staleness is added.
 //!
-//! The order for whoever answers checks: take [`Freshness::proof`] **first**, then load the snapshot, decide, and only then call
-//! [`Freshness::staleness`], which reads the clocks. A stop anywhere in between makes the answer older, never falsely fresh.
-//! Everything doubtful (no answer yet, a stepped clock, somebody who does not know its own age) is `None` or growing age. Nothing
-//! of this is kept across a restart.
+//! To serve a check: take [`Freshness::proof`] **first**, load the snapshot, decide, and only then call [`Freshness::staleness`],
+//! which reads the clocks. A stall in between overstates staleness, never understates it. Any doubt (no response yet, a clock
+//! step, a source of unknown age) yields `None` or a growing age. Nothing is persisted.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -22,10 +20,10 @@ use crate::limits::{
     CLOCK_SKEW_MAX, CLOCK_STEP_MAX, CLOCK_WAY_MAX, FRESHNESS_FAILURE_MEMORY, FRESHNESS_WAIT_MAX, FRESHNESS_WAITERS_MAX,
 };
 
-/// A copy that is loaded after this was taken contains everything that was acknowledged before [`as_of`](Self::as_of).
+/// A snapshot loaded after this was taken contains everything acknowledged before [`as_of`](Self::as_of).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Proof {
-    /// Boot time just before the question left, less the age of whoever answered.
+    /// Boot time just before the probe was sent, minus the source's staleness.
     pub as_of: BootTime,
     /// Wall minus boot clock at that time, in milliseconds: a later difference is a stepped clock.
     offset_ms: i64,
@@ -34,7 +32,7 @@ pub struct Proof {
     taken_at: BootTime,
 }
 
-/// A question on its way: what was read before it was sent.
+/// The clock readings taken before a probe was sent.
 #[derive(Clone, Copy, Debug)]
 pub struct Question {
     at: BootTime,
@@ -42,27 +40,27 @@ pub struct Question {
     generation: u64,
 }
 
-/// The copy is too old, or of unknown age.
+/// The replica is too stale, or of unknown age.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("snapshot age {staleness:?} must be <= {bound:?}")]
 pub struct Stale {
     /// Proven age, if there is any proof.
     pub staleness: Option<Duration>,
-    /// The bound asked for.
+    /// The required bound.
     pub bound: Duration,
 }
 
-/// One way to break the promise, so that tests can prove that they would notice.
+/// An injected bug, to show that tests detect it.
 #[cfg(feature = "testing")]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Breakage {
-    /// Reads the clock when the proof is taken, before the decision, so that a stop in between goes unnoticed.
+    /// Reads the clock before the decision, so that a stall in between goes unnoticed.
     ClockReadFirst,
     /// Age is always zero.
     NeverExpires,
 }
 
-/// The age of one copy. Cheap to clone.
+/// Tracks the staleness of one replica. Cheap to clone.
 #[derive(Clone)]
 pub struct Freshness {
     inner: Arc<Inner>,
@@ -72,11 +70,10 @@ struct Inner {
     clock: Arc<dyn Clock>,
     max_staleness: Duration,
     proof: ArcSwapOption<Proof>,
-    /// Whether there ever was one.
     was_proven: AtomicBool,
     /// Outlives the proof.
     reference: ArcSwapOption<Reference>,
-    /// Counts up when the proof is dropped, so that a question from before does not count after. Guards `proof` writes.
+    /// Incremented when the proof is dropped, which invalidates probes in flight. Guards `proof` writes.
     generation: Mutex<u64>,
     attempts: watch::Sender<Attempt>,
     wanted: Notify,
@@ -90,21 +87,21 @@ struct Inner {
 struct Reference {
     wall_ms: i64,
     at: BootTime,
-    /// Whether it was under way for no longer than [`CLOCK_WAY_MAX`].
+    /// Whether the round trip took at most [`CLOCK_WAY_MAX`].
     is_timely: bool,
 }
 
-/// How the newest question ended.
+/// The outcome of the latest probe.
 #[derive(Clone, Copy, Debug)]
 enum Attempt {
     Answered,
     Failed(BootTime),
-    /// There is nobody to ask until the next answer.
+    /// No source is reachable.
     Unreachable,
 }
 
 impl Freshness {
-    /// Of a copy that nobody has vouched for; answers from it may be so old.
+    /// A tracker without a proof.
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>, max_staleness: Duration) -> Self {
         let inner = Inner {
@@ -124,7 +121,7 @@ impl Freshness {
         Self { inner: Arc::new(inner) }
     }
 
-    /// The same, broken on purpose.
+    /// A new tracker with an injected bug.
     #[cfg(feature = "testing")]
     #[must_use]
     pub fn broken(self, breakage: Option<Breakage>) -> Self {
@@ -133,13 +130,14 @@ impl Freshness {
         fresh
     }
 
-    /// The bound that answers have to keep.
+    /// The configured staleness bound.
     #[must_use]
     pub fn max_staleness(&self) -> Duration {
         self.inner.max_staleness
     }
 
-    /// The newest proof, of any age; `None` before the first answer and after a clock step. Take it before loading the snapshot.
+    /// The latest proof, of any age; `None` before the first response and after a clock step. Take it before loading the
+    /// snapshot.
     #[must_use]
     pub fn proof(&self) -> Option<Proof> {
         let proof = **self.inner.proof.load().as_ref()?;
@@ -148,8 +146,8 @@ impl Freshness {
         Some(proof)
     }
 
-    /// Age of a snapshot loaded after `proof` was taken, as of now: reads the clocks, so call it after deciding. `None` when the
-    /// clocks disagree about the time since the proof: then it counts no more, and another question is wanted.
+    /// Current age of a snapshot loaded after `proof` was taken. Reads the clocks, so call it after deciding. After a clock step
+    /// it drops the proof, requests a probe and returns `None`.
     #[must_use]
     pub fn staleness(&self, proof: &Proof) -> Option<Duration> {
         let (now, wall_ms) = self.inner.clock.both();
@@ -166,15 +164,14 @@ impl Freshness {
         Some(padded(now.since(proof.as_of)))
     }
 
-    /// Age of the newest proof now, for readiness and metrics; answers of checks use [`staleness`](Self::staleness).
+    /// Age of the latest proof, for readiness and metrics. Checks use [`staleness`](Self::staleness).
     #[must_use]
     pub fn current_staleness(&self) -> Option<Duration> {
         self.proof().and_then(|proof| self.staleness(&proof))
     }
 
-    /// Makes sure of a proof at most `bound` old: at once if there is one; otherwise it waits for the question under way, at
-    /// most [`FRESHNESS_WAIT_MAX`]. Answers at once if the last one failed lately, if there is nobody to ask, or if too many are
-    /// waiting.
+    /// Returns a proof at most `bound` old, waiting up to [`FRESHNESS_WAIT_MAX`] for a probe. Fails fast if a probe failed
+    /// recently, no source is reachable, or too many callers wait.
     ///
     /// # Errors
     /// [`Stale`] if there is no such proof in time.
@@ -209,9 +206,9 @@ impl Freshness {
         proof.or_else(|| self.within(bound)).ok_or_else(|| self.stale(bound))
     }
 
-    /// The time to decide at, in milliseconds since the Unix epoch: the smaller of the local wall clock and the cluster's wall
-    /// time carried on by the boot clock, so that a fast clock opens nothing early. The way back of the answer makes it a little
-    /// late, never early. Before the first answer it is the local clock; no check may be answered then.
+    /// The decision time in Unix milliseconds: the earlier of the local wall clock and the cluster's, extrapolated by the boot
+    /// clock, so that a fast clock opens nothing early. Response latency makes it slightly late. Before the first response it is
+    /// the local clock; no check may be served then.
     #[must_use]
     pub fn decision_wall_ms(&self) -> i64 {
         let local = self.inner.clock.wall_ms();
@@ -232,8 +229,7 @@ impl Freshness {
         reference.wall_ms.saturating_add(whole_ms(self.inner.clock.boot().since(reference.at)))
     }
 
-    /// Reads the clocks for a question that is about to be sent. Each has its own: a repeated question is a new question. A clock
-    /// that was stepped since the last proof ends it here.
+    /// Reads the clocks for a probe; every retry needs a new reading. Drops the proof if the clock was stepped.
     #[must_use]
     pub fn ask(&self) -> Question {
         if let Some(proof) = self.proof() {
@@ -243,14 +239,14 @@ impl Freshness {
             }
         }
         let generation = *self.generation();
-        // The time of asking comes first: the age counts from it.
+        // Read first: the age counts from here.
         let at = self.inner.clock.boot();
         let (boot, wall_ms) = self.inner.clock.both();
         Question { at, offset_ms: offset_ms(wall_ms, boot), generation }
     }
 
-    /// Notes the cluster's wall time from an answer that has just come. Says whether it came in time: one that lay in a queue
-    /// while this process was stopped says nothing of any clock, and counts only until there is another.
+    /// Records the cluster's wall time from a response, and returns whether it was timely. A late response (the process may have
+    /// been suspended) is used only if there is no other.
     pub fn note_time(&self, question: &Question, wall_ms: i64) -> bool {
         let at = self.inner.clock.boot();
         let is_timely = at.since(question.at) <= CLOCK_WAY_MAX;
@@ -260,8 +256,8 @@ impl Freshness {
         is_timely
     }
 
-    /// The copy covers the answer, which was given from a copy of this age (zero where it was the truth itself). Says whether
-    /// that proves anything: it does not if the clock was stepped meanwhile, or if the age reaches back before this machine ran.
+    /// Records that the replica has caught up with a response whose source was `age` stale. Returns `false` if the clock was
+    /// stepped meanwhile, or if the age reaches back before boot.
     pub fn prove(&self, question: &Question, age: Duration) -> bool {
         let Some(as_of) = question.at.0.checked_sub(age).map(BootTime) else { return false };
         let generation = self.generation();
@@ -281,38 +277,38 @@ impl Freshness {
         true
     }
 
-    /// A question was answered: those who wait look again.
+    /// A probe succeeded: wakes the waiters.
     pub fn answered(&self) {
         self.inner.attempts.send_replace(Attempt::Answered);
     }
 
-    /// A question was not answered: checks that find the copy too old need not wait for a moment.
+    /// A probe failed: stale checks fail fast for a while.
     pub fn failed(&self) {
         self.inner.attempts.send_replace(Attempt::Failed(self.inner.clock.boot()));
     }
 
-    /// There is nobody to ask: checks that find the copy too old need not wait until somebody answers again.
+    /// No source is reachable: stale checks fail fast until the next response.
     pub fn unreachable(&self) {
         self.inner.attempts.send_replace(Attempt::Unreachable);
     }
 
-    /// Wants a question at once.
+    /// Requests an immediate probe.
     pub fn want(&self) {
         self.inner.wanted.notify_one();
     }
 
-    /// Resolves when somebody wants a question at once.
+    /// Resolves when a probe is requested.
     pub async fn wanted(&self) {
         self.inner.wanted.notified().await;
     }
 
-    /// Whether there has been a proof since the start: from then on this process has everything that it ever showed.
+    /// Whether there has been a proof since startup. From then on, the replica has everything that it served before a restart.
     #[must_use]
     pub fn was_proven(&self) -> bool {
         self.inner.was_proven.load(Ordering::Acquire)
     }
 
-    /// How many proofs a stepped clock has ended.
+    /// The number of proofs dropped by clock steps.
     #[must_use]
     pub fn dropped_count(&self) -> u64 {
         self.inner.dropped.load(Ordering::Relaxed)
@@ -332,7 +328,7 @@ impl Freshness {
         (waiting < FRESHNESS_WAITERS_MAX).then_some(slot)
     }
 
-    /// Forgets this proof, unless a newer one has taken its place. Questions under way count no more.
+    /// Drops this proof, unless it was superseded, and invalidates probes in flight.
     fn drop_proof(&self, proof: &Proof) {
         let mut generation = self.generation();
         if self.inner.proof.load().as_deref().is_some_and(|current| current.as_of == proof.as_of) {
@@ -357,19 +353,19 @@ impl Drop for WaitingSlot<'_> {
     }
 }
 
-/// Time by one clock as any other may count it: a thousandth more.
+/// Adds 0.1% for clock drift.
 #[must_use]
 pub fn padded(time: Duration) -> Duration {
     time + time / 1_000
 }
 
-/// An age for others in whole milliseconds, rounded up: nobody claims to be fresher than it is.
+/// Milliseconds, rounded up so that staleness is never understated.
 #[must_use]
 pub fn whole_ms_up(age: Duration) -> u64 {
     u64::try_from(age.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }
 
-/// Whole milliseconds, as wall clocks count them.
+/// Milliseconds, rounded down.
 #[must_use]
 pub fn whole_ms(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
@@ -381,7 +377,7 @@ pub fn offset_ms(wall_ms: i64, boot: BootTime) -> i64 {
     wall_ms.saturating_sub(whole_ms(boot.0))
 }
 
-/// Whether wall and boot clock moved apart between two looks.
+/// Whether the wall clock was stepped between two offsets.
 fn is_apart(before_ms: i64, now_ms: i64) -> bool {
     u128::from(now_ms.abs_diff(before_ms)) > CLOCK_STEP_MAX.as_millis()
 }

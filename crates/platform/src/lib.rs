@@ -1,8 +1,7 @@
 //! The seams: every way in which Tidegate touches the machine it runs on, as traits with their std/tokio implementations.
 //!
-//! Clock, randomness, files, sockets and spawning come through here, so that the same product code runs inside the
-//! deterministic simulation, where `tests/sim` supplies other implementations. Nobody calls the real ones past this crate.
-//! It must hold no logic of its own. Start with [`Platform`], the bundle that is handed down from `main`.
+//! Clock, randomness, files, sockets and spawning come through here, so that `tests/sim` can run the product deterministically
+//! with other implementations. Start with [`Platform`], which `main` hands down.
 
 pub mod access;
 pub mod backoff;

@@ -1,5 +1,4 @@
-//! The socket seam: connect and listen, with TLS as a decorator (`tls`), so that consensus, server and client never
-//! know which network they stand on.
+//! The socket seam. TLS is a decorator (`tls`), so callers do not know which transport they use.
 
 use std::future::Future;
 use std::io;
@@ -17,7 +16,7 @@ pub type NetFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 
 pub trait Io: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Io for T {}
 
-/// What the other side proved about itself with its certificate.
+/// The identity in a verified client certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PeerIdentity {
     /// Subject alternative names (DNS and URI) of the verified client certificate.
@@ -38,10 +37,10 @@ pub struct Accepted {
 
 /// Accepts connections.
 pub trait Listener: Send + 'static {
-    /// Waits for the next connection. Transient errors (out of descriptors, aborted connection, failed handshake) are
-    /// retried inside with a pause; an error from here means that the listener is gone.
+    /// Waits for the next connection. Transient errors (out of descriptors, aborted connection, failed handshake) are retried
+    /// internally; a returned error is permanent.
     fn accept(&mut self) -> NetFuture<'_, Accepted>;
-    /// The bound address, with the port that the system chose if 0 was asked for.
+    /// The bound address, with port 0 resolved.
     fn local_addr(&self) -> io::Result<SocketAddr>;
 }
 
@@ -51,8 +50,7 @@ pub trait Network: Send + Sync + 'static {
     fn connect<'a>(&'a self, authority: &'a str) -> NetFuture<'a, Box<dyn Io>>;
     /// Binds `addr`.
     fn listen(&self, addr: SocketAddr) -> NetFuture<'_, Box<dyn Listener>>;
-    /// Binds `addr` for connections whose questions are short of work: a network that can gives them workers, but to the first
-    /// `few` that are open at once.
+    /// Binds `addr` and, if supported, pins all but the first `few` concurrent connections to worker threads.
     fn listen_with_workers(&self, addr: SocketAddr, few: usize) -> NetFuture<'_, Box<dyn Listener>> {
         let _ = few;
         self.listen(addr)

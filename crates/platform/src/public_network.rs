@@ -60,7 +60,7 @@ impl Network for PublicNetwork {
     }
 }
 
-/// Whether an address belongs to the public internet: none that is private, local, reserved, or for many at once.
+/// Whether an address is globally routable: not private, local, reserved or multicast.
 #[must_use]
 pub fn is_public(address: IpAddr) -> bool {
     match address.to_canonical() {
@@ -89,7 +89,7 @@ fn is_public_v6(address: Ipv6Addr) -> bool {
     let parts = address.segments();
     let embedded = |high: u16, low: u16| Ipv4Addr::from(u32::from(high) << 16 | u32::from(low));
     match parts {
-        // Addresses that stand for one of the older kind.
+        // NAT64 and 6to4 embed an IPv4 address.
         [0x64, 0xff9b, 0, 0, 0, 0, high, low] => is_public_v4(embedded(high, low)),
         [0x2002, high, low, ..] => is_public_v4(embedded(high, low)),
         // Documentation and other special uses within the global range.

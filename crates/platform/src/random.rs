@@ -28,7 +28,7 @@ impl Random for OsRandom {
     }
 }
 
-/// A repeatable source for simulation and tests; whoever makes one prints its seed.
+/// A deterministic source for simulation and tests, which should print the seed.
 #[derive(Debug)]
 pub struct SeededRandom(Mutex<StdRng>);
 

@@ -1,4 +1,4 @@
-//! How often the same thing is said in the log when clients decide how often it happens.
+//! Rate limiting for log messages that clients can trigger.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -19,13 +19,13 @@ struct Last {
 }
 
 impl RateLimit {
-    /// Nothing has happened yet.
+    /// A limit that admits its first event.
     #[must_use]
     pub fn new(interval: Duration) -> Self {
         Self { interval, last: Mutex::default() }
     }
 
-    /// Something happened `now`. If it is to be said: how many were left out since the last one that was.
+    /// If this event is admitted, returns how many were suppressed since the last admitted one.
     pub fn admit(&self, now: BootTime) -> Option<u64> {
         let mut last = self.last.lock().expect("no panic happens under this lock");
         if last.admitted_at.is_some_and(|at| now.since(at) < self.interval) {

@@ -1,4 +1,4 @@
-//! A thread with a runtime of its own: what runs there stays there, and wakes no other thread to be moved.
+//! A thread with its own single-threaded runtime.
 
 use std::future::Future;
 use std::io;
@@ -7,11 +7,11 @@ use std::sync::Arc;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::watch;
 
-/// Added to the niceness of a thread whose work may wait: it gets about a tenth of what another one gets.
+/// Niceness of a background thread: about a tenth of a normal CPU share.
 #[cfg(target_os = "linux")]
 const BEHIND_OTHERS: i32 = 10;
 
-/// One thread with its runtime. It ends, with all tasks on it, when its last clone has gone.
+/// The thread and its tasks end when the last clone is dropped.
 #[derive(Clone, Debug)]
 pub struct RuntimeThread {
     runtime: Handle,
@@ -22,18 +22,18 @@ impl RuntimeThread {
     /// Starts the thread under this name.
     ///
     /// # Errors
-    /// The system gives no thread, or no way to wait for sockets.
+    /// The thread or its reactor cannot be created.
     pub fn start(name: &str) -> io::Result<Self> {
         Self::start_with(name, || {})
     }
 
-    /// The same for work that may wait: while processors are scarce, other threads come first. Threads that it starts are like it.
+    /// Starts a low-priority thread. Threads that it spawns inherit the priority.
     ///
     /// # Errors
     /// As [`start`](Self::start).
     pub fn start_behind_others(name: &str) -> io::Result<Self> {
         Self::start_with(name, || {
-            // Elsewhere it is about the whole process. Where it is not allowed, the thread is one like the others.
+            // Only Linux applies niceness per thread. Failure leaves the normal priority.
             #[cfg(target_os = "linux")]
             let _is_set = rustix::process::nice(BEHIND_OTHERS).is_ok();
         })
@@ -59,7 +59,7 @@ impl RuntimeThread {
         &self.runtime
     }
 
-    /// Runs `work` there and waits for it. Tasks that it starts on the current runtime, and sockets that it opens, are there, too.
+    /// Runs `work` on the thread, which also gets its subtasks and sockets.
     ///
     /// # Panics
     /// If `work` does.
@@ -68,7 +68,7 @@ impl RuntimeThread {
             Ok(done) => done,
             Err(failed) => match failed.try_into_panic() {
                 Ok(payload) => std::panic::resume_unwind(payload),
-                // Nobody else has the handle of the task, and the runtime lives as long as this.
+                // The join handle is private, and `self` keeps the runtime alive.
                 Err(cancelled) => unreachable!("nobody cancels it: {cancelled}"),
             },
         }

@@ -1,7 +1,6 @@
-//! One port for two services between the same machines, so that the second one needs no address and no certificate of its own.
+//! Multiplexes two services on one port, so that the second needs no address or certificate of its own.
 //!
-//! A connection to the second service begins with a mark, which no connection to the first one begins with. TLS lies beneath, in
-//! the network that is shared.
+//! Connections to the second service start with a marker, inside TLS.
 
 use std::io;
 use std::net::SocketAddr;
@@ -29,7 +28,7 @@ pub fn share(network: Arc<dyn Network>) -> (Arc<dyn Network>, Arc<dyn Network>) 
     (Arc::new(first), Arc::new(Second { network, marked }))
 }
 
-/// Where connections to the second service come from, until it listens.
+/// Holds the second service's listener until it calls `listen`.
 type Marked = Arc<Mutex<Option<MarkedListener>>>;
 
 struct First {
@@ -77,7 +76,7 @@ impl Network for Second {
     }
 }
 
-/// What came of a new connection: one for the second service, one for the first with the bytes that were read of it, or none.
+/// The classification of a new connection.
 enum Sorted {
     Marked(Accepted),
     Unmarked(Accepted),
@@ -99,7 +98,6 @@ async fn sort(mut accepted: Accepted) -> Sorted {
             let io = Box::new(Unread { begin, read: 0, io: accepted.io });
             Sorted::Unmarked(Accepted { io, ..accepted })
         }
-        // It said too little, or nothing in time.
         Ok(Err(_)) | Err(_) => Sorted::Gone,
     }
 }
@@ -112,7 +110,7 @@ impl Listener for Sorting {
                     biased;
                     Some(sorted) = self.unsorted.next() => match sorted {
                         Sorted::Unmarked(accepted) => return Ok(accepted),
-                        // Closed if nobody takes it: the other side tries again.
+                        // Dropped if the queue is full; the peer reconnects.
                         Sorted::Marked(accepted) => drop(self.marked.try_send(accepted)),
                         Sorted::Gone => {}
                     },
@@ -140,7 +138,7 @@ impl Listener for MarkedListener {
         Box::pin(async move {
             match self.accepted.recv().await {
                 Some(accepted) => Ok(accepted),
-                // The first service has ended, and with it the process; until then nothing more comes.
+                // The first listener is gone, so the process is exiting.
                 None => std::future::pending().await,
             }
         })
@@ -229,9 +227,9 @@ mod tests {
     #[tokio::test]
     async fn each_service_hears_its_own_connections_whole() {
         let (first, second, mut of_first, mut of_second, addr) = listeners().await;
-        // One that says nothing holds nobody up.
+        // A silent connection blocks no others.
         let _silent = first.connect(&addr).await.unwrap();
-        // Whatever comes is sorted while the first service accepts.
+        // Connections are classified while the first service accepts.
         let one = async {
             answers(of_first.accept().await.unwrap(), b"PRI * HTTP/2.0", b"one").await;
             of_first.accept().await

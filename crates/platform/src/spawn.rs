@@ -20,7 +20,7 @@ pub trait Spawner: Send + Sync + 'static {
     /// inline in the simulation).
     fn spawn_blocking(&self, name: &'static str, work: Box<dyn FnOnce() + Send + 'static>);
 
-    /// The same for work that comes often and ends soon: its threads are used again. A new one costs more than a read from the disk.
+    /// Runs short, frequent blocking work on a thread pool: a new thread costs more than a disk read.
     fn spawn_short(&self, name: &'static str, work: Box<dyn FnOnce() + Send + 'static>) {
         self.spawn_blocking(name, work);
     }
@@ -48,7 +48,7 @@ impl Spawner for TokioSpawner {
     }
 }
 
-/// Tasks on the runtime that it was made on, wherever they are started from.
+/// Spawns on one fixed runtime, from any thread.
 #[derive(Clone, Debug)]
 pub struct HomeSpawner(Handle);
 
@@ -77,7 +77,7 @@ impl Spawner for HomeSpawner {
     }
 }
 
-/// The task, logging its panic. Not a second task that waits for the first: a stream of HTTP/2 is a task for each request.
+/// Logs a panic of the task. A supervising task would cost too much, since HTTP/2 spawns one task per request.
 pub(crate) fn caught(name: &'static str, task: Task) -> impl Future<Output = ()> + Send + 'static {
     AssertUnwindSafe(task).catch_unwind().map(move |ended| {
         if let Err(payload) = ended {
@@ -86,7 +86,7 @@ pub(crate) fn caught(name: &'static str, task: Task) -> impl Future<Output = ()>
     })
 }
 
-/// What a panic said, of the payload that catching it gives.
+/// The message of a caught panic.
 #[must_use]
 pub fn said(payload: &(dyn Any + Send)) -> &str {
     let text = payload.downcast_ref::<&'static str>().copied();

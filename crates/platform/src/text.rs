@@ -1,6 +1,6 @@
-//! Files that people wrote, as text.
+//! Decoding of user-written text files.
 
-/// The text of a file in UTF-16, as its mark or its zero bytes say; `None` if it is no such file.
+/// Decodes UTF-16, detected by its byte-order mark or zero bytes; `None` for other encodings.
 #[must_use]
 pub fn of_utf16(content: &[u8]) -> Option<String> {
     let is_little = match content {

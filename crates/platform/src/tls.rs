@@ -1,10 +1,8 @@
-//! TLS over any network: [`TlsNetwork`] decorates a [`Network`], so that nothing above knows whether a wire is encrypted.
+//! TLS over any network: [`TlsNetwork`] decorates a [`Network`].
 //!
-//! Certificates come from PEM files, which are looked at again (at most once a second, when a connection is made, and when
-//! somebody asks for it) and replaced without a restart; a file that became unreadable leaves the former certificates in force
-//! and is logged. Handshakes run beside one another and have a deadline, so a silent client holds up nobody; who speaks plain
-//! HTTP is told so. `pem` reads files as people save them, `files` takes certificates and keys from them, `config` makes
-//! rustls configurations of these, `lapsed` finds those whose time is over, `names` reads what one says about its owner.
+//! PEM files are reloaded on request, and when a new connection finds them changed (checked at most once a second). An invalid
+//! file is logged, and the previous certificates stay in use. Handshakes run concurrently under a timeout, so a silent client
+//! blocks no others. Plaintext HTTP gets an explanatory error.
 
 mod certificate;
 mod check;
@@ -40,41 +38,41 @@ use crate::vfs::Vfs;
 /// A certificate chain and its key, as PEM files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyPair {
-    /// Certificate chain, the own certificate first.
+    /// Certificate chain, leaf first.
     pub certificate: PathBuf,
     /// Private key (PKCS#8, PKCS#1 or SEC1).
     pub key: PathBuf,
 }
 
-/// What a listener wants from those who connect.
+/// A listener's client authentication.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClientCertificates {
-    /// Does not ask for certificates.
+    /// No certificate is requested.
     Ignored,
-    /// Verifies a certificate against these authorities if one is shown.
+    /// A certificate is verified if the client presents one.
     Optional {
-        /// PEM file of authorities.
+        /// PEM file of CAs.
         authority: PathBuf,
     },
-    /// Refuses whoever shows no certificate of these authorities.
+    /// A valid certificate is required.
     Required {
-        /// PEM file of authorities.
+        /// PEM file of CAs.
         authority: PathBuf,
     },
 }
 
-/// How a listener speaks TLS.
+/// Server-side TLS settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListenTls {
-    /// What it shows.
+    /// The server certificate.
     pub identity: KeyPair,
-    /// What it wants.
+    /// Client authentication.
     pub clients: ClientCertificates,
-    /// Application protocols offered, most wanted first: `h2`, `http/1.1`.
+    /// ALPN protocols, preferred first: `h2`, `http/1.1`.
     pub protocols: Vec<String>,
 }
 
-/// The file of authorities that this system trusts, where distributions keep it.
+/// The system's CA bundle, at the paths of common distributions.
 #[must_use]
 pub fn system_authorities(vfs: &dyn Vfs) -> Option<PathBuf> {
     let places =
@@ -82,18 +80,18 @@ pub fn system_authorities(vfs: &dyn Vfs) -> Option<PathBuf> {
     places.iter().map(PathBuf::from).find(|path| vfs.exists(path).unwrap_or(false))
 }
 
-/// How a connector speaks TLS.
+/// Client-side TLS settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConnectTls {
-    /// PEM file of the authorities that servers have to be certified by.
+    /// PEM file of trusted CAs.
     pub authority: PathBuf,
-    /// What it shows when asked.
+    /// The client certificate.
     pub identity: Option<KeyPair>,
-    /// Application protocols wanted.
+    /// ALPN protocols.
     pub protocols: Vec<String>,
 }
 
-/// TLS over another network. A direction without settings stays as it is.
+/// TLS over another network. A direction without settings stays plaintext.
 pub struct TlsNetwork {
     inner: Arc<dyn Network>,
     listen: Option<Arc<Reloaded<ServerSide>>>,
@@ -102,7 +100,7 @@ pub struct TlsNetwork {
 }
 
 impl TlsNetwork {
-    /// Reads the files once; later changes are picked up by themselves.
+    /// Loads the files; later changes are picked up automatically.
     ///
     /// # Errors
     /// [`TlsError`] names the file that cannot be used and why.
@@ -118,18 +116,17 @@ impl TlsNetwork {
         Ok(Self { inner, listen: listen.transpose()?.map(Arc::new), connect: connect.transpose()?.map(Arc::new), clock })
     }
 
-    /// Reads the files of these settings now, and goes by them from the next connection on; without new ones, those of the
-    /// settings as they are. A direction that had none gets none.
+    /// Reloads from these settings, or else the current ones, for new connections. Cannot enable TLS for a plaintext direction.
     ///
     /// # Errors
-    /// [`TlsError`] names the file that cannot be used and why; that direction goes on as it was.
+    /// [`TlsError`] names the invalid file; that direction keeps its certificates.
     pub fn reload(&self, listen: Option<ListenTls>, connect: Option<ConnectTls>) -> Result<(), TlsError> {
         let listened = self.listen.as_ref().map_or(Ok(()), |side| side.reload(listen.map(ServerSide)));
         let connected = self.connect.as_ref().map_or(Ok(()), |side| side.reload(connect.map(ClientSide)));
         listened.and(connected)
     }
 
-    /// [Reloads](Self::reload) and says in the log how that went.
+    /// [Reloads](Self::reload) and logs the result.
     pub fn reload_logged(&self, listener: &'static str, listen: Option<ListenTls>, connect: Option<ConnectTls>) {
         match self.reload(listen, connect) {
             Ok(()) => tracing::info!(listener, "certificates reloaded"),
@@ -140,7 +137,7 @@ impl TlsNetwork {
         }
     }
 
-    /// The certificates in force that the other side refuses at this time, expired ones above all.
+    /// The certificates in use that are expired or not yet valid.
     #[must_use]
     pub fn lapsed(&self) -> Vec<Lapsed> {
         let listen = self.listen.iter().flat_map(|side| side.lapsed());
@@ -150,7 +147,7 @@ impl TlsNetwork {
         lapsed
     }
 
-    /// Until when the certificates that listeners show hold, in milliseconds since the Unix epoch.
+    /// The expiry of the server certificate, in Unix milliseconds.
     #[must_use]
     pub fn expires_at_ms(&self) -> Option<i64> {
         self.listen.as_ref()?.end()
@@ -200,7 +197,7 @@ struct TlsListener {
     inner: Box<dyn Listener>,
     config: Arc<Reloaded<ServerSide>>,
     clock: Arc<dyn Clock>,
-    /// How often it is said that somebody speaks plain HTTP.
+    /// Limits warnings about plaintext clients.
     told: Arc<RateLimit>,
     handshakes: FuturesUnordered<BoxFuture<'static, Option<Accepted>>>,
 }

@@ -1,13 +1,13 @@
-//! The file seam: every byte that Tidegate keeps goes to disk through [`Vfs`] and [`VfsFile`].
+//! The file seam: all stored data goes through [`Vfs`] and [`VfsFile`].
 //!
 //! Synchronous on purpose: the callers are a thread of their own in production and an inline step in the simulation.
 //! Nothing here knows what is stored. The contract is the weakest one that real file systems keep across a power loss,
 //! so that code which is right here is right there:
 //! - bytes written with [`VfsFile::write_at`] survive only after [`VfsFile::sync_data`] returned `Ok`;
-//! - a name that was created, renamed or removed is so durably only after [`Vfs::sync_dir`] on its folder;
+//! - a creation, rename or removal is durable only after [`Vfs::sync_dir`] on its directory;
 //! - after a failed sync nothing is known about the bytes it covered, and calling it again proves nothing.
 //!
-//! What is kept holds salts, and hashes of tokens: files and folders are made for this user alone, whatever the `umask`.
+//! Stored data includes salts and token hashes, so files and directories are owner-only, whatever the `umask`.
 //!
 //! Start with [`Vfs`]; [`StdVfs`] is the machine's own file system. The one that loses power lives with the store's tests.
 
@@ -28,7 +28,7 @@ pub enum OpenMode {
     Read,
     /// Must exist; read and written.
     Write,
-    /// Must not exist; read and written. The name is durable after [`Vfs::sync_dir`] on its folder.
+    /// Must not exist; read and written. The name is durable after [`Vfs::sync_dir`] on its directory.
     CreateNew,
 }
 
@@ -37,30 +37,26 @@ pub enum OpenMode {
 /// Errors are those of the operating system: `NotFound` for a missing path, `AlreadyExists` for
 /// [`OpenMode::CreateNew`] on a file that is there, `StorageFull` when no space is left.
 pub trait Vfs: Send + Sync + Debug + 'static {
-    /// Creates `path` and its missing ancestors; succeeds if it is there. Each new folder's name is durable only after
-    /// [`Vfs::sync_dir`] on the folder above it.
+    /// Creates `path` and its missing ancestors. Each new directory is durable only after [`Vfs::sync_dir`] on its parent.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
-    /// Names (not paths) in `path`, sorted bytewise, folders included. A name that is not UTF-8 is shown with replacement
-    /// characters: nothing of ours is called so.
+    /// The names (not paths) of all entries, sorted bytewise. Non-UTF-8 names, which are never ours, are converted lossily.
     fn read_dir(&self, path: &Path) -> io::Result<Vec<String>>;
     /// Opens a file.
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn VfsFile>>;
-    /// Whether a file or folder of that name exists.
+    /// Whether a file or directory exists.
     fn exists(&self, path: &Path) -> io::Result<bool>;
     /// Length of a file, in bytes.
     fn len(&self, path: &Path) -> io::Result<u64>;
-    /// Renames a file or folder, replacing a file of the new name at once: a reader sees one or the other.
+    /// Renames a file or directory, atomically replacing an existing file.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes a file. Open handles go on working.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
-    /// Removes a folder and everything in it.
+    /// Removes a directory recursively.
     fn remove_dir_all(&self, path: &Path) -> io::Result<()>;
-    /// Makes the names in a folder durable.
+    /// Makes the entries of a directory durable.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
-    /// Takes the rights that others have away from what was made in `folder` before it was made for this user alone: from
-    /// everything whose name `is_ours`, with all that is in it, and from the folder itself if there is nothing else. What
-    /// belongs to another user stays as it is, and so does what the system refuses to change. There is nothing to do where
-    /// there are no rights.
+    /// Removes group and other permissions, recursively, from the entries for which `is_ours`, and from `dir` itself if it has no
+    /// others. Best effort; skips files of other users.
     fn make_private(&self, folder: &Path, is_ours: &dyn Fn(&str) -> bool) {
         let _ = (folder, is_ours);
     }
@@ -72,7 +68,7 @@ pub trait VfsFile: Send + Sync + Debug + 'static {
     fn read_at(&self, offset: u64, out: &mut [u8]) -> io::Result<()>;
     /// Writes all of `data` at `offset`, growing the file if needed. Durable only after [`VfsFile::sync_data`].
     fn write_at(&self, offset: u64, data: &[u8]) -> io::Result<()>;
-    /// Cuts or grows (with zeros) the file.
+    /// Truncates the file, or extends it with zeros.
     fn set_len(&self, len: u64) -> io::Result<()>;
     /// Reserves blocks for the first `len` bytes, so that writing them cannot run out of space later, and grows the file
     /// to at least that length. `StorageFull` if there are not enough. On a file system that writes to new places only

@@ -1,4 +1,4 @@
-//! Until when certificates hold, as a metric: an alert can come weeks before a listener fails.
+//! Certificate expiry as a metric, so that an alert can fire weeks before a listener fails.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::listeners::Networks;
 
 struct Certificates(Arc<Networks>);
 
-/// Enters the metric in `registry`. It is read when it is asked for.
+/// Registers the metric, which is computed at each scrape.
 pub fn register_certificates(registry: &mut Registry, networks: &Arc<Networks>) {
     registry.register_collector(Box::new(Certificates(Arc::clone(networks))));
 }

@@ -1,5 +1,4 @@
-//! Keys that answers to Omaha clients are signed by: a folder with a file for each, `NUMBER.pem`, an elliptic key of curve P-256 in
-//! PKCS #8.
+//! The keys that sign Omaha responses (CUP): a directory of `NUMBER.pem` files, each an ECDSA P-256 key in PKCS #8.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -12,14 +11,14 @@ use rustls_pki_types::pem::PemObject as _;
 use tidegate_gateway::{CupKey, CupKeys};
 use tidegate_platform::{OpenMode, Vfs};
 
-/// Longest file of a key.
+/// Largest key file.
 const KEY_BYTES_MAX: u64 = 16 * 1024;
 
 /// A key that cannot be used.
 #[derive(Debug, thiserror::Error)]
 #[error("{}: {rule}", path.display())]
 pub struct CupKeyError {
-    /// The folder, or the file of the key.
+    /// The directory or key file.
     pub path: PathBuf,
     /// What is wrong with it.
     pub rule: String,
@@ -39,10 +38,10 @@ impl CupKey for Key {
     }
 }
 
-/// Reads all keys of a folder.
+/// Reads all keys in a directory.
 ///
 /// # Errors
-/// The first file that is no such key, or is not named by a number.
+/// The first file with an invalid key or a non-numeric name.
 pub fn read_cup_keys(vfs: &dyn Vfs, folder: &Path) -> Result<CupKeys, CupKeyError> {
     let wrong = |path: &Path, rule: String| CupKeyError { path: path.to_owned(), rule };
     let names = vfs.read_dir(folder).map_err(|error| wrong(folder, error.to_string()))?;

@@ -1,4 +1,4 @@
-//! One process per data folder.
+//! One process per data directory.
 
 use std::io;
 use std::path::Path;
@@ -6,11 +6,10 @@ use std::sync::Arc;
 
 use tidegate_platform::{OpenMode, Vfs, VfsFile};
 
-/// Takes a folder for this process, by a lock on the file of this name: it has it for as long as the result is held. `None` if
-/// another process has it. The folder must be there.
+/// Locks the file `name` in an existing directory until the result is dropped. `None` if another process holds the lock.
 ///
 /// # Errors
-/// What the system said.
+/// An I/O error.
 pub fn take_folder(vfs: &dyn Vfs, folder: &Path, name: &str) -> io::Result<Option<Arc<dyn VfsFile>>> {
     let path = folder.join(name);
     let mode = if vfs.exists(&path)? { OpenMode::Write } else { OpenMode::CreateNew };

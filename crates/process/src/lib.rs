@@ -1,8 +1,6 @@
-//! What a node and an edge do alike as processes: they take their data folder, bind their listeners, serve devices, keep health
-//! and figures up to date, hear signals, and stop in order.
+//! The process lifecycle shared by nodes and edges: directory lock, listeners, health, signals and graceful shutdown.
 //!
-//! It must not know what is served, nor where it comes from. Start with [`Shell`], which runs the listeners, and [`run`], which
-//! runs the whole until it is told to stop.
+//! It must not know what is served. Start with [`Shell`], which runs the listeners, and [`run`], the main loop.
 
 mod certificate_metrics;
 mod cup_keys;

@@ -2,5 +2,5 @@
 
 use std::time::Duration;
 
-/// Pause between two updates of health and of the figures that are not counted as they happen.
+/// Interval at which health and sampled metrics are refreshed.
 pub const REFRESH_INTERVAL: Duration = Duration::from_millis(500);

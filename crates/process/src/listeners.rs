@@ -1,4 +1,4 @@
-//! Listeners and the networks that they stand on.
+//! Listeners and their TLS settings.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,16 +16,16 @@ pub struct BindError {
     pub listener: &'static str,
     /// The address.
     pub address: SocketAddr,
-    /// What the system said.
+    /// The cause.
     #[source]
     pub source: io::Error,
 }
 
-/// A listener with the address that it got.
+/// A bound listener.
 pub struct Bound {
     /// The listener.
     pub listener: Box<dyn Listener>,
-    /// With the port that the system chose if 0 was asked for.
+    /// The actual address, with port 0 resolved.
     pub address: SocketAddr,
 }
 
@@ -43,7 +43,7 @@ impl Listeners {
     /// Binds them all.
     ///
     /// # Errors
-    /// [`BindError`] for the first that cannot be.
+    /// The first address that cannot be bound.
     pub async fn bind(
         networks: &Networks,
         device: SocketAddr,
@@ -81,7 +81,7 @@ impl Networks {
         Self { plain: Arc::clone(&platform.network), tls: Vec::new() }
     }
 
-    /// Gives a listener TLS, and connections from its network too if `connect` says how.
+    /// Enables TLS for a listener and, with `connect`, for outgoing connections of its network.
     ///
     /// # Errors
     /// Its certificates cannot be used.
@@ -105,14 +105,14 @@ impl Networks {
         tls.map_or_else(|| Arc::clone(&self.plain), |(_, network)| Arc::clone(network) as Arc<dyn Network>)
     }
 
-    /// Listeners with TLS, and until when their certificates hold, in milliseconds since the Unix epoch.
+    /// The certificate expiry of each TLS listener, in Unix milliseconds.
     #[must_use]
     pub fn expiries(&self) -> Vec<(&'static str, i64)> {
         self.tls.iter().filter_map(|(listener, network)| Some((*listener, network.expires_at_ms()?))).collect()
     }
 
-    /// Reads all certificates anew, from the files that `files` names for a listener, or from the same as before. What cannot be
-    /// used is named in the log and changes nothing. A listener gets or loses TLS with the next start only.
+    /// Reloads all certificates, from the paths that `files` returns or else the current ones. Invalid files are logged and
+    /// ignored. Enabling or disabling TLS needs a restart.
     pub fn reload(&self, files: impl Fn(&str) -> (Option<ListenTls>, Option<ConnectTls>)) {
         for (listener, network) in &self.tls {
             let (listen, connect) = files(listener);

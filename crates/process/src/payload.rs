@@ -1,4 +1,4 @@
-//! Files that the cluster keeps, as the gateway sends them.
+//! Adapts hosted files to the gateway's download interface.
 
 use std::sync::Arc;
 
@@ -32,10 +32,10 @@ impl Payload for Kept {
     }
 }
 
-/// A file to send; nothing if nobody has it.
+/// Opens a hosted file; `None` if it does not exist.
 ///
 /// # Errors
-/// Nobody can say that now.
+/// Its source is unavailable.
 pub async fn open_payload(payloads: &Arc<PieceCache>, file: ContentId) -> Result<Option<Arc<dyn Payload>>, PayloadUnavailable> {
     let payload = payloads.open(file).await.map_err(|error| PayloadUnavailable(error.to_string()))?;
     Ok(payload.map(|payload| Arc::new(Kept(payload)) as Arc<dyn Payload>))

@@ -1,25 +1,25 @@
-//! Runs a process until it is told to stop or fails.
+//! The main loop of a process.
 
 use std::error::Error;
 
 use crate::signals::Signals;
 
-/// A node or an edge that serves.
+/// A running node or edge.
 pub trait Process: Sized {
-    /// Why it cannot go on.
+    /// A fatal error.
     type Failure: Error + Send + Sync + 'static;
 
-    /// Waits until it cannot go on.
+    /// Waits for a fatal error.
     fn failed(&mut self) -> impl Future<Output = Self::Failure>;
 
-    /// Stops in order.
+    /// Shuts down gracefully.
     fn shutdown(self) -> impl Future<Output = ()>;
 }
 
-/// Runs it until a signal stops it; `reload` is called when it is to read its files anew.
+/// Runs until a stop signal; calls `reload` on SIGHUP.
 ///
 /// # Errors
-/// Why it could not go on.
+/// The fatal error.
 pub async fn run<P: Process>(mut process: P, mut signals: Signals, mut reload: impl FnMut(&mut P)) -> Result<(), P::Failure> {
     loop {
         tokio::select! {

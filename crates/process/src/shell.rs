@@ -1,4 +1,4 @@
-//! Runs the listeners of a process, and hears when one of them fails.
+//! Runs and supervises the listeners of a process.
 
 use std::io;
 use std::sync::Arc;
@@ -13,17 +13,17 @@ use tonic_health::server::HealthReporter;
 use crate::limits::REFRESH_INTERVAL;
 use crate::listeners::Bound;
 
-/// A listener that failed for good.
+/// A permanent listener failure.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the {listener} listener failed: {reason}")]
 pub struct ListenerFailure {
     /// Which listener.
     pub listener: &'static str,
-    /// What the system said.
+    /// The cause.
     pub reason: String,
 }
 
-/// What runs the listeners.
+/// The supervisor of the listeners.
 pub struct Shell {
     spawner: Arc<dyn Spawner>,
     stop: watch::Sender<bool>,
@@ -31,19 +31,19 @@ pub struct Shell {
 }
 
 impl Shell {
-    /// Nothing runs yet.
+    /// A supervisor without listeners.
     #[must_use]
     pub fn new(spawner: Arc<dyn Spawner>) -> Self {
         Self { spawner, stop: watch::Sender::new(false), failed: watch::Sender::new(None) }
     }
 
-    /// Turns true when the process stops. The shell waits for whoever holds it.
+    /// Becomes true at shutdown, which waits until all receivers are dropped.
     #[must_use]
     pub fn stopping(&self) -> watch::Receiver<bool> {
         self.stop.subscribe()
     }
 
-    /// Serves devices, and at `status`, if there is such a listener, whoever looks at the process.
+    /// Serves devices, and the dashboard and metrics on `status` if that listener exists.
     pub fn serve_devices(&self, gateway: Gateway, device: Bound, status: Option<Bound>) {
         let served = match status {
             None => vec![("device", device, gateway)],
@@ -58,7 +58,7 @@ impl Shell {
         }
     }
 
-    /// Runs what serves a listener. Its error ends the process.
+    /// Spawns the accept loop of a listener. Its error is fatal.
     pub fn serve(&self, listener: &'static str, serving: impl Future<Output = io::Result<()>> + Send + 'static) {
         let failed = self.failed.clone();
         let task = async move {
@@ -69,8 +69,7 @@ impl Shell {
         self.spawner.spawn(listener, Box::pin(task));
     }
 
-    /// Calls `refresh` from time to time, for as long as anybody holds `shared`, and tells load balancers whether the process is
-    /// ready, which it answers.
+    /// Calls `refresh` periodically while `shared` lives, and publishes its result as gRPC health.
     pub fn keep_current<T: Send + Sync + 'static>(
         &self,
         shared: &Arc<T>,
@@ -96,7 +95,7 @@ impl Shell {
         failure.expect("the sender lives, and the wait ended because there is one")
     }
 
-    /// Tells all parts to stop and waits until they have, no longer than `deadline`. False if some are still at it.
+    /// Signals shutdown and waits for all tasks. Returns `false` if `deadline` passes first.
     pub async fn stop(&self, deadline: Instant) -> bool {
         self.stop.send_replace(true);
         tokio::time::timeout_at(deadline, self.stop.closed()).await.is_ok()

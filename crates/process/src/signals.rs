@@ -1,4 +1,4 @@
-//! The signals that end a process or have it read its files anew.
+//! Stop and reload signals.
 
 use std::io::{self, Read as _};
 
@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 /// SIGXFSZ, which has this number on every architecture of Linux that is built for, and on macOS.
 const FILE_SIZE_SIGNAL: i32 = 25;
 
-/// What ends the process, besides SIGTERM and SIGINT.
+/// What stops the process, besides SIGTERM and SIGINT.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StopWith {
     /// Nothing.
@@ -17,7 +17,7 @@ pub enum StopWith {
     StandardInput,
 }
 
-/// The signals of this process, from the moment that this is made.
+/// The installed signal handlers.
 pub struct Signals {
     terminate: Signal,
     interrupt: Signal,
@@ -26,13 +26,12 @@ pub struct Signals {
 }
 
 impl Signals {
-    /// Listens from now on. A file that reaches the size limit of the process (`ulimit -f`) is then an error where it is written,
-    /// and no silent death; SIGHUP ends nothing.
+    /// Installs the handlers. SIGHUP no longer kills the process, and exceeding `ulimit -f` becomes a write error.
     ///
     /// # Errors
-    /// The system refuses.
+    /// A handler cannot be installed.
     pub fn listen(with: StopWith) -> io::Result<Self> {
-        // Taken is enough: whoever wrote hears of it from the system call.
+        // Installing the handler is enough: the writer gets `EFBIG`.
         drop(signal(SignalKind::from_raw(FILE_SIZE_SIGNAL))?);
         let stdin_end = (with == StopWith::StandardInput).then(|| {
             let (ended, stdin_end) = oneshot::channel();
@@ -52,7 +51,7 @@ impl Signals {
         })
     }
 
-    /// Resolves when the process is to stop (true) or to read its files anew (false).
+    /// Waits for a stop (`true`) or reload (`false`) signal.
     pub(crate) async fn next_is_stop(&mut self) -> bool {
         let stdin_end = async {
             match &mut self.stdin_end {

@@ -1,4 +1,4 @@
-//! The file that names webhooks: TOML, the same on every node. It holds secrets, and lies where the keys of the node lie.
+//! The webhook configuration file: TOML, the same on every node. It holds secrets, so it is stored like the node's keys.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -11,52 +11,51 @@ use tidegate_platform::{OpenMode, Vfs};
 use crate::news::RolloutNews;
 use crate::signature::Secret;
 
-/// Bytes of the file.
+/// Maximum file size.
 const BYTES_MAX: u64 = 1024 * 1024;
-/// Webhooks in it.
+/// Maximum number of webhooks.
 const WEBHOOKS_MAX: usize = 100;
-/// Where Debian, Alpine and their relatives keep the authorities that the system trusts.
 const AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
-/// What devices reported, in batches.
+/// The event type for batches of install events.
 pub(crate) const DEVICE_EVENTS: &str = "device.events";
 
 /// All webhooks of a node.
 #[derive(Clone, Debug)]
 pub struct Webhooks {
-    /// Networks outside of the public internet that they may reach.
+    /// Non-public networks that webhooks may reach.
     pub allow: Vec<IpNet>,
-    /// PEM file of the authorities that receivers are certified by.
+    /// PEM file of trusted CAs; by default the system's.
     pub ca: PathBuf,
-    /// Each with an id of its own.
+    /// Their ids are unique.
     pub webhooks: Vec<Webhook>,
 }
 
-/// One receiver, and what it is told.
+/// A receiver and its subscriptions.
 #[derive(Clone, Debug)]
 pub struct Webhook {
-    /// Its name; its place among the messages is kept under it.
+    /// Its name; the key of its stored delivery position.
     pub id: String,
-    /// Where messages go.
+    /// Scheme, host and port of the receiver. The rest of its URL may be secret.
     pub url: Uri,
-    /// What it is told of rollouts.
+    /// Subscribed rollout events.
     pub news: Vec<RolloutNews>,
-    /// Whether it is told what devices report.
+    /// Whether it subscribes to install events.
     pub has_device_events: bool,
-    /// Only of this product.
+    /// Restricts events to this product.
     pub product: Option<String>,
-    /// In which form.
+    /// The message format.
     pub format: Format,
     pub(crate) secret: Secret,
 }
 
-/// What a message looks like.
+/// The format of a message body.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Format {
     /// A CloudEvent.
     #[default]
     CloudEvent,
-    /// A line of text, as chat systems take it.
+    /// A line of text for chat systems.
     Text,
 }
 
@@ -102,7 +101,7 @@ impl Webhooks {
     /// Reads a file.
     ///
     /// # Errors
-    /// It cannot be read, or breaks a rule.
+    /// It is unreadable or invalid.
     pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<Self, FileError> {
         let name = path.display().to_string();
         let failed = |rule: String| FileError { place: name.clone(), rule };
@@ -121,10 +120,10 @@ impl Webhooks {
         Self::parse(&name, &text)
     }
 
-    /// Reads the text of a file; `name` is what errors call it.
+    /// Parses a file; `name` appears in errors.
     ///
     /// # Errors
-    /// It breaks a rule.
+    /// It is invalid.
     pub fn parse(name: &str, text: &str) -> Result<Self, FileError> {
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         let written: WrittenFile = toml::from_str(text).map_err(|error| {
@@ -174,7 +173,7 @@ fn webhook(written: WrittenWebhook) -> Result<Webhook, String> {
     Ok(Webhook { id, url: parsed, news, has_device_events, product, format, secret })
 }
 
-/// What a webhook is told: all news of rollouts unless it says otherwise.
+/// The subscribed events; by default all rollout events.
 fn wanted(events: Option<&[String]>) -> Result<(Vec<RolloutNews>, bool), String> {
     let Some(events) = events else { return Ok((RolloutNews::ALL.into(), false)) };
     let (mut news, mut has_device_events) = (Vec::new(), false);

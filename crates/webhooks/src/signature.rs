@@ -1,12 +1,11 @@
-//! Signatures as the Standard Webhooks specification has them: HMAC-SHA256 over id, time and body.
+//! Standard Webhooks signatures: HMAC-SHA256 over id, timestamp and body.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ring::hmac::{HMAC_SHA256, Key, sign};
 
-/// What every secret begins with.
 const PREFIX: &str = "whsec_";
-/// Bytes that a secret may have.
+/// Allowed key lengths.
 const BYTES: std::ops::RangeInclusive<usize> = 24..=64;
 
 /// The secret that a webhook and its receiver share. It is never shown.
@@ -38,7 +37,7 @@ impl std::fmt::Debug for Secret {
 mod tests {
     use super::*;
 
-    /// The example that libraries of the specification test themselves with.
+    /// The specification's test vector.
     #[test]
     fn a_signature_is_what_receivers_expect() {
         let secret = Secret::parse("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();

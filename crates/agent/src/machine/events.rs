@@ -1,4 +1,4 @@
-//! What is told to the cluster, and when.
+//! The queue of install events.
 
 use super::{Machine, pause};
 use crate::answer::{Event, Kind, Target};
@@ -18,23 +18,23 @@ impl Machine {
         is_due.then(|| Batch(events.iter().take(self.batch_max).cloned().collect()))
     }
 
-    /// An upstream has taken a batch.
+    /// An upstream acknowledged the batch.
     pub fn told(&mut self, batch: &Batch) {
         self.forget(batch);
         self.batch_max = EVENTS_BATCH_MAX;
         self.state.report_due_ms = 0;
     }
 
-    /// No upstream took a batch.
+    /// No upstream acknowledged the batch: backs off.
     pub fn untold(&mut self, retry_after_ms: Option<i64>, now: i64, chance: u64) {
-        // The checks beside it count the failures: both fail together.
+        // Reports and checks fail together, so they share a failure count.
         let failures = self.state.asking.failures.max(1);
         let pause = pause(self.rules.retry_ms, self.rules.retry_ms_max, failures, chance);
         self.state.report_due_ms = now + pause.max(retry_after_ms.unwrap_or(0));
     }
 
-    /// An upstream says that an event of a batch breaks a rule. It keeps none of them, so they are sent in ever smaller batches,
-    /// until the one is found that nobody will ever take.
+    /// An upstream rejected the entire batch for one invalid event. Halves the batch size until that event is isolated, then
+    /// drops it.
     pub fn refused(&mut self, batch: &Batch, message: &str, now: i64) {
         if batch.0.len() > 1 {
             self.batch_max = batch.0.len() / 2;
@@ -48,7 +48,7 @@ impl Machine {
         self.state.events.retain(|event| !batch.0.iter().any(|sent| sent.event_id == event.event_id));
     }
 
-    /// Keeps an event until an upstream has it. What the cluster does not know is not told.
+    /// Queues an event, unless the cluster does not know the target.
     pub(super) fn tell(&mut self, kind: Kind, target: &Target, code: &str, message: &str, now: i64) {
         if target.key().is_none() {
             return;
@@ -71,7 +71,7 @@ impl Machine {
         }
     }
 
-    /// Tells something of the update that is being followed, unless it was told before.
+    /// Queues an event about the current update, at most once per code or kind.
     pub(super) fn tell_once(&mut self, kind: Kind, code: &str, message: &str, now: i64) {
         let what = if code.is_empty() { format!("{kind:?}") } else { code.to_owned() };
         let Some(update) = self.state.update.as_mut().filter(|update| !update.told.contains(&what)) else { return };
@@ -84,7 +84,7 @@ impl Machine {
         u32::try_from((now - self.running_since_ms).max(0) / 60_000).unwrap_or(u32::MAX)
     }
 
-    /// Whether the cluster knows what runs.
+    /// Whether the cluster knows the installed software.
     pub(super) fn tells_running(&self) -> bool {
         self.state.installed.as_ref().is_some_and(|installed| installed.target.key().is_some())
     }
@@ -95,7 +95,6 @@ impl Machine {
         }
         if let Some(installed) = &self.state.installed {
             let target = installed.target.clone();
-            // A payload that is down does not run.
             if !self.is_service() || installed.run.is_up {
                 self.tell(Kind::Running, &target, "", "", now);
             }

@@ -1,48 +1,48 @@
-//! From the moment that an update may be installed to the one at which it is known whether it works.
+//! Installation, health checks and rollback.
 
 use super::{Machine, Mode, pause};
 use crate::answer::{Kind, Target};
 use crate::limits::INSTALL_STARTS_MAX;
 use crate::state::{Fallback, Installed, Phase, Run, Update};
 
-/// Exit code by which an install command says: not now, try again (`EX_TEMPFAIL`).
+/// The exit code with which an install command requests a retry (`EX_TEMPFAIL`).
 const NOT_NOW: i32 = 75;
 
 /// A payload that should run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wanted {
-    /// What the cluster calls it.
+    /// Its release.
     pub target: Target,
-    /// Its file.
+    /// Digest of its file.
     pub sha256: String,
-    /// When it is to be started, if it does not run.
+    /// When to start it, if it is not running.
     pub due_ms: i64,
 }
 
-/// How a program ended.
+/// The result of a child process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exit {
-    /// In which way.
+    /// Its exit status.
     pub how: Ending,
-    /// The end of what it said.
+    /// The tail of its output.
     pub output: String,
 }
 
-/// In which way a program ended.
+/// How a child process terminated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ending {
-    /// By itself, with this exit code.
+    /// It exited with this code.
     Code(i32),
-    /// By a signal.
+    /// It was killed by this signal.
     Signal(i32),
     /// It could not be started at all.
     NotStarted,
-    /// The agent or the machine ended while it ran, and was not asked to.
+    /// The agent or the device went down unexpectedly while it ran.
     Unknown,
 }
 
 impl Exit {
-    /// The code of events.
+    /// The code for install events.
     fn code(&self) -> &'static str {
         match self.how {
             Ending::NotStarted => "EXEC_FAILED",
@@ -62,12 +62,12 @@ impl Exit {
     }
 }
 
-/// What has to be proved before an update counts as installed.
+/// The health check that an update must pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Proof {
-    /// That the payload with this file, which was started at this instant, is healthy.
+    /// Of the payload with this digest and start time.
     Payload(String, i64),
-    /// That what a command installed works.
+    /// Of the software that the install command installed.
     Installation(String),
 }
 
@@ -101,7 +101,7 @@ impl Machine {
         self.state.update.as_ref().filter(|update| matches!(update.phase, Phase::Installing { .. }))
     }
 
-    /// What is to be proved now.
+    /// The health check that should be running.
     #[must_use]
     pub fn proof(&self) -> Option<Proof> {
         let update = self.state.update.as_ref()?;
@@ -115,13 +115,13 @@ impl Machine {
         }
     }
 
-    /// Begins to install what is on disk.
+    /// Starts to install the downloaded update.
     pub(super) fn install(&mut self, now: i64) {
         self.tell_once(Kind::Installing, "", "", now);
         let Some(update) = &mut self.state.update else { return };
         let running = self.state.installed.as_ref().and_then(|installed| installed.sha256.as_ref());
         match self.rules.mode {
-            // Another release of the very same file: there is nothing to start anew.
+            // Another release of the same file needs no restart.
             Mode::Service { .. } if running == Some(&update.artifact.sha256) => self.succeed(now),
             Mode::Service { .. } => {
                 update.phase = Phase::Trying { run: Run { due_ms: now, ..Run::default() }, until_ms: None };
@@ -165,19 +165,19 @@ impl Machine {
         }
     }
 
-    /// A payload was stopped because it is not wanted, or because the agent ends.
+    /// The agent stopped a payload on purpose.
     pub fn stopped(&mut self, sha256: &str, now: i64) {
         if let Some(run) = self.run_of(sha256) {
             *run = Run { is_up: false, due_ms: now, ..*run };
         }
     }
 
-    /// A payload ended, and nobody had asked it to.
+    /// A payload exited unexpectedly.
     pub fn ended(&mut self, sha256: &str, exit: &Exit, now: i64) {
         let (first, longest) = (self.rules.restart_ms, self.rules.restart_ms_max);
         let is_trial = self.is_trial(sha256);
         let Some(run) = self.run_of(sha256) else { return };
-        // One that ran for long is no part of a streak.
+        // A long run resets the crash count.
         let streak = if run.is_up && now - run.since_ms >= longest { 0 } else { run.crashes };
         let crashes = streak.saturating_add(1);
         *run = Run { is_up: false, crashes, due_ms: now + pause(first, longest, crashes, 0), ..*run };
@@ -191,7 +191,7 @@ impl Machine {
         }
     }
 
-    /// What has proved itself is started again for ever, unless its file is damaged or gone: then it is fetched anew.
+    /// After probation a payload is restarted indefinitely. If its file is corrupt or missing, it is downloaded again.
     fn ended_in_daily_use(&mut self, exit: &Exit, crashes: u32, is_streak: bool, now: i64) {
         let Some(target) = self.state.installed.as_ref().map(|installed| installed.target.clone()) else { return };
         if crashes == 1 {
@@ -204,19 +204,19 @@ impl Machine {
         }
     }
 
-    /// What the payload that is being tried has said up to now. If it is not healthy in time, that may tell why.
+    /// Records the output of the payload on trial, which may explain a health timeout.
     pub fn says(&mut self, output: String) {
         self.last_words = output;
     }
 
-    /// What was to be proved is.
+    /// A health check passed.
     pub fn proved(&mut self, proof: &Proof, now: i64) {
         if self.proof().as_ref() == Some(proof) {
             self.succeed(now);
         }
     }
 
-    /// The person at the device, or a program there, says that what was installed works.
+    /// The user or a local script confirmed the installation.
     pub(super) fn confirmed(&mut self, now: i64) {
         if self.state.update.as_ref().is_some_and(|update| matches!(update.phase, Phase::Confirming { .. })) {
             self.succeed(now);
@@ -246,7 +246,7 @@ impl Machine {
         self.running_since_ms = now;
     }
 
-    /// Gives up the update that is being installed. What was installed before runs again, if it was stopped for it.
+    /// Aborts the installation. The previous version restarts if it was stopped.
     fn give_up(&mut self, code: &str, message: &str, now: i64) {
         let Some(update) = self.state.update.take_if(|update| update.phase.is_begun()) else { return };
         let was_started = matches!(update.phase, Phase::Trying { until_ms: Some(_), .. });
@@ -254,7 +254,7 @@ impl Machine {
         self.went_wrong(&update.target, is_back, code, message, now);
     }
 
-    /// Gives up what was installed and is on probation, for the last good software.
+    /// Rolls a version on probation back to the last good one.
     fn give_back(&mut self, code: &str, message: &str, now: i64) {
         let Some(fallback) = self.state.fallback.take() else { return };
         if let Some(given_up) = self.state.installed.replace(fallback.software) {
@@ -262,7 +262,7 @@ impl Machine {
         }
     }
 
-    /// Tells that a release failed here, and does not take it again.
+    /// Reports a failed release and blocks it.
     fn went_wrong(&mut self, target: &Target, is_back: bool, code: &str, message: &str, now: i64) {
         if let Some(installed) = &mut self.state.installed {
             installed.run = Run { crashes: 0, due_ms: now, ..installed.run };
@@ -286,7 +286,7 @@ impl Machine {
         }
     }
 
-    /// The install command has ended.
+    /// The install command exited.
     pub fn hook_ended(&mut self, exit: &Exit, now: i64) {
         let Some(update) = self.state.update.as_mut() else { return };
         let Phase::Installing { boot, .. } = &update.phase else { return };
@@ -308,7 +308,7 @@ impl Machine {
         }
     }
 
-    /// The agent ends, and the install command had to be stopped with it.
+    /// The install command was stopped because the agent shuts down.
     pub fn hook_stopped(&mut self) {
         if let Some(Phase::Installing { is_stopped, .. }) = self.state.update.as_mut().map(|update| &mut update.phase) {
             *is_stopped = true;
@@ -323,7 +323,7 @@ impl Machine {
         }
     }
 
-    /// Gives up what was not proved in time.
+    /// Aborts an installation whose health or confirmation deadline has passed.
     pub(super) fn end_installing(&mut self, now: i64) {
         if self.installing_due_ms().is_none_or(|until| now < until) {
             return;
@@ -337,13 +337,13 @@ impl Machine {
         }
     }
 
-    /// Goes on where the last agent ended.
+    /// Resumes an installation after a restart.
     pub(super) fn resume(&mut self, boot: Option<&str>, now: i64) {
         let is_another = |begun: &Option<String>| begun.as_deref().is_some_and(|begun| boot.is_some_and(|boot| boot != begun));
         let until_ms = now + self.rules.confirm_within_ms;
         let soonest_ms = now + self.rules.health_within_ms;
         let Some(update) = &mut self.state.update else { return self.resume_payloads(now) };
-        // A machine that was off for long gets a chance to prove itself.
+        // A device that was off for long still gets time for its health check.
         if let Phase::Confirming { until_ms, .. } = &mut update.phase {
             *until_ms = soonest_ms.max(*until_ms);
         }
@@ -364,7 +364,7 @@ impl Machine {
         self.resume_payloads(now);
     }
 
-    /// A new payload that was up when the agent or the machine ended may be why.
+    /// A new payload that was running when the agent or device went down may be the cause, so that counts as a crash.
     fn resume_payloads(&mut self, now: i64) {
         let exit = Exit { how: Ending::Unknown, output: String::new() };
         for wanted in self.wanted() {
@@ -377,7 +377,7 @@ impl Machine {
                 *run = Run { is_up: false, due_ms: now, ..*run };
             }
         }
-        // A trial that was cut off has its whole time again.
+        // An interrupted trial gets its full time again.
         if let Some(Phase::Trying { until_ms, .. }) = self.state.update.as_mut().map(|update| &mut update.phase) {
             *until_ms = None;
         }

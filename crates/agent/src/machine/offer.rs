@@ -1,48 +1,48 @@
-//! Checks and their answers, and the download that follows an offer.
+//! Checks, offers and downloads.
 
 use super::{Machine, pause};
 use crate::answer::{Answer, Artifact, Kind, Target};
 use crate::limits::FETCH_FAILURES_QUIET_MAX;
 use crate::state::{Asking, Phase, Update};
 
-/// Reasons of answers that decide nothing: a download goes on, and nothing is installed.
+/// Reason codes that decide nothing: a download continues, and nothing is installed.
 const UNDECIDED: [&str; 2] = ["SNAPSHOT_STALE", "REPLICA_BEHIND"];
-/// Trouble that is over with the next answer.
+/// The error code of a failed check; cleared by the next response.
 const NO_ANSWER: &str = "NO_ANSWER";
 
-/// What a check is about, beside what the device is.
+/// The part of a check request that depends on the state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Asked {
     /// What the device runs, if the agent installed it.
     pub runs: Option<Target>,
-    /// Whether a user asks.
+    /// Whether the user initiated the check.
     pub is_interactive: bool,
-    /// Release that is on disk and waits for this answer.
+    /// A downloaded release that awaits this check.
     pub pending: Option<String>,
 }
 
-/// Why there is no file.
+/// Why a download failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{code}: {message}")]
 pub struct FetchFailure {
     /// A stable code.
     pub code: &'static str,
-    /// For people.
+    /// Human-readable detail.
     pub message: String,
-    /// What follows from it.
+    /// Whether to report and retry.
     pub gravity: Gravity,
-    /// Whether more of the file is there than before.
+    /// Whether this attempt stored any new bytes.
     pub has_progressed: bool,
 }
 
-/// How grave a failed download is.
+/// How a failed download is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Gravity {
-    /// Ordinary, such as a cut link: only told after several in a row.
+    /// Retried, and reported only after several in a row; for example a dropped connection.
     Passing,
-    /// Told at once, and tried again.
+    /// Reported at once, and retried.
     Told,
-    /// Told, and not tried again: the file itself is no good.
+    /// Reported and not retried: the file itself is invalid.
     Final,
 }
 
@@ -59,7 +59,7 @@ impl Machine {
         })
     }
 
-    /// No upstream answered a check.
+    /// No upstream responded to a check: backs off.
     pub fn unanswered(&mut self, message: &str, retry_after_ms: Option<i64>, now: i64, chance: u64) {
         let failures = self.state.asking.failures.saturating_add(1);
         let pause = pause(self.rules.retry_ms, self.rules.retry_ms_max, failures, chance);
@@ -68,7 +68,7 @@ impl Machine {
         self.trouble(NO_ANSWER, message, now);
     }
 
-    /// An upstream answered what was asked.
+    /// Handles a check response.
     pub fn answered(&mut self, asked: &Asked, answer: &Answer, now: i64) {
         self.state.asking = Asking {
             due_ms: now + next_check_ms(answer, now),
@@ -100,7 +100,7 @@ impl Machine {
         target.key() != installed && target.key().is_some_and(|key| !self.state.refused.contains_key(key))
     }
 
-    /// What is on disk stays there for a while, but is not installed.
+    /// The download is retained for a while, but not installed.
     fn not_offered(&mut self) {
         if let Some(update) = &mut self.state.update {
             update.is_offered = false;
@@ -139,14 +139,14 @@ impl Machine {
             }
         });
         self.tell_deferred(now);
-        // Only an answer to a question that was asked with the file on disk is fresh enough.
+        // Only a check that was sent after the download is fresh enough.
         let is_ready = self.state.update.as_ref().is_some_and(|update| update.phase == Phase::Ready);
         if is_ready && is_answer_to_it && answer.eligible && self.may_install() {
             self.install(now);
         }
     }
 
-    /// What makes a file out of the one that is installed. Its name begins with that of the file, which may not be the only one.
+    /// The delta from the installed file to `full`. A release may have several files, so the name prefix must match.
     fn delta(&self, artifacts: &[Artifact], whole: &Artifact) -> Option<Artifact> {
         let installed = self.state.installed.as_ref()?.sha256.as_ref()?;
         let is_it = |artifact: &&Artifact| {
@@ -159,7 +159,7 @@ impl Machine {
         artifacts.iter().find(is_it).cloned()
     }
 
-    /// Whether the person at the device lets the update be installed, and the cluster named it last.
+    /// Whether the update is still offered and the user allows it.
     pub(super) fn may_install(&self) -> bool {
         let person = &self.state.person;
         let Some(update) = &self.state.update else { return false };
@@ -167,7 +167,7 @@ impl Machine {
         update.is_offered && is_approved && !person.heeded.is_opted_out && person.deferred_until_ms.is_none()
     }
 
-    /// Tells once that the person at the device does not want the update now.
+    /// Reports once that the user has deferred the update or opted out.
     pub(super) fn tell_deferred(&mut self, now: i64) {
         let person = &self.state.person;
         let code = match (person.heeded.is_opted_out, person.deferred_until_ms) {
@@ -187,7 +187,7 @@ impl Machine {
         (update.phase == Phase::Fetching && update.is_offered && !self.state.person.heeded.is_opted_out).then_some(update)
     }
 
-    /// The first byte is about to be asked for.
+    /// The download is about to start.
     pub fn download_begins(&mut self, now: i64) {
         self.tell_once(Kind::Downloading, "", "", now);
     }
@@ -202,7 +202,7 @@ impl Machine {
         }
     }
 
-    /// The download was cut, or what came is not what was offered.
+    /// The download was interrupted, or failed verification.
     pub fn download_failed(&mut self, failure: &FetchFailure, now: i64, chance: u64) {
         let FetchFailure { code, message, gravity, has_progressed } = failure;
         let (first, longest) = (self.rules.retry_ms, self.rules.retry_ms_max);
@@ -222,22 +222,22 @@ impl Machine {
     }
 }
 
-/// When to ask again: when the upstream said, or as soon as asking can help, if that comes first. Never at once.
+/// Delay until the next check: `retry_after_s`, or until the device may become eligible if that is sooner. At least a second.
 fn next_check_ms(answer: &Answer, now: i64) -> i64 {
     let after = i64::try_from(answer.retry_after_s).unwrap_or(i64::MAX).clamp(1, 30 * 24 * 3_600);
     let after_ms = after * 1_000;
-    // The jitter that the upstream gave its pause spreads the devices behind that instant, too.
+    // Reuse the upstream's jitter to spread the devices after that time.
     let spread = after_ms % 60_000;
     let opens = answer.next_eligible_ms().map(|at| at.saturating_sub(now)).filter(|until| *until > 0);
     opens.map_or(after_ms, |until| until.saturating_add(spread).min(after_ms)).max(1_000)
 }
 
-/// It becomes the name of a file here.
+/// Whether this is a lowercase SHA-256, and so safe as a file name.
 pub fn is_digest(sha256: &str) -> bool {
     sha256.len() == 64 && sha256.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
-/// The file to install: the only one that is no delta, or the one of this name.
+/// The file to install: the named one, or else the only one that is not a delta.
 fn choose<'a>(artifacts: &'a [Artifact], name: Option<&str>) -> Result<&'a Artifact, (&'static str, String)> {
     let whole: Vec<&Artifact> = artifacts.iter().filter(|artifact| artifact.base_sha256.is_none()).collect();
     let names = || whole.iter().map(|artifact| artifact.name.as_str()).collect::<Vec<_>>().join(", ");

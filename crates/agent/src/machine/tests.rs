@@ -1,4 +1,4 @@
-//! The machine of the agent, step by step, without an agent around it.
+//! The state machine, without I/O.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -42,7 +42,7 @@ fn exit(code: i32) -> Exit {
     Exit { how: Ending::Code(code), output: "the last line".to_owned() }
 }
 
-/// A machine, its clock, and what a shell does between two decisions.
+/// A machine with a clock, driven as the event loop would.
 struct Device {
     machine: Machine,
     now: i64,
@@ -53,7 +53,7 @@ impl Device {
         Self { machine: Machine::wake(Rules::new(mode), State::new("d".to_owned()), None, 1_000), now: 1_000 }
     }
 
-    /// The machine after the agent or the machine ended, in whatever order.
+    /// Restarts from the saved state.
     fn again(self, boot: Option<&str>) -> Self {
         let Self { machine, now } = self;
         Self { machine: Machine::wake(machine.rules.clone(), machine.state, boot, now), now }
@@ -65,7 +65,7 @@ impl Device {
         self
     }
 
-    /// Asks, whenever that is due, and hears this.
+    /// Advances to the next check, which gets this response.
     fn hears(&mut self, answer: &Answer) -> &mut Self {
         self.now = self.now.max(self.machine.state.asking.due_ms);
         self.machine.tick(self.now);
@@ -121,7 +121,7 @@ impl Device {
         self.machine.state.installed.as_ref().map_or("nothing", |installed| installed.target.name())
     }
 
-    /// What is told, each once, as `kind release code`.
+    /// Drains the event queue, as `kind release code`.
     fn events(&mut self) -> Vec<String> {
         let batch = Batch(self.machine.state.events.iter().cloned().collect());
         self.machine.told(&batch);
@@ -280,7 +280,7 @@ fn a_version_that_takes_the_machine_down_is_given_up() {
     }
     assert_eq!(device.starts(), "r1");
     assert_eq!(device.events()[2..], ["Failed r2 INTERRUPTED", "RolledBackLocally r2 INTERRUPTED"]);
-    // One that was stopped in order has done nothing wrong.
+    // A graceful stop is not a crash.
     device.hears(&offer("r3")).fetches().hears(&offer("r3"));
     for _ in 0..9 {
         assert_eq!(device.starts(), "r3");
@@ -543,7 +543,7 @@ fn pauses_double_within_their_bounds() {
     assert_eq!([0, u32::MAX].map(|failures| pause(10, 100, failures, u64::MAX)), [6, 51]);
 }
 
-/// A device on a disk that loses power, and an upstream that remembers what it was told.
+/// A device whose disk loses power.
 struct Life {
     vfs: FaultVfs,
     folder: Folder,
@@ -560,7 +560,7 @@ impl Life {
         Self { vfs, folder, machine, saved, now }
     }
 
-    /// One round of the shell; `false` once the power is off.
+    /// One iteration of the event loop; `false` once the power is off.
     fn round(&mut self, release: &str, told: &mut Vec<Event>) -> bool {
         self.now = self.machine.due_ms(self.now).min(self.now + 1_000);
         self.machine.tick(self.now);
@@ -622,7 +622,7 @@ fn power_may_fail_at_every_step() {
         let state = &life.machine.state;
         assert_eq!(state.installed.as_ref().unwrap().target.name(), "r2", "cut at {cut}");
         assert!(state.refused.is_empty() && state.update.is_none(), "cut at {cut}: {state:?}");
-        // An id means one thing, whatever was sent twice.
+        // Resent events must be identical.
         told.sort_by(|a, b| a.event_id.cmp(&b.event_id));
         told.dedup();
         let count = told.len();

@@ -1,4 +1,4 @@
-//! What archives look like inside.
+//! Readers for tar and zip.
 
 use std::io::{Read, Seek};
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ pub(super) fn tar(from: impl Read, unpacker: &mut Unpacker<'_>) -> Result<(), Er
                 let target = entry.link_name().map_err(Error::Unreadable)?.unwrap_or_default().into_owned();
                 Kind::Link { target, is_hard: kind == EntryType::Link }
             }
-            // Says something about the archive, such as the commit that it was made of.
+            // Metadata, such as the commit id of `git archive`.
             EntryType::XGlobalHeader => continue,
             _ => Kind::Other,
         };

@@ -1,4 +1,4 @@
-//! An upstream of its own for each test, on a port of this machine: it answers checks, serves files, and remembers what it heard.
+//! A fake upstream on loopback: serves checks and files, and records requests.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -28,7 +28,7 @@ fn digest(content: &[u8]) -> String {
 
 type Answerer = Box<dyn Fn(&Value) -> Value + Send>;
 
-/// What the upstream has and has heard.
+/// Configured responses and recorded requests.
 pub struct Known {
     pub answer: Answerer,
     pub files: BTreeMap<String, Vec<u8>>,
@@ -50,7 +50,7 @@ pub struct Upstream {
     pub known: Arc<Mutex<Known>>,
 }
 
-/// An upstream that hangs up on everybody.
+/// An upstream that closes every connection.
 pub async fn start_broken() -> SocketAddr {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -94,7 +94,7 @@ impl Upstream {
         self.answers(move |_| offer.clone());
     }
 
-    /// The answer that offers a file, which is there from now on.
+    /// Hosts a file, and returns the response that offers it.
     pub fn offer(&self, version: &str, content: &[u8]) -> Value {
         let path = format!("/files/{version}");
         self.known.lock().unwrap().files.insert(path.clone(), content.to_vec());
@@ -104,7 +104,7 @@ impl Upstream {
             "artifacts": [{"name": "../../app", "size": content.len(), "sha256": sha256, "url": format!("/moved/{version}")}]})
     }
 
-    /// Offers a file that the cluster keeps itself, from now on.
+    /// Offers a file under `/v1/payloads`.
     pub fn offers_kept(&self, version: &str, content: &[u8]) {
         let mut offer = self.offer(version, content);
         let path = format!("/v1/payloads/{}", offer["artifacts"][0]["sha256"].as_str().unwrap());
@@ -113,7 +113,7 @@ impl Upstream {
         self.answers(move |_| offer.clone());
     }
 
-    /// Offers a file, and the difference to another one, from now on.
+    /// Offers a file and a delta to it.
     pub fn offers_with(&self, version: &str, content: &[u8], difference: &[u8], base: &Value) {
         let from = self.offer(&format!("{version}-from"), difference)["artifacts"][0].clone();
         let mut offer = self.offer(version, content);
@@ -204,7 +204,7 @@ impl Known {
             None => vec![Ok(Frame::data(Bytes::from(rest)))],
             Some(at) => vec![Ok(Frame::data(Bytes::from(rest[..at].to_vec()))), Err(io::Error::other("cut"))],
         };
-        // What comes before the cut is sent as soon as there is nothing to read.
+        // Yield so that the data is flushed before the error.
         let frames = stream::iter(frames).then(async |frame| {
             if frame.is_err() {
                 tokio::task::yield_now().await;

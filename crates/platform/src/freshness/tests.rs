@@ -31,7 +31,7 @@ impl Hands {
     }
 }
 
-/// What a follower does with an answer from a copy that is so old.
+/// Handles a probe response as a follower does.
 fn answered(freshness: &Freshness, question: Question, age: Option<Duration>, wall_ms: i64) -> bool {
     freshness.note_time(&question, wall_ms);
     let is_proven = age.is_some_and(|age| freshness.prove(&question, age));
@@ -46,7 +46,7 @@ fn bench() -> (Arc<Hands>, Freshness) {
     (hands, freshness)
 }
 
-/// P-41 at an edge: the way of the probe and the upstream's own age count, padded for the clock's rate.
+/// P-41 at an edge: round trip and upstream staleness add up, padded for drift.
 #[test]
 fn p_41_ages_add_up_and_grow() {
     let (hands, freshness) = bench();
@@ -78,7 +78,7 @@ fn an_upstream_that_does_not_know_its_age_proves_nothing() {
     let (_hands, freshness) = bench();
     assert!(!answered(&freshness, freshness.ask(), None, 0));
     assert_eq!(freshness.proof(), None);
-    // Older than this machine has been up: not a time that its clock can name.
+    // The age reaches back before boot.
     assert!(!answered(&freshness, freshness.ask(), Some(Duration::from_secs(1_000)), 0));
     assert_eq!(freshness.proof(), None);
 }

@@ -1,4 +1,4 @@
-//! What a certificate says about itself.
+//! Fields of an X.509 certificate.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -7,28 +7,26 @@ use x509_cert::der::{DateTime, Decode as _};
 use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{BasicConstraints, SubjectAltName};
 
-/// A certificate that can be read. That it can be trusted is judged where connections are made.
+/// A parsed, unverified certificate.
 pub(super) struct Certificate(CertificateInner<Raw>);
 
 impl Certificate {
-    /// Nothing if it is none.
     pub(super) fn read(der: &[u8]) -> Option<Self> {
         CertificateInner::from_der(der).ok().map(Self)
     }
 
-    /// First and last second at which it holds.
+    /// `notBefore` and `notAfter`.
     pub(super) fn validity(&self) -> (DateTime, DateTime) {
         let validity = self.0.tbs_certificate().validity();
         (validity.not_before.to_date_time(), validity.not_after.to_date_time())
     }
 
-    /// Whether it may sign others.
     pub(super) fn is_authority(&self) -> bool {
         matches!(self.0.tbs_certificate().get_extension::<BasicConstraints>(), Ok(Some((_, constraints))) if constraints.ca)
     }
 
-    /// Subject alternative names: DNS names, URIs, and addresses in their usual notation. Empty if there are none, or if they
-    /// cannot be read: whoever asks has verified the certificate before.
+    /// Subject alternative names: DNS names, URIs and IP addresses. Empty if absent or malformed. The caller must have verified
+    /// the certificate.
     pub(super) fn names(&self) -> Vec<String> {
         match self.0.tbs_certificate().get_extension::<SubjectAltName>() {
             Ok(Some((_, names))) => names.0.iter().filter_map(name).collect(),

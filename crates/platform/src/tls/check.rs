@@ -1,4 +1,4 @@
-//! Everything that is wrong with the files of one listener, for whoever wants to know before it is started.
+//! Validates the TLS files of a listener without starting it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ pub enum Part {
     Certificate,
     /// Its private key.
     Key,
-    /// The authorities of the other side.
+    /// The CAs of its peers.
     Authority,
 }
 
@@ -27,12 +27,12 @@ pub enum Part {
 pub struct Defect {
     /// Which one.
     pub part: Part,
-    /// What is wrong with it, naming it.
+    /// A message that names the file.
     pub rule: String,
 }
 
 impl ListenTls {
-    /// All defects of these files, and of the pairs that they make, at this time. Nothing is opened but the files.
+    /// All problems with these files, including mismatched keys and expiry. Opens no socket.
     #[must_use]
     pub fn defects(&self, connect: Option<&ConnectTls>, vfs: &Arc<dyn Vfs>, clock: &Arc<dyn Clock>) -> Vec<Defect> {
         let defect = |part: Part, error: &TlsError| Defect { part, rule: causes(error) };

@@ -1,4 +1,4 @@
-//! PEM files to rustls configurations, read again when they change or when somebody asks for it.
+//! Builds rustls configurations from PEM files, and reloads them.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -20,7 +20,7 @@ use crate::limits::{TLS_FILE_BYTES_MAX, TLS_RELOAD_INTERVAL};
 use crate::vfs::{OpenMode, Vfs};
 
 impl TlsError {
-    /// The file that it is about, if it is about one; of a pair that does not fit, the certificate.
+    /// The file concerned; for a mismatched pair, the certificate.
     #[must_use]
     pub fn path(&self) -> Option<&Path> {
         match self {
@@ -39,7 +39,7 @@ impl TlsError {
 /// The content of the files of one side, in a fixed order.
 type Contents = Vec<Vec<u8>>;
 
-/// Something that is made of files.
+/// Settings from which a configuration is built.
 pub(super) trait FromFiles: Clone {
     type Config;
     /// Its files, in the order in which [`FromFiles::build`] gets their contents.
@@ -47,7 +47,7 @@ pub(super) trait FromFiles: Clone {
     fn build(&self, contents: &Contents) -> Result<Self::Config, TlsError>;
 }
 
-/// A configuration that follows its files.
+/// A configuration that is reloaded when its files change.
 pub(super) struct Reloaded<S: FromFiles> {
     vfs: Arc<dyn Vfs>,
     clock: Arc<dyn Clock>,
@@ -71,7 +71,7 @@ impl<S: FromFiles> Reloaded<S> {
         Ok(this)
     }
 
-    /// The configuration in force, after a look at the files if the last one was long enough ago.
+    /// The active configuration. Polls the files if that is due.
     pub(super) fn current(&self) -> Arc<S::Config> {
         if let Err(error) = self.look() {
             tracing::error!(
@@ -82,7 +82,7 @@ impl<S: FromFiles> Reloaded<S> {
         self.config.load_full()
     }
 
-    /// Reads the files of `source`, else those as before, whenever the last look was. On an error everything stays as it is.
+    /// Reloads now, from `source` or else the current files. An error changes nothing.
     pub(super) fn reload(&self, source: Option<S>) -> Result<(), TlsError> {
         let mut looked = self.lock();
         let source = source.unwrap_or_else(|| looked.source.clone());
@@ -93,12 +93,12 @@ impl<S: FromFiles> Reloaded<S> {
         Ok(())
     }
 
-    /// The certificates that do not hold now.
+    /// The certificates outside their validity period.
     pub(super) fn lapsed(&self) -> Vec<Lapsed> {
         lapsed_of(&self.lock(), self.clock.wall_ms())
     }
 
-    /// Until when the first of its files holds, in milliseconds since the Unix epoch, after a look at the files.
+    /// The expiry of the first file, in Unix milliseconds.
     pub(super) fn end(&self) -> Option<i64> {
         self.current();
         let looked = self.lock();
@@ -120,7 +120,7 @@ impl<S: FromFiles> Reloaded<S> {
         if contents == looked.contents {
             return Ok(());
         }
-        // A certificate may be replaced before its key: the next look sees both.
+        // A certificate may be replaced before its key; the next poll sees both.
         self.config.store(Arc::new(looked.source.build(&contents)?));
         looked.contents = contents;
         tracing::info!(files = ?looked.source.files(), "certificates reloaded");
@@ -128,7 +128,7 @@ impl<S: FromFiles> Reloaded<S> {
         Ok(())
     }
 
-    /// Who connects will refuse them, but only they know by which clock.
+    /// Only logs: validity is judged by the peer's clock.
     fn tell_lapsed(&self, looked: &Looked<S>) {
         for lapsed in lapsed_of(looked, self.clock.wall_ms()) {
             tracing::error!(file = %lapsed.path.display(), line = lapsed.line, "certificate {}", lapsed.rule);
@@ -144,11 +144,9 @@ fn lapsed_of<S: FromFiles>(looked: &Looked<S>, now_ms: i64) -> Vec<Lapsed> {
     lapsed
 }
 
-/// What a listener shows and wants.
 #[derive(Clone)]
 pub(super) struct ServerSide(pub(super) ListenTls);
 
-/// What a connector trusts and shows.
 #[derive(Clone)]
 pub(super) struct ClientSide(pub(super) ConnectTls);
 
@@ -280,7 +278,7 @@ fn key_pair(
 
 fn unusable_pair(pair: &KeyPair, error: &Error) -> TlsError {
     let rule = match error {
-        // All that the library says of a key that it does not take.
+        // rustls gives no detail for an unsupported key.
         Error::General(_) => "the key must be RSA of 2048 bits or more, ECDSA over P-256 or P-384, or Ed25519".to_owned(),
         Error::InvalidCertificate(_) => format!("the certificate must be of X.509 version 3 ({error})"),
         _ => error.to_string(), // It says what is wrong.

@@ -11,7 +11,7 @@ pub enum TlsError {
     Read {
         /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The cause.
         #[source]
         source: io::Error,
     },
@@ -30,12 +30,12 @@ pub enum TlsError {
     NoPem {
         /// The file.
         path: PathBuf,
-        /// What was looked for.
+        /// The expected content.
         wanted: &'static str,
-        /// What is there instead, if that can be told.
+        /// The actual content, if recognized.
         found: String,
     },
-    /// A section of the file cannot be read whole, or not used.
+    /// A PEM section is malformed or unsupported.
     #[error("{}, line {line}: {rule}", path.display())]
     Section {
         /// The file.
@@ -45,23 +45,23 @@ pub enum TlsError {
         /// The rule that it breaks.
         rule: String,
     },
-    /// An authority in the file cannot be used.
+    /// A CA certificate is invalid.
     #[error("{}, line {line}: this authority cannot be used", path.display())]
     Authority {
         /// The file.
         path: PathBuf,
         /// Line of its certificate, counted from one.
         line: usize,
-        /// What rustls said.
+        /// The cause.
         #[source]
         source: rustls::Error,
     },
-    /// The authorities do not make a verifier.
+    /// No verifier can be built from the CAs.
     #[error("{} cannot verify client certificates", path.display())]
     Verifier {
         /// The file.
         path: PathBuf,
-        /// What rustls said.
+        /// The cause.
         #[source]
         source: rustls::server::VerifierBuilderError,
     },

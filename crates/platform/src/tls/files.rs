@@ -1,4 +1,4 @@
-//! Certificates and keys in PEM files: which sections are wanted, and what to do about those that cannot be used.
+//! Extracts certificates and keys from PEM sections.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use super::certificate;
 use super::error::TlsError;
 use super::pem::{self, Broken, Section};
 
-/// A certificate and the line at which it stands.
+/// A certificate and its line number.
 pub(super) struct Certificate {
     pub(super) der: CertificateDer<'static>,
     pub(super) line: usize,
@@ -22,7 +22,7 @@ pub(super) fn certificates(path: &Path, content: &[u8]) -> Result<Vec<Certificat
         let line = section.line;
         let der = match section.label.as_str() {
             "CERTIFICATE" | "X509 CERTIFICATE" => section.der().map_err(|broken| at(path, broken))?,
-            // Both hold certificates, which nobody would miss here.
+            // Skipping these two would silently lose certificates.
             "TRUSTED CERTIFICATE" => {
                 return Err(refused(path, line, "must be a plain CERTIFICATE: `openssl x509 -in FILE` writes one"));
             }
@@ -74,12 +74,12 @@ fn refused(path: &Path, line: usize, rule: &str) -> TlsError {
     at(path, Broken { line, rule: rule.to_owned() })
 }
 
-/// The error of a file that lacks what is wanted, with what it holds.
+/// The error for a file without the expected section.
 fn nothing(path: &Path, wanted: &'static str, content: &[u8], sections: &[Section]) -> TlsError {
     let found = match (sections.first(), content) {
         (Some(section), _) => format!(", but {}", section.label),
         (None, []) => ": it is empty".to_owned(),
-        // How every file in DER begins, PKCS#12 among them.
+        // The start of any DER file, including PKCS#12.
         (None, [0x30, 0x80..=0xff, ..]) => ", but binary data (DER or PKCS#12): `openssl` converts it".to_owned(),
         (None, _) => String::new(),
     };

@@ -1,4 +1,4 @@
-//! Certificates that can be read but do not hold at a certain time.
+//! Finds certificates outside their validity period.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use super::certificate::Certificate;
 use super::files;
 
-/// A certificate that the other side refuses at this time.
+/// A certificate that is expired or not yet valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lapsed {
     /// Its file.
     pub path: PathBuf,
     /// Line at which it begins, counted from one.
     pub line: usize,
-    /// Since when, or from when on.
+    /// The violated bound, as a message.
     pub rule: String,
 }
 
@@ -23,8 +23,7 @@ impl fmt::Display for Lapsed {
     }
 }
 
-/// Those of a file. A file of authorities may hold old ones beside those that count, so it is named only if none of it holds;
-/// in a chain each one counts. Files without certificates have none.
+/// Every certificate of a chain counts. A CA bundle may contain expired ones, so it is reported only if none is valid.
 pub(super) fn of(path: &Path, content: &[u8], now_ms: i64) -> Vec<Lapsed> {
     let Ok(certificates) = files::certificates(path, content) else { return Vec::new() };
     let lapsed: Vec<Lapsed> = certificates
@@ -38,7 +37,7 @@ pub(super) fn of(path: &Path, content: &[u8], now_ms: i64) -> Vec<Lapsed> {
     if is_bundle && lapsed.len() < certificates.len() { Vec::new() } else { lapsed }
 }
 
-/// The last millisecond, since the Unix epoch, at which all certificates of a chain hold; `None` if there are none.
+/// The earliest expiry in a chain, in Unix milliseconds.
 pub(super) fn end_of(path: &Path, content: &[u8]) -> Option<i64> {
     let certificates = files::certificates(path, content).ok()?;
     let ends = certificates.iter().filter_map(|certificate| Certificate::read(&certificate.der)).map(|found| found.validity().1);
@@ -47,7 +46,6 @@ pub(super) fn end_of(path: &Path, content: &[u8]) -> Option<i64> {
 
 fn rule(der: &[u8], now_s: i64) -> Option<String> {
     let (from, to) = Certificate::read(der)?.validity();
-    // Nothing holds before 1970.
     let now_s = u64::try_from(now_s).unwrap_or(0);
     if now_s > to.unix_duration().as_secs() {
         Some(format!("expired on {to}"))

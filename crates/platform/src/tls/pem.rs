@@ -1,7 +1,7 @@
-//! PEM as people save it: joined without a line end, with a byte-order mark, in UTF-16, with text around it.
+//! A tolerant PEM parser: accepts missing line breaks, byte-order marks, UTF-16 and surrounding text.
 //!
-//! A section that is not read whole is an error with its line: a chain that silently lacks a certificate starts well and is
-//! refused by every client. Which sections are wanted is for `config` to say.
+//! A malformed section is an error: a server whose chain silently lacks a certificate would start, and be rejected by every
+//! client.
 
 use rustls_pki_types::pem::{PemObject, SectionKind};
 use thiserror::Error;
@@ -10,7 +10,7 @@ use crate::text::of_utf16;
 
 /// One section, from its first marker to its last. It may be a key, so it is never shown.
 pub(super) struct Section {
-    /// What its markers call it, such as `CERTIFICATE`.
+    /// Such as `CERTIFICATE`.
     pub(super) label: String,
     /// Line of its first marker, counted from one.
     pub(super) line: usize,
@@ -20,7 +20,7 @@ pub(super) struct Section {
     pub(super) is_encrypted: bool,
 }
 
-/// A place where the text is no PEM, and the rule that it breaks.
+/// A syntax error.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("line {line}: {rule}")]
 pub(super) struct Broken {
@@ -31,13 +31,13 @@ pub(super) struct Broken {
 /// Dashes on each side of a marker.
 const DASHES: &str = "-----";
 
-/// What programs that correct typing make of dashes.
+/// Dashes that autocorrection produces.
 const DASH_LIKE: [char; 6] = ['-', '\u{2010}', '\u{2011}', '\u{2012}', '\u{2013}', '\u{2014}'];
 
 impl Section {
     /// Its content.
     pub(super) fn der(&self) -> Result<Vec<u8>, Broken> {
-        // Older programs call it so; the content is the same.
+        // A legacy label for the same content.
         let label = if self.label == "X509 CERTIFICATE" { "CERTIFICATE" } else { &self.label };
         let text = format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", self.body);
         match <(SectionKind, Vec<u8>)>::from_pem_slice(text.as_bytes()) {
@@ -49,7 +49,7 @@ impl Section {
 
 /// All sections of a file, in their order. Text before, between and after them is left out.
 pub(super) fn sections(content: &[u8]) -> Result<Vec<Section>, Broken> {
-    // What is neither UTF-16 nor UTF-8 stands in comments.
+    // Other encodings occur only in comments.
     let text = of_utf16(content).unwrap_or_else(|| String::from_utf8_lossy(content).into_owned());
     let mut reader = Reader::default();
     let mut line = 0;
@@ -136,7 +136,7 @@ fn marker(text: &str) -> Option<(&str, bool, &str, &str)> {
     Some((&text[..at], word.1, label.trim(), after))
 }
 
-/// Whether somebody meant a marker here: `BEGIN` or `END` after a dash of some kind, with a name that such sections have.
+/// Whether this looks like a marker with the wrong dashes.
 fn is_spoilt_marker(text: &str) -> bool {
     ["BEGIN ", "END "].iter().any(|word| {
         text.match_indices(word).any(|(at, _)| {

@@ -84,7 +84,7 @@ fn network(clock: Arc<TestClock>, listen: Option<ListenTls>, connect: Option<Con
     TlsNetwork::new(Arc::new(TcpNetwork), Arc::new(StdVfs), clock, listen, connect)
 }
 
-/// Sends a word to the server and back; returns what the server learnt about the client.
+/// Exchanges a message, and returns the client's identity as seen by the server.
 async fn exchange(server: &mut Box<dyn Listener>, client: &TlsNetwork) -> std::io::Result<Option<PeerIdentity>> {
     let authority = server.local_addr()?.to_string();
     let ask = async {

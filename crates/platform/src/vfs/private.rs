@@ -1,16 +1,14 @@
-//! Rights of files and folders: what is kept is for the user that runs the process, and for nobody else.
+//! Owner-only permissions for stored data.
 
 use std::fs::{self, Metadata, Permissions};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 
-/// Rights of a new file.
 pub(super) const FILE_MODE: u32 = 0o600;
-/// Rights of a new folder.
 pub(super) const FOLDER_MODE: u32 = 0o700;
-/// The rights that the owner may keep.
+/// The permission bits that remain.
 const OWNER: u32 = 0o700;
-/// Folders within folders that are looked into. What a process of ours makes is less deep.
+/// Recursion limit; our own directories are shallower.
 const DEPTH_MAX: usize = 8;
 
 /// See [`Vfs::make_private`](super::Vfs::make_private).
@@ -24,14 +22,14 @@ pub(super) fn make_private(folder: &Path, is_ours: &dyn Fn(&str) -> bool) {
             is_shared = true;
         }
     }
-    // The folder itself may be named by a link.
+    // The directory itself may be a symlink.
     if !is_shared && let Ok(found) = fs::metadata(folder) {
         tighten(folder, &found);
     }
 }
 
 fn tighten_all(path: &Path, depth: usize) {
-    // A link leads to something that may be anybody's.
+    // A symlink may point to foreign data.
     let Some(found) = fs::symlink_metadata(path).ok().filter(|found| !found.is_symlink()) else { return };
     tighten(path, &found);
     if !found.is_dir() || depth == 0 {
@@ -44,12 +42,12 @@ fn tighten_all(path: &Path, depth: usize) {
 
 fn tighten(path: &Path, found: &Metadata) {
     let mode = found.mode() & 0o7777;
-    // A folder that belongs to everybody (`/tmp`) is marked as such.
+    // The sticky bit marks shared directories such as `/tmp`.
     let is_for_everybody = mode & 0o1000 != 0;
     if found.uid() != rustix::process::geteuid().as_raw() || mode & !OWNER == 0 || is_for_everybody {
         return;
     }
-    // Nothing depends on it.
+    // Best effort.
     let _is_changed = fs::set_permissions(path, Permissions::from_mode(mode & OWNER)).is_ok();
 }
 
@@ -65,7 +63,7 @@ mod tests {
         fs::metadata(path).unwrap().mode() & 0o7777
     }
 
-    /// A folder as an earlier build left it, with rights for everybody.
+    /// A world-readable directory, as older builds left it.
     fn open_folder(names: &[&str]) -> (tempfile::TempDir, PathBuf) {
         let dir = tempfile::tempdir().unwrap();
         let folder = dir.path().join("data");

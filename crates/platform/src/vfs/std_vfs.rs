@@ -20,23 +20,21 @@ pub struct StdVfs;
 struct StdFile(File);
 
 impl StdVfs {
-    /// Lets an empty file be written in place on file systems that would write to a new place each time, and so need new
-    /// room for bytes that have some. Others do so anyway, or cannot.
+    /// Disables copy-on-write for an empty file, so that overwriting needs no new disk space.
     pub fn write_in_place(&self, file: &File) {
         #[cfg(target_os = "linux")]
         if let Ok(flags) = rustix::fs::ioctl_getflags(file) {
-            // Refused where there is no such choice.
+            // Most file systems have no such flag.
             let _is_taken = rustix::fs::ioctl_setflags(file, flags | rustix::fs::IFlags::NOCOW).is_ok();
         }
         #[cfg(not(target_os = "linux"))]
         let _ = file;
     }
 
-    /// Reserves room for `bytes` bytes from `offset` on without growing the file. `StorageFull` if there is not enough;
-    /// where nothing can be reserved, writing will tell.
+    /// Reserves disk space without growing the file. Does nothing where that is unsupported.
     ///
     /// # Errors
-    /// Those of the operating system.
+    /// `StorageFull`, or another I/O error.
     pub fn reserve(&self, file: &File, offset: u64, bytes: u64) -> io::Result<()> {
         match fallocate(file, FallocateFlags::KEEP_SIZE, offset, bytes) {
             Ok(()) | Err(Errno::OPNOTSUPP) => Ok(()),
@@ -122,8 +120,7 @@ impl VfsFile for StdFile {
         }
         match fallocate(&self.0, FallocateFlags::empty(), 0, len) {
             Ok(()) => Ok(()),
-            // Some file systems (NFS, older overlay ones) cannot reserve. The caller writes the zeros anyway, and learns
-            // then what it could have learnt here.
+            // NFS and older overlayfs cannot reserve. The caller then sees a full disk when it writes.
             Err(Errno::OPNOTSUPP) => {
                 if self.0.metadata()?.len() < len {
                     self.0.set_len(len)?;

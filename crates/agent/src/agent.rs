@@ -10,22 +10,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::select_all;
+use tidegate_http::{Client, Config};
+use tidegate_platform::freshness::offset_ms;
 use tidegate_platform::{Platform, TlsError, VfsFile};
 use tokio::sync::{mpsc, watch};
 
 use crate::answer::{Answer, Question, Target};
-use crate::download::{Downloads, Payload};
+use crate::download::Downloads;
 use crate::folder::{Folder, FolderError};
 use crate::health::prove;
-use crate::limits::{CLOCK_STEP_MS, SLEEP_MAX};
+use crate::limits::{ANSWER_WAIT_MAX, CLOCK_STEP_MS, SLEEP_MAX};
 use crate::machine::{Asked, Batch, Ending, Exit, FetchFailure, Machine, Proof, Wanted};
 use crate::process::{Running, Start, end_leftovers};
-use crate::settings::{Job, Settings};
+use crate::settings::{Job, Payload, Settings};
 use crate::share;
 use crate::state::State;
-use crate::talk::{Answered, Receipt, Upstreams, is_refusal, retry_after_ms};
+use crate::talk::{Answered, Receipt, Upstreams};
 use crate::token::{self, TokenError};
-use crate::web::Web;
 
 /// Delay before a failed state write is retried.
 const SAVE_PAUSE: Duration = Duration::from_secs(30);
@@ -116,7 +117,8 @@ impl Agent {
         let folder = Folder::new(Arc::clone(&platform.vfs), settings.folder.clone());
         let lock = folder.take()?;
         let token = settings.device_token_file.as_deref().map(|path| token::read(&*platform.vfs, path)).transpose()?;
-        let web = Web::new(&platform, settings.authority.clone())?;
+        let user_agent = concat!("tidegate-agent/", env!("CARGO_PKG_VERSION"));
+let web = Client::new(Config { user_agent, ca: settings.authority.clone(), ..Config::new(ANSWER_WAIT_MAX) }, &platform)?;
         let saved = folder.load(&*platform.random)?;
         let left = end_leftovers(&saved.id, matches!(settings.job, Job::Hook { .. }), settings.grace).await;
         if left > 0 {
@@ -149,7 +151,7 @@ impl Agent {
             folder,
             machine,
             saved,
-            offset_ms: wall_ms - ms(boot.0),
+            offset_ms: offset_ms(wall_ms, boot),
             upstreams,
             upstream: 0,
             downloads,
@@ -169,7 +171,7 @@ impl Agent {
     /// Reads the wall clock. If it was stepped, shifts all deadlines by the step.
     fn now(&mut self) -> i64 {
         let (boot, wall_ms) = self.platform.clock.both();
-        let offset_ms = wall_ms - ms(boot.0);
+        let offset_ms = offset_ms(wall_ms, boot);
         let step_ms = offset_ms - std::mem::replace(&mut self.offset_ms, offset_ms);
         if step_ms.abs() >= CLOCK_STEP_MS {
             tracing::info!(step_ms, "the clock was set");
@@ -191,8 +193,7 @@ impl Agent {
     }
 
     fn is_changed(&self) -> bool {
-        let (state, saved) = (self.machine.state(), &self.saved);
-        state.saved_at_ms != saved.saved_at_ms || state != saved
+*self.machine.state() != self.saved
     }
 
     /// Saves the state if it has changed. Returns `false` if the write fails.
@@ -447,7 +448,7 @@ impl Agent {
                 }
                 Err(error) => {
                     tracing::warn!(error = error.message, "no answer to a check");
-                    self.machine.unanswered(&error.message, retry_after_ms(&error), now, chance);
+                    self.machine.unanswered(&error.message, error.retry_after_ms, now, chance);
                 }
             },
             Talked::Report(batch, Ok((Receipt { discarded }, _))) => {
@@ -458,8 +459,8 @@ impl Agent {
                     self.machine.trouble("EVENT_DISCARDED", reason, now);
                 }
             }
-            Talked::Report(batch, Err(error)) if is_refusal(&error) => self.machine.refused(&batch, &error.message, now),
-            Talked::Report(_, Err(error)) => self.machine.untold(retry_after_ms(&error), now, chance),
+            Talked::Report(batch, Err(error)) if error.is_rejection => self.machine.refused(&batch, &error.message, now),
+            Talked::Report(_, Err(error)) => self.machine.untold(error.retry_after_ms, now, chance),
         }
     }
 
@@ -483,10 +484,6 @@ impl Agent {
         self.save();
         tracing::info!("agent stopped");
     }
-}
-
-fn ms(time: Duration) -> i64 {
-    i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
 }
 
 /// Waits until any payload exits.

@@ -8,15 +8,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use http::Uri;
+use tidegate_http::Url;
+use tidegate_model::Span;
 use tidegate_platform::Platform;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use crate::agent::{self, AgentError, Nudge};
+use crate::agent::{self, Nudge};
 use crate::answer::Target;
 use crate::commands::Wish;
-use crate::folder::{Folder, FolderError};
+use crate::error::Error;
+use crate::folder::Folder;
 use crate::limits::SHARED_BYTES_MIN;
 use crate::machine::{Mode, Rules};
 use crate::settings::{Health, Job, Settings, Sharing};
@@ -58,117 +60,88 @@ pub enum Command {
         #[arg(value_parser = duration)]
         time: Duration,
     },
+    /// Print the version
+    Version,
 }
 
 /// The flags of `run`.
 #[derive(Debug, Clone, Args)]
 pub struct RunArguments {
     /// Product id
-    #[arg(long, required = true, value_name = "ID")]
+    #[arg(long, required = true, value_name = "ID", help_heading = "Device")]
     pub product: Option<String>,
     /// Device URLs of nodes or edges, in failover order
-    #[arg(long, required = true, value_delimiter = ',', value_name = "URL[,URL...]")]
-    pub upstream: Vec<Uri>,
+    #[arg(long, required = true, value_delimiter = ',', value_name = "URL[,URL...]", help_heading = "Connection")]
+    pub upstream: Vec<String>,
     /// Device key [default: generated on first start]
-    #[arg(long, value_name = "KEY")]
+    #[arg(long, value_name = "KEY", help_heading = "Device")]
     pub device: Option<String>,
     /// File with the token of the device or its product, sent with checks and reports
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Connection")]
     pub device_token_file: Option<PathBuf>,
     /// Device attribute (repeatable)
-    #[arg(long = "with", value_name = "ATTRIBUTE=VALUE", value_parser = attribute)]
+    #[arg(long = "with", value_name = "ATTRIBUTE=VALUE", value_parser = attribute, help_heading = "Device")]
     pub attributes: Vec<(String, String)>,
     /// Device tag (repeatable)
-    #[arg(long = "tag", value_name = "TAG")]
+    #[arg(long = "tag", value_name = "TAG", help_heading = "Device")]
     pub tags: Vec<String>,
     /// Release installed before the agent's first update
-    #[arg(long, value_name = "RELEASE")]
+    #[arg(long, value_name = "RELEASE", help_heading = "Device")]
     pub from_release: Option<String>,
     /// Version installed before the agent's first update [default with --run: 0.0.0]
-    #[arg(long, value_name = "VERSION")]
+    #[arg(long, value_name = "VERSION", help_heading = "Device")]
     pub from_version: Option<String>,
     /// Name of the file to install, for releases that have several
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", help_heading = "Installation")]
     pub artifact: Option<String>,
     /// Run the file as a supervised service, with the arguments after `--`
-    #[arg(long = "run", required_unless_present = "install", conflicts_with = "install")]
+    #[arg(long = "run", required_unless_present = "install", conflicts_with = "install", help_heading = "Installation")]
     pub is_run: bool,
     /// Install the file with this shell command; its path is in $TIDEGATE_FILE
-    #[arg(long, value_name = "COMMAND")]
+    #[arg(long, value_name = "COMMAND", help_heading = "Installation")]
     pub install: Option<String>,
     /// Unpack the file as an archive and run this executable in it
-    #[arg(long, value_name = "PATH", conflicts_with = "install")]
+    #[arg(long, value_name = "PATH", conflicts_with = "install", help_heading = "Installation")]
     pub entry: Option<PathBuf>,
     /// Keep the old version running until the new one is healthy
-    #[arg(long, conflicts_with_all = ["install", "health_port"])]
+    #[arg(long, conflicts_with_all = ["install", "health_port"], help_heading = "Installation")]
     pub beside: bool,
     /// The install command reboots the device; check health only after the reboot
-    #[arg(long, conflicts_with = "is_run")]
+    #[arg(long, conflicts_with = "is_run", help_heading = "Installation")]
     pub reboots: bool,
     /// Health check: a shell command that exits with 0
-    #[arg(long, value_name = "COMMAND")]
+    #[arg(long, value_name = "COMMAND", help_heading = "Health")]
     pub health: Option<String>,
     /// Health check: a local TCP port that accepts connections
-    #[arg(long, value_name = "PORT", conflicts_with = "health")]
+    #[arg(long, value_name = "PORT", conflicts_with = "health", help_heading = "Health")]
     pub health_port: Option<u16>,
     /// Time limit for a new version to become healthy
-    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration)]
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = duration, help_heading = "Health")]
     pub health_within: Duration,
     /// Time limit for confirming an installation
-    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration)]
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = duration, help_heading = "Health")]
     pub confirm_within: Duration,
     /// Period after an update in which repeated crashes cause a rollback
-    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration)]
+    #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration, help_heading = "Health")]
     pub probation: Duration,
     /// Time between SIGTERM and SIGKILL
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration)]
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration, help_heading = "Installation")]
     pub grace: Duration,
     /// Keep the installed file as the base for delta updates; plain executables are always kept
-    #[arg(long)]
+    #[arg(long, help_heading = "Downloads")]
     pub keep_file: bool,
     /// Share large files with peers of the site, listening on this private address
-    #[arg(long, value_name = "ADDRESS:PORT", requires = "site")]
+    #[arg(long, value_name = "ADDRESS:PORT", requires = "site", help_heading = "Downloads")]
     pub share: Option<SocketAddr>,
     /// Site name, shared by all devices that can reach each other
-    #[arg(long, value_name = "NAME", requires = "share")]
+    #[arg(long, value_name = "NAME", requires = "share", help_heading = "Downloads")]
     pub site: Option<String>,
     /// CA certificates (PEM) for verifying servers [default: the system's]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Connection")]
     pub ca: Option<PathBuf>,
     /// Arguments for the service
     #[arg(last = true, value_name = "ARGUMENTS", conflicts_with = "install")]
     pub arguments: Vec<OsString>,
-}
-
-/// Why a command failed.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// Invalid arguments.
-    #[error("{0}")]
-    Usage(String),
-    /// The command does not apply in the current state.
-    #[error("{0}")]
-    Refused(&'static str),
-    /// The agent cannot run.
-    #[error(transparent)]
-    Agent(#[from] AgentError),
-    /// The data directory is unusable.
-    #[error(transparent)]
-    Folder(#[from] FolderError),
-    /// An I/O error.
-    #[error(transparent)]
-    Io(#[from] std::io::Error),
-}
-
-impl Error {
-    /// 2 for wrong usage, 1 for everything else.
-    #[must_use]
-    pub fn exit_code(&self) -> u8 {
-        match self {
-            Self::Usage(_) => 2,
-            Self::Refused(_) | Self::Agent(_) | Self::Folder(_) | Self::Io(_) => 1,
-        }
-    }
 }
 
 /// Executes a command; `is_json` selects the format of `status`. The agent runs until SIGTERM or SIGINT. The caller installs the
@@ -187,6 +160,7 @@ pub async fn run(arguments: &Arguments, is_json: bool) -> Result<(), Error> {
             let text = if is_json { status.to_json() } else { status.to_string() };
             return Ok(writeln!(std::io::stdout().lock(), "{}", text.trim_end())?);
         }
+        Some(Command::Version) => return Ok(writeln!(std::io::stdout(), "tidegate-agent {}", env!("CARGO_PKG_VERSION"))?),
         Some(Command::Confirm) => Wish::Confirm,
         Some(Command::Approve) => Wish::Approve,
         Some(Command::OptOut) => Wish::OptOut,
@@ -234,14 +208,11 @@ impl RunArguments {
         if self.upstream.is_empty() {
             return usage("--upstream must be given".to_owned());
         }
-        for url in &self.upstream {
-            if !matches!(url.scheme_str(), Some("http" | "https"))
-                || url.host().is_none_or(str::is_empty)
-                || url.query().is_some()
-            {
-                return usage(format!("--upstream {url} must be a URL such as http://127.0.0.1:7401"));
-            }
-        }
+        // Parsed here because clap would print an invalid value, including its password.
+        let parse = |text: &String| text.parse::<Url>().ok().filter(|_| !text.contains('?'));
+        let Some(upstreams) = self.upstream.iter().map(parse).collect() else {
+            return usage("each --upstream must be a URL without a query, such as http://127.0.0.1:7401".to_owned());
+        };
         if let Some(entry) = &self.entry
             && !entry.components().all(|part| matches!(part, std::path::Component::Normal(_) | std::path::Component::CurDir))
         {
@@ -277,7 +248,7 @@ impl RunArguments {
             product,
             device: self.device.clone(),
             device_token_file: self.device_token_file.clone(),
-            upstreams: self.upstream.clone(),
+            upstreams,
             attributes: self.attributes.iter().cloned().collect(),
             tags: self.tags.clone(),
             runs: Target { release: self.from_release.clone(), bundle: None, version },
@@ -302,18 +273,7 @@ fn attribute(text: &str) -> Result<(String, String), String> {
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
-    let digits = text.find(|character: char| !character.is_ascii_digit()).unwrap_or(text.len());
-    let (count, unit) = text.split_at(digits);
-    let ms = match unit {
-        "ms" => 1,
-        "s" => 1_000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        "d" => 86_400_000,
-        _ => return Err("must be a number with ms, s, m, h or d, such as 30s".to_owned()), // Also no unit: of what?
-    };
-    let count: u64 = count.parse().map_err(|_| "must begin with a whole number, such as 30s".to_owned())?;
-    count.checked_mul(ms).map(Duration::from_millis).ok_or_else(|| "is too long".to_owned())
+    Span::parse(text).map(Duration::from).ok_or_else(|| "must be a number with ms, s, m, h or d, such as 30s".to_owned())
 }
 
 #[cfg(test)]

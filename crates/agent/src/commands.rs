@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::cli::Error;
+use crate::error::Error;
 use crate::folder::Folder;
 use crate::state::{Phase, Wishes};
 

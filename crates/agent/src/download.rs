@@ -7,44 +7,29 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use http::header::{CONTENT_LENGTH, CONTENT_RANGE, ETAG, IF_RANGE, LAST_MODIFIED, LOCATION, RANGE};
-use http::{HeaderMap, Request, Response, StatusCode, Uri};
-use http_body_util::{BodyExt as _, Full};
-use hyper::body::Incoming;
+use http::header::{CONTENT_LENGTH, CONTENT_RANGE, ETAG, IF_RANGE, LAST_MODIFIED, RANGE};
+use http::{HeaderMap, Method, StatusCode};
+use tidegate_http::{Client, ErrorKind, Request, Response, Timeouts, Url};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tidegate_platform::{OpenMode, Spawner, VfsFile, causes};
 
 use crate::answer::Artifact;
 use crate::folder::Folder;
-use crate::limits::{DOWNLOAD_SYNC_BYTES, REDIRECTS_MAX, STALL_MAX};
+use crate::limits::{ANSWER_WAIT_MAX, DOWNLOAD_SYNC_BYTES, REDIRECTS_MAX, STALL_MAX};
 use crate::machine::{FetchFailure, Gravity};
 use crate::neighbours::{self, Neighbours};
-use crate::settings::Sharing;
-use crate::text::hex;
-use crate::web::{Web, resolve};
+use crate::settings::{Payload, Sharing};
 use crate::{patch, unpack};
 
 /// Buffer size for hashing a partial download.
 const READ_BYTES: usize = 256 * 1024;
 
-/// How a downloaded file is prepared.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Payload {
-    /// Passed unchanged to the install command.
-    File,
-    /// Made executable.
-    Program,
-    /// Unpacked; the path names the executable in it.
-    Archive(PathBuf),
-}
-
 /// Downloads files into the data directory.
 #[derive(Clone)]
 pub struct Downloads {
     /// The HTTP client.
-    pub web: Web,
+    pub web: Client,
     /// The data directory.
     pub folder: Folder,
     /// Runs unpacking and patching off the event loop.
@@ -100,7 +85,7 @@ impl Downloads {
     ///
     /// # Errors
     /// The failure says whether to retry. An invalid file is removed.
-    pub async fn fetch(&self, artifact: &Artifact, delta: Option<&Artifact>, upstream: &Uri) -> Result<(), FetchFailure> {
+    pub async fn fetch(&self, artifact: &Artifact, delta: Option<&Artifact>, upstream: &Url) -> Result<(), FetchFailure> {
         if self.is_ready(&artifact.sha256) {
             return Ok(());
         }
@@ -120,7 +105,7 @@ impl Downloads {
     ///
     /// # Errors
     /// The download of the delta was interrupted and can be resumed.
-    async fn make(&self, artifact: &Artifact, delta: &Artifact, upstream: &Uri) -> Result<bool, FetchFailure> {
+    async fn make(&self, artifact: &Artifact, delta: &Artifact, upstream: &Url) -> Result<bool, FetchFailure> {
         let vfs = self.folder.vfs();
         let Some(old) = delta.base_sha256.as_ref().map(|sha256| self.folder.file(sha256)) else { return Ok(false) };
         // A partial full download means that the delta has already failed.
@@ -139,15 +124,10 @@ impl Downloads {
                 }
             }
         }
-        let (done, made) = tokio::sync::oneshot::channel();
         let (into, sha256, size) = (self.folder.file(&artifact.sha256), artifact.sha256.clone(), artifact.size);
-        let difference = file.clone();
-        let work = move || {
-            // Nobody listens if the agent is about to end.
-            let _is_heard = done.send(patch::make(&old, &difference, &into, &sha256, size)).is_ok();
-        };
-        self.spawner.spawn_blocking("patch", Box::new(work));
-        let made = made.await.unwrap_or_else(|_| Err(io::Error::other("it panicked").into()));
+        let delta = file.clone();
+        let made = self.blocking("patch", move || patch::make(&old, &delta, &into, &sha256, size)).await;
+        let made = made.unwrap_or_else(|| Err(io::Error::other("patching panicked").into()));
         drop(vfs.remove_file(&file));
         if let Err(error) = &made {
             tracing::info!(error = causes(error), "the difference is of no use: the whole file is fetched");
@@ -157,26 +137,20 @@ impl Downloads {
 
     /// Makes a program executable, or unpacks an archive.
     async fn prepare(&self, sha256: &str) -> Result<(), FetchFailure> {
-        let (done, unpacked) = tokio::sync::oneshot::channel();
         let (file, app, payload) = (self.folder.file(sha256), self.folder.app(sha256), self.payload.clone());
-        let work = move || {
-            let made = match payload {
-                Payload::File => Ok(()),
-                Payload::Program => unpack::make_executable(&file).map_err(unpack::Error::from),
-                Payload::Archive(entry) => unpack::unpack(&file, &app, &entry),
-            };
-            // Nobody listens if the agent is about to end.
-            let _is_heard = done.send(made).is_ok();
+        let work = move || match payload {
+            Payload::File => Ok(()),
+            Payload::Program => unpack::make_executable(&file).map_err(unpack::Error::from),
+            Payload::Archive(entry) => unpack::unpack(&file, &app, &entry),
         };
-        self.spawner.spawn_blocking("unpack", Box::new(work));
-        match unpacked.await {
-            Ok(Ok(())) => {}
-            Ok(Err(unpack::Error::Io(error))) => return Err(of_disk(&error)),
-            Ok(Err(error)) => {
+        match self.blocking("unpack", work).await {
+            Some(Ok(())) => {}
+            Some(Err(unpack::Error::Io(error))) => return Err(of_disk(&error)),
+            Some(Err(error)) => {
                 drop(self.folder.vfs().remove_file(&self.folder.file(sha256)));
                 return Err(failure("BAD_ARCHIVE", Gravity::Final, causes(&error)));
             }
-            Err(_) => return Err(failure("BAD_ARCHIVE", Gravity::Final, "unpacking it panicked")),
+            None => return Err(failure("BAD_ARCHIVE", Gravity::Final, "unpacking it panicked")),
         }
         if matches!(self.payload, Payload::Archive(_)) && !self.keeps_archive {
             // Free the disk space.
@@ -185,7 +159,14 @@ impl Downloads {
         Ok(())
     }
 
-    async fn download(&self, artifact: &Artifact, upstream: &Uri) -> Result<(), FetchFailure> {
+    /// Runs `work` on its own thread; `None` if it panics.
+    async fn blocking<T: Send + 'static>(&self, name: &'static str, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+        let (sender, result) = tokio::sync::oneshot::channel();
+        self.spawner.spawn_blocking(name, Box::new(move || drop(sender.send(work()))));
+        result.await.ok()
+    }
+
+    async fn download(&self, artifact: &Artifact, upstream: &Url) -> Result<(), FetchFailure> {
         let mut part = self.open(artifact).await.map_err(|error| self.spoilt(artifact, of_disk(&error)))?;
         let before = part.written;
         let sharing = self.sharing.as_ref().filter(|sharing| artifact.size >= sharing.bytes_min);
@@ -245,7 +226,7 @@ impl Downloads {
         &self,
         part: &mut Part,
         artifact: &Artifact,
-        upstream: &Uri,
+        upstream: &Url,
         sharing: &Sharing,
     ) -> io::Result<()> {
         let Some(mut neighbours) = Neighbours::find(&self.web, artifact, upstream, sharing).await else { return Ok(()) };
@@ -258,39 +239,34 @@ impl Downloads {
     }
 
     /// Downloads the remaining bytes.
-    async fn fill(&self, part: &mut Part, artifact: &Artifact, upstream: &Uri) -> Result<(), FetchFailure> {
+    async fn fill(&self, part: &mut Part, artifact: &Artifact, upstream: &Url) -> Result<(), FetchFailure> {
         if part.written == artifact.size {
             return Ok(());
         }
-        let response = self.ask(part, artifact, upstream).await?;
-        let (head, mut body) = response.into_parts();
-        if head.status == StatusCode::PARTIAL_CONTENT {
-            let (start, total) = content_range(&head.headers);
+        let mut response = self.ask(part, artifact, upstream).await?;
+        if response.status() == StatusCode::PARTIAL_CONTENT {
+            let (start, total) = content_range(response.headers());
             if start != Some(part.written) || total.is_some_and(|total| total != artifact.size) {
                 return Err(failure("WRONG_SIZE", Gravity::Told, "the server sent another part than the one asked for"));
             }
         } else {
             part.restart();
-            let length = head.headers.get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<u64>().ok());
+            let length = response.header(CONTENT_LENGTH).and_then(|value| value.parse::<u64>().ok());
             if let Some(length) = length.filter(|length| *length != artifact.size) {
                 return Err(wrong_size(length, artifact));
             }
         }
-        let validator =
-            head.headers.get(ETAG).filter(|tag| !tag.as_bytes().starts_with(b"W/")).or(head.headers.get(LAST_MODIFIED));
-        part.progress.validator = validator.and_then(|value| value.to_str().ok()).map(str::to_owned);
+        let validator = response.header(ETAG).filter(|tag| !tag.starts_with("W/")).or(response.header(LAST_MODIFIED));
+        part.progress.validator = validator.map(str::to_owned);
         loop {
-            let frame = tokio::time::timeout(STALL_MAX, body.frame()).await;
-            let cut = |message: String| {
-                let at = format!("cut at {} of {} bytes", part.written, artifact.size);
-                failure("DOWNLOAD_FAILED", Gravity::Passing, format!("{at}: {message}"))
-            };
-            let data = match frame {
-                Err(_) => return Err(cut(format!("no byte within {STALL_MAX:?}"))),
-                Ok(Some(Err(error))) => return Err(cut(causes(&error))),
+            let data = match response.chunk().await {
+                Ok(Some(data)) => data,
                 Ok(None) if part.written == artifact.size => return Ok(()),
                 Ok(None) => return Err(wrong_size(part.written, artifact)),
-                Ok(Some(Ok(frame))) => frame.into_data().unwrap_or_default(),
+                Err(error) => {
+                    let message = format!("interrupted at {} of {} bytes: {error}", part.written, artifact.size);
+                    return Err(failure("DOWNLOAD_FAILED", Gravity::Passing, message));
+                }
             };
             if part.written + data.len() as u64 > artifact.size {
                 return Err(failure(
@@ -304,35 +280,27 @@ impl Downloads {
     }
 
     /// Requests the remaining range, or the entire file if the server rejects the range.
-    async fn ask(&self, part: &mut Part, artifact: &Artifact, upstream: &Uri) -> Result<Response<Incoming>, FetchFailure> {
-        let bad_url = |error: crate::web::WebError| failure("BAD_URL", Gravity::Told, error.message);
-        let mut url = resolve(upstream, artifact.url.as_deref().unwrap_or_default()).map_err(bad_url)?;
-        let mut redirects = 0;
+    async fn ask(&self, part: &mut Part, artifact: &Artifact, upstream: &Url) -> Result<Response, FetchFailure> {
+        let failed = |error: tidegate_http::Error| {
+            let (code, gravity) = if error.kind == ErrorKind::Url { ("BAD_URL", Gravity::Told) } else { ("DOWNLOAD_FAILED", Gravity::Passing) };
+            failure(code, gravity, error.to_string())
+        };
+        let url = upstream.join(artifact.url.as_deref().unwrap_or_default()).map_err(failed)?;
+        let timeouts = Timeouts { headers: ANSWER_WAIT_MAX, stall: STALL_MAX, total: None };
         loop {
-            let mut request = Request::get(url.clone());
+            let mut request = Request { redirects_max: REDIRECTS_MAX, ..Request::new(Method::GET, url.clone(), timeouts) };
             if part.written > 0 {
-                request = request.header(RANGE, format!("bytes={}-", part.written));
-                if let Some(validator) = &part.progress.validator {
-                    request = request.header(IF_RANGE, validator);
-                }
+                let headers = [(RANGE, Some(format!("bytes={}-", part.written))), (IF_RANGE, part.progress.validator.clone())];
+                request.headers.extend(headers.into_iter().filter_map(|(name, value)| Some((name, value?.parse().ok()?))));
             }
-            let request = request.body(Full::new(Bytes::new()));
-            let request = request.map_err(|error| failure("BAD_URL", Gravity::Told, error.to_string()))?;
-            let response = self.web.send(request).await;
-            let response = response.map_err(|error| failure("DOWNLOAD_FAILED", Gravity::Passing, error.message))?;
-            let status = response.status();
-            let found = response.headers().get(LOCATION).and_then(|value| value.to_str().ok());
-            match (status, found) {
-                (StatusCode::OK | StatusCode::PARTIAL_CONTENT, _) => return Ok(response),
-                (_, Some(found)) if status.is_redirection() && redirects < REDIRECTS_MAX => {
-                    url = resolve(&url, found).map_err(bad_url)?;
-                    redirects += 1;
-                }
-                (StatusCode::RANGE_NOT_SATISFIABLE, _) if part.written > 0 => part.restart(),
-                _ => {
+            let response = self.web.send(request).await.map_err(failed)?;
+            match response.status() {
+                StatusCode::OK | StatusCode::PARTIAL_CONTENT => return Ok(response),
+                StatusCode::RANGE_NOT_SATISFIABLE if part.written > 0 => part.restart(),
+                status => {
                     let is_busy = matches!(status, StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS);
                     let gravity = if status.is_server_error() || is_busy { Gravity::Passing } else { Gravity::Told };
-                    return Err(failure("DOWNLOAD_FAILED", gravity, format!("{url} answered {status}")));
+                    return Err(failure("DOWNLOAD_FAILED", gravity, format!("{} returned {status}", response.url)));
                 }
             }
         }
@@ -340,7 +308,7 @@ impl Downloads {
 
     /// Verifies the digest, and gives the file its final name.
     fn finish(&self, part: &mut Part, artifact: &Artifact, was_resumed: bool) -> Result<(), FetchFailure> {
-        let digest = hex(&part.digest.finalize_reset());
+        let digest = hex::encode(part.digest.finalize_reset());
         if digest != artifact.sha256 {
             // The resumed prefix may be stale, so a fresh download can succeed.
             let gravity = if was_resumed { Gravity::Passing } else { Gravity::Told };

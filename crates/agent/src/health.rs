@@ -4,16 +4,15 @@ use std::ffi::OsString;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidegate_platform::Network;
+use tidegate_platform::{Backoff, Network};
 
 use crate::limits::HEALTH_RUN_MAX;
 use crate::machine::Ending;
 use crate::process::{Running, Start};
 use crate::settings::Health;
 
-/// Delay between failed probes. The cap is low so that a slow starter is noticed before its deadline.
-const PAUSE_MIN: Duration = Duration::from_millis(100);
-const PAUSE_MAX: Duration = Duration::from_secs(30);
+/// Delay between failed probes. It grows slowly, so that a slow starter is noticed before its deadline.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(30)).with_growth(50);
 
 /// Probes until the version is healthy. The caller applies the timeout.
 pub async fn prove(
@@ -23,7 +22,7 @@ pub async fn prove(
     mark: String,
     network: Arc<dyn Network>,
 ) {
-    let mut pause = PAUSE_MIN;
+    let mut backoff = BACKOFF;
     loop {
         let works = match &health {
             Health::Command(command) => runs_well(&Start::shell(command, environment.clone(), &mark)).await,
@@ -40,8 +39,7 @@ pub async fn prove(
         if works {
             return;
         }
-        tokio::time::sleep(pause).await;
-        pause = (pause * 3 / 2).min(PAUSE_MAX);
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
 

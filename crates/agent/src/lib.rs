@@ -8,6 +8,7 @@ pub mod answer;
 mod cli;
 pub mod commands;
 pub mod download;
+mod error;
 pub mod folder;
 mod health;
 pub mod limits;
@@ -23,6 +24,6 @@ mod talk;
 mod text;
 pub mod token;
 mod unpack;
-pub mod web;
 
-pub use cli::{Arguments, Command, Error, RunArguments, run};
+pub use cli::{Arguments, Command, RunArguments, run};
+pub use error::Error;

@@ -12,6 +12,11 @@ mod offer;
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests;
 
+use std::time::Duration;
+
+use tidegate_platform::Backoff;
+use tidegate_platform::freshness::whole_ms;
+
 pub use events::Batch;
 pub use install::{Ending, Exit, Proof, Wanted};
 pub use offer::{Asked, FetchFailure, Gravity, is_digest};
@@ -88,11 +93,8 @@ impl Rules {
 /// The delay after this many consecutive failures. Jitter keeps a fleet from retrying all at once.
 #[must_use]
 pub fn pause(first_ms: i64, max_ms: i64, failures: u32, chance: u64) -> i64 {
-    let doublings = failures.saturating_sub(1).min(32);
-    let whole = first_ms.saturating_mul(1_i64 << doublings).clamp(1, max_ms.max(1));
-    let half = whole / 2;
-    let part = (u128::from(half.unsigned_abs()) * u128::from(chance)) >> 64;
-    whole - i64::try_from(part).unwrap_or(0)
+    let [min, max] = [first_ms, max_ms].map(|ms| Duration::from_millis(ms.max(1).unsigned_abs()));
+    whole_ms(Backoff::new(min, max).jittered(failures.saturating_sub(1), chance)).max(1)
 }
 
 /// Decides the agent's next step from its state.
@@ -128,12 +130,6 @@ impl Machine {
     #[must_use]
     pub fn state(&self) -> &State {
         &self.state
-    }
-
-    /// What the decisions go by.
-    #[must_use]
-    pub fn rules(&self) -> &Rules {
-        &self.rules
     }
 
     /// Stamps the state before it is saved.

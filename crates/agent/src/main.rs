@@ -10,7 +10,7 @@ use tracing::level_filters::LevelFilter;
 
 /// Keep this device up to date: download, verify and install updates, and roll back if they fail
 #[derive(Debug, Parser)]
-#[command(name = "tidegate-agent", version, about, max_term_width = 100, disable_help_subcommand = true)]
+#[command(name = "tidegate-agent", version, about, max_term_width = 100)]
 struct Cli {
     #[command(flatten)]
     arguments: Arguments,

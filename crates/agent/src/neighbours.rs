@@ -5,17 +5,14 @@ use std::net::SocketAddr;
 
 use bytes::Bytes;
 use http::header::RANGE;
-use http::{HeaderName, Method, Request, Response, StatusCode, Uri};
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::body::Incoming;
+use http::{HeaderName, Method, StatusCode};
+use tidegate_http::{Client, Request, Response, Timeouts, Url};
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
 use crate::answer::Artifact;
 use crate::limits::{ANSWER_BYTES_MAX, NEIGHBOUR_PIECE_BYTES_MAX, NEIGHBOUR_WAIT_MAX};
 use crate::settings::Sharing;
-use crate::text::hex;
-use crate::web::{Web, resolve};
 
 const SHARES: HeaderName = HeaderName::from_static("tidegate-shares");
 const NEIGHBOURS: HeaderName = HeaderName::from_static("tidegate-neighbours");
@@ -30,43 +27,42 @@ struct List {
 
 /// The peers that have a file.
 pub struct Neighbours<'a> {
-    web: &'a Web,
+    web: &'a Client,
     sha256: &'a str,
     list: List,
     devices: Vec<SocketAddr>,
 }
 
 /// Sends a request with this device's site and address to the upstream.
-async fn ask(web: &Web, method: Method, url: &Uri, sharing: &Sharing) -> Option<Response<Incoming>> {
-    let request = Request::builder().method(method).uri(url.clone());
-    let request = request.header(SHARES, format!("{} {}", sharing.site, sharing.address)).body(Full::default()).ok()?;
-    let response = tokio::time::timeout(NEIGHBOUR_WAIT_MAX, web.send(request)).await.ok()?.ok()?;
+async fn ask(web: &Client, method: Method, url: Url, sharing: &Sharing) -> Option<Response> {
+    let mut request = Request::new(method, url, Timeouts::total(NEIGHBOUR_WAIT_MAX));
+    request.headers.insert(SHARES, format!("{} {}", sharing.site, sharing.address).parse().ok()?);
+    let response = web.send(request).await.ok()?;
     (response.status() == StatusCode::OK).then_some(response)
 }
 
 /// The URL of a file, if the cluster hosts it.
-fn url_of(artifact: &Artifact, upstream: &Uri) -> Option<Uri> {
-    let url = resolve(upstream, artifact.url.as_deref()?).ok()?;
+fn url_of(artifact: &Artifact, upstream: &Url) -> Option<Url> {
+    let url = upstream.join(artifact.url.as_deref()?).ok()?;
     url.path().ends_with(&format!("/v1/payloads/{}", artifact.sha256)).then_some(url)
 }
 
 /// Announces to the upstream that this device has a file.
-pub async fn tell(web: &Web, artifact: &Artifact, upstream: &Uri, sharing: &Sharing) {
+pub async fn tell(web: &Client, artifact: &Artifact, upstream: &Url, sharing: &Sharing) {
     if let Some(url) = url_of(artifact, upstream) {
         // Best effort: otherwise the upstream names other peers.
-        let _is_heard = ask(web, Method::HEAD, &url, sharing).await.is_some();
+        let _is_heard = ask(web, Method::HEAD, url, sharing).await.is_some();
     }
 }
 
 impl<'a> Neighbours<'a> {
     /// Fetches the peers and the piece list; `None` if there are no peers.
-    pub async fn find(web: &'a Web, artifact: &'a Artifact, upstream: &Uri, sharing: &Sharing) -> Option<Self> {
-        let url = format!("{}/pieces", url_of(artifact, upstream)?).parse().ok()?;
-        let response = ask(web, Method::GET, &url, sharing).await?;
-        let named = response.headers().get(NEIGHBOURS)?.to_str().ok()?;
+    pub async fn find(web: &'a Client, artifact: &'a Artifact, upstream: &Url, sharing: &Sharing) -> Option<Self> {
+        let url = url_of(artifact, upstream)?.append("/pieces");
+        let mut response = ask(web, Method::GET, url, sharing).await?;
+        let named = response.header(NEIGHBOURS)?;
         let devices: Vec<SocketAddr> = named.split(',').filter_map(|address| address.trim().parse().ok()).collect();
-        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect();
-        let body = tokio::time::timeout(NEIGHBOUR_WAIT_MAX, body).await.ok()?.ok()?.to_bytes();
+let body = response.bytes(ANSWER_BYTES_MAX).await.ok()?;
         let list: List = serde_json::from_slice(&body).ok()?;
         let is_right = list.size == artifact.size
             && (1..=NEIGHBOUR_PIECE_BYTES_MAX).contains(&list.piece_bytes)
@@ -84,8 +80,8 @@ impl<'a> Neighbours<'a> {
             // Round robin spreads the load.
             let device = usize::try_from(number).unwrap_or(0) % self.devices.len();
             let address = self.devices[device];
-            let piece = tokio::time::timeout(NEIGHBOUR_WAIT_MAX, self.fetch(address, start, length)).await.ok().flatten();
-            match piece.filter(|piece| piece.len() as u64 == length && hex(&Sha256::digest(piece)) == wanted) {
+            let piece = self.fetch(address, start, length).await;
+            match piece.filter(|piece| piece.len() as u64 == length && hex::encode(Sha256::digest(piece)) == wanted) {
                 Some(piece) => return Some(piece.slice(usize::try_from(position - start).ok()?..)),
                 None => {
                     tracing::info!(%address, "a neighbour does not have a piece of the file, or another one");
@@ -98,12 +94,14 @@ impl<'a> Neighbours<'a> {
 
     async fn fetch(&self, address: SocketAddr, start: u64, length: u64) -> Option<Bytes> {
         let url = format!("http://{address}/v1/payloads/{}", self.sha256);
-        let request = Request::get(url).header(RANGE, format!("bytes={start}-{}", start + length - 1));
-        let response = self.web.send(request.body(Full::default()).ok()?).await.ok()?;
+        let mut request = Request::new(Method::GET, url.parse().ok()?, Timeouts::total(NEIGHBOUR_WAIT_MAX));
+        // Peers are on the LAN.
+        request.is_direct = true;
+        request.headers.insert(RANGE, format!("bytes={start}-{}", start + length - 1).parse().ok()?);
+        let mut response = self.web.send(request).await.ok()?;
         if response.status() != StatusCode::PARTIAL_CONTENT {
             return None;
         }
-        let body = Limited::new(response.into_body(), usize::try_from(length).ok()?).collect().await;
-        Some(body.ok()?.to_bytes())
+response.bytes(usize::try_from(length).ok()?).await.ok()
     }
 }

@@ -7,7 +7,6 @@ use std::path::Path;
 
 use sha2::{Digest as _, Sha256};
 
-use crate::text::hex;
 
 /// Why a delta could not be applied.
 #[derive(Debug, thiserror::Error)]
@@ -61,7 +60,7 @@ fn write(old: &Path, delta: &Path, fresh: &Path, sha256: &str, size: u64) -> Res
     let mut out = Hashing(BufWriter::new(File::create(fresh)?), Sha256::new());
     tidegate_delta::apply(&mut File::open(old)?, &mut BufReader::new(File::open(delta)?), &mut out, size)?;
     let Hashing(file, hash) = out;
-    let found = hex(&hash.finalize());
+    let found = hex::encode(hash.finalize());
     if found != sha256 {
         return Err(Error::Other(found));
     }

@@ -6,10 +6,9 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use http::Uri;
+use tidegate_http::Url;
 
 use crate::answer::Target;
-use crate::download::Payload;
 use crate::machine::Rules;
 
 /// Validated settings of one agent.
@@ -24,7 +23,7 @@ pub struct Settings {
     /// File with the token of the device or its product.
     pub device_token_file: Option<PathBuf>,
     /// Device listeners of nodes or edges, tried in turn.
-    pub upstreams: Vec<Uri>,
+    pub upstreams: Vec<Url>,
     /// Attributes of the device.
     pub attributes: BTreeMap<String, String>,
     /// Tags of the device.
@@ -85,6 +84,17 @@ impl Job {
             Self::Hook { .. } => Payload::File,
         }
     }
+}
+
+/// How a downloaded file is prepared.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Payload {
+    /// Passed unchanged to the install command.
+    File,
+    /// Made executable.
+    Program,
+    /// Unpacked; the path names the executable in it.
+    Archive(PathBuf),
 }
 
 /// A health check.

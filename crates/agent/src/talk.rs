@@ -1,25 +1,32 @@
-//! Asks upstreams and reports to them, in turn: the one that worked last comes first.
+//! Sends checks and reports, failing over between upstreams.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::{HeaderValue, StatusCode, Uri};
+use bytes::Bytes;
+use http::header::{AUTHORIZATION, CONTENT_TYPE};
+use http::{HeaderValue, Method, StatusCode};
 use serde::{Deserialize, Serialize};
+use tidegate_http::{Client, Request, Timeouts, Url};
+use tidegate_platform::freshness::whole_ms;
 
 use crate::answer::{Answer, Event, Question};
+use crate::limits::{ANSWER_BYTES_MAX, ANSWER_WAIT_MAX, REDIRECTS_MAX};
 use crate::machine::Batch;
-use crate::web::{Web, WebError};
+use crate::text::for_event;
 
-/// Reason of an answer that a node gives which has lost sight of the others. Another one may know more.
+/// The reason code of an upstream that is cut off from the cluster. Another one may be up to date.
 const STALE: &str = "SNAPSHOT_STALE";
+/// Cap on a server's `Retry-After`.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(24 * 3_600);
 
 /// The upstreams of a device.
 #[derive(Clone)]
 pub struct Upstreams {
-    /// Makes the requests.
-    pub web: Web,
-    /// Their URLs.
-    pub urls: Arc<[Uri]>,
+    /// The HTTP client.
+    pub web: Client,
+    /// Their base URLs.
+    pub urls: Arc<[Url]>,
     /// Id of the product.
     pub product: Arc<str>,
     /// Device key.
@@ -50,73 +57,92 @@ struct Report<'a> {
     events: Vec<Sent<'a>>,
 }
 
-/// An answer, and the number of the upstream that gave it.
-pub type Answered<T> = Result<(T, usize), WebError>;
+/// Why a check or report failed.
+#[derive(Debug)]
+pub struct UpstreamError {
+    /// Human-readable detail.
+    pub message: String,
+    /// Whether the request itself is invalid, so that no upstream would accept it.
+    pub is_rejection: bool,
+    /// The delay that the server requested.
+    pub retry_after_ms: Option<i64>,
+}
+
+impl UpstreamError {
+    fn new(message: impl ToString) -> Self {
+        Self { message: message.to_string(), is_rejection: false, retry_after_ms: None }
+    }
+}
+
+/// A response, and the index of the upstream that sent it.
+pub type Answered<T> = Result<(T, usize), UpstreamError>;
 
 impl Upstreams {
-    /// Asks whether there is an update, `first` first.
+    /// Checks for an update, starting with upstream `first`.
     ///
     /// # Errors
-    /// Those of the last upstream that was asked; none has answered.
-    pub async fn check(&self, question: &Question, first: usize) -> Answered<Answer> {
-        let body = serde_json::to_vec(question).map_err(|error| WebError::new(error.to_string()))?;
-        let mut last = Err(WebError::new("there is no upstream"));
-        for number in self.in_turn(first) {
-            let url = at(&self.urls[number], "/v1/check")?;
-            let answer = self.web.post(&url, self.token.as_ref(), body.clone()).await.and_then(|body| {
-                serde_json::from_slice::<Answer>(&body)
-                    .map_err(|error| WebError::new(format!("{url}: no answer to a check: {error}")))
+    /// The last error, if all upstreams failed.
+    pub async fn check(&self, request: &Question, first: usize) -> Answered<Answer> {
+        let mut last = Err(UpstreamError::new("no upstream is configured"));
+        for (index, url) in self.rotation(first) {
+            let response = self.post(url.append("/v1/check"), request).await.and_then(|body| {
+                serde_json::from_slice::<Answer>(&body).map_err(|error| UpstreamError::new(format!("{url}: invalid check response: {error}")))
             });
-            match answer {
-                Ok(answer) if answer.reason != STALE => return Ok((answer, number)),
-                Ok(stale) => last = Ok((stale, number)),
-                // An answer of any kind is better than none.
+            match response {
+                Ok(response) if response.reason != STALE => return Ok((response, index)),
+                Ok(stale) => last = Ok((stale, index)),
+                // A stale response is better than none.
                 Err(error) => last = last.or(Err(error)),
             }
         }
         last
     }
 
-    /// Hands events over, to `first` first.
+    /// Reports events, starting with upstream `first`.
     ///
     /// # Errors
-    /// No upstream has taken them. The first one that says they break a rule is believed.
+    /// The first rejection, or else the last error if all upstreams failed.
     pub async fn report(&self, batch: &Batch, first: usize) -> Answered<Receipt> {
         let events = batch.0.iter().map(|event| Sent { product: &self.product, device: &self.device, event }).collect();
-        let body = serde_json::to_vec(&Report { events }).map_err(|error| WebError::new(error.to_string()))?;
-        let mut last = WebError::new("there is no upstream");
-        for number in self.in_turn(first) {
-            match self.web.post(&at(&self.urls[number], "/v1/events")?, self.token.as_ref(), body.clone()).await {
-                Ok(body) => return Ok((serde_json::from_slice(&body).unwrap_or_default(), number)),
-                Err(error) if is_refusal(&error) => return Err(error),
+        let report = Report { events };
+        let mut last = UpstreamError::new("no upstream is configured");
+        for (index, url) in self.rotation(first) {
+            match self.post(url.append("/v1/events"), &report).await {
+                Ok(body) => return Ok((serde_json::from_slice(&body).unwrap_or_default(), index)),
+                Err(error) if error.is_rejection => return Err(error),
                 Err(error) => last = error,
             }
         }
         Err(last)
     }
 
-    fn in_turn(&self, first: usize) -> impl Iterator<Item = usize> + use<> {
-        let count = self.urls.len();
-        (0..count).map(move |step| (first + step) % count)
+    fn rotation(&self, first: usize) -> impl Iterator<Item = (usize, &Url)> {
+        self.urls.iter().enumerate().cycle().skip(first).take(self.urls.len())
+    }
+
+    async fn post(&self, url: Url, body: &impl Serialize) -> Result<Bytes, UpstreamError> {
+        let body = serde_json::to_vec(body).map_err(UpstreamError::new)?.into();
+        let timeouts = Timeouts { headers: ANSWER_WAIT_MAX, stall: ANSWER_WAIT_MAX, total: Some(2 * ANSWER_WAIT_MAX) };
+        let mut request = Request { body, redirects_max: REDIRECTS_MAX, ..Request::new(Method::POST, url, timeouts) };
+        request.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        request.headers.extend(self.token.clone().map(|token| (AUTHORIZATION, token)));
+        let mut response = self.web.send(request).await.map_err(UpstreamError::new)?;
+        let body = response.bytes(ANSWER_BYTES_MAX).await.map_err(UpstreamError::new)?;
+        let status = response.status();
+        if status.is_success() {
+            return Ok(body);
+        }
+        Err(UpstreamError {
+            message: format!("{} returned {status}{}", response.url, detail(&body)),
+            is_rejection: matches!(status, StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE),
+            retry_after_ms: response.retry_after().map(|delay| whole_ms(delay.min(RETRY_AFTER_MAX))),
+        })
     }
 }
 
-/// Whether an upstream says that what was sent breaks a rule.
-#[must_use]
-pub fn is_refusal(error: &WebError) -> bool {
-    matches!(error.status, Some(StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE))
-}
-
-/// A pause that a server asked for, as the machine counts it.
-#[must_use]
-pub fn retry_after_ms(error: &WebError) -> Option<i64> {
-    let longest = Duration::from_secs(24 * 3_600);
-    error.retry_after.and_then(|pause| i64::try_from(pause.min(longest).as_millis()).ok())
-}
-
-/// A path below the URL of an upstream, which may have one of its own.
-fn at(upstream: &Uri, path: &str) -> Result<Uri, WebError> {
-    let base = upstream.to_string();
-    let url = format!("{}{path}", base.trim_end_matches('/'));
-    url.parse().map_err(|_| WebError::new(format!("{url} is no URL")))
+/// The code and detail of a problem document.
+fn detail(body: &[u8]) -> String {
+    let problem: serde_json::Value = serde_json::from_slice(body).unwrap_or_default();
+    let fields = ["code", "detail"].map(|field| problem[field].as_str().unwrap_or_default());
+    fields.iter().filter(|text| !text.is_empty()).map(|text| format!(": {}", for_event(text))).collect()
 }

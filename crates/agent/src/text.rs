@@ -2,12 +2,6 @@
 
 use crate::limits::EVENT_TEXT_BYTES_MAX;
 
-/// Bytes as lower-case hexadecimal digits.
-#[must_use]
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 /// The text in one line without control characters; line ends become ` | `.
 #[must_use]
 pub fn harmless(text: &str) -> String {

@@ -14,12 +14,12 @@ use tempfile::TempDir;
 use tidegate_agent::agent::{self, AgentError, Nudge};
 use tidegate_agent::answer::{Answer, Target};
 use tidegate_agent::commands::{Wish, write};
-use tidegate_agent::download::{Downloads, Payload};
+use tidegate_agent::download::Downloads;
 use tidegate_agent::folder::{Folder, FolderError};
 use tidegate_agent::machine::{Mode, Rules};
-use tidegate_agent::settings::{Health, Job, Settings, Sharing};
+use tidegate_agent::settings::{Health, Job, Payload, Settings, Sharing};
 use tidegate_agent::status::Status;
-use tidegate_agent::web::Web;
+use tidegate_http::{Client, Config};
 use tidegate_platform::{BootTime, ClientCertificates, Clock, KeyPair, ListenTls, OpenMode, Platform, TlsNetwork, Vfs as _};
 use tidegate_store::testing::FaultVfs;
 use tokio::sync::mpsc;
@@ -445,7 +445,7 @@ async fn a_power_loss_costs_only_what_was_not_durable() {
         let folder = Folder::new(Arc::clone(&platform.vfs), PathBuf::from("/agent"));
         drop(folder.take().unwrap());
         let spawner = Arc::clone(&platform.spawner);
-        let web = Web::new(&platform, None).unwrap();
+        let web = Client::new(Config::new(WAIT_MAX), &platform).unwrap();
         Downloads { web, folder, spawner, payload: Payload::File, keeps_archive: false, sharing: None }
     };
     // The number of disk operations depends on how the bytes arrive.
@@ -468,4 +468,36 @@ async fn a_power_loss_costs_only_what_was_not_durable() {
     }
     let ranges = upstream.known.lock().unwrap().ranges.clone();
     assert!(ranges.iter().flatten().count() > 0, "no download went on where it was: {ranges:?}");
+}
+
+#[tokio::test]
+async fn url_credentials_are_sent_but_not_reported() {
+    let mut device = Device::service().await;
+    let address = device.upstream.address;
+    device.settings.upstreams = vec![format!("http://me:hunter2@{address}").parse().unwrap()];
+    let mut offer = device.upstream.offer("1", b"x");
+    offer["artifacts"][0]["url"] = format!("http://{address}/missing?signature=hunter2").into();
+    device.upstream.answers(move |_| offer.clone());
+    device.start();
+    device.until("it is reported", |device| device.upstream.events().contains(&"failed 1 DOWNLOAD_FAILED".to_owned())).await;
+    device.stop().await;
+    let (known, status) = (device.upstream.known.lock().unwrap(), device.status().unwrap());
+    assert!(known.authorizations.iter().all(|value| value.as_ref().is_some_and(|value| value == "Basic bWU6aHVudGVyMg==")));
+    for shown in [format!("{:?}", known.events), status.to_string(), status.to_json()] {
+        assert!(shown.contains("/missing returned 404") && !shown.contains("hunter2"), "{shown}");
+    }
+}
+
+#[test]
+fn help_version_and_usage_errors_are_printed() {
+    for (line, code, expected) in [
+        ("help", 0, "Connection:"),
+        ("help defer", 0, "Postpone"),
+        ("version", 0, env!("CARGO_PKG_VERSION")),
+        ("--product p --run --upstream ftp://me:hunter2@127.0.0.1", 2, "must be a URL"),
+    ] {
+        let output = std::process::Command::new(env!("CARGO_BIN_EXE_tidegate-agent")).args(line.split(' ')).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(output.status.code() == Some(code) && text.contains(expected) && !text.contains("hunter2"), "{line}: {text}");
+    }
 }

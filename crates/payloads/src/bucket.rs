@@ -23,7 +23,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use object_store::aws::AmazonS3Builder;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::path::Path;
 use object_store::{Error, ObjectMeta, ObjectStore, ObjectStoreExt as _, RetryConfig};
 use tidegate_platform::Platform;
@@ -53,7 +53,7 @@ impl Bucket {
     /// The bucket at `s3://BUCKET/PREFIX`. Region, endpoint, credentials and timeouts come from the `AWS_*` variables.
     ///
     /// # Errors
-    /// Says what is wrong with the address or the variables.
+    /// The URL or a variable is invalid.
     pub fn open(url: &str, platform: &Platform) -> Result<Self, String> {
         Self::configured(AmazonS3Builder::from_env(), url, platform)
     }
@@ -63,8 +63,13 @@ impl Bucket {
             url.strip_prefix("s3://").filter(|rest| !rest.is_empty()).ok_or("must be s3://BUCKET or s3://BUCKET/PREFIX")?;
         let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
         let prefix = Path::parse(prefix.trim_matches('/')).map_err(|error| error.to_string())?;
+        // The signature occupies the `Authorization` header, and `object_store` quotes the endpoint in its errors.
+        let endpoints = [AmazonS3ConfigKey::Endpoint, AmazonS3ConfigKey::S3Endpoint].map(|key| builder.get_config_value(&key));
+        if endpoints.iter().flatten().any(|endpoint| endpoint.contains('@')) {
+            return Err("the endpoint must not contain credentials: use AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY".to_owned());
+        }
         let retry = RetryConfig { max_retries: BUCKET_RETRIES_MAX, ..RetryConfig::default() };
-        let builder = builder.with_bucket_name(bucket).with_retry(retry).with_http_connector(http::Connector::new(platform));
+        let builder = builder.with_bucket_name(bucket).with_retry(retry).with_http_connector(http::Connector(platform.clone()));
         let store = builder.build().map_err(|error| error.to_string())?;
         Ok(Self { store: Arc::new(store), prefix, lists: Arc::default() })
     }

@@ -12,7 +12,6 @@ pub mod escape;
 pub mod freshness;
 pub mod limits;
 pub mod net;
-pub mod public_network;
 pub mod random;
 pub mod rate_limit;
 pub mod runtime_thread;
@@ -30,12 +29,11 @@ pub use clock::{BootTime, Clock, SystemClock};
 pub use connection_workers::ConnectionWorker;
 pub use freshness::Freshness;
 pub use net::{Accepted, Io, Listener, Network, PeerIdentity, TcpNetwork};
-pub use public_network::PublicNetwork;
 pub use random::{OsRandom, Random, SeededRandom};
 pub use rate_limit::RateLimit;
 pub use runtime_thread::RuntimeThread;
 pub use spawn::{HomeSpawner, Spawner, TokioSpawner};
-pub use tls::{ClientCertificates, ConnectTls, KeyPair, Lapsed, ListenTls, TlsError, TlsNetwork, system_authorities};
+pub use tls::{ClientCertificates, ConnectTls, KeyPair, Lapsed, ListenTls, TlsError, TlsNetwork};
 pub use vfs::{OpenMode, StdVfs, Vfs, VfsFile};
 
 /// All seams of one process.

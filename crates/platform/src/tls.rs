@@ -6,6 +6,7 @@
 
 mod certificate;
 mod check;
+mod client;
 mod config;
 mod error;
 mod files;
@@ -18,6 +19,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 pub use check::{Defect, Part};
+pub use client::ClientTls;
 pub use error::TlsError;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, future::BoxFuture};
@@ -74,7 +76,7 @@ pub struct ListenTls {
 
 /// The system's CA bundle, at the paths of common distributions.
 #[must_use]
-pub fn system_authorities(vfs: &dyn Vfs) -> Option<PathBuf> {
+pub fn system_ca_file(vfs: &dyn Vfs) -> Option<PathBuf> {
     let places =
         ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"];
     places.iter().map(PathBuf::from).find(|path| vfs.exists(path).unwrap_or(false))

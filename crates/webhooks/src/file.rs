@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use http::Uri;
 use ipnet::IpNet;
 use serde::Deserialize;
+use tidegate_http::Url;
 use tidegate_platform::{OpenMode, Vfs};
 
 use crate::news::RolloutNews;
@@ -15,17 +16,16 @@ use crate::signature::Secret;
 const BYTES_MAX: u64 = 1024 * 1024;
 /// Maximum number of webhooks.
 const WEBHOOKS_MAX: usize = 100;
-const AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
 /// The event type for batches of install events.
 pub(crate) const DEVICE_EVENTS: &str = "device.events";
 
 /// All webhooks of a node.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Webhooks {
     /// Non-public networks that webhooks may reach.
     pub allow: Vec<IpNet>,
     /// PEM file of trusted CAs; by default the system's.
-    pub ca: PathBuf,
+    pub ca: Option<PathBuf>,
     /// Their ids are unique.
     pub webhooks: Vec<Webhook>,
 }
@@ -36,8 +36,10 @@ pub struct Webhook {
     /// Its name; the key of its stored delivery position.
     pub id: String,
     /// Scheme, host and port of the receiver. The rest of its URL may be secret.
+    // RENAME: origin
     pub url: Uri,
     /// Subscribed rollout events.
+    // RENAME: rollout_events
     pub news: Vec<RolloutNews>,
     /// Whether it subscribes to install events.
     pub has_device_events: bool,
@@ -45,6 +47,7 @@ pub struct Webhook {
     pub product: Option<String>,
     /// The message format.
     pub format: Format,
+    pub(crate) endpoint: Url,
     pub(crate) secret: Secret,
 }
 
@@ -71,17 +74,17 @@ pub struct FileError {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct WrittenFile {
+struct RawFile {
     #[serde(default)]
     allow: Vec<String>,
     ca: Option<PathBuf>,
     #[serde(default, rename = "webhook")]
-    webhooks: Vec<WrittenWebhook>,
+    webhooks: Vec<RawWebhook>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct WrittenWebhook {
+struct RawWebhook {
     id: String,
     url: String,
     secret: String,
@@ -89,12 +92,6 @@ struct WrittenWebhook {
     product: Option<String>,
     #[serde(default)]
     format: Format,
-}
-
-impl Default for Webhooks {
-    fn default() -> Self {
-        Self { allow: Vec::new(), ca: AUTHORITIES.into(), webhooks: Vec::new() }
-    }
 }
 
 impl Webhooks {
@@ -116,7 +113,7 @@ impl Webhooks {
         if bytes.len() as u64 > BYTES_MAX {
             return Err(failed(format!("must have <= {BYTES_MAX} bytes")));
         }
-        let text = String::from_utf8(bytes).map_err(|_| failed("must be text in UTF-8".to_owned()))?;
+        let text = String::from_utf8(bytes).map_err(|_| failed("must be UTF-8".to_owned()))?;
         Self::parse(&name, &text)
     }
 
@@ -126,7 +123,7 @@ impl Webhooks {
     /// It is invalid.
     pub fn parse(name: &str, text: &str) -> Result<Self, FileError> {
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        let written: WrittenFile = toml::from_str(text).map_err(|error| {
+        let raw: RawFile = toml::from_str(text).map_err(|error| {
             let begin = error.span().map_or(0, |span| span.start.min(text.len()));
             let line = text.as_bytes()[..begin].iter().filter(|byte| **byte == b'\n').count() + 1;
             FileError { place: format!("{name}:{line}"), rule: error.message().replace('\n', " ") }
@@ -137,44 +134,40 @@ impl Webhooks {
             let rule = || failed(format!("allow: {text:?} must be an address or a network such as 10.1.0.0/16"));
             text.parse().ok().or_else(address).ok_or_else(rule)
         };
-        let allow = written.allow.iter().map(network).collect::<Result<_, _>>()?;
-        if written.webhooks.len() > WEBHOOKS_MAX {
-            return Err(failed(format!("{} webhooks must be <= {WEBHOOKS_MAX}", written.webhooks.len())));
+        let allow = raw.allow.iter().map(network).collect::<Result<_, _>>()?;
+        if raw.webhooks.len() > WEBHOOKS_MAX {
+            return Err(failed(format!("{} webhooks must be <= {WEBHOOKS_MAX}", raw.webhooks.len())));
         }
         let mut webhooks: Vec<Webhook> = Vec::new();
-        for one in written.webhooks {
+        for one in raw.webhooks {
             let place = format!("{name}: webhook {:?}", one.id);
             let webhook = webhook(one).map_err(|rule| FileError { place: place.clone(), rule })?;
             if webhooks.iter().any(|other| other.id == webhook.id) {
-                return Err(FileError { place, rule: "id: another one has it, too".to_owned() });
+                return Err(FileError { place, rule: "id: must be unique".to_owned() });
             }
             webhooks.push(webhook);
         }
-        Ok(Self { allow, ca: written.ca.unwrap_or_else(|| AUTHORITIES.into()), webhooks })
+        Ok(Self { allow, ca: raw.ca, webhooks })
     }
 }
 
-fn webhook(written: WrittenWebhook) -> Result<Webhook, String> {
-    let WrittenWebhook { id, url, secret, events, product, format } = written;
+fn webhook(raw: RawWebhook) -> Result<Webhook, String> {
+    let RawWebhook { id, url, secret, events, product, format } = raw;
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     if id.is_empty() || id.len() > 64 || !id.chars().all(is_plain) {
         return Err("id: must have 1 to 64 letters, digits, dots, dashes and underscores".to_owned());
     }
-    let rule = || format!("url: {url:?} must be like https://hooks.example.com/tidegate");
-    let parsed: Uri = url.trim().parse().map_err(|_| rule())?;
-    let is_web = matches!(parsed.scheme_str(), Some("https" | "http"));
-    let has_user = parsed.authority().is_none_or(|authority| authority.as_str().contains('@'));
-    if !is_web || has_user {
-        return Err(rule());
-    }
+    let invalid = "url: must be like https://hooks.example.com/tidegate";
+    let endpoint: Url = url.trim().parse().map_err(|_| invalid)?;
+    let origin = endpoint.origin().parse().map_err(|_| invalid)?;
     let secret = Secret::parse(&secret)
         .ok_or("secret: must be whsec_ and 24 to 64 bytes in base64, as in: echo whsec_$(openssl rand -base64 32)")?;
-    let (news, has_device_events) = wanted(events.as_deref())?;
-    Ok(Webhook { id, url: parsed, news, has_device_events, product, format, secret })
+    let (news, has_device_events) = subscriptions(events.as_deref())?;
+    Ok(Webhook { id, url: origin, endpoint, news, has_device_events, product, format, secret })
 }
 
 /// The subscribed events; by default all rollout events.
-fn wanted(events: Option<&[String]>) -> Result<(Vec<RolloutNews>, bool), String> {
+fn subscriptions(events: Option<&[String]>) -> Result<(Vec<RolloutNews>, bool), String> {
     let Some(events) = events else { return Ok((RolloutNews::ALL.into(), false)) };
     let (mut news, mut has_device_events) = (Vec::new(), false);
     for event in events {
@@ -214,11 +207,12 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_read_as_people_save_it() {
+    fn bom_crlf_and_padding_are_accepted() {
         let text = format!(
-            "\u{feff}allow = [\"10.1.0.0/16\", \"::1\"]\r\n\r\n[[webhook]]\r\nid = \"ops\"\r\nurl = \" https://hooks.example.com/x \"\r\nsecret = \"{SECRET}\"\r\n[[webhook]]\r\nid = \"chat\"\r\nurl = \"http://10.1.2.3:8080\"\r\nsecret = \"{SECRET}\"\r\nevents = [\"rollout.failed\", \"device.events\"]\r\nformat = \"text\"\r\n"
+            "\u{feff}allow = [\"10.1.0.0/16\", \"::1\"]\r\n\r\n[[webhook]]\r\nid = \"ops\"\r\nurl = \" https://me:hunter2@hooks.example.com/x \"\r\nsecret = \"{SECRET}\"\r\n[[webhook]]\r\nid = \"chat\"\r\nurl = \"http://10.1.2.3:8080\"\r\nsecret = \"{SECRET}\"\r\nevents = [\"rollout.failed\", \"device.events\"]\r\nformat = \"text\"\r\n"
         );
         let read = Webhooks::parse("hooks.toml", &text).unwrap();
+        assert!(!format!("{read:?}").contains("hunter2"));
         assert_eq!(read.allow.len(), 2);
         let [ops, chat] = &read.webhooks[..] else { panic!("two webhooks") };
         assert_eq!((ops.url.host(), ops.news.len(), ops.has_device_events), (Some("hooks.example.com"), 9, false));
@@ -227,16 +221,16 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_named_with_its_place() {
+    fn errors_name_the_line_or_webhook() {
         let hook = "[[webhook]]\nid = \"a\"\nurl = \"https://h.example\"\nsecret = \"SECRET\"\n";
         for (text, message) in [
             (
                 "allow = [\"10.0.0.0/33\"]",
                 "hooks.toml: allow: \"10.0.0.0/33\" must be an address or a network such as 10.1.0.0/16",
             ),
-            (&format!("{hook}{hook}")[..], "hooks.toml: webhook \"a\": id: another one has it, too"),
-            (&hook.replace("https://", "ftp://")[..], "hooks.toml: webhook \"a\": url: \"ftp://h.example\" must be like "),
-            (&hook.replace("https://", "https://me:pw@")[..], "hooks.toml: webhook \"a\": url: "),
+            (&format!("{hook}{hook}")[..], "hooks.toml: webhook \"a\": id: must be unique"),
+            (&hook.replace("https://", "ftp://")[..], "hooks.toml: webhook \"a\": url: must be like "),
+            (&hook.replace("https://", "https://me:pw/@")[..], "hooks.toml: webhook \"a\": url: "),
             (&hook.replace("SECRET", "hunter2")[..], "hooks.toml: webhook \"a\": secret: must be whsec_ and "),
             (
                 &format!("{hook}events = [\"rollout.fail\"]")[..],

@@ -15,7 +15,7 @@ const HOOK: Mode = Mode::Hook { awaits_reboot: false };
 
 /// A digest for each release.
 fn sha(release: &str) -> String {
-    format!("{:0>64}", release.bytes().map(|byte| format!("{byte:x}")).collect::<String>())
+    format!("{:0>64}", hex::encode(release))
 }
 
 fn artifact(name: &str, release: &str) -> Artifact {
@@ -540,7 +540,7 @@ fn a_clock_that_is_set_changes_no_pause() {
 #[test]
 fn pauses_double_within_their_bounds() {
     assert_eq!([1, 2, 3, 9].map(|failures| pause(10, 100, failures, 0)), [10, 20, 40, 100]);
-    assert_eq!([0, u32::MAX].map(|failures| pause(10, 100, failures, u64::MAX)), [6, 51]);
+    assert_eq!([0, u32::MAX].map(|failures| pause(10, 100, failures, u64::MAX)), [5, 50]);
 }
 
 /// A device whose disk loses power.

@@ -23,7 +23,7 @@ use tidegate_platform::{Accepted, Network, TcpNetwork};
 const PIECE_BYTES: usize = 100;
 
 fn digest(content: &[u8]) -> String {
-    Sha256::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(content))
 }
 
 type Answerer = Box<dyn Fn(&Value) -> Value + Send>;
@@ -34,6 +34,7 @@ pub struct Known {
     pub files: BTreeMap<String, Vec<u8>>,
     /// The next download is cut after this many bytes.
     pub cut_after: Option<usize>,
+    pub authorizations: Vec<Option<http::HeaderValue>>,
     pub checks: Vec<Value>,
     pub events: Vec<Value>,
     /// The `Range` of each download.
@@ -69,7 +70,7 @@ impl Upstream {
             answer,
             files: BTreeMap::new(),
             cut_after: None,
-            checks: vec![],
+            authorizations: vec![], checks: vec![],
             events: vec![],
             ranges: vec![],
             sent: vec![],
@@ -140,6 +141,7 @@ impl Upstream {
         let (head, body) = request.into_parts();
         let body = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
         let mut known = self.known.lock().unwrap();
+known.authorizations.push(head.headers.get("authorization").cloned());
         let json = |status: u16, value: &Value| {
             let body = Full::new(Bytes::from(value.to_string())).map_err(|never| match never {}).boxed();
             Response::builder().status(status).body(body).unwrap()

@@ -121,7 +121,7 @@ fn the_frozen_claim_is_read_and_written() {
 #[tokio::test]
 async fn a_stalled_response_times_out() {
     let half = "HTTP/1.1 200 OK\r\netag: \"1\"\r\nlast-modified: Thu, 24 Dec 2099 00:00:00 GMT\r\ncontent-length: 8\r\n\r\n1234";
-    let (short, options) = (Duration::from_millis(200), ClientOptions::new);
+    let (short, options) = (Duration::from_millis(200), || ClientOptions::new().with_connect_timeout(Duration::from_millis(200)));
     for (sent, options) in [
         ("", options().with_read_timeout(short)),
         (half, options().with_read_timeout(short)),
@@ -142,5 +142,30 @@ async fn a_stalled_response_times_out() {
         let read = tokio::time::timeout(Duration::from_secs(9), bucket.part(ContentId::of(b"12345678"), 0, 8)).await;
         let error = read.unwrap().unwrap_err().to_string();
         assert!(error.contains("timed out"), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn credentials_reach_neither_errors_nor_redirect_targets() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let open = |endpoint: String| {
+        let builder = AmazonS3Builder::new().with_endpoint(endpoint).with_access_key_id("key").with_secret_access_key("secret");
+        Bucket::configured(builder, "s3://files", &Platform::system())
+    };
+    assert!(!open(format!("http://me:hunter2@{address}")).unwrap_err().contains("hunter2"));
+
+    let bucket = open(format!("http://{address}")).unwrap();
+    let serve = async {
+        loop {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let mut request = [0; 4_096];
+            assert!(stream.read(&mut request).await.unwrap() > 0 && request.starts_with(b"GET /files/"));
+            stream.write_all(b"HTTP/1.1 307 Temporary Redirect\r\nlocation: /moved\r\nconnection: close\r\n\r\n").await.unwrap();
+        }
+    };
+    tokio::select! {
+        () = serve => {}
+        read = bucket.part(ContentId::of(b"1"), 0, 1) => assert!(read.unwrap_err().to_string().contains("307")),
     }
 }

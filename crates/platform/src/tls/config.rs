@@ -150,7 +150,7 @@ pub(super) struct ServerSide(pub(super) ListenTls);
 #[derive(Clone)]
 pub(super) struct ClientSide(pub(super) ConnectTls);
 
-fn provider() -> Arc<CryptoProvider> {
+pub(super) fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
 

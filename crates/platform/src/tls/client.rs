@@ -1,0 +1,63 @@
+//! A client TLS configuration for libraries that open their own connections.
+
+use std::fmt;
+use std::sync::Arc;
+
+use rustls::{ClientConfig, RootCertStore};
+
+use super::ConnectTls;
+use super::config::{ClientSide, Reloaded, provider};
+use super::error::TlsError;
+use crate::clock::Clock;
+use crate::vfs::Vfs;
+
+/// A rustls configuration that is reloaded when its files change.
+#[derive(Clone)]
+pub struct ClientTls(Source);
+
+#[derive(Clone)]
+enum Source {
+    Files(Arc<Reloaded<ClientSide>>),
+    NoCas(Arc<ClientConfig>),
+}
+
+impl ClientTls {
+    /// Loads the files.
+    ///
+    /// # Errors
+    /// A file is unreadable or invalid.
+    pub fn load(settings: ConnectTls, vfs: Arc<dyn Vfs>, clock: Arc<dyn Clock>) -> Result<Self, TlsError> {
+        Ok(Self(Source::Files(Arc::new(Reloaded::open(ClientSide(settings), vfs, clock)?))))
+    }
+
+    /// A configuration that trusts no server.
+    ///
+    /// # Errors
+    /// [`TlsError::Versions`].
+    pub fn without_cas() -> Result<Self, TlsError> {
+        let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
+        let config = builder.map_err(TlsError::Versions)?.with_root_certificates(RootCertStore::empty()).with_no_client_auth();
+        Ok(Self(Source::NoCas(Arc::new(config))))
+    }
+
+    /// Whether any CA is trusted.
+    #[must_use]
+    pub fn has_cas(&self) -> bool {
+        matches!(self.0, Source::Files(_))
+    }
+
+    /// The active configuration: the same `Arc` until a file changes.
+    #[must_use]
+    pub fn current(&self) -> Arc<ClientConfig> {
+        match &self.0 {
+            Source::Files(files) => files.current(),
+            Source::NoCas(config) => Arc::clone(config),
+        }
+    }
+}
+
+impl fmt::Debug for ClientTls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClientTls").finish_non_exhaustive()
+    }
+}

@@ -15,27 +15,28 @@ use tidegate_platform::freshness::offset_ms;
 use tidegate_platform::{Platform, TlsError, VfsFile};
 use tokio::sync::{mpsc, watch};
 
-use crate::answer::{Answer, Question, Target};
+use crate::messages::{CheckResponse, CheckRequest, Target};
 use crate::download::Downloads;
-use crate::folder::{Folder, FolderError};
-use crate::health::prove;
-use crate::limits::{ANSWER_WAIT_MAX, CLOCK_STEP_MS, SLEEP_MAX};
-use crate::machine::{Asked, Batch, Ending, Exit, FetchFailure, Machine, Proof, Wanted};
-use crate::process::{Running, Start, end_leftovers};
+use crate::data_dir::{DataDir, DataDirError};
+use crate::health::wait_healthy;
+use crate::limits::{RESPONSE_TIMEOUT, CLOCK_STEP_MS, SLEEP_MAX};
+use crate::machine::{CheckContext, Batch, ExitStatus, Exit, FetchFailure, Machine, Probe, Wanted};
+use crate::process::{Running, ChildSpec, stop_orphans};
 use crate::settings::{Job, Payload, Settings};
 use crate::share;
 use crate::state::State;
-use crate::talk::{Answered, Receipt, Upstreams};
+use crate::upstreams::{UpstreamResult, Receipt, Upstreams};
 use crate::token::{self, TokenError};
 
 /// Delay before a failed state write is retried.
-const SAVE_PAUSE: Duration = Duration::from_secs(30);
+const SAVE_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// A message to a running agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: Control
 pub enum Nudge {
     /// Reload the user's choices.
-    Look,
+    Reload,
     /// Stop the payload and exit.
     Stop,
 }
@@ -45,7 +46,7 @@ pub enum Nudge {
 pub enum AgentError {
     /// The data directory is unusable.
     #[error(transparent)]
-    Folder(#[from] FolderError),
+    DataDir(#[from] DataDirError),
     /// The CA file cannot be loaded.
     #[error(transparent)]
     Tls(#[from] TlsError),
@@ -56,15 +57,15 @@ pub enum AgentError {
 
 type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-enum Talked {
-    Check(Asked, Box<Answered<Answer>>),
-    Report(Batch, Answered<Receipt>),
+enum Exchange {
+    Check(CheckContext, Box<UpstreamResult<CheckResponse>>),
+    Report(Batch, UpstreamResult<Receipt>),
 }
 
 struct Agent {
     settings: Settings,
     platform: Platform,
-    folder: Folder,
+    dir: DataDir,
     machine: Machine,
     /// The state on disk.
     saved: State,
@@ -74,13 +75,13 @@ struct Agent {
     /// Index of the upstream that last responded.
     upstream: usize,
     downloads: Downloads,
-    talk: Option<Work<Talked>>,
+    exchange: Option<Work<Exchange>>,
     download: Option<(String, Work<Result<(), FetchFailure>>)>,
-    proof: Option<(Proof, Work<()>)>,
+    probe: Option<(Probe, Work<()>)>,
     payloads: Vec<(String, Running)>,
     hook: Option<Running>,
     /// Digests of the files that the last cleanup retained.
-    kept: Vec<String>,
+    retained: Vec<String>,
     /// Dropping it stops the server for peers.
     _running: watch::Sender<()>,
     _lock: Arc<dyn VfsFile>,
@@ -90,12 +91,12 @@ struct Agent {
 ///
 /// # Errors
 /// The directory is locked or unwritable, or the CA or token file cannot be read.
-pub async fn run(settings: Settings, platform: Platform, mut nudges: mpsc::Receiver<Nudge>) -> Result<(), AgentError> {
-    let mut agent = Agent::begin(settings, platform).await?;
+pub async fn run(settings: Settings, platform: Platform, mut controls: mpsc::Receiver<Nudge>) -> Result<(), AgentError> {
+    let mut agent = Agent::start(settings, platform).await?;
     loop {
         let is_saved = agent.save();
         let now = agent.now();
-        agent.listen();
+        agent.capture_output();
         agent.machine.tick(now);
         agent.run_payloads(now, is_saved).await;
         if is_saved {
@@ -105,7 +106,7 @@ pub async fn run(settings: Settings, platform: Platform, mut nudges: mpsc::Recei
         if is_saved && agent.is_changed() {
             continue;
         }
-        if agent.wait(&mut nudges, is_saved, now).await == Some(Nudge::Stop) {
+        if agent.wait(&mut controls, is_saved, now).await == Some(Nudge::Stop) {
             agent.stop().await;
             return Ok(());
         }
@@ -113,24 +114,24 @@ pub async fn run(settings: Settings, platform: Platform, mut nudges: mpsc::Recei
 }
 
 impl Agent {
-    async fn begin(settings: Settings, platform: Platform) -> Result<Self, AgentError> {
-        let folder = Folder::new(Arc::clone(&platform.vfs), settings.folder.clone());
-        let lock = folder.take()?;
+    async fn start(settings: Settings, platform: Platform) -> Result<Self, AgentError> {
+        let dir = DataDir::new(Arc::clone(&platform.vfs), settings.dir.clone());
+        let lock = dir.lock()?;
         let token = settings.device_token_file.as_deref().map(|path| token::read(&*platform.vfs, path)).transpose()?;
         let user_agent = concat!("tidegate-agent/", env!("CARGO_PKG_VERSION"));
-let web = Client::new(Config { user_agent, ca: settings.authority.clone(), ..Config::new(ANSWER_WAIT_MAX) }, &platform)?;
-        let saved = folder.load(&*platform.random)?;
-        let left = end_leftovers(&saved.id, matches!(settings.job, Job::Hook { .. }), settings.grace).await;
-        if left > 0 {
-            tracing::warn!(left, "ended what an agent that was killed had left running");
+let client = Client::new(Config { user_agent, ca: settings.ca.clone(), ..Config::new(RESPONSE_TIMEOUT) }, &platform)?;
+        let saved = dir.load(&*platform.random)?;
+        let orphans = stop_orphans(&saved.id, matches!(settings.job, Job::Hook { .. }), settings.grace).await;
+        if orphans > 0 {
+            tracing::warn!(orphans, "stopped orphaned processes of a previous agent");
         }
         let (boot, wall_ms) = platform.clock.both();
         let device = settings.device.clone().unwrap_or_else(|| saved.id.clone());
         let state = State { device: Some(device.clone()), ..saved.clone() };
-        let machine = Machine::wake(settings.rules.clone(), state, folder.boot_id().as_deref(), wall_ms);
-        tracing::info!(product = settings.product, device, folder = %settings.folder.display(), "agent started");
+        let machine = Machine::restore(settings.rules.clone(), state, dir.boot_id().as_deref(), wall_ms);
+        tracing::info!(product = settings.product, device, dir = %settings.dir.display(), "agent started");
         let upstreams = Upstreams {
-            web: web.clone(),
+            client: client.clone(),
             urls: settings.upstreams.clone().into(),
             product: settings.product.as_str().into(),
             device: device.into(),
@@ -141,30 +142,30 @@ let web = Client::new(Config { user_agent, ca: settings.authority.clone(), ..Con
         let sharing = settings.sharing.clone();
         let running = watch::Sender::new(());
         if let Some(sharing) = sharing.clone() {
-            let served = share::serve(platform.clone(), folder.clone(), sharing, running.subscribe());
+            let served = share::serve(platform.clone(), dir.clone(), sharing, running.subscribe());
             platform.spawner.spawn("share", Box::pin(served));
         }
-        let downloads = Downloads { web, folder: folder.clone(), spawner, payload, keeps_archive, sharing };
+        let downloads = Downloads { client, dir: dir.clone(), spawner, payload, keeps_archive, sharing };
         let mut agent = Self {
             settings,
             platform,
-            folder,
+            dir,
             machine,
             saved,
             offset_ms: offset_ms(wall_ms, boot),
             upstreams,
             upstream: 0,
             downloads,
-            talk: None,
+            exchange: None,
             download: None,
-            proof: None,
+            probe: None,
             payloads: Vec::new(),
             hook: None,
-            kept: vec![String::new()],
+            retained: vec![String::new()],
             _running: running,
             _lock: lock,
         };
-        agent.heed(wall_ms);
+        agent.apply_choices(wall_ms);
         Ok(agent)
     }
 
@@ -174,22 +175,22 @@ let web = Client::new(Config { user_agent, ca: settings.authority.clone(), ..Con
         let offset_ms = offset_ms(wall_ms, boot);
         let step_ms = offset_ms - std::mem::replace(&mut self.offset_ms, offset_ms);
         if step_ms.abs() >= CLOCK_STEP_MS {
-            tracing::info!(step_ms, "the clock was set");
-            self.machine.clock_was_set(step_ms);
+            tracing::info!(step_ms, "the wall clock was stepped");
+            self.machine.clock_stepped(step_ms);
         }
         wall_ms
     }
 
     /// Passes the output of the version on trial to the machine, for the failure report.
-    fn listen(&mut self) {
-        let Some(Proof::Payload(tried, _)) = self.machine.proof() else { return };
+    fn capture_output(&mut self) {
+        let Some(Probe::Payload(tried, _)) = self.machine.probe() else { return };
         if let Some((_, running)) = self.payloads.iter().find(|(sha256, _)| *sha256 == tried) {
-            self.machine.says(running.output());
+            self.machine.record_output(running.output());
         }
     }
 
-    fn heed(&mut self, now: i64) {
-        self.machine.heed(&self.folder.wishes(), now);
+    fn apply_choices(&mut self, now: i64) {
+        self.machine.apply_choices(&self.dir.choices(), now);
     }
 
     fn is_changed(&self) -> bool {
@@ -203,16 +204,16 @@ let web = Client::new(Config { user_agent, ca: settings.authority.clone(), ..Con
         }
         let now = self.now();
         self.machine.saving(now);
-        match self.folder.save(self.machine.state()) {
+        match self.dir.save(self.machine.state()) {
             Ok(()) => {
                 self.saved = self.machine.state().clone();
                 true
             }
             Err(error) => {
-                tracing::error!(%error, "cannot write the state: nothing is installed until that works");
+                tracing::error!(%error, "cannot save the state: updates are suspended");
                 // A partial download may be what fills the disk.
                 if let Some((sha256, _)) = self.download.take() {
-                    drop(self.folder.vfs().remove_file(&self.folder.file(&sha256).with_extension("part")));
+                    drop(self.dir.vfs().remove_file(&self.dir.file(&sha256).with_extension("part")));
                 }
                 false
             }
@@ -246,82 +247,82 @@ let web = Client::new(Config { user_agent, ca: settings.authority.clone(), ..Con
             tracing::info!(release = wanted.target.name(), sha256 = wanted.sha256, "starting");
             match Running::start(&self.program(&wanted)).await {
                 Ok(running) => self.payloads.push((wanted.sha256, running)),
-                Err(exit) => self.ended(&wanted.sha256, &exit, now),
+                Err(exit) => self.exited(&wanted.sha256, &exit, now),
             }
         }
     }
 
-    fn program(&self, wanted: &Wanted) -> Start {
-        let (file, app) = (self.folder.file(&wanted.sha256), self.folder.app(&wanted.sha256));
-        let (program, folder) = match self.settings.job.payload() {
+    fn program(&self, wanted: &Wanted) -> ChildSpec {
+        let (file, app) = (self.dir.file(&wanted.sha256), self.dir.app(&wanted.sha256));
+        let (program, dir) = match self.settings.job.payload() {
             Payload::Archive(entry) => (app.join(entry), Some(app)),
-            Payload::Program | Payload::File => (file, None),
+            Payload::Executable | Payload::File => (file, None),
         };
         let arguments = match &self.settings.job {
             Job::Service { arguments, .. } => arguments.clone(),
             Job::Hook { .. } => Vec::new(),
         };
-        Start {
+        ChildSpec {
             program,
             arguments,
-            folder,
+            dir,
             environment: self.environment(&wanted.target, &wanted.sha256),
-            mark: self.saved.id.clone(),
+            marker: self.saved.id.clone(),
         }
     }
 
     /// The variables that describe a release to child processes.
     fn environment(&self, target: &Target, sha256: &str) -> Vec<(&'static str, OsString)> {
         vec![
-            ("TIDEGATE_DIR", self.folder.path().into()),
+            ("TIDEGATE_DIR", self.dir.path().into()),
             ("TIDEGATE_RELEASE", target.key().unwrap_or_default().into()),
             ("TIDEGATE_VERSION", target.version.clone().unwrap_or_default().into()),
             ("TIDEGATE_SHA256", sha256.into()),
-            ("TIDEGATE_FILE", self.folder.file(sha256).into()),
+            ("TIDEGATE_FILE", self.dir.file(sha256).into()),
         ]
     }
 
-    fn ended(&mut self, sha256: &str, exit: &Exit, now: i64) {
-        tracing::warn!(sha256, how = ?exit.how, "the payload ended");
-        self.machine.ended(sha256, exit, now);
+    fn exited(&mut self, sha256: &str, exit: &Exit, now: i64) {
+        tracing::warn!(sha256, status = ?exit.status, "the payload exited");
+        self.machine.exited(sha256, exit, now);
     }
 
     /// Runs the install command if an update waits for it.
     async fn run_hook(&mut self, now: i64) {
         let (Job::Hook { command }, None, Some(update)) = (&self.settings.job, &self.hook, self.machine.hook()) else { return };
         tracing::info!(release = update.target.name(), "installing");
-        let start = Start::shell(command, self.environment(&update.target, &update.artifact.sha256), &self.saved.id);
-        self.machine.hook_starting(self.folder.boot_id().as_deref());
+        let start = ChildSpec::shell(command, self.environment(&update.target, &update.artifact.sha256), &self.saved.id);
+        self.machine.hook_starting(self.dir.boot_id().as_deref());
         if !self.save() {
             return;
         }
         match Running::start(&start).await {
             Ok(running) => self.hook = Some(running),
-            Err(exit) => self.machine.hook_ended(&exit, now),
+            Err(exit) => self.machine.hook_exited(&exit, now),
         }
     }
 
     /// Starts the health probe, download, report or check that is due.
     fn start_work(&mut self, now: i64) {
-        let proof = self.machine.proof();
-        if self.proof.as_ref().map(|(proof, _)| proof) != proof.as_ref() {
-            self.proof = proof.map(|proof| (proof, self.prove()));
+        let probe = self.machine.probe();
+        if self.probe.as_ref().map(|(probe, _)| probe) != probe.as_ref() {
+            self.probe = probe.map(|probe| (probe, self.wait_healthy()));
         }
         self.start_download(now);
-        if self.talk.is_none() {
-            self.talk = self.machine.batch(now).map(|batch| self.report(batch)).or_else(|| {
-                let asked = self.machine.question(now)?;
-                Some(self.check(asked))
+        if self.exchange.is_none() {
+            self.exchange = self.machine.batch(now).map(|batch| self.report(batch)).or_else(|| {
+                let context = self.machine.due_check(now)?;
+                Some(self.check(context))
             });
         }
-        self.tidy();
+        self.clean_up();
     }
 
-    fn prove(&self) -> Work<()> {
+    fn wait_healthy(&self) -> Work<()> {
         let update = self.machine.state().update.as_ref();
         let environment = update.map(|update| self.environment(&update.target, &update.artifact.sha256)).unwrap_or_default();
         let (health, is_service) = (self.settings.health.clone(), self.machine.is_service());
-        Box::pin(prove(health, is_service, environment, self.saved.id.clone(), Arc::clone(&self.platform.network)))
+        Box::pin(wait_healthy(health, is_service, environment, self.saved.id.clone(), Arc::clone(&self.platform.network)))
     }
 
     fn start_download(&mut self, now: i64) {
@@ -330,7 +331,7 @@ let web = Client::new(Config { user_agent, ca: settings.authority.clone(), ..Con
         if let Some((sha256, _)) = &self.download {
             let is_wanted = wanted.as_ref().is_some_and(|(artifact, _)| artifact.sha256 == *sha256);
             // A complete file is being unpacked, which must not be cancelled.
-            if is_wanted || self.folder.vfs().exists(&self.folder.file(sha256)).unwrap_or(false) {
+            if is_wanted || self.dir.vfs().exists(&self.dir.file(sha256)).unwrap_or(false) {
                 return;
             }
             self.download = None;
@@ -344,76 +345,76 @@ let web = Client::new(Config { user_agent, ca: settings.authority.clone(), ..Con
         self.download = Some((sha256, Box::pin(async move { downloads.fetch(&artifact, delta.as_ref(), &upstream).await })));
     }
 
-    fn report(&self, batch: Batch) -> Work<Talked> {
+    fn report(&self, batch: Batch) -> Work<Exchange> {
         let (upstreams, first) = (self.upstreams.clone(), self.upstream);
         Box::pin(async move {
-            let answered = upstreams.report(&batch, first).await;
-            Talked::Report(batch, answered)
+            let result = upstreams.report(&batch, first).await;
+            Exchange::Report(batch, result)
         })
     }
 
-    fn check(&self, asked: Asked) -> Work<Talked> {
+    fn check(&self, context: CheckContext) -> Work<Exchange> {
         let (upstreams, first) = (self.upstreams.clone(), self.upstream);
-        let question = Question {
+        let request = CheckRequest {
             product: self.settings.product.clone(),
             device: self.upstreams.device.as_ref().to_owned(),
-            runs: asked.runs.clone().unwrap_or_else(|| self.settings.runs.clone()),
+            runs: context.runs.clone().unwrap_or_else(|| self.settings.runs.clone()),
             attributes: self.settings.attributes.clone(),
             tags: self.settings.tags.clone(),
-            mode: if asked.is_interactive { "interactive" } else { "background" },
-            pending: asked.pending.clone(),
+            mode: if context.is_interactive { "interactive" } else { "background" },
+            pending: context.pending.clone(),
         };
         Box::pin(async move {
-            let answered = upstreams.check(&question, first).await;
-            Talked::Check(asked, Box::new(answered))
+            let result = upstreams.check(&request, first).await;
+            Exchange::Check(context, Box::new(result))
         })
     }
 
     /// Removes the files of releases that are not needed any more.
-    fn tidy(&mut self) {
+    fn clean_up(&mut self) {
         let state = self.machine.state();
         let update = state.update.iter().flat_map(|update| std::iter::once(&update.artifact).chain(&update.delta));
         let update = update.map(|artifact| &artifact.sha256);
         // In hook mode the installed software lives elsewhere.
         let run = state.installed.iter().chain(state.fallback.as_ref().map(|fallback| &fallback.software));
         let software = run.filter(|_| self.machine.is_service() || self.settings.keeps_file);
-        let kept: Vec<String> = software.filter_map(|software| software.sha256.as_ref()).chain(update).cloned().collect();
-        if kept != self.kept && self.download.as_ref().is_none_or(|(sha256, _)| kept.contains(sha256)) {
-            self.folder.tidy(&kept.iter().map(String::as_str).collect::<Vec<_>>());
-            self.kept = kept;
+        let retained: Vec<String> = software.filter_map(|software| software.sha256.as_ref()).chain(update).cloned().collect();
+        if retained != self.retained && self.download.as_ref().is_none_or(|(sha256, _)| retained.contains(sha256)) {
+            self.dir.clean_up(&retained.iter().map(String::as_str).collect::<Vec<_>>());
+            self.retained = retained;
         }
     }
 
     /// Waits for the next event and passes it to the machine. Work due at `ticked_ms` has started; if more has fallen due since,
     /// this returns at once.
-    async fn wait(&mut self, nudges: &mut mpsc::Receiver<Nudge>, is_saved: bool, looked: i64) -> Option<Nudge> {
+    async fn wait(&mut self, controls: &mut mpsc::Receiver<Nudge>, is_saved: bool, ticked_ms: i64) -> Option<Nudge> {
         let now = self.now();
-        let due = self.machine.due_ms(looked).saturating_sub(now).max(0);
+        let due = self.machine.due_ms(ticked_ms).saturating_sub(now).max(0);
         let due = Duration::from_millis(due.unsigned_abs());
-        let pause = due.min(if is_saved { SLEEP_MAX } else { SAVE_PAUSE });
-        let chance = self.platform.random.u64();
+        let delay = due.min(if is_saved { SLEEP_MAX } else { SAVE_RETRY_DELAY });
+        let random = self.platform.random.u64();
         tokio::select! {
             biased;
-            nudge = nudges.recv() => {
+            control = controls.recv() => {
                 let now = self.now();
-                self.heed(now);
-                return Some(nudge.unwrap_or(Nudge::Stop));
+                self.apply_choices(now);
+                return Some(control.unwrap_or(Nudge::Stop));
             }
-            (number, exit) = first_end(&mut self.payloads) => {
+            (number, exit) = first_exit(&mut self.payloads) => {
                 let (sha256, running) = self.payloads.swap_remove(number);
-                running.end_rest();
+                running.kill_group();
                 let now = self.now();
-                self.ended(&sha256, &exit, now);
+                self.exited(&sha256, &exit, now);
             }
-            exit = end_of(&mut self.hook) => {
+            exit = exit_of(&mut self.hook) => {
                 self.hook = None;
                 let now = self.now();
-                self.machine.hook_ended(&exit, now);
+                self.machine.hook_exited(&exit, now);
             }
-            talked = outcome(&mut self.talk) => {
-                self.talk = None;
+            exchange = outcome(&mut self.exchange) => {
+                self.exchange = None;
                 let now = self.now();
-                self.talked(talked, now, chance);
+                self.handle_response(exchange, now, random);
             }
             fetched = outcome_of(&mut self.download) => {
                 let sha256 = self.download.take().map(|(sha256, _)| sha256).unwrap_or_default();
@@ -422,45 +423,45 @@ let web = Client::new(Config { user_agent, ca: settings.authority.clone(), ..Con
                     Ok(()) => self.machine.downloaded(&sha256, now),
                     Err(failure) => {
                         tracing::warn!(sha256, error = failure.to_string(), "download failed");
-                        self.machine.download_failed(&failure, now, chance);
+                        self.machine.download_failed(&failure, now, random);
                     }
                 }
             }
-            () = outcome_of(&mut self.proof) => {
-                let proof = self.proof.take();
+            () = outcome_of(&mut self.probe) => {
+                let probe = self.probe.take();
                 let now = self.now();
-                if let Some((proof, _)) = proof {
-                    self.machine.proved(&proof, now);
+                if let Some((probe, _)) = probe {
+                    self.machine.probe_passed(&probe, now);
                 }
             }
-            () = tokio::time::sleep(pause) => {}
+            () = tokio::time::sleep(delay) => {}
         }
         None
     }
 
-    fn talked(&mut self, talked: Talked, now: i64, chance: u64) {
-        match talked {
-            Talked::Check(asked, answered) => match *answered {
-                Ok((answer, upstream)) => {
-                    tracing::debug!(reason = answer.reason, "answered");
+    fn handle_response(&mut self, exchange: Exchange, now: i64, random: u64) {
+        match exchange {
+            Exchange::Check(context, result) => match *result {
+                Ok((response, upstream)) => {
+                    tracing::debug!(reason = response.reason, "check completed");
                     self.upstream = upstream;
-                    self.machine.answered(&asked, &answer, now);
+                    self.machine.check_succeeded(&context, &response, now);
                 }
                 Err(error) => {
-                    tracing::warn!(error = error.message, "no answer to a check");
-                    self.machine.unanswered(&error.message, error.retry_after_ms, now, chance);
+                    tracing::warn!(error = error.message, "check failed");
+                    self.machine.check_failed(&error.message, error.retry_after_ms, now, random);
                 }
             },
-            Talked::Report(batch, Ok((Receipt { discarded }, _))) => {
-                self.machine.told(&batch);
+            Exchange::Report(batch, Ok((Receipt { discarded }, _))) => {
+                self.machine.report_succeeded(&batch);
                 if discarded > 0 {
                     let reason = "the device token is missing or wrong (--device-token-file), or the device is decommissioned";
                     tracing::warn!(discarded, reason, "the cluster discarded reports");
-                    self.machine.trouble("EVENT_DISCARDED", reason, now);
+                    self.machine.record_error("EVENT_DISCARDED", reason, now);
                 }
             }
-            Talked::Report(batch, Err(error)) if error.is_rejection => self.machine.refused(&batch, &error.message, now),
-            Talked::Report(_, Err(error)) => self.machine.untold(error.retry_after_ms, now, chance),
+            Exchange::Report(batch, Err(error)) if error.is_rejection => self.machine.report_rejected(&batch, &error.message, now),
+            Exchange::Report(_, Err(error)) => self.machine.report_failed(error.retry_after_ms, now, random),
         }
     }
 
@@ -469,8 +470,8 @@ let web = Client::new(Config { user_agent, ca: settings.authority.clone(), ..Con
         let now = self.now();
         if let Some(mut hook) = self.hook.take() {
             // The hook may have requested the reboot that stops this agent.
-            match tokio::time::timeout(self.settings.grace, hook.ended()).await {
-                Ok(exit) if exit.how == Ending::Code(0) => self.machine.hook_ended(&exit, now),
+            match tokio::time::timeout(self.settings.grace, hook.exited()).await {
+                Ok(exit) if exit.status == ExitStatus::Code(0) => self.machine.hook_exited(&exit, now),
                 Ok(_) | Err(_) => {
                     self.machine.hook_stopped();
                     hook.stop(self.settings.grace).await;
@@ -487,18 +488,18 @@ let web = Client::new(Config { user_agent, ca: settings.authority.clone(), ..Con
 }
 
 /// Waits until any payload exits.
-async fn first_end(payloads: &mut [(String, Running)]) -> (usize, Exit) {
+async fn first_exit(payloads: &mut [(String, Running)]) -> (usize, Exit) {
     if payloads.is_empty() {
         return pending().await;
     }
-    let ends = payloads.iter_mut().map(|(_, running)| Box::pin(running.ended()));
+    let ends = payloads.iter_mut().map(|(_, running)| Box::pin(running.exited()));
     let (exit, number, _) = select_all(ends).await;
     (number, exit)
 }
 
-async fn end_of(running: &mut Option<Running>) -> Exit {
+async fn exit_of(running: &mut Option<Running>) -> Exit {
     match running {
-        Some(running) => running.ended().await,
+        Some(running) => running.exited().await,
         None => pending().await,
     }
 }

@@ -15,10 +15,10 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
 use crate::agent::{self, Nudge};
-use crate::answer::Target;
-use crate::commands::Wish;
+use crate::messages::Target;
+use crate::commands::UserCommand;
 use crate::error::Error;
-use crate::folder::Folder;
+use crate::data_dir::DataDir;
 use crate::limits::SHARED_BYTES_MIN;
 use crate::machine::{Mode, Rules};
 use crate::settings::{Health, Job, Settings, Sharing};
@@ -151,49 +151,49 @@ pub struct RunArguments {
 /// See [`Error`].
 pub async fn run(arguments: &Arguments, is_json: bool) -> Result<(), Error> {
     let platform = Platform::system();
-    let folder = Folder::new(Arc::clone(&platform.vfs), arguments.dir.clone());
-    let wish = match &arguments.command {
+    let dir = DataDir::new(Arc::clone(&platform.vfs), arguments.dir.clone());
+    let user_command = match &arguments.command {
         None => return run_agent(&arguments.run, arguments, platform).await,
         Some(Command::Run(run)) => return run_agent(run, arguments, platform).await,
         Some(Command::Status) => {
-            let status = Status::read(&folder, platform.clock.wall_ms())?;
+            let status = Status::read(&dir, platform.clock.wall_ms())?;
             let text = if is_json { status.to_json() } else { status.to_string() };
             return Ok(writeln!(std::io::stdout().lock(), "{}", text.trim_end())?);
         }
         Some(Command::Version) => return Ok(writeln!(std::io::stdout(), "tidegate-agent {}", env!("CARGO_PKG_VERSION"))?),
-        Some(Command::Confirm) => Wish::Confirm,
-        Some(Command::Approve) => Wish::Approve,
-        Some(Command::OptOut) => Wish::OptOut,
-        Some(Command::OptIn) => Wish::OptIn,
-        Some(Command::Defer { time }) => Wish::Defer(*time),
+        Some(Command::Confirm) => UserCommand::Confirm,
+        Some(Command::Approve) => UserCommand::Approve,
+        Some(Command::OptOut) => UserCommand::OptOut,
+        Some(Command::OptIn) => UserCommand::OptIn,
+        Some(Command::Defer { time }) => UserCommand::Defer(*time),
     };
-    wish.check(&folder)?;
-    let is_heard = crate::commands::tell(&folder, &wish, platform.clock.wall_ms())?;
-    let when = if is_heard { "the agent knows" } else { "no agent runs now; the next one will know" };
+    user_command.check(&dir)?;
+    let is_running = crate::commands::submit(&dir, &user_command, platform.clock.wall_ms())?;
+    let when = if is_running { "agent notified" } else { "saved; takes effect when the agent starts" };
     Ok(writeln!(std::io::stdout().lock(), "{when}")?)
 }
 
 async fn run_agent(run: &RunArguments, arguments: &Arguments, platform: Platform) -> Result<(), Error> {
     let settings = run.settings(arguments.dir.clone())?;
-    let (nudge, nudges) = mpsc::channel(4);
+    let (control, controls) = mpsc::channel(4);
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut hangup = signal(SignalKind::hangup())?;
-    let hearing = async {
+    let signals = async {
         loop {
-            let heard = tokio::select! {
+            let message = tokio::select! {
                 _ = terminate.recv() => Nudge::Stop,
                 _ = interrupt.recv() => Nudge::Stop,
-                _ = hangup.recv() => Nudge::Look,
+                _ = hangup.recv() => Nudge::Reload,
             };
-            if nudge.send(heard).await.is_err() {
+            if control.send(message).await.is_err() {
                 std::future::pending::<()>().await;
             }
         }
     };
     tokio::select! {
-        ended = agent::run(settings, platform, nudges) => Ok(ended?),
-        () = hearing => Ok(()),
+        exited = agent::run(settings, platform, controls) => Ok(exited?),
+        () = signals => Ok(()),
     }
 }
 
@@ -202,11 +202,11 @@ impl RunArguments {
     ///
     /// # Errors
     /// [`Error::Usage`] names the flag.
-    pub fn settings(&self, folder: PathBuf) -> Result<Settings, Error> {
+    pub fn settings(&self, dir: PathBuf) -> Result<Settings, Error> {
         let usage = |message: String| Err(Error::Usage(message));
-        let Some(product) = self.product.clone() else { return usage("--product must be given".to_owned()) };
+        let Some(product) = self.product.clone() else { return usage("--product is required".to_owned()) };
         if self.upstream.is_empty() {
-            return usage("--upstream must be given".to_owned());
+            return usage("--upstream is required".to_owned());
         }
         // Parsed here because clap would print an invalid value, including its password.
         let parse = |text: &String| text.parse::<Url>().ok().filter(|_| !text.contains('?'));
@@ -244,7 +244,7 @@ impl RunArguments {
         let version = self.from_version.clone().or(nothing);
         Ok(Settings {
             // Children have another working directory, and receive paths below this one.
-            folder: std::path::absolute(folder)?,
+            dir: std::path::absolute(dir)?,
             product,
             device: self.device.clone(),
             device_token_file: self.device_token_file.clone(),
@@ -262,7 +262,7 @@ impl RunArguments {
                 address,
                 bytes_min: SHARED_BYTES_MIN,
             }),
-            authority: self.ca.clone(),
+            ca: self.ca.clone(),
         })
     }
 }
@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn another_program_can_take_it_in() {
+    fn the_cli_can_be_embedded() {
         let outer = Outer::try_parse_from(["outer", "agent", "--ca", "/ca.pem"].iter().chain(&RUN)).unwrap();
         let OuterCommand::Agent(agent) = outer.command;
         assert_eq!(agent.run.ca, Some(PathBuf::from("/ca.pem")));
@@ -328,8 +328,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_or_contradictory_is_said() {
-        for (line, said) in [
+    fn missing_and_conflicting_flags_are_rejected() {
+        for (line, expected) in [
             ("agent", "--product"),
             ("agent --product p --upstream http://a", "--run"),
             ("agent --product p --upstream http://a --run --install x", "cannot be used with"),
@@ -338,15 +338,15 @@ mod tests {
             ("agent --product p --upstream http://a --run --with x", "ATTRIBUTE=VALUE"),
         ] {
             let error = Cli::try_parse_from(line.split(' ')).unwrap_err().to_string();
-            assert!(error.contains(said), "{line}: {error}");
+            assert!(error.contains(expected), "{line}: {error}");
         }
-        for (line, said) in [
+        for (line, expected) in [
             ("agent --product p --upstream a:1 --run", "must be a URL"),
             ("agent --product p --upstream http://a --run --entry ../x", "must be a path within the archive"),
         ] {
             let arguments = Cli::try_parse_from(line.split(' ')).unwrap().arguments;
             let error = arguments.run.settings(arguments.dir).unwrap_err();
-            assert!(error.to_string().contains(said) && error.exit_code() == 2, "{line}: {error}");
+            assert!(error.to_string().contains(expected) && error.exit_code() == 2, "{line}: {error}");
         }
     }
 }

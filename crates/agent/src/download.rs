@@ -14,11 +14,11 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use tidegate_platform::{OpenMode, Spawner, VfsFile, causes};
 
-use crate::answer::Artifact;
-use crate::folder::Folder;
-use crate::limits::{ANSWER_WAIT_MAX, DOWNLOAD_SYNC_BYTES, REDIRECTS_MAX, STALL_MAX};
-use crate::machine::{FetchFailure, Gravity};
-use crate::neighbours::{self, Neighbours};
+use crate::messages::Artifact;
+use crate::data_dir::DataDir;
+use crate::limits::{RESPONSE_TIMEOUT, DOWNLOAD_SYNC_BYTES, REDIRECTS_MAX, STALL_TIMEOUT};
+use crate::machine::{FetchFailure, FailureKind};
+use crate::peers::{self, Peers};
 use crate::settings::{Payload, Sharing};
 use crate::{patch, unpack};
 
@@ -29,9 +29,9 @@ const READ_BYTES: usize = 256 * 1024;
 #[derive(Clone)]
 pub struct Downloads {
     /// The HTTP client.
-    pub web: Client,
+    pub client: Client,
     /// The data directory.
-    pub folder: Folder,
+    pub dir: DataDir,
     /// Runs unpacking and patching off the event loop.
     pub spawner: Arc<dyn Spawner>,
     /// How files are prepared.
@@ -51,13 +51,13 @@ pub struct Progress {
     pub validator: Option<String>,
 }
 
-fn failure(code: &'static str, gravity: Gravity, message: impl Into<String>) -> FetchFailure {
-    FetchFailure { code, message: message.into(), gravity, has_progressed: false }
+fn failure(code: &'static str, kind: FailureKind, message: impl Into<String>) -> FetchFailure {
+    FetchFailure { code, message: message.into(), kind, has_progressed: false }
 }
 
-fn of_disk(error: &io::Error) -> FetchFailure {
+fn disk_failure(error: &io::Error) -> FetchFailure {
     let is_full = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded | io::ErrorKind::FileTooLarge);
-    failure(if is_full { "DISK_FULL" } else { "DISK_FAILED" }, Gravity::Told, error.to_string())
+    failure(if is_full { "DISK_FULL" } else { "DISK_FAILED" }, FailureKind::Retryable, error.to_string())
 }
 
 /// A partial download.
@@ -75,10 +75,10 @@ impl Downloads {
     #[must_use]
     pub fn is_ready(&self, sha256: &str) -> bool {
         let path = match self.payload {
-            Payload::File | Payload::Program => self.folder.file(sha256),
-            Payload::Archive(_) => self.folder.app(sha256),
+            Payload::File | Payload::Executable => self.dir.file(sha256),
+            Payload::Archive(_) => self.dir.app(sha256),
         };
-        self.folder.vfs().exists(&path).unwrap_or(false)
+        self.dir.vfs().exists(&path).unwrap_or(false)
     }
 
     /// Downloads and prepares a file that `upstream` offered, unless it is ready. Tries `delta` first.
@@ -89,12 +89,12 @@ impl Downloads {
         if self.is_ready(&artifact.sha256) {
             return Ok(());
         }
-        if !self.folder.vfs().exists(&self.folder.file(&artifact.sha256)).unwrap_or(false) {
-            let is_made = match delta {
-                Some(delta) => self.make(artifact, delta, upstream).await?,
+        if !self.dir.vfs().exists(&self.dir.file(&artifact.sha256)).unwrap_or(false) {
+            let is_patched = match delta {
+                Some(delta) => self.apply_delta(artifact, delta, upstream).await?,
                 None => false,
             };
-            if !is_made {
+            if !is_patched {
                 self.download(artifact, upstream).await?;
             }
         }
@@ -105,56 +105,56 @@ impl Downloads {
     ///
     /// # Errors
     /// The download of the delta was interrupted and can be resumed.
-    async fn make(&self, artifact: &Artifact, delta: &Artifact, upstream: &Url) -> Result<bool, FetchFailure> {
-        let vfs = self.folder.vfs();
-        let Some(old) = delta.base_sha256.as_ref().map(|sha256| self.folder.file(sha256)) else { return Ok(false) };
+    async fn apply_delta(&self, artifact: &Artifact, delta: &Artifact, upstream: &Url) -> Result<bool, FetchFailure> {
+        let vfs = self.dir.vfs();
+        let Some(old) = delta.base_sha256.as_ref().map(|sha256| self.dir.file(sha256)) else { return Ok(false) };
         // A partial full download means that the delta has already failed.
-        let has_begun = vfs.exists(&self.folder.file(&artifact.sha256).with_extension("part")).unwrap_or(false);
+        let has_begun = vfs.exists(&self.dir.file(&artifact.sha256).with_extension("part")).unwrap_or(false);
         if has_begun || !vfs.exists(&old).unwrap_or(false) {
             return Ok(false);
         }
-        let file = self.folder.file(&delta.sha256);
+        let file = self.dir.file(&delta.sha256);
         if !vfs.exists(&file).unwrap_or(false) {
             match self.download(delta, upstream).await {
                 Ok(()) => {}
-                Err(failure) if failure.gravity == Gravity::Passing => return Err(failure),
+                Err(failure) if failure.kind == FailureKind::Transient => return Err(failure),
                 Err(failure) => {
-                    tracing::info!(error = failure.to_string(), "the difference cannot be had: the whole file is fetched");
+                    tracing::info!(error = failure.to_string(), "delta unavailable: downloading the full file");
                     return Ok(false);
                 }
             }
         }
-        let (into, sha256, size) = (self.folder.file(&artifact.sha256), artifact.sha256.clone(), artifact.size);
+        let (into, sha256, size) = (self.dir.file(&artifact.sha256), artifact.sha256.clone(), artifact.size);
         let delta = file.clone();
-        let made = self.blocking("patch", move || patch::make(&old, &delta, &into, &sha256, size)).await;
-        let made = made.unwrap_or_else(|| Err(io::Error::other("patching panicked").into()));
+        let result = self.blocking("patch", move || patch::apply(&old, &delta, &into, &sha256, size)).await;
+        let result = result.unwrap_or_else(|| Err(io::Error::other("patching panicked").into()));
         drop(vfs.remove_file(&file));
-        if let Err(error) = &made {
-            tracing::info!(error = causes(error), "the difference is of no use: the whole file is fetched");
+        if let Err(error) = &result {
+            tracing::info!(error = causes(error), "cannot apply the delta: downloading the full file");
         }
-        Ok(made.is_ok())
+        Ok(result.is_ok())
     }
 
     /// Makes a program executable, or unpacks an archive.
     async fn prepare(&self, sha256: &str) -> Result<(), FetchFailure> {
-        let (file, app, payload) = (self.folder.file(sha256), self.folder.app(sha256), self.payload.clone());
+        let (file, app, payload) = (self.dir.file(sha256), self.dir.app(sha256), self.payload.clone());
         let work = move || match payload {
             Payload::File => Ok(()),
-            Payload::Program => unpack::make_executable(&file).map_err(unpack::Error::from),
+            Payload::Executable => unpack::make_executable(&file).map_err(unpack::Error::from),
             Payload::Archive(entry) => unpack::unpack(&file, &app, &entry),
         };
         match self.blocking("unpack", work).await {
             Some(Ok(())) => {}
-            Some(Err(unpack::Error::Io(error))) => return Err(of_disk(&error)),
+            Some(Err(unpack::Error::Io(error))) => return Err(disk_failure(&error)),
             Some(Err(error)) => {
-                drop(self.folder.vfs().remove_file(&self.folder.file(sha256)));
-                return Err(failure("BAD_ARCHIVE", Gravity::Final, causes(&error)));
+                drop(self.dir.vfs().remove_file(&self.dir.file(sha256)));
+                return Err(failure("BAD_ARCHIVE", FailureKind::Permanent, causes(&error)));
             }
-            None => return Err(failure("BAD_ARCHIVE", Gravity::Final, "unpacking it panicked")),
+            None => return Err(failure("BAD_ARCHIVE", FailureKind::Permanent, "unpacking panicked")),
         }
         if matches!(self.payload, Payload::Archive(_)) && !self.keeps_archive {
             // Free the disk space.
-            drop(self.folder.vfs().remove_file(&self.folder.file(sha256)));
+            drop(self.dir.vfs().remove_file(&self.dir.file(sha256)));
         }
         Ok(())
     }
@@ -167,42 +167,42 @@ impl Downloads {
     }
 
     async fn download(&self, artifact: &Artifact, upstream: &Url) -> Result<(), FetchFailure> {
-        let mut part = self.open(artifact).await.map_err(|error| self.spoilt(artifact, of_disk(&error)))?;
+        let mut part = self.open(artifact).await.map_err(|error| self.discard(artifact, disk_failure(&error)))?;
         let before = part.written;
         let sharing = self.sharing.as_ref().filter(|sharing| artifact.size >= sharing.bytes_min);
         if let Some(sharing) = sharing {
-            let filled = self.fill_from_neighbours(&mut part, artifact, upstream, sharing).await;
-            filled.map_err(|error| self.spoilt(artifact, of_disk(&error)))?;
+            let filled = self.fill_from_peers(&mut part, artifact, upstream, sharing).await;
+            filled.map_err(|error| self.discard(artifact, disk_failure(&error)))?;
         }
         let result = self.fill(&mut part, artifact, upstream).await;
         let result = result.and_then(|()| self.finish(&mut part, artifact, before > 0));
         if let Some(sharing) = sharing.filter(|_| result.is_ok()) {
-            neighbours::tell(&self.web, artifact, upstream, sharing).await;
+            peers::announce(&self.client, artifact, upstream, sharing).await;
         }
         result.map_err(|error| match error.code {
             "DOWNLOAD_FAILED" => {
-                let kept = part.make_durable(&self.folder);
-                FetchFailure { has_progressed: kept.is_ok() && part.progress.durable > before, ..error }
+                let synced = part.make_durable(&self.dir);
+                FetchFailure { has_progressed: synced.is_ok() && part.progress.durable > before, ..error }
             }
-            _ => self.spoilt(artifact, error), // What is there is wrong, or there is no room for it.
+            _ => self.discard(artifact, error), // The data is invalid, or the disk is full.
         })
     }
 
     /// Removes a partial download.
-    fn spoilt(&self, artifact: &Artifact, error: FetchFailure) -> FetchFailure {
+    fn discard(&self, artifact: &Artifact, error: FetchFailure) -> FetchFailure {
         for ending in ["part", "from"] {
-            drop(self.folder.vfs().remove_file(&self.folder.file(&artifact.sha256).with_extension(ending)));
+            drop(self.dir.vfs().remove_file(&self.dir.file(&artifact.sha256).with_extension(ending)));
         }
         error
     }
 
     /// Opens or creates the partial file, and hashes its durable bytes.
     async fn open(&self, artifact: &Artifact) -> io::Result<Part> {
-        let vfs = self.folder.vfs();
-        let path = self.folder.file(&artifact.sha256).with_extension("part");
+        let vfs = self.dir.vfs();
+        let path = self.dir.file(&artifact.sha256).with_extension("part");
         let progress_path = path.with_extension("from");
         let (file, progress) = match vfs.open(&path, OpenMode::Write) {
-            Ok(file) => (file, self.folder.read_json(&progress_path).unwrap_or_default()),
+            Ok(file) => (file, self.dir.read_json(&progress_path).unwrap_or_default()),
             Err(error) if error.kind() == io::ErrorKind::NotFound => (vfs.open(&path, OpenMode::CreateNew)?, Progress::default()),
             Err(error) => return Err(error),
         };
@@ -222,18 +222,18 @@ impl Downloads {
     }
 
     /// Downloads as much as the site's peers can provide.
-    async fn fill_from_neighbours(
+    async fn fill_from_peers(
         &self,
         part: &mut Part,
         artifact: &Artifact,
         upstream: &Url,
         sharing: &Sharing,
     ) -> io::Result<()> {
-        let Some(mut neighbours) = Neighbours::find(&self.web, artifact, upstream, sharing).await else { return Ok(()) };
+        let Some(mut peers) = Peers::find(&self.client, artifact, upstream, sharing).await else { return Ok(()) };
         while part.written < artifact.size
-            && let Some(bytes) = neighbours.read(part.written).await
+            && let Some(bytes) = peers.read(part.written).await
         {
-            part.write(&bytes, &self.folder)?;
+            part.write(&bytes, &self.dir)?;
         }
         Ok(())
     }
@@ -243,11 +243,11 @@ impl Downloads {
         if part.written == artifact.size {
             return Ok(());
         }
-        let mut response = self.ask(part, artifact, upstream).await?;
+        let mut response = self.request_remainder(part, artifact, upstream).await?;
         if response.status() == StatusCode::PARTIAL_CONTENT {
             let (start, total) = content_range(response.headers());
             if start != Some(part.written) || total.is_some_and(|total| total != artifact.size) {
-                return Err(failure("WRONG_SIZE", Gravity::Told, "the server sent another part than the one asked for"));
+                return Err(failure("WRONG_SIZE", FailureKind::Retryable, "the server sent the wrong byte range"));
             }
         } else {
             part.restart();
@@ -265,42 +265,42 @@ impl Downloads {
                 Ok(None) => return Err(wrong_size(part.written, artifact)),
                 Err(error) => {
                     let message = format!("interrupted at {} of {} bytes: {error}", part.written, artifact.size);
-                    return Err(failure("DOWNLOAD_FAILED", Gravity::Passing, message));
+                    return Err(failure("DOWNLOAD_FAILED", FailureKind::Transient, message));
                 }
             };
             if part.written + data.len() as u64 > artifact.size {
                 return Err(failure(
                     "WRONG_SIZE",
-                    Gravity::Told,
-                    format!("it has more than the {} bytes offered", artifact.size),
+                    FailureKind::Retryable,
+                    format!("the file exceeds the expected {} bytes", artifact.size),
                 ));
             }
-            part.write(&data, &self.folder).map_err(|error| of_disk(&error))?;
+            part.write(&data, &self.dir).map_err(|error| disk_failure(&error))?;
         }
     }
 
     /// Requests the remaining range, or the entire file if the server rejects the range.
-    async fn ask(&self, part: &mut Part, artifact: &Artifact, upstream: &Url) -> Result<Response, FetchFailure> {
+    async fn request_remainder(&self, part: &mut Part, artifact: &Artifact, upstream: &Url) -> Result<Response, FetchFailure> {
         let failed = |error: tidegate_http::Error| {
-            let (code, gravity) = if error.kind == ErrorKind::Url { ("BAD_URL", Gravity::Told) } else { ("DOWNLOAD_FAILED", Gravity::Passing) };
-            failure(code, gravity, error.to_string())
+            let (code, kind) = if error.kind == ErrorKind::Url { ("BAD_URL", FailureKind::Retryable) } else { ("DOWNLOAD_FAILED", FailureKind::Transient) };
+            failure(code, kind, error.to_string())
         };
         let url = upstream.join(artifact.url.as_deref().unwrap_or_default()).map_err(failed)?;
-        let timeouts = Timeouts { headers: ANSWER_WAIT_MAX, stall: STALL_MAX, total: None };
+        let timeouts = Timeouts { headers: RESPONSE_TIMEOUT, stall: STALL_TIMEOUT, total: None };
         loop {
             let mut request = Request { redirects_max: REDIRECTS_MAX, ..Request::new(Method::GET, url.clone(), timeouts) };
             if part.written > 0 {
                 let headers = [(RANGE, Some(format!("bytes={}-", part.written))), (IF_RANGE, part.progress.validator.clone())];
                 request.headers.extend(headers.into_iter().filter_map(|(name, value)| Some((name, value?.parse().ok()?))));
             }
-            let response = self.web.send(request).await.map_err(failed)?;
+            let response = self.client.send(request).await.map_err(failed)?;
             match response.status() {
                 StatusCode::OK | StatusCode::PARTIAL_CONTENT => return Ok(response),
                 StatusCode::RANGE_NOT_SATISFIABLE if part.written > 0 => part.restart(),
                 status => {
                     let is_busy = matches!(status, StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS);
-                    let gravity = if status.is_server_error() || is_busy { Gravity::Passing } else { Gravity::Told };
-                    return Err(failure("DOWNLOAD_FAILED", gravity, format!("{} returned {status}", response.url)));
+                    let kind = if status.is_server_error() || is_busy { FailureKind::Transient } else { FailureKind::Retryable };
+                    return Err(failure("DOWNLOAD_FAILED", kind, format!("{} returned {status}", response.url)));
                 }
             }
         }
@@ -311,14 +311,14 @@ impl Downloads {
         let digest = hex::encode(part.digest.finalize_reset());
         if digest != artifact.sha256 {
             // The resumed prefix may be stale, so a fresh download can succeed.
-            let gravity = if was_resumed { Gravity::Passing } else { Gravity::Told };
-            return Err(failure("WRONG_DIGEST", gravity, format!("its SHA-256 is {digest}, not {}", artifact.sha256)));
+            let kind = if was_resumed { FailureKind::Transient } else { FailureKind::Retryable };
+            return Err(failure("WRONG_DIGEST", kind, format!("the file has SHA-256 {digest}, expected {}", artifact.sha256)));
         }
-        let vfs = self.folder.vfs();
-        let path = self.folder.file(&artifact.sha256);
-        let folder = path.parent().unwrap_or(self.folder.path());
-        let kept = part.file.sync_data().and_then(|()| vfs.rename(&part.path, &path)).and_then(|()| vfs.sync_dir(folder));
-        kept.map_err(|error| of_disk(&error))?;
+        let vfs = self.dir.vfs();
+        let path = self.dir.file(&artifact.sha256);
+        let dir = path.parent().unwrap_or(self.dir.path());
+        let synced = part.file.sync_data().and_then(|()| vfs.rename(&part.path, &path)).and_then(|()| vfs.sync_dir(dir));
+        synced.map_err(|error| disk_failure(&error))?;
         drop(vfs.remove_file(&part.progress_path));
         Ok(())
     }
@@ -331,27 +331,27 @@ impl Part {
         self.digest = Sha256::new();
     }
 
-    fn write(&mut self, data: &[u8], folder: &Folder) -> io::Result<()> {
+    fn write(&mut self, data: &[u8], dir: &DataDir) -> io::Result<()> {
         self.file.write_at(self.written, data)?;
         self.digest.update(data);
         self.written += data.len() as u64;
         if self.written - self.progress.durable.min(self.written) >= DOWNLOAD_SYNC_BYTES {
-            self.make_durable(folder)
+            self.make_durable(dir)
         } else {
             Ok(())
         }
     }
 
     /// Syncs the file, then records the resume point.
-    fn make_durable(&mut self, folder: &Folder) -> io::Result<()> {
+    fn make_durable(&mut self, dir: &DataDir) -> io::Result<()> {
         self.file.sync_data()?;
         self.progress.durable = self.written;
-        folder.write_json(&self.progress_path, &self.progress)
+        dir.write_json(&self.progress_path, &self.progress)
     }
 }
 
 fn wrong_size(found: u64, artifact: &Artifact) -> FetchFailure {
-    failure("WRONG_SIZE", Gravity::Told, format!("it has {found} bytes, not the {} offered", artifact.size))
+    failure("WRONG_SIZE", FailureKind::Retryable, format!("the file has {found} bytes, expected {}", artifact.size))
 }
 
 /// First byte and total length of `bytes 5-9/10`.

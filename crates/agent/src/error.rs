@@ -1,7 +1,7 @@
 //! Errors of the command line, and their exit codes.
 
 use crate::agent::AgentError;
-use crate::folder::FolderError;
+use crate::data_dir::DataDirError;
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
@@ -17,7 +17,7 @@ pub enum Error {
     Agent(#[from] AgentError),
     /// The data directory is unusable.
     #[error(transparent)]
-    Folder(#[from] FolderError),
+    DataDir(#[from] DataDirError),
     /// An I/O error.
     #[error(transparent)]
     Io(#[from] std::io::Error),
@@ -29,7 +29,7 @@ impl Error {
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Usage(_) => 2,
-            Self::Refused(_) | Self::Agent(_) | Self::Folder(_) | Self::Io(_) => 1,
+            Self::Refused(_) | Self::Agent(_) | Self::DataDir(_) | Self::Io(_) => 1,
         }
     }
 }

@@ -6,29 +6,29 @@ use std::time::Duration;
 
 use tidegate_platform::{Backoff, Network};
 
-use crate::limits::HEALTH_RUN_MAX;
-use crate::machine::Ending;
-use crate::process::{Running, Start};
+use crate::limits::PROBE_TIMEOUT;
+use crate::machine::ExitStatus;
+use crate::process::{Running, ChildSpec};
 use crate::settings::Health;
 
 /// Delay between failed probes. It grows slowly, so that a slow starter is noticed before its deadline.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(30)).with_growth(50);
 
 /// Probes until the version is healthy. The caller applies the timeout.
-pub async fn prove(
+pub async fn wait_healthy(
     health: Health,
     is_service: bool,
     environment: Vec<(&'static str, OsString)>,
-    mark: String,
+    marker: String,
     network: Arc<dyn Network>,
 ) {
     let mut backoff = BACKOFF;
     loop {
         let works = match &health {
-            Health::Command(command) => runs_well(&Start::shell(command, environment.clone(), &mark)).await,
+            Health::Command(command) => succeeds(&ChildSpec::shell(command, environment.clone(), &marker)).await,
             Health::Port(port) => {
                 let authority = format!("127.0.0.1:{port}");
-                matches!(tokio::time::timeout(HEALTH_RUN_MAX, network.connect(&authority)).await, Ok(Ok(_)))
+                matches!(tokio::time::timeout(PROBE_TIMEOUT, network.connect(&authority)).await, Ok(Ok(_)))
             }
             Health::Alive(time) if is_service => {
                 tokio::time::sleep(*time).await;
@@ -43,12 +43,12 @@ pub async fn prove(
     }
 }
 
-async fn runs_well(start: &Start) -> bool {
+async fn succeeds(start: &ChildSpec) -> bool {
     let Ok(mut running) = Running::start(start).await else { return false };
-    match tokio::time::timeout(HEALTH_RUN_MAX, running.ended()).await {
-        Ok(exit) => exit.how == Ending::Code(0),
+    match tokio::time::timeout(PROBE_TIMEOUT, running.exited()).await {
+        Ok(exit) => exit.status == ExitStatus::Code(0),
         Err(_) => {
-            running.end_rest();
+            running.kill_group();
             false
         }
     }

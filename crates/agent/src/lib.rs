@@ -4,23 +4,23 @@
 //! executes it. `machine` is the pure state machine; `agent` performs its I/O.
 
 pub mod agent;
-pub mod answer;
+pub mod messages;
 mod cli;
 pub mod commands;
 pub mod download;
 mod error;
-pub mod folder;
+pub mod data_dir;
 mod health;
 pub mod limits;
 pub mod machine;
-mod neighbours;
+mod peers;
 mod patch;
 mod process;
 pub mod settings;
 mod share;
 pub mod state;
 pub mod status;
-mod talk;
+mod upstreams;
 mod text;
 pub mod token;
 mod unpack;

@@ -12,7 +12,7 @@ pub const EVENTS_BATCH_MAX: usize = 500;
 pub const EVENT_TEXT_BYTES_MAX: usize = 512;
 
 /// Releases that failed here and are remembered. Beyond it the oldest is forgotten, and could be tried again.
-pub const REFUSED_MAX: usize = 32;
+pub const BLOCKED_MAX: usize = 32;
 
 /// Starts of the install command per release. If all are interrupted, the release fails.
 pub const INSTALL_STARTS_MAX: u32 = 3;
@@ -21,7 +21,7 @@ pub const INSTALL_STARTS_MAX: u32 = 3;
 pub const FETCH_FAILURES_QUIET_MAX: u32 = 5;
 
 /// How long a download that is no longer offered is retained: a paused rollout may resume.
-pub const UNOFFERED_KEPT_MS: i64 = 7 * 24 * 3_600_000;
+pub const UNOFFERED_RETENTION_MS: i64 = 7 * 24 * 3_600_000;
 
 /// How long an approval is valid.
 pub const APPROVAL_MS: i64 = 24 * 3_600_000;
@@ -33,13 +33,13 @@ pub const SLEEP_MAX: Duration = Duration::from_secs(3_600);
 pub const CLOCK_STEP_MS: i64 = 2_000;
 
 /// Time limit for response headers. Then the next upstream is tried.
-pub const ANSWER_WAIT_MAX: Duration = Duration::from_secs(30);
+pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Longest time without a byte. Then a download is aborted, and resumed later.
-pub const STALL_MAX: Duration = Duration::from_secs(60);
+pub const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Size of a response to a check or report. A larger one is an error.
-pub const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
+pub const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Smallest file that is requested from peers. Smaller ones download quickly anyway.
 pub const SHARED_BYTES_MIN: u64 = 50_000_000;
@@ -51,10 +51,10 @@ pub const SHARED_AT_ONCE_MAX: usize = 16;
 pub const SHARED_READ_BYTES: usize = 256 * 1024;
 
 /// Time limit for a piece from a peer. Then that peer is dropped.
-pub const NEIGHBOUR_WAIT_MAX: Duration = Duration::from_secs(20);
+pub const PEER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Largest piece requested from a peer; it is buffered until verified. Files with larger pieces come from the upstream.
-pub const NEIGHBOUR_PIECE_BYTES_MAX: u64 = 8 * 1024 * 1024;
+pub const PEER_PIECE_BYTES_MAX: u64 = 8 * 1024 * 1024;
 
 /// Redirects that a request follows. The next one is an error.
 pub const REDIRECTS_MAX: usize = 5;
@@ -69,10 +69,10 @@ pub const ARCHIVE_ENTRIES_MAX: u64 = 100_000;
 pub const ARCHIVE_BYTES_MAX: u64 = 16 * 1024 * 1024 * 1024;
 
 /// Trailing bytes of a child's output that are retained for failure reports.
-pub const OUTPUT_KEPT_BYTES: usize = 2_048;
+pub const OUTPUT_TAIL_BYTES: usize = 2_048;
 
 /// Time limit of one health probe. Then it counts as failed and is retried.
-pub const HEALTH_RUN_MAX: Duration = Duration::from_secs(30);
+pub const PROBE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Largest state file. A larger one is an error.
 pub const STATE_BYTES_MAX: u64 = 8 * 1024 * 1024;

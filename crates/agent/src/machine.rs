@@ -18,12 +18,12 @@ use tidegate_platform::Backoff;
 use tidegate_platform::freshness::whole_ms;
 
 pub use events::Batch;
-pub use install::{Ending, Exit, Proof, Wanted};
-pub use offer::{Asked, FetchFailure, Gravity, is_digest};
+pub use install::{ExitStatus, Exit, Probe, Wanted};
+pub use offer::{CheckContext, FetchFailure, FailureKind, is_digest};
 
-use crate::answer::Target;
-use crate::limits::{APPROVAL_MS, UNOFFERED_KEPT_MS};
-use crate::state::{Phase, State, Trouble, Wishes};
+use crate::messages::Target;
+use crate::limits::{APPROVAL_MS, UNOFFERED_RETENTION_MS};
+use crate::state::{Phase, State, ErrorRecord, UserChoices};
 
 /// How this device installs updates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,9 +92,9 @@ impl Rules {
 
 /// The delay after this many consecutive failures. Jitter keeps a fleet from retrying all at once.
 #[must_use]
-pub fn pause(first_ms: i64, max_ms: i64, failures: u32, chance: u64) -> i64 {
+pub fn backoff_ms(first_ms: i64, max_ms: i64, failures: u32, random: u64) -> i64 {
     let [min, max] = [first_ms, max_ms].map(|ms| Duration::from_millis(ms.max(1).unsigned_abs()));
-    whole_ms(Backoff::new(min, max).jittered(failures.saturating_sub(1), chance)).max(1)
+    whole_ms(Backoff::new(min, max).jittered(failures.saturating_sub(1), random)).max(1)
 }
 
 /// Decides the agent's next step from its state.
@@ -107,19 +107,19 @@ pub struct Machine {
     /// Batch size; reduced after a rejected batch.
     batch_max: usize,
     /// Latest output of the payload on trial.
-    last_words: String,
+    trial_output: String,
 }
 
 impl Machine {
     /// Resumes from a stored state. `boot` is the boot id, if known.
     #[must_use]
-    pub fn wake(rules: Rules, state: State, boot: Option<&str>, now: i64) -> Self {
+    pub fn restore(rules: Rules, state: State, boot: Option<&str>, now: i64) -> Self {
         let mut machine =
-            Self { rules, state, running_since_ms: now, batch_max: crate::limits::EVENTS_BATCH_MAX, last_words: String::new() };
+            Self { rules, state, running_since_ms: now, batch_max: crate::limits::EVENTS_BATCH_MAX, trial_output: String::new() };
         let saved = machine.state.saved_at_ms;
         // A device without a real-time clock boots in 1970. Assume that no time has passed.
         if now < saved {
-            machine.clock_was_set(now - saved);
+            machine.clock_stepped(now - saved);
             machine.running_since_ms = now;
         }
         machine.resume(boot, now);
@@ -138,12 +138,12 @@ impl Machine {
     }
 
     /// Shifts all timestamps by a step of the wall clock, so that remaining delays are preserved.
-    pub fn clock_was_set(&mut self, by_ms: i64) {
+    pub fn clock_stepped(&mut self, by_ms: i64) {
         let state = &mut self.state;
         let mut moved =
-            vec![&mut state.asking.due_ms, &mut state.report_due_ms, &mut state.saved_at_ms, &mut self.running_since_ms];
-        moved.extend(state.person.approved_until_ms.as_mut());
-        moved.extend(state.person.deferred_until_ms.as_mut());
+            vec![&mut state.checks.due_ms, &mut state.report_due_ms, &mut state.saved_at_ms, &mut self.running_since_ms];
+        moved.extend(state.user.approved_until_ms.as_mut());
+        moved.extend(state.user.deferred_until_ms.as_mut());
         if let Some(installed) = &mut state.installed {
             moved.extend([&mut installed.run.since_ms, &mut installed.run.due_ms]);
         }
@@ -167,14 +167,14 @@ impl Machine {
 
     /// Processes expired deadlines.
     pub fn tick(&mut self, now: i64) {
-        let person = &mut self.state.person;
-        person.approved_until_ms = person.approved_until_ms.filter(|until| now < *until);
-        if person.deferred_until_ms.is_some_and(|until| until <= now) {
-            person.deferred_until_ms = None;
-            self.ask_if_ready(now);
+        let user = &mut self.state.user;
+        user.approved_until_ms = user.approved_until_ms.filter(|until| now < *until);
+        if user.deferred_until_ms.is_some_and(|until| until <= now) {
+            user.deferred_until_ms = None;
+            self.check_if_ready(now);
         }
         self.state.fallback = self.state.fallback.take().filter(|fallback| now < fallback.until_ms);
-        let is_stale = |offered_ms: i64| now - offered_ms >= UNOFFERED_KEPT_MS;
+        let is_stale = |offered_ms: i64| now - offered_ms >= UNOFFERED_RETENTION_MS;
         if self
             .state
             .update
@@ -183,19 +183,19 @@ impl Machine {
         {
             self.state.update = None;
         }
-        self.end_installing(now);
-        self.tell_running(now);
+        self.expire_installation(now);
+        self.report_running(now);
     }
 
     /// The next deadline after `now`. Work that was due earlier has started, or waits for work that has.
     #[must_use]
     pub fn due_ms(&self, now: i64) -> i64 {
         let state = &self.state;
-        let person = [state.person.approved_until_ms, state.person.deferred_until_ms];
+        let user = [state.user.approved_until_ms, state.user.deferred_until_ms];
         let waiting = (!state.events.is_empty()).then_some(state.report_due_ms);
-        let running = self.tells_running().then(|| self.running_since_ms + self.rules.report_every_ms);
+        let running = self.reports_running().then(|| self.running_since_ms + self.rules.report_every_ms);
         let fetch = state.update.as_ref().filter(|update| update.phase == Phase::Fetching && update.is_offered);
-        let due = person
+        let due = user
             .into_iter()
             .flatten()
             .chain(waiting)
@@ -204,61 +204,61 @@ impl Machine {
             .chain(state.fallback.as_ref().map(|fallback| fallback.until_ms))
             .chain(self.installing_due_ms())
             .chain(self.wanted().into_iter().map(|wanted| wanted.due_ms))
-            .chain([state.asking.due_ms]);
+            .chain([state.checks.due_ms]);
         due.filter(|due| *due > now).min().unwrap_or(i64::MAX)
     }
 
     /// Applies the user's choices that changed since the last call.
-    pub fn heed(&mut self, wishes: &Wishes, now: i64) {
-        let heeded = std::mem::replace(&mut self.state.person.heeded, wishes.clone());
-        if heeded == *wishes {
+    pub fn apply_choices(&mut self, choices: &UserChoices, now: i64) {
+        let applied = std::mem::replace(&mut self.state.user.applied, choices.clone());
+        if applied == *choices {
             return;
         }
-        let person = &mut self.state.person;
-        if wishes.deferred_at_ms != heeded.deferred_at_ms {
-            person.deferred_until_ms = wishes.deferred_at_ms.map(|_| now.saturating_add(wishes.deferred_for_ms));
+        let user = &mut self.state.user;
+        if choices.deferred_at_ms != applied.deferred_at_ms {
+            user.deferred_until_ms = choices.deferred_at_ms.map(|_| now.saturating_add(choices.deferred_for_ms));
         }
-        if wishes.approved_at_ms.is_some() && wishes.approved_at_ms != heeded.approved_at_ms {
-            person.approved_until_ms = Some(now + APPROVAL_MS);
-            person.deferred_until_ms = None;
-            self.state.refused.clear();
-            self.state.asking.due_ms = now;
+        if choices.approved_at_ms.is_some() && choices.approved_at_ms != applied.approved_at_ms {
+            user.approved_until_ms = Some(now + APPROVAL_MS);
+            user.deferred_until_ms = None;
+            self.state.blocked.clear();
+            self.state.checks.due_ms = now;
             if let Some(update) = &mut self.state.update {
                 update.fetch_due_ms = now;
             }
         }
-        if wishes.is_opted_out != heeded.is_opted_out {
+        if choices.is_opted_out != applied.is_opted_out {
             if let Some(update) = &mut self.state.update {
-                update.told.retain(|told| told != "OPTED_OUT");
+                update.reported.retain(|reported| reported != "OPTED_OUT");
             }
-            self.ask_if_ready(now);
+            self.check_if_ready(now);
         }
-        self.tell_deferred(now);
-        if wishes.confirmed_at_ms.is_some() && wishes.confirmed_at_ms != heeded.confirmed_at_ms {
+        self.report_deferred(now);
+        if choices.confirmed_at_ms.is_some() && choices.confirmed_at_ms != applied.confirmed_at_ms {
             self.confirmed(now);
         }
     }
 
     /// Records the last error, for `status`.
-    pub fn trouble(&mut self, code: &str, message: &str, now: i64) {
-        self.state.trouble = Some(trouble(code, message, now));
+    pub fn record_error(&mut self, code: &str, message: &str, now: i64) {
+        self.state.last_error = Some(error_record(code, message, now));
     }
 
     /// Blocks a release that failed on this device.
-    fn refuse(&mut self, target: &Target, code: &str, message: &str, now: i64) {
-        let refused = &mut self.state.refused;
+    fn block(&mut self, target: &Target, code: &str, message: &str, now: i64) {
+        let blocked = &mut self.state.blocked;
         let Some(key) = target.key() else { return };
-        refused.insert(key.to_owned(), trouble(code, message, now));
-        if refused.len() > crate::limits::REFUSED_MAX {
-            let oldest = refused.iter().min_by_key(|(_, trouble)| trouble.at_ms).map(|(key, _)| key.clone());
-            refused.retain(|key, _| Some(key) != oldest.as_ref());
+        blocked.insert(key.to_owned(), error_record(code, message, now));
+        if blocked.len() > crate::limits::BLOCKED_MAX {
+            let oldest = blocked.iter().min_by_key(|(_, last_error)| last_error.at_ms).map(|(key, _)| key.clone());
+            blocked.retain(|key, _| Some(key) != oldest.as_ref());
         }
     }
 
     /// Schedules an immediate check if a downloaded release needs only that.
-    fn ask_if_ready(&mut self, now: i64) {
+    fn check_if_ready(&mut self, now: i64) {
         if self.state.update.as_ref().is_some_and(|update| update.phase == Phase::Ready) && self.may_install() {
-            self.state.asking.due_ms = now;
+            self.state.checks.due_ms = now;
         }
     }
 }
@@ -274,6 +274,6 @@ impl Phase {
     }
 }
 
-fn trouble(code: &str, message: &str, now: i64) -> Trouble {
-    Trouble { code: code.to_owned(), message: crate::text::for_event(message), at_ms: now }
+fn error_record(code: &str, message: &str, now: i64) -> ErrorRecord {
+    ErrorRecord { code: code.to_owned(), message: crate::text::for_event(message), at_ms: now }
 }

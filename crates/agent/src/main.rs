@@ -35,11 +35,11 @@ fn main() -> ExitCode {
     let is_terminal = std::io::IsTerminal::is_terminal(&std::io::stderr());
     tracing_subscriber::fmt().with_ansi(is_terminal).with_writer(std::io::stderr).with_max_level(cli.log_level).init();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let ended = match runtime {
+    let exited = match runtime {
         Ok(runtime) => runtime.block_on(run(&cli.arguments, cli.output == Output::Json)),
         Err(error) => Err(error.into()),
     };
-    let Err(error) = ended else { return ExitCode::SUCCESS };
+    let Err(error) = exited else { return ExitCode::SUCCESS };
     // A failure to write to stderr cannot be reported.
     let _is_said = writeln!(std::io::stderr(), "error: {}", causes(&error)).is_ok();
     ExitCode::from(error.exit_code())

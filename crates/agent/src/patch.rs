@@ -15,8 +15,8 @@ pub enum Error {
     #[error(transparent)]
     Delta(#[from] tidegate_delta::Error),
     /// The result has the wrong digest.
-    #[error("it makes a file with SHA-256 {0}")]
-    Other(String),
+    #[error("the result has the wrong SHA-256 {0}")]
+    WrongDigest(String),
 }
 
 impl From<io::Error> for Error {
@@ -44,25 +44,25 @@ impl Write for Hashing {
 ///
 /// # Errors
 /// No file is left behind.
-pub fn make(old: &Path, delta: &Path, into: &Path, sha256: &str, size: u64) -> Result<(), Error> {
-    let fresh = into.with_extension("new");
-    let made = write(old, delta, &fresh, sha256, size).and_then(|()| {
-        fs::rename(&fresh, into)?;
-        into.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all()).map_err(Error::from)
+pub fn apply(old: &Path, delta: &Path, into: &Path, sha256: &str, size: u64) -> Result<(), Error> {
+    let staging = into.with_extension("new");
+    let result = write(old, delta, &staging, sha256, size).and_then(|()| {
+        fs::rename(&staging, into)?;
+        into.parent().map_or(Ok(()), |dir| File::open(dir)?.sync_all()).map_err(Error::from)
     });
-    if made.is_err() {
-        drop(fs::remove_file(&fresh));
+    if result.is_err() {
+        drop(fs::remove_file(&staging));
     }
-    made
+    result
 }
 
-fn write(old: &Path, delta: &Path, fresh: &Path, sha256: &str, size: u64) -> Result<(), Error> {
-    let mut out = Hashing(BufWriter::new(File::create(fresh)?), Sha256::new());
+fn write(old: &Path, delta: &Path, staging: &Path, sha256: &str, size: u64) -> Result<(), Error> {
+    let mut out = Hashing(BufWriter::new(File::create(staging)?), Sha256::new());
     tidegate_delta::apply(&mut File::open(old)?, &mut BufReader::new(File::open(delta)?), &mut out, size)?;
     let Hashing(file, hash) = out;
     let found = hex::encode(hash.finalize());
     if found != sha256 {
-        return Err(Error::Other(found));
+        return Err(Error::WrongDigest(found));
     }
     Ok(file.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()?)
 }

@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use tidegate_http::Url;
 
-use crate::answer::Target;
+use crate::messages::Target;
 use crate::machine::Rules;
 
 /// Validated settings of one agent.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The data directory.
-    pub folder: PathBuf,
+    pub dir: PathBuf,
     /// Id of the product.
     pub product: String,
     /// Device key; generated and stored if absent.
@@ -43,7 +43,7 @@ pub struct Settings {
     /// Peer-to-peer sharing, if enabled.
     pub sharing: Option<Sharing>,
     /// PEM file of trusted CAs; by default the system's.
-    pub authority: Option<PathBuf>,
+    pub ca: Option<PathBuf>,
 }
 
 /// How files are shared with other devices of the same site.
@@ -80,7 +80,7 @@ impl Job {
     pub fn payload(&self) -> Payload {
         match self {
             Self::Service { entry: Some(entry), .. } => Payload::Archive(entry.clone()),
-            Self::Service { entry: None, .. } => Payload::Program,
+            Self::Service { entry: None, .. } => Payload::Executable,
             Self::Hook { .. } => Payload::File,
         }
     }
@@ -92,7 +92,7 @@ pub enum Payload {
     /// Passed unchanged to the install command.
     File,
     /// Made executable.
-    Program,
+    Executable,
     /// Unpacked; the path names the executable in it.
     Archive(PathBuf),
 }

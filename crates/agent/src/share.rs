@@ -17,7 +17,7 @@ use hyper_util::rt::TokioIo;
 use tidegate_platform::{Accepted, OpenMode, Platform, VfsFile};
 use tokio::sync::{Semaphore, watch};
 
-use crate::folder::Folder;
+use crate::data_dir::DataDir;
 use crate::limits::{SHARED_AT_ONCE_MAX, SHARED_READ_BYTES};
 use crate::machine::is_digest;
 use crate::settings::Sharing;
@@ -25,54 +25,54 @@ use crate::settings::Sharing;
 type Body = BoxBody<Bytes, io::Error>;
 
 /// Serves until the sender of `running` is dropped.
-pub async fn serve(platform: Platform, folder: Folder, sharing: Sharing, mut running: watch::Receiver<()>) {
+pub async fn serve(platform: Platform, dir: DataDir, sharing: Sharing, mut running: watch::Receiver<()>) {
     let mut listener = match platform.network.listen(sharing.address).await {
         Ok(listener) => listener,
-        Err(error) => return tracing::error!(address = %sharing.address, %error, "files are not shared"),
+        Err(error) => return tracing::error!(address = %sharing.address, %error, "cannot listen for peers: file sharing is disabled"),
     };
-    tracing::info!(address = %sharing.address, site = sharing.site, "files are shared with the site");
-    let places = Arc::new(Semaphore::new(SHARED_AT_ONCE_MAX));
+    tracing::info!(address = %sharing.address, site = sharing.site, "sharing files with peers");
+    let permits = Arc::new(Semaphore::new(SHARED_AT_ONCE_MAX));
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
             _ = running.changed() => return,
         };
         // At the limit the connection is closed, and the peer tries another source.
-        let (Ok(Accepted { io, .. }), Ok(place)) = (accepted, Arc::clone(&places).try_acquire_owned()) else { continue };
-        let folder = folder.clone();
+        let (Ok(Accepted { io, .. }), Ok(permit)) = (accepted, Arc::clone(&permits).try_acquire_owned()) else { continue };
+        let dir = dir.clone();
         let service = service_fn(move |request| {
-            let answer = answer(&folder, &request);
-            async move { Ok::<_, Infallible>(answer) }
+            let response = respond(&dir, &request);
+            async move { Ok::<_, Infallible>(response) }
         });
-        let mut ended = running.clone();
+        let mut exited = running.clone();
         let task = async move {
-            let _place = place;
+            let _permit = permit;
             tokio::select! {
                 // The peer handles connection errors.
                 _ = http1::Builder::new().serve_connection(TokioIo::new(io), service) => {}
-                _ = ended.changed() => {}
+                _ = exited.changed() => {}
             }
         };
         platform.spawner.spawn("share", Box::pin(task));
     }
 }
 
-fn nothing(status: StatusCode) -> Response<Body> {
+fn empty_response(status: StatusCode) -> Response<Body> {
     let mut response = Response::new(Empty::new().map_err(|never| match never {}).boxed());
     *response.status_mut() = status;
     response
 }
 
-fn answer(folder: &Folder, request: &Request<Incoming>) -> Response<Body> {
+fn respond(dir: &DataDir, request: &Request<Incoming>) -> Response<Body> {
     let sha256 = request.uri().path().strip_prefix("/v1/payloads/").filter(|sha256| is_digest(sha256));
-    let (Some(sha256), &Method::GET) = (sha256, request.method()) else { return nothing(StatusCode::NOT_FOUND) };
+    let (Some(sha256), &Method::GET) = (sha256, request.method()) else { return empty_response(StatusCode::NOT_FOUND) };
     // Only verified files have this name.
-    let opened = folder.vfs().open(&folder.file(sha256), OpenMode::Read).and_then(|file| Ok((file.len()?, file)));
-    let Ok((size, file)) = opened else { return nothing(StatusCode::NOT_FOUND) };
+    let opened = dir.vfs().open(&dir.file(sha256), OpenMode::Read).and_then(|file| Ok((file.len()?, file)));
+    let Ok((size, file)) = opened else { return empty_response(StatusCode::NOT_FOUND) };
     let range = request.headers().get(RANGE).and_then(|range| range.to_str().ok()?.strip_prefix("bytes=")?.split_once('-'));
     let range = range.and_then(|(first, last)| Some((first.parse::<u64>().ok()?, last.parse::<u64>().ok()?)));
     let Some((first, last)) = range.filter(|(first, last)| first <= last && *last < size) else {
-        return nothing(StatusCode::RANGE_NOT_SATISFIABLE);
+        return empty_response(StatusCode::RANGE_NOT_SATISFIABLE);
     };
     let parts = stream::unfold((file, first), move |(file, at)| async move {
         let length = usize::try_from(last + 1 - at).unwrap_or(usize::MAX).min(SHARED_READ_BYTES);

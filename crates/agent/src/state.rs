@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
-use crate::answer::{Artifact, Event, Target};
+use crate::messages::{Artifact, Event, Target};
 
 /// Format version of the file. Other versions are rejected.
 pub const FORMAT: u32 = 1;
 
 /// The content of `state.json`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
     /// [`FORMAT`].
     pub format: u32,
@@ -31,39 +31,28 @@ pub struct State {
     /// The update in progress.
     pub update: Option<Update>,
     /// Releases that failed here, by [`Target::key`]; blocked until `approve`.
-    pub refused: BTreeMap<String, Trouble>,
+    #[serde(rename = "refused")]
+    pub blocked: BTreeMap<String, ErrorRecord>,
     /// The check schedule.
-    pub asking: Asking,
+    #[serde(rename = "asking")]
+    pub checks: CheckSchedule,
     /// The user's choices in effect.
-    pub person: Person,
+    #[serde(rename = "person")]
+    pub user: UserState,
     /// Unacknowledged events, oldest first.
     pub events: VecDeque<Event>,
     /// When to send them, after a failure.
     pub report_due_ms: i64,
     /// The last error.
-    pub trouble: Option<Trouble>,
+    #[serde(rename = "trouble")]
+    pub last_error: Option<ErrorRecord>,
 }
 
 impl State {
     /// The state of a new device.
     #[must_use]
     pub fn new(id: String) -> Self {
-        Self {
-            format: FORMAT,
-            id,
-            device: None,
-            saved_at_ms: 0,
-            events_made: 0,
-            installed: None,
-            fallback: None,
-            update: None,
-            refused: BTreeMap::new(),
-            asking: Asking::default(),
-            person: Person::default(),
-            events: VecDeque::new(),
-            report_due_ms: 0,
-            trouble: None,
-        }
+Self { format: FORMAT, id, ..Self::default() }
     }
 }
 
@@ -123,7 +112,8 @@ pub struct Update {
     /// When to download next.
     pub fetch_due_ms: i64,
     /// Codes and kinds of the events already reported for it.
-    pub told: Vec<String>,
+    #[serde(rename = "told")]
+    pub reported: Vec<String>,
 }
 
 /// The progress of an update.
@@ -163,24 +153,27 @@ pub enum Phase {
 
 /// The next check, and the result of the last one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Asking {
+pub struct CheckSchedule {
     /// When the next check is due.
     pub due_ms: i64,
     /// Consecutive failed checks.
     pub failures: u32,
     /// Time of the last response.
-    pub answered_ms: Option<i64>,
+    #[serde(rename = "answered_ms")]
+    pub responded_ms: Option<i64>,
     /// Its reason code.
     pub reason: Option<String>,
     /// An informational release.
-    pub news: Option<Target>,
+    #[serde(rename = "news")]
+    pub announcement: Option<Target>,
 }
 
 /// The user's choices in effect.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Person {
+pub struct UserState {
     /// The choices that were applied last.
-    pub heeded: Wishes,
+    #[serde(rename = "heeded")]
+    pub applied: UserChoices,
     /// Until then, checks are interactive and their offer is installed.
     pub approved_until_ms: Option<i64>,
     /// Until when nothing is installed.
@@ -190,7 +183,7 @@ pub struct Person {
 /// The content of `wishes.json`, which user commands write and the agent only reads. A changed timestamp marks a new command.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Wishes {
+pub struct UserChoices {
     /// `opt-out` and `opt-in`.
     pub is_opted_out: bool,
     /// `approve`.
@@ -205,7 +198,7 @@ pub struct Wishes {
 
 /// A recorded error.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Trouble {
+pub struct ErrorRecord {
     /// A stable code.
     pub code: String,
     /// Human-readable detail.

@@ -5,11 +5,11 @@ use std::fmt;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::answer::Target;
+use crate::messages::Target;
 use crate::download::Progress;
-use crate::folder::{Folder, FolderError};
-use crate::state::{Phase, State, Trouble, Update};
-use crate::text::harmless;
+use crate::data_dir::{DataDir, DataDirError};
+use crate::state::{Phase, State, ErrorRecord, Update};
+use crate::text::sanitize;
 
 /// What runs, what is pending, and why.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -23,13 +23,16 @@ pub struct Status {
     /// The update in progress.
     pub pending: Option<Pending>,
     /// An informational release.
-    pub news: Option<Target>,
+    #[serde(rename = "news")]
+    pub announcement: Option<Target>,
     /// Reason code of the last response.
     pub reason: Option<String>,
     /// Time of the last response.
-    pub answered_at: Option<String>,
+    #[serde(rename = "answered_at")]
+    pub responded_at: Option<String>,
     /// Time of the next check.
-    pub asks_again_at: Option<String>,
+    #[serde(rename = "asks_again_at")]
+    pub next_check_at: Option<String>,
     /// Whether nothing is installed until `opt-in`.
     pub is_opted_out: bool,
     /// Until when nothing is installed.
@@ -39,7 +42,8 @@ pub struct Status {
     /// The last error.
     pub error: Option<Value>,
     /// Releases that failed here and are blocked until `approve`.
-    pub refused: Vec<String>,
+    #[serde(rename = "refused")]
+    pub blocked: Vec<String>,
     #[serde(skip)]
     now: i64,
     #[serde(skip)]
@@ -65,33 +69,33 @@ impl Status {
     ///
     /// # Errors
     /// No agent has run there, or I/O failed.
-    pub fn read(folder: &Folder, now: i64) -> Result<Self, FolderError> {
-        let state = folder.known()?.ok_or_else(|| FolderError::Empty(folder.path().to_owned()))?;
+    pub fn read(dir: &DataDir, now: i64) -> Result<Self, DataDirError> {
+        let state = dir.read_state()?.ok_or_else(|| DataDirError::Empty(dir.path().to_owned()))?;
         let pending = state.update.as_ref().map(|update| {
-            let progress = folder.file(&update.artifact.sha256).with_extension("from");
+            let progress = dir.file(&update.artifact.sha256).with_extension("from");
             let bytes = match update.phase {
-                Phase::Fetching => folder.read_json::<Progress>(&progress).map_or(0, |progress| progress.durable),
-                _ => update.artifact.size, // The file is whole in all that follows.
+                Phase::Fetching => dir.read_json::<Progress>(&progress).map_or(0, |progress| progress.durable),
+                _ => update.artifact.size, // The download is complete in all later phases.
             };
-            Pending { target: update.target.clone(), is: word(update, &state), bytes, size: update.artifact.size }
+            Pending { target: update.target.clone(), is: state_name(update, &state), bytes, size: update.artifact.size }
         });
         Ok(Self {
-            agent_runs: folder.holder().is_some(),
+            agent_runs: dir.lock_holder().is_some(),
             device: state.device.clone(),
             runs: state.installed.as_ref().map(|installed| installed.target.clone()),
             pending,
-            news: state.asking.news.clone(),
-            reason: state.asking.reason.clone(),
-            answered_at: state.asking.answered_ms.and_then(instant),
-            asks_again_at: instant(state.asking.due_ms.max(now)),
-            is_opted_out: folder.wishes().is_opted_out,
-            deferred_until: state.person.deferred_until_ms.and_then(instant),
+            announcement: state.checks.announcement.clone(),
+            reason: state.checks.reason.clone(),
+            responded_at: state.checks.responded_ms.and_then(instant),
+            next_check_at: instant(state.checks.due_ms.max(now)),
+            is_opted_out: dir.choices().is_opted_out,
+            deferred_until: state.user.deferred_until_ms.and_then(instant),
             events_waiting: state.events.len(),
             error: state
-                .trouble
+                .last_error
                 .as_ref()
-                .map(|Trouble { code, message, at_ms }| json!({"code": code, "message": message, "at": instant(*at_ms)})),
-            refused: state.refused.keys().cloned().collect(),
+                .map(|ErrorRecord { code, message, at_ms }| json!({"code": code, "message": message, "at": instant(*at_ms)})),
+            blocked: state.blocked.keys().cloned().collect(),
             now,
             state: Box::new(state),
         })
@@ -105,16 +109,16 @@ impl Status {
 }
 
 /// The state name of an update. Scripts match on it.
-fn word(update: &Update, state: &State) -> &'static str {
+fn state_name(update: &Update, state: &State) -> &'static str {
     match &update.phase {
         Phase::Trying { .. } => "being tried",
         Phase::Installing { .. } => "being installed",
         Phase::Confirming { .. } => "waits for confirm",
-        Phase::Fetching | Phase::Ready if state.person.heeded.is_opted_out => "opted out",
+        Phase::Fetching | Phase::Ready if state.user.applied.is_opted_out => "opted out",
         Phase::Fetching | Phase::Ready if !update.is_offered => "not offered any more",
         Phase::Fetching => "downloading",
-        Phase::Ready if state.person.deferred_until_ms.is_some() => "deferred",
-        Phase::Ready if update.needs_approval && state.person.approved_until_ms.is_none() => "waits for approve",
+        Phase::Ready if state.user.deferred_until_ms.is_some() => "deferred",
+        Phase::Ready if update.needs_approval && state.user.approved_until_ms.is_none() => "waits for approve",
         Phase::Ready => "about to be installed",
     }
 }
@@ -124,7 +128,7 @@ fn instant(at_ms: i64) -> Option<String> {
 }
 
 /// A rounded relative time.
-fn roughly(ms: i64) -> String {
+fn relative_time(ms: i64) -> String {
     let secs = ms.abs() / 1_000;
     let (count, unit) = match secs {
         0..120 => (secs, "s"),
@@ -135,9 +139,9 @@ fn roughly(ms: i64) -> String {
     if ms < 0 { format!("{count} {unit} ago") } else { format!("in {count} {unit}") }
 }
 
-fn named(target: &Target) -> String {
+fn label(target: &Target) -> String {
     let version = target.version.as_ref().map(|version| format!(" (version {version})")).unwrap_or_default();
-    harmless(&format!("{}{version}", target.name()))
+    sanitize(&format!("{}{version}", target.name()))
 }
 
 impl fmt::Display for Status {
@@ -145,41 +149,41 @@ impl fmt::Display for Status {
         let mut line = |name: &str, text: String| writeln!(f, "{name:<12}{text}");
         line("agent", if self.agent_runs { "running" } else { "not running" }.to_owned())?;
         if let Some(device) = &self.device {
-            line("device", harmless(device))?;
+            line("device", sanitize(device))?;
         }
-        line("runs", self.runs.as_ref().map_or_else(|| "nothing that the agent installed".to_owned(), named))?;
+        line("runs", self.runs.as_ref().map_or_else(|| "nothing that the agent installed".to_owned(), label))?;
         match &self.pending {
             Some(Pending { target, is, bytes, size }) if bytes < size => {
                 let percent = u128::from(*bytes) * 100 / u128::from(*size);
-                line("pending", format!("{}, {is}, {percent} % of {size} bytes", named(target)))?;
+                line("pending", format!("{}, {is}, {percent} % of {size} bytes", label(target)))?;
             }
-            Some(Pending { target, is, .. }) => line("pending", format!("{}, {is}", named(target)))?,
+            Some(Pending { target, is, .. }) => line("pending", format!("{}, {is}", label(target)))?,
             None => line("pending", "nothing".to_owned())?,
         }
-        if let Some(news) = &self.news {
-            line("news", format!("{}, for information only", named(news)))?;
+        if let Some(announcement) = &self.announcement {
+            line("news", format!("{}, for information only", label(announcement)))?;
         }
-        let asking = &self.state.asking;
-        if let (Some(reason), Some(answered)) = (&self.reason, asking.answered_ms) {
-            line("answer", format!("{}, {}", harmless(reason), roughly(answered.min(self.now - 1) - self.now)))?;
+        let checks = &self.state.checks;
+        if let (Some(reason), Some(result)) = (&self.reason, checks.responded_ms) {
+            line("answer", format!("{}, {}", sanitize(reason), relative_time(result.min(self.now - 1) - self.now)))?;
         }
-        line("asks again", roughly((asking.due_ms - self.now).max(0)))?;
+        line("asks again", relative_time((checks.due_ms - self.now).max(0)))?;
         if self.is_opted_out {
             line("updates", "opted out".to_owned())?;
         }
-        if let Some(until) = self.state.person.deferred_until_ms {
-            line("deferred", format!("ends {}", roughly((until - self.now).max(0))))?;
+        if let Some(until) = self.state.user.deferred_until_ms {
+            line("deferred", format!("ends {}", relative_time((until - self.now).max(0))))?;
         }
         if self.events_waiting > 0 {
             line("events", format!("{} wait for an upstream", self.events_waiting))?;
         }
-        if !self.refused.is_empty() {
-            line("failed here", harmless(&self.refused.join(", ")))?;
+        if !self.blocked.is_empty() {
+            line("failed here", sanitize(&self.blocked.join(", ")))?;
         }
-        if let Some(Trouble { code, message, at_ms }) = &self.state.trouble {
+        if let Some(ErrorRecord { code, message, at_ms }) = &self.state.last_error {
             line(
                 "last error",
-                format!("{}: {}, {}", harmless(code), harmless(message), roughly((*at_ms).min(self.now - 1) - self.now)),
+                format!("{}: {}, {}", sanitize(code), sanitize(message), relative_time((*at_ms).min(self.now - 1) - self.now)),
             )?;
         }
         Ok(())
@@ -194,15 +198,15 @@ mod tests {
     use tidegate_platform::StdVfs;
 
     use super::*;
-    use crate::answer::Artifact;
-    use crate::state::{Asking, Installed, Run};
+    use crate::messages::Artifact;
+    use crate::state::{CheckSchedule, Installed, Run};
 
     #[test]
-    fn people_read_what_runs_and_what_is_waited_for() {
-        let dir = tempfile::tempdir().unwrap();
-        let folder = Folder::new(Arc::new(StdVfs), dir.path().to_owned());
-        assert!(matches!(Status::read(&folder, 0), Err(FolderError::Empty(_))));
-        let _lock = folder.take().unwrap();
+    fn status_is_printed_as_text_and_json() {
+        let temp = tempfile::tempdir().unwrap();
+        let dir = DataDir::new(Arc::new(StdVfs), temp.path().to_owned());
+        assert!(matches!(Status::read(&dir, 0), Err(DataDirError::Empty(_))));
+        let _lock = dir.lock().unwrap();
         let target = |release: &str, version: &str| Target {
             release: Some(release.to_owned()),
             bundle: None,
@@ -219,26 +223,26 @@ mod tests {
             phase: Phase::Fetching,
             fetch_failures: 1,
             fetch_due_ms: 0,
-            told: Vec::new(),
+            reported: Vec::new(),
         };
         let now = 10_000_000;
-        let asking = Asking {
+        let checks = CheckSchedule {
             due_ms: now + 240_000,
-            answered_ms: Some(now - 61_000),
+            responded_ms: Some(now - 61_000),
             reason: Some("OFFER_LATEST".to_owned()),
-            ..Asking::default()
+            ..CheckSchedule::default()
         };
         let state = State {
             device: Some("dev-1".to_owned()),
             installed: Some(Installed { target: target("os-1", "1"), sha256: None, run: Run::default() }),
             update: Some(update),
-            asking,
-            trouble: Some(Trouble { code: "DOWNLOAD_FAILED".to_owned(), message: "cut".to_owned(), at_ms: now - 9_000_000 }),
+            checks,
+            last_error: Some(ErrorRecord { code: "DOWNLOAD_FAILED".to_owned(), message: "cut".to_owned(), at_ms: now - 9_000_000 }),
             ..State::new("id".to_owned())
         };
-        folder.save(&state).unwrap();
-        folder.write_json(&folder.file("ab").with_extension("from"), &Progress { durable: 50, validator: None }).unwrap();
-        let status = Status::read(&folder, now).unwrap();
+        dir.save(&state).unwrap();
+        dir.write_json(&dir.file("ab").with_extension("from"), &Progress { durable: 50, validator: None }).unwrap();
+        let status = Status::read(&dir, now).unwrap();
         let text = "\
 agent       running
 device      dev-1

@@ -4,7 +4,7 @@ use crate::limits::EVENT_TEXT_BYTES_MAX;
 
 /// The text in one line without control characters; line ends become ` | `.
 #[must_use]
-pub fn harmless(text: &str) -> String {
+pub fn sanitize(text: &str) -> String {
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let lines: Vec<String> = lines.map(|line| line.chars().map(visible).collect()).collect();
     lines.join(" | ")
@@ -20,7 +20,7 @@ fn visible(character: char) -> char {
 /// Sanitizes and truncates text for an event. Keeps the tail, which usually explains a crash.
 #[must_use]
 pub fn for_event(text: &str) -> String {
-    let text = harmless(text);
+    let text = sanitize(text);
     if text.len() <= EVENT_TEXT_BYTES_MAX {
         return text;
     }
@@ -38,15 +38,15 @@ mod tests {
 
     #[test]
     fn nothing_reaches_the_terminal_but_text() {
-        assert_eq!(harmless("a\u{1b}[31mb\r\n\n  c\td \u{202e}e"), "a\u{fffd}[31mb | c\u{fffd}d \u{fffd}e");
-        assert_eq!(harmless(""), "");
+        assert_eq!(sanitize("a\u{1b}[31mb\r\n\n  c\td \u{202e}e"), "a\u{fffd}[31mb | c\u{fffd}d \u{fffd}e");
+        assert_eq!(sanitize(""), "");
     }
 
     #[test]
     fn the_end_of_a_long_message_is_kept() {
         let long = format!("start{}end", "\u{e9}".repeat(600));
-        let kept = for_event(&long);
-        assert!(kept.len() <= EVENT_TEXT_BYTES_MAX && kept.starts_with("...") && kept.ends_with("end"), "{kept}");
+        let retained = for_event(&long);
+        assert!(retained.len() <= EVENT_TEXT_BYTES_MAX && retained.starts_with("...") && retained.ends_with("end"), "{retained}");
         assert_eq!(for_event("short"), "short");
     }
 }

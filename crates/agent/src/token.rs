@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use http::HeaderValue;
-use tidegate_platform::{OpenMode, Vfs, text};
+use tidegate_platform::{Vfs, text};
 
 use crate::limits::TOKEN_BYTES_MAX;
 
@@ -23,13 +23,8 @@ pub enum TokenError {
 /// # Errors
 /// See [`TokenError`].
 pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<HeaderValue, TokenError> {
-    let read = || {
-        let file = vfs.open(path, OpenMode::Read)?;
-        // Enough for the longest token in any encoding.
-        let mut content = vec![0; usize::try_from(file.len()?).unwrap_or(usize::MAX).min(4 * TOKEN_BYTES_MAX)];
-        file.read_at(0, &mut content).map(|()| content)
-    };
-    let content = read().map_err(|error| TokenError::Unreadable(path.to_owned(), error))?;
+    // Enough for the longest token in any encoding.
+    let content = vfs.read_bounded(path, 4 * TOKEN_BYTES_MAX as u64).map_err(|error| TokenError::Unreadable(path.to_owned(), error))?;
     parse(&content).ok_or_else(|| TokenError::Malformed(path.to_owned()))
 }
 

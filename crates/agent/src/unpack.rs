@@ -28,7 +28,7 @@ pub enum Error {
     #[error("must be a zip archive, or a tar archive, plain or compressed with gzip or Zstandard")]
     UnknownFormat,
     /// An entry is forbidden.
-    #[error("{} {rule}", crate::text::harmless(.name))]
+    #[error("{} {rule}", crate::text::sanitize(.name))]
     Refused {
         /// Name of the entry.
         name: String,
@@ -55,24 +55,24 @@ struct Link {
 /// # Errors
 /// Nothing is left behind.
 pub fn unpack(archive: &Path, into: &Path, entry: &Path) -> Result<(), Error> {
-    let fresh = into.with_extension("new");
-    if fs::symlink_metadata(&fresh).is_ok() {
-        fs::remove_dir_all(&fresh)?;
+    let staging = into.with_extension("new");
+    if fs::symlink_metadata(&staging).is_ok() {
+        fs::remove_dir_all(&staging)?;
     }
-    fs::create_dir(&fresh)?;
-    let unpacked = fill(archive, &fresh).map_err(blamed).and_then(|()| {
-        let program = fresh.join(entry);
+    fs::create_dir(&staging)?;
+    let unpacked = extract(archive, &staging).map_err(classify_error).and_then(|()| {
+        let program = staging.join(entry);
         if !program.is_file() {
             return Err(Error::NoEntry(entry.to_owned()));
         }
         make_executable(&program)?;
         // One sync covers all files and directories.
         rustix::fs::sync();
-        fs::rename(&fresh, into)?;
-        into.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all()).map_err(Error::from)
+        fs::rename(&staging, into)?;
+        into.parent().map_or(Ok(()), |dir| File::open(dir)?.sync_all()).map_err(Error::from)
     });
     if unpacked.is_err() {
-        drop(fs::remove_dir_all(&fresh));
+        drop(fs::remove_dir_all(&staging));
     }
     unpacked
 }
@@ -87,7 +87,7 @@ pub fn make_executable(path: &Path) -> io::Result<()> {
 }
 
 /// Attributes conflicts between entries to the archive, not to the disk.
-fn blamed(error: Error) -> Error {
+fn classify_error(error: Error) -> Error {
     use io::ErrorKind::{AlreadyExists, InvalidFilename, IsADirectory, NotADirectory, NotFound};
     match error {
         Error::Io(error) if matches!(error.kind(), AlreadyExists | InvalidFilename | IsADirectory | NotADirectory | NotFound) => {
@@ -97,11 +97,11 @@ fn blamed(error: Error) -> Error {
     }
 }
 
-fn fill(archive: &Path, root: &Path) -> Result<(), Error> {
+fn extract(archive: &Path, root: &Path) -> Result<(), Error> {
     let mut start = Vec::new();
     File::open(archive)?.take(262).read_to_end(&mut start)?;
     let file = BufReader::new(File::open(archive)?);
-    let mut unpacker = Unpacker { root, links: Vec::new(), entries: 0, room: ARCHIVE_BYTES_MAX };
+    let mut unpacker = Unpacker { root, links: Vec::new(), entries: 0, bytes_left: ARCHIVE_BYTES_MAX };
     match start.as_slice() {
         [0x1f, 0x8b, ..] => formats::tar(MultiGzDecoder::new(file), &mut unpacker)?,
         [0x28, 0xb5, 0x2f, 0xfd, ..] => formats::tar(Decoder::with_buffer(file)?, &mut unpacker)?,
@@ -115,7 +115,7 @@ fn fill(archive: &Path, root: &Path) -> Result<(), Error> {
 /// The type of an archive entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Kind {
-    Folder,
+    Directory,
     File {
         mode: u32,
     },
@@ -133,7 +133,7 @@ struct Unpacker<'a> {
     links: Vec<Link>,
     entries: u64,
     /// Bytes that may still be written.
-    room: u64,
+    bytes_left: u64,
 }
 
 impl Unpacker<'_> {
@@ -145,7 +145,7 @@ impl Unpacker<'_> {
         let inside = inside(name)?;
         let at = self.root.join(&inside);
         match kind {
-            Kind::Folder => Ok(fs::create_dir_all(&at)?),
+            Kind::Directory => Ok(fs::create_dir_all(&at)?),
             Kind::File { mode } => {
                 at.parent().map_or(Ok(()), fs::create_dir_all)?;
                 // For duplicate names the last entry wins, as with `tar`.
@@ -158,7 +158,7 @@ impl Unpacker<'_> {
                 self.links.push(Link { at: inside, target, is_hard });
                 Ok(())
             }
-            Kind::Other => Err(Error::Refused { name: name.display().to_string(), rule: "must be a file, a folder or a link" }),
+            Kind::Other => Err(Error::Refused { name: name.display().to_string(), rule: "must be a file, a directory or a link" }),
         }
     }
 
@@ -170,14 +170,14 @@ impl Unpacker<'_> {
             if count == 0 {
                 return Ok(());
             }
-            self.room = self.room.checked_sub(count as u64).ok_or(Error::TooLarge)?;
+            self.bytes_left = self.bytes_left.checked_sub(count as u64).ok_or(Error::TooLarge)?;
             to.write_all(&buffer[..count])?;
         }
     }
 
     /// Creates the links.
     fn finish(self) -> Result<(), Error> {
-        self.links.iter().try_for_each(|link| make(link, self.root))?;
+        self.links.iter().try_for_each(|link| create_link(link, self.root))?;
         let root = self.root.canonicalize()?;
         // A link may escape through other links.
         let is_outside = |link: &&Link| root.join(&link.at).canonicalize().is_ok_and(|target| !target.starts_with(&root));
@@ -189,7 +189,7 @@ impl Unpacker<'_> {
 }
 
 fn outside(name: &Path) -> Error {
-    Error::Refused { name: name.display().to_string(), rule: "must not lead out of the archive" }
+    Error::Refused { name: name.display().to_string(), rule: "must not point outside the archive" }
 }
 
 /// Normalizes a name; rejects absolute paths and `..`.
@@ -205,15 +205,15 @@ fn inside(name: &Path) -> Result<PathBuf, Error> {
     Ok(inside)
 }
 
-fn make(link: &Link, root: &Path) -> Result<(), Error> {
+fn create_link(link: &Link, root: &Path) -> Result<(), Error> {
     let at = root.join(&link.at);
-    let folder = link.at.parent().unwrap_or(Path::new(""));
+    let dir = link.at.parent().unwrap_or(Path::new(""));
     // A link may not be made through another one.
-    let is_through_link = folder.ancestors().any(|above| root.join(above) != *root && root.join(above).is_symlink());
+    let is_through_link = dir.ancestors().any(|above| root.join(above) != *root && root.join(above).is_symlink());
     if is_through_link {
         return Err(outside(&link.at));
     }
-    fs::create_dir_all(root.join(folder))?;
+    fs::create_dir_all(root.join(dir))?;
     drop(fs::remove_file(&at));
     if link.is_hard {
         let target = root.join(inside(&link.target)?);
@@ -222,7 +222,7 @@ fn make(link: &Link, root: &Path) -> Result<(), Error> {
         }
         return Ok(fs::hard_link(target, at)?);
     }
-    let mut depth = folder.components().count();
+    let mut depth = dir.components().count();
     for part in link.target.components() {
         match part {
             Component::Normal(_) => depth += 1,
@@ -285,22 +285,22 @@ mod tests {
     }
 
     #[test]
-    fn what_leads_out_is_refused() {
+    fn path_traversal_is_rejected() {
         let link = EntryType::Symlink;
         for (entries, rule) in [
-            (vec![APP, (EntryType::Regular, "../evil", "x")], "../evil must not lead out of the archive"),
-            (vec![APP, (EntryType::Regular, "/evil", "x")], "/evil must not lead out of the archive"),
-            (vec![APP, (EntryType::Regular, "a/../../evil", "x")], "a/../../evil must not lead out of the archive"),
-            (vec![APP, (link, "out", "..")], "out must not lead out of the archive"),
-            (vec![APP, (link, "out", "/etc/passwd")], "out must not lead out of the archive"),
-            (vec![APP, (link, "a", "bin"), (link, "a/evil", "app")], "a/evil must not lead out of the archive"),
+            (vec![APP, (EntryType::Regular, "../evil", "x")], "../evil must not point outside the archive"),
+            (vec![APP, (EntryType::Regular, "/evil", "x")], "/evil must not point outside the archive"),
+            (vec![APP, (EntryType::Regular, "a/../../evil", "x")], "a/../../evil must not point outside the archive"),
+            (vec![APP, (link, "out", "..")], "out must not point outside the archive"),
+            (vec![APP, (link, "out", "/etc/passwd")], "out must not point outside the archive"),
+            (vec![APP, (link, "a", "bin"), (link, "a/evil", "app")], "a/evil must not point outside the archive"),
             (
                 vec![APP, (EntryType::Directory, "t", ""), (link, "p/q/r/l", "../../../t"), (link, "m", "p/q/r/l/../../..")],
-                "m must not lead out of the archive",
+                "m must not point outside the archive",
             ),
-            (vec![APP, (EntryType::Link, "out", "../archive")], "../archive must not lead out of the archive"),
-            (vec![APP, (EntryType::Fifo, "pipe", "")], "pipe must be a file, a folder or a link"),
-            (vec![APP, (EntryType::Block, "disk", "")], "disk must be a file, a folder or a link"),
+            (vec![APP, (EntryType::Link, "out", "../archive")], "../archive must not point outside the archive"),
+            (vec![APP, (EntryType::Fifo, "pipe", "")], "pipe must be a file, a directory or a link"),
+            (vec![APP, (EntryType::Block, "disk", "")], "disk must be a file, a directory or a link"),
             (vec![(EntryType::Regular, "other", "x")], "has no file bin/app"),
         ] {
             assert_eq!(check(&entries).unwrap_err(), rule);
@@ -329,7 +329,7 @@ mod tests {
             writer.finish().unwrap().into_inner()
         };
         assert_eq!(program(&zipped("other")).unwrap(), "hello".repeat(99));
-        assert_eq!(program(&zipped("../evil")).unwrap_err(), "../evil must not lead out of the archive");
+        assert_eq!(program(&zipped("../evil")).unwrap_err(), "../evil must not point outside the archive");
         assert!(program(&zipped("other")[..150]).unwrap_err().starts_with("the archive cannot be read"));
     }
 

@@ -12,10 +12,10 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tempfile::TempDir;
 use tidegate_agent::agent::{self, AgentError, Nudge};
-use tidegate_agent::answer::{Answer, Target};
-use tidegate_agent::commands::{Wish, write};
+use tidegate_agent::messages::{CheckResponse, Target};
+use tidegate_agent::commands::{UserCommand, write};
 use tidegate_agent::download::Downloads;
-use tidegate_agent::folder::{Folder, FolderError};
+use tidegate_agent::data_dir::{DataDir, DataDirError};
 use tidegate_agent::machine::{Mode, Rules};
 use tidegate_agent::settings::{Health, Job, Payload, Settings, Sharing};
 use tidegate_agent::status::Status;
@@ -28,13 +28,13 @@ use tokio::task::JoinHandle;
 use upstream::{Upstream, nothing};
 
 /// Longest wait for anything.
-const WAIT_MAX: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The control channel and task of a running agent.
 type Agent = (mpsc::Sender<Nudge>, JoinHandle<Result<(), AgentError>>);
 
 struct Device {
-    dir: TempDir,
+    temp: TempDir,
     upstream: Upstream,
     settings: Settings,
     agent: Option<Agent>,
@@ -42,14 +42,14 @@ struct Device {
 
 impl Device {
     async fn new(job: Job) -> Self {
-        let (dir, upstream) = (tempfile::tempdir().unwrap(), Upstream::start().await);
+        let (temp, upstream) = (tempfile::tempdir().unwrap(), Upstream::start().await);
         let broken = upstream::start_broken().await;
         let mode = match job {
             Job::Service { .. } => Mode::Service { is_beside: false },
             Job::Hook { .. } => Mode::Hook { awaits_reboot: false },
         };
         let settings = Settings {
-            folder: dir.path().join("agent"),
+            dir: temp.path().join("agent"),
             product: "os".to_owned(),
             device: Some("dev-1".to_owned()),
             upstreams: [broken, upstream.address].map(|address| format!("http://{address}").parse().unwrap()).into(),
@@ -62,10 +62,10 @@ impl Device {
             grace: Duration::from_secs(5),
             keeps_file: false,
             sharing: None,
-            authority: None,
+            ca: None,
             device_token_file: None,
         };
-        Self { dir, upstream, settings, agent: None }
+        Self { temp, upstream, settings, agent: None }
     }
 
     async fn service() -> Self {
@@ -73,27 +73,27 @@ impl Device {
     }
 
     fn start(&mut self) {
-        let (nudge, nudges) = mpsc::channel(1);
-        self.agent = Some((nudge, tokio::spawn(agent::run(self.settings.clone(), Platform::system(), nudges))));
+        let (control, controls) = mpsc::channel(1);
+        self.agent = Some((control, tokio::spawn(agent::run(self.settings.clone(), Platform::system(), controls))));
     }
 
-    async fn nudge(&self) {
-        self.agent.as_ref().unwrap().0.send(Nudge::Look).await.unwrap();
+    async fn control(&self) {
+        self.agent.as_ref().unwrap().0.send(Nudge::Reload).await.unwrap();
     }
 
     async fn stop(&mut self) {
-        let (nudge, agent) = self.agent.take().unwrap();
-        nudge.send(Nudge::Stop).await.unwrap();
+        let (control, agent) = self.agent.take().unwrap();
+        control.send(Nudge::Stop).await.unwrap();
         agent.await.unwrap().unwrap();
     }
 
-    fn folder(&self) -> Folder {
-        Folder::new(Platform::system().vfs, self.settings.folder.clone())
+    fn dir(&self) -> DataDir {
+        DataDir::new(Platform::system().vfs, self.settings.dir.clone())
     }
 
     /// `None` until the agent has written something.
     fn status(&self) -> Option<Status> {
-        Status::read(&self.folder(), 0).ok()
+        Status::read(&self.dir(), 0).ok()
     }
 
     fn is_pending(&self, word: &str) -> bool {
@@ -101,26 +101,26 @@ impl Device {
     }
 
     fn runs(&self) -> Option<String> {
-        self.folder().known().unwrap()?.installed?.target.version
+        self.dir().read_state().unwrap()?.installed?.target.version
     }
 
     async fn until(&self, what: &str, is_so: impl Fn(&Self) -> bool) {
-        let (start, mut looks) = (Instant::now(), tokio::time::interval(Duration::from_millis(5)));
+        let (start, mut ticks) = (Instant::now(), tokio::time::interval(Duration::from_millis(5)));
         while !is_so(self) {
-            assert!(start.elapsed() < WAIT_MAX, "{what}: {:?}, {:?}", self.upstream.events(), self.status());
-            looks.tick().await;
+            assert!(start.elapsed() < TIMEOUT, "{what}: {:?}, {:?}", self.upstream.events(), self.status());
+            ticks.tick().await;
         }
     }
 
     /// Lines that payloads have written.
     fn log(&self) -> Vec<String> {
-        let log = std::fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
+        let log = std::fs::read_to_string(self.temp.path().join("log")).unwrap_or_default();
         log.lines().map(str::to_owned).collect()
     }
 
     /// A service that logs its start and stop.
     fn payload(&self) -> String {
-        let log = self.dir.path().join("log");
+        let log = self.temp.path().join("log");
         format!(
             "#!/bin/sh\nexec 2>/dev/null\nlog={}\necho \"start $TIDEGATE_VERSION${{1:+ $1}}\" >>$log\n\
             trap 'echo \"end $TIDEGATE_VERSION\" >>$log; exit 0' TERM\nwhile :; do sleep 0.02; done\n",
@@ -142,16 +142,16 @@ async fn an_update_takes_the_place_of_the_old_version() {
     let events = ["downloading 1", "installing 1", "succeeded 1", "downloading 2", "installing 2", "succeeded 2"];
     assert_eq!(device.upstream.events(), events);
     {
-        let known = device.upstream.known.lock().unwrap();
-        let check = known.checks.last().unwrap();
+        let recorded = device.upstream.recorded.lock().unwrap();
+        let check = recorded.checks.last().unwrap();
         assert_eq!((check["attributes"]["model"].as_str(), check["tags"][0].as_str()), (Some("kelp"), Some("canary")));
-        let event = &known.events[0];
+        let event = &recorded.events[0];
         assert_eq!((event["device"].as_str(), event["release"].as_str()), (Some("dev-1"), Some("os-1")));
     }
     // A second agent on the same directory is rejected, and the first continues.
-    let (_nudge, nudges) = mpsc::channel(1);
-    let second = agent::run(device.settings.clone(), Platform::system(), nudges).await;
-    assert!(matches!(second, Err(AgentError::Folder(FolderError::Taken(_)))), "{second:?}");
+    let (_nudge, controls) = mpsc::channel(1);
+    let second = agent::run(device.settings.clone(), Platform::system(), controls).await;
+    assert!(matches!(second, Err(AgentError::DataDir(DataDirError::Locked(_)))), "{second:?}");
 
     device.stop().await;
     assert_eq!(device.log().last().unwrap(), "end 2");
@@ -164,7 +164,7 @@ async fn an_update_takes_the_place_of_the_old_version() {
 
 /// A delta that does not apply falls back to the full download.
 #[tokio::test]
-async fn a_version_comes_as_the_difference_to_the_last_one() {
+async fn an_update_is_downloaded_as_a_delta() {
     let mut device = Device::service().await;
     // Poorly compressible content.
     let noise: String =
@@ -173,25 +173,25 @@ async fn a_version_comes_as_the_difference_to_the_last_one() {
     let (first, second, third) = (payload("1"), payload("2"), payload("3"));
     let sizes = [&first, &second].map(|payload| payload.len());
     let other = format!("{third}and more");
-    let differences = [(&first, &second), (&other, &third)].map(|(old, new)| {
+    let deltas = [(&first, &second), (&other, &third)].map(|(old, new)| {
         let mut bytes = Vec::new();
         tidegate_delta::make(&mut Cursor::new(old), &mut Cursor::new(new), &mut bytes, |_| {}).unwrap();
         bytes
     });
-    assert!(differences[0].len() * 10 < sizes[1], "{}", differences[0].len());
+    assert!(deltas[0].len() * 10 < sizes[1], "{}", deltas[0].len());
 
     device.upstream.offers("1", first.as_bytes());
     device.start();
     device.until("v1 is installed", |device| device.runs().as_deref() == Some("1")).await;
     let base = device.upstream.offer("1", first.as_bytes())["artifacts"][0]["sha256"].clone();
-    device.upstream.offers_with("2", second.as_bytes(), &differences[0], &base);
+    device.upstream.offers_with("2", second.as_bytes(), &deltas[0], &base);
     device.until("v2 is installed", |device| device.runs().as_deref() == Some("2")).await;
-    assert_eq!(device.upstream.known.lock().unwrap().sent, ["/files/1", "/files/2-from"]);
+    assert_eq!(device.upstream.recorded.lock().unwrap().sent, ["/files/1", "/files/2-from"]);
     // This one was made for another file than the one that is installed.
     let base = device.upstream.offer("2", second.as_bytes())["artifacts"][0]["sha256"].clone();
-    device.upstream.offers_with("3", third.as_bytes(), &differences[1], &base);
+    device.upstream.offers_with("3", third.as_bytes(), &deltas[1], &base);
     device.until("v3 is installed", |device| device.runs().as_deref() == Some("3")).await;
-    assert_eq!(device.upstream.known.lock().unwrap().sent[2..], ["/files/3-from", "/files/3"]);
+    assert_eq!(device.upstream.recorded.lock().unwrap().sent[2..], ["/files/3-from", "/files/3"]);
     device.stop().await;
 }
 
@@ -201,9 +201,9 @@ async fn devices_of_a_site_fetch_from_each_other() {
     let mut first = Device::service().await;
     let payload = first.payload();
     let upstream = first.upstream.clone();
-    upstream.offers_kept("1", payload.as_bytes());
+    upstream.offers_hosted("1", payload.as_bytes());
     let broken = upstream::start_broken().await.to_string();
-    upstream.known.lock().unwrap().neighbours.push(broken);
+    upstream.recorded.lock().unwrap().peers.push(broken);
     let sharing = || {
         let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         Some(Sharing { site: "shop 12".to_owned(), address, bytes_min: 1 })
@@ -211,7 +211,7 @@ async fn devices_of_a_site_fetch_from_each_other() {
     first.settings.sharing = sharing();
     first.start();
     first.until("v1 is installed", |device| device.runs().as_deref() == Some("1")).await;
-    assert_eq!(upstream.known.lock().unwrap().sent.len(), 1);
+    assert_eq!(upstream.recorded.lock().unwrap().sent.len(), 1);
 
     let mut second = Device::service().await;
     second.settings.upstreams = first.settings.upstreams.clone();
@@ -219,8 +219,8 @@ async fn devices_of_a_site_fetch_from_each_other() {
     second.start();
     second.until("v1 is installed", |device| device.runs().as_deref() == Some("1")).await;
     {
-        let known = upstream.known.lock().unwrap();
-        assert_eq!((known.sent.len(), known.neighbours.len()), (1, 3), "{:?}", known.sent);
+        let recorded = upstream.recorded.lock().unwrap();
+        assert_eq!((recorded.sent.len(), recorded.peers.len()), (1, 3), "{:?}", recorded.sent);
     }
     first.stop().await;
     second.stop().await;
@@ -228,9 +228,9 @@ async fn devices_of_a_site_fetch_from_each_other() {
 
 /// Advances 200 ms at every reading, as on an overloaded machine.
 #[derive(Default)]
-struct Hurried(AtomicU64);
+struct FastClock(AtomicU64);
 
-impl Clock for Hurried {
+impl Clock for FastClock {
     fn boot(&self) -> BootTime {
         BootTime(Duration::from_millis(self.0.fetch_add(200, Ordering::Relaxed)))
     }
@@ -246,12 +246,12 @@ impl Clock for Hurried {
 }
 
 #[tokio::test]
-async fn what_falls_due_between_two_looks_at_the_clock_is_done() {
+async fn deadlines_between_two_clock_readings_are_not_missed() {
     let mut device = Device::service().await;
-    let (nudge, nudges) = mpsc::channel(1);
-    let platform = Platform { clock: Arc::new(Hurried::default()), ..Platform::system() };
-    device.agent = Some((nudge, tokio::spawn(agent::run(device.settings.clone(), platform, nudges))));
-    device.until("it asks again and again", |device| device.upstream.known.lock().unwrap().checks.len() > 5).await;
+    let (control, controls) = mpsc::channel(1);
+    let platform = Platform { clock: Arc::new(FastClock::default()), ..Platform::system() };
+    device.agent = Some((control, tokio::spawn(agent::run(device.settings.clone(), platform, controls))));
+    device.until("it asks again and again", |device| device.upstream.recorded.lock().unwrap().checks.len() > 5).await;
     device.stop().await;
 }
 
@@ -264,7 +264,7 @@ async fn a_version_that_crashes_gives_way_to_the_last_good_one() {
     device.upstream.offers("2", b"#!/bin/sh\necho 'no \x1b[31mconfiguration' >&2\nexit 3\n");
     device.until("v2 is given up", |device| device.upstream.events().contains(&"rolled_back_locally 2 CRASHED".to_owned())).await;
     device.until("v1 runs again", |device| device.log().len() == 3).await;
-    let failed = device.upstream.known.lock().unwrap().events.iter().find(|event| event["kind"] == "failed").cloned().unwrap();
+    let failed = device.upstream.recorded.lock().unwrap().events.iter().find(|event| event["kind"] == "failed").cloned().unwrap();
     assert_eq!(failed["message"], "exit code 3: no \u{fffd}[31mconfiguration");
 
     device.upstream.offers("3", b"\x00\x01 no program");
@@ -277,7 +277,7 @@ async fn a_version_that_crashes_gives_way_to_the_last_good_one() {
 async fn what_is_paused_right_before_it_is_installed_is_not_installed() {
     let mut device = Device::service().await;
     let offer = device.upstream.offer("1", device.payload().as_bytes());
-    device.upstream.answers(move |check| if check["pending"] == Value::Null { offer.clone() } else { nothing("PAUSED") });
+    device.upstream.responds(move |check| if check["pending"] == Value::Null { offer.clone() } else { nothing("PAUSED") });
     device.start();
     device.until("it is asked for again", |device| device.is_pending("not offered any more")).await;
     assert_eq!(device.status().unwrap().reason.as_deref(), Some("PAUSED"));
@@ -286,14 +286,14 @@ async fn what_is_paused_right_before_it_is_installed_is_not_installed() {
 }
 
 #[tokio::test]
-async fn a_cut_download_goes_on_where_it_was() {
+async fn an_interrupted_download_resumes() {
     let mut device = Device::service().await;
     device.upstream.offers("1", format!("{}#{}", device.payload(), "x".repeat(100_000)).as_bytes());
-    device.upstream.known.lock().unwrap().cut_after = Some(70_000);
+    device.upstream.recorded.lock().unwrap().cut_after = Some(70_000);
     device.start();
     device.until("v1 is installed", |device| device.runs().as_deref() == Some("1")).await;
     device.stop().await;
-    let ranges = device.upstream.known.lock().unwrap().ranges.clone();
+    let ranges = device.upstream.recorded.lock().unwrap().ranges.clone();
     assert_eq!(ranges, [None, Some("bytes=70000-".to_owned())]);
 }
 
@@ -302,11 +302,11 @@ async fn a_file_that_is_not_what_was_offered_is_refused() {
     let mut device = Device::service().await;
     let payload = device.payload();
     device.upstream.offers("1", payload.as_bytes());
-    device.upstream.known.lock().unwrap().files.insert("/files/1".to_owned(), payload.replace("start", "START").into_bytes());
+    device.upstream.recorded.lock().unwrap().files.insert("/files/1".to_owned(), payload.replace("start", "START").into_bytes());
     device.start();
-    device.until("that is told", |device| device.upstream.events().contains(&"failed 1 WRONG_DIGEST".to_owned())).await;
+    device.until("it is reported", |device| device.upstream.events().contains(&"failed 1 WRONG_DIGEST".to_owned())).await;
     device.upstream.offers("2", payload.as_bytes());
-    device.upstream.known.lock().unwrap().files.insert("/files/2".to_owned(), b"short".to_vec());
+    device.upstream.recorded.lock().unwrap().files.insert("/files/2".to_owned(), b"short".to_vec());
     device.until("that, too", |device| device.upstream.events().contains(&"failed 2 WRONG_SIZE".to_owned())).await;
     device.stop().await;
     assert_eq!((device.runs(), device.log()), (None, vec![]));
@@ -331,8 +331,8 @@ async fn an_archive_is_unpacked_where_it_belongs() {
     let payload = device.payload();
     device.upstream.offers("1", &archive("../../evil", &payload));
     device.start();
-    device.until("that is told", |device| device.upstream.events().contains(&"failed 1 BAD_ARCHIVE".to_owned())).await;
-    assert!(!device.dir.path().join("evil").exists() && !device.settings.folder.join("evil").exists());
+    device.until("it is reported", |device| device.upstream.events().contains(&"failed 1 BAD_ARCHIVE".to_owned())).await;
+    assert!(!device.temp.path().join("evil").exists() && !device.settings.dir.join("evil").exists());
     device.upstream.offers("2", &archive("data", &payload.replace("${1:+ $1}", " $(cat data)")));
     device.until("v2 is installed", |device| device.runs().as_deref() == Some("2")).await;
     assert_eq!(device.log(), ["start 2 beside it"]);
@@ -342,21 +342,21 @@ async fn an_archive_is_unpacked_where_it_belongs() {
 #[tokio::test]
 async fn a_command_installs_and_somebody_confirms() {
     let mut device = Device::new(Job::Hook { command: String::new() }).await;
-    let copy = device.dir.path().join("installed");
+    let copy = device.temp.path().join("installed");
     let command = format!("cat $TIDEGATE_FILE >{}; echo done; exit $(cat $TIDEGATE_FILE)", copy.display());
     device.settings.job = Job::Hook { command };
     device.upstream.offers("1", b"4");
     device.start();
-    device.until("that is told", |device| device.upstream.events().contains(&"failed 1 INSTALL_FAILED".to_owned())).await;
+    device.until("it is reported", |device| device.upstream.events().contains(&"failed 1 INSTALL_FAILED".to_owned())).await;
     device.upstream.offers("2", b"0");
     let waits = |device: &Device| device.is_pending("waits for confirm");
     device.until("it waits", waits).await;
     device.stop().await;
     device.start();
     device.until("it still waits", |device| waits(device) && device.status().unwrap().agent_runs).await;
-    write(&device.folder(), &Wish::Confirm, 1).unwrap();
-    device.nudge().await;
-    device.until("that is told", |device| device.upstream.events().contains(&"succeeded 2".to_owned())).await;
+    write(&device.dir(), &UserCommand::Confirm, 1).unwrap();
+    device.control().await;
+    device.until("it is reported", |device| device.upstream.events().contains(&"succeeded 2".to_owned())).await;
     assert_eq!((device.runs().as_deref(), std::fs::read(copy).unwrap()), (Some("2"), b"0".to_vec()));
     device.stop().await;
 }
@@ -367,7 +367,7 @@ async fn what_a_killed_agent_leaves_behind_does_not_run_twice() {
     device.upstream.offers("1", device.payload().as_bytes());
     let start = || {
         let mut agent = tokio::process::Command::new(env!("CARGO_BIN_EXE_tidegate-agent"));
-        agent.arg("--dir").arg(&device.settings.folder).args([
+        agent.arg("--dir").arg(&device.settings.dir).args([
             "--product",
             "os",
             "--run",
@@ -393,8 +393,8 @@ async fn what_a_killed_agent_leaves_behind_does_not_run_twice() {
 #[tokio::test]
 async fn upstreams_are_trusted_by_their_certificates() {
     let mut device = Device::service().await;
-    let dir = device.dir.path().to_owned();
-    let path = |name: &str| dir.join(name);
+    let temp = device.temp.path().to_owned();
+    let path = |name: &str| temp.join(name);
     let rcgen::CertifiedKey { cert, signing_key } = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
     std::fs::write(path("cert.pem"), cert.pem()).unwrap();
     std::fs::write(path("key.pem"), signing_key.serialize_pem()).unwrap();
@@ -404,32 +404,32 @@ async fn upstreams_are_trusted_by_their_certificates() {
     let upstream = Upstream::start_on(&TlsNetwork::new(network, vfs, clock, Some(listen), None).unwrap()).await;
     upstream.offers("1", device.payload().as_bytes());
 
-    device.settings.authority = Some(path("cert.pem"));
+    device.settings.ca = Some(path("cert.pem"));
     device.settings.upstreams = vec![format!("https://localhost:{}", upstream.address.port()).parse().unwrap()];
     device.start();
     device.until("v1 is installed", |device| device.runs().as_deref() == Some("1")).await;
     device.stop().await;
-    device.settings.authority = Some(path("key.pem"));
-    let (_nudge, nudges) = mpsc::channel(1);
-    let refused = agent::run(device.settings.clone(), Platform::system(), nudges).await;
+    device.settings.ca = Some(path("key.pem"));
+    let (_nudge, controls) = mpsc::channel(1);
+    let refused = agent::run(device.settings.clone(), Platform::system(), controls).await;
     assert!(matches!(refused, Err(AgentError::Tls(_))), "{refused:?}");
 }
 
 #[tokio::test]
 async fn a_full_disk_is_named() {
     /// Enough for the state, but not for the release.
-    const ROOM: u64 = 50_000;
+    const CAPACITY: u64 = 50_000;
     let device = Device::service().await;
     let vfs = FaultVfs::new();
-    vfs.set_capacity(Some(ROOM));
+    vfs.set_capacity(Some(CAPACITY));
     device.upstream.offers("1", &[b'x'; 100_000]);
-    let (nudge, nudges) = mpsc::channel(1);
+    let (control, controls) = mpsc::channel(1);
     let platform = Platform { vfs: Arc::new(vfs.clone()), ..Platform::system() };
-    let agent = tokio::spawn(agent::run(device.settings.clone(), platform, nudges));
+    let agent = tokio::spawn(agent::run(device.settings.clone(), platform, controls));
     device.until("it is reported", |device| device.upstream.events().contains(&"failed 1 DISK_FULL".to_owned())).await;
-    nudge.send(Nudge::Stop).await.unwrap();
+    control.send(Nudge::Stop).await.unwrap();
     agent.await.unwrap().unwrap();
-    assert!(vfs.used() < ROOM, "half a file is still there");
+    assert!(vfs.used() < CAPACITY, "half a file is still there");
 }
 
 #[tokio::test]
@@ -439,34 +439,34 @@ async fn a_power_loss_costs_only_what_was_not_durable() {
     let upstream = Upstream::start().await;
     let url = format!("http://{}", upstream.address).parse().unwrap();
     let content: Vec<u8> = (0..BYTES).map(|at| (at % 251) as u8).collect();
-    let answer: Answer = serde_json::from_value(upstream.offer("1", &content)).unwrap();
+    let response: CheckResponse = serde_json::from_value(upstream.offer("1", &content)).unwrap();
     let downloads = |vfs: &FaultVfs| {
         let platform = Platform { vfs: Arc::new(vfs.clone()), ..Platform::system() };
-        let folder = Folder::new(Arc::clone(&platform.vfs), PathBuf::from("/agent"));
-        drop(folder.take().unwrap());
+        let dir = DataDir::new(Arc::clone(&platform.vfs), PathBuf::from("/agent"));
+        drop(dir.lock().unwrap());
         let spawner = Arc::clone(&platform.spawner);
-        let web = Client::new(Config::new(WAIT_MAX), &platform).unwrap();
-        Downloads { web, folder, spawner, payload: Payload::File, keeps_archive: false, sharing: None }
+        let client = Client::new(Config::new(TIMEOUT), &platform).unwrap();
+        Downloads { client, dir, spawner, payload: Payload::File, keeps_archive: false, sharing: None }
     };
     // The number of disk operations depends on how the bytes arrive.
     for cut in (1..).step_by(2) {
         let vfs = FaultVfs::new();
         let first = downloads(&vfs);
         vfs.cut_power_after(cut);
-        let fetched = first.fetch(&answer.artifacts[0], None, &url).await;
+        let fetched = first.fetch(&response.artifacts[0], None, &url).await;
         if !vfs.is_off() {
             fetched.unwrap();
             break;
         }
         let vfs = vfs.crash(cut);
         let second = downloads(&vfs);
-        second.fetch(&answer.artifacts[0], None, &url).await.unwrap();
+        second.fetch(&response.artifacts[0], None, &url).await.unwrap();
         let mut bytes = vec![0; BYTES];
-        let path = second.folder.file(&answer.artifacts[0].sha256);
+        let path = second.dir.file(&response.artifacts[0].sha256);
         vfs.open(&path, OpenMode::Read).unwrap().read_at(0, &mut bytes).unwrap();
         assert!(bytes == content, "cut at {cut}");
     }
-    let ranges = upstream.known.lock().unwrap().ranges.clone();
+    let ranges = upstream.recorded.lock().unwrap().ranges.clone();
     assert!(ranges.iter().flatten().count() > 0, "no download went on where it was: {ranges:?}");
 }
 
@@ -477,13 +477,13 @@ async fn url_credentials_are_sent_but_not_reported() {
     device.settings.upstreams = vec![format!("http://me:hunter2@{address}").parse().unwrap()];
     let mut offer = device.upstream.offer("1", b"x");
     offer["artifacts"][0]["url"] = format!("http://{address}/missing?signature=hunter2").into();
-    device.upstream.answers(move |_| offer.clone());
+    device.upstream.responds(move |_| offer.clone());
     device.start();
     device.until("it is reported", |device| device.upstream.events().contains(&"failed 1 DOWNLOAD_FAILED".to_owned())).await;
     device.stop().await;
-    let (known, status) = (device.upstream.known.lock().unwrap(), device.status().unwrap());
-    assert!(known.authorizations.iter().all(|value| value.as_ref().is_some_and(|value| value == "Basic bWU6aHVudGVyMg==")));
-    for shown in [format!("{:?}", known.events), status.to_string(), status.to_json()] {
+    let (recorded, status) = (device.upstream.recorded.lock().unwrap(), device.status().unwrap());
+    assert!(recorded.authorizations.iter().all(|value| value.as_ref().is_some_and(|value| value == "Basic bWU6aHVudGVyMg==")));
+    for shown in [format!("{:?}", recorded.events), status.to_string(), status.to_json()] {
         assert!(shown.contains("/missing returned 404") && !shown.contains("hunter2"), "{shown}");
     }
 }

@@ -34,7 +34,7 @@ pub enum Error {
     Io(#[from] io::Error),
     /// It is malformed, truncated, of a newer format, or for another base.
     #[error("{0}")]
-    Unusable(&'static str),
+    Invalid(&'static str),
 }
 
 /// The part of the old file that belongs to a segment of the new one.
@@ -54,7 +54,7 @@ pub fn make(
     old: &mut (impl Read + Seek),
     new: &mut impl Read,
     out: &mut impl Write,
-    mut told: impl FnMut(u64),
+    mut progress: impl FnMut(u64),
 ) -> io::Result<()> {
     out.write_all(&MAGIC)?;
     out.write_all(&FORMAT.to_le_bytes())?;
@@ -76,7 +76,7 @@ pub fn make(
         out.write_all(&length.to_le_bytes())?;
         out.write_all(&frame)?;
         done += content.len() as u64;
-        told(done);
+        progress(done);
     }
     Ok(())
 }
@@ -87,12 +87,12 @@ pub fn make(
 /// The delta is invalid or I/O failed; discard the output.
 pub fn apply(old: &mut (impl Read + Seek), delta: &mut impl Read, out: &mut impl Write, bytes_max: u64) -> Result<(), Error> {
     let mut head = [0; 12];
-    delta.read_exact(&mut head).map_err(cut)?;
+    delta.read_exact(&mut head).map_err(truncated)?;
     if head[..8] != MAGIC {
-        return Err(Error::Unusable("it is no difference between files"));
+        return Err(Error::Invalid("not a delta file"));
     }
     if head[8..] != FORMAT.to_le_bytes() {
-        return Err(Error::Unusable("its format is of another version"));
+        return Err(Error::Invalid("unsupported delta format version"));
     }
     let mut left = bytes_max;
     for segment in 0.. {
@@ -101,26 +101,26 @@ pub fn apply(old: &mut (impl Read + Seek), delta: &mut impl Read, out: &mut impl
         let length = match <[u8; 4]>::try_from(length.as_slice()) {
             Ok(length) => u32::from_le_bytes(length),
             Err(_) if length.is_empty() => break,
-            Err(_) => return Err(cut(io::ErrorKind::UnexpectedEof.into())),
+            Err(_) => return Err(truncated(io::ErrorKind::UnexpectedEof.into())),
         };
         if length > FRAME_BYTES_MAX {
-            return Err(Error::Unusable("a part of it is too long"));
+            return Err(Error::Invalid("a delta frame is too large"));
         }
         let mut frame = vec![0; length as usize];
-        delta.read_exact(&mut frame).map_err(cut)?;
+        delta.read_exact(&mut frame).map_err(truncated)?;
         let dictionary = dictionary(old, segment)?;
         let mut decoder = read::Decoder::with_ref_prefix(frame.as_slice(), &dictionary)?;
         decoder.window_log_max(WINDOW_LOG)?;
         // Read one extra byte to detect an overrun.
         let mut content = Vec::new();
         let read = decoder.take(left.min(SEGMENT_BYTES) + 1).read_to_end(&mut content);
-        read.map_err(|_| Error::Unusable("it was made for another file, or is damaged"))?;
-        left = left.checked_sub(content.len() as u64).ok_or(Error::Unusable("it makes more bytes than the new file has"))?;
+        read.map_err(|_| Error::Invalid("the delta is corrupt or has another base"))?;
+        left = left.checked_sub(content.len() as u64).ok_or(Error::Invalid("the delta's output exceeds the expected size"))?;
         out.write_all(&content)?;
     }
     Ok(())
 }
 
-fn cut(error: io::Error) -> Error {
-    if error.kind() == io::ErrorKind::UnexpectedEof { Error::Unusable("it ends too early") } else { error.into() }
+fn truncated(error: io::Error) -> Error {
+    if error.kind() == io::ErrorKind::UnexpectedEof { Error::Invalid("the delta is truncated") } else { error.into() }
 }

@@ -9,8 +9,9 @@ use rustix::fs::Access;
 ///
 /// # Errors
 /// The I/O error, with the offending path.
-pub fn can_hold_files(folder: &Path) -> io::Result<()> {
-    for path in folder.ancestors() {
+// RENAME: check_writable
+pub fn can_hold_files(dir: &Path) -> io::Result<()> {
+    for path in dir.ancestors() {
         // The last ancestor of a relative path is empty.
         let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
         let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
@@ -28,10 +29,12 @@ pub fn can_hold_files(folder: &Path) -> io::Result<()> {
 
 /// Disk space, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: DiskSpace
 pub struct Room {
     /// Available to this process.
     pub free: u64,
     /// Total capacity.
+    // RENAME: total
     pub whole: u64,
 }
 
@@ -39,8 +42,9 @@ pub struct Room {
 ///
 /// # Errors
 /// An I/O error.
-pub fn room(folder: &Path) -> io::Result<Room> {
-    let there = folder.ancestors().find(|path| path.exists()).unwrap_or(Path::new("."));
+// RENAME: disk_space
+pub fn room(dir: &Path) -> io::Result<Room> {
+    let there = dir.ancestors().find(|path| path.exists()).unwrap_or(Path::new("."));
     let disk = rustix::fs::statvfs(there)?;
     Ok(Room { free: disk.f_bavail.saturating_mul(disk.f_frsize), whole: disk.f_blocks.saturating_mul(disk.f_frsize) })
 }
@@ -51,21 +55,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_room_of_a_folder_is_that_of_its_disk() {
-        let dir = tempfile::tempdir().unwrap();
-        let room_here = room(dir.path()).unwrap();
+    fn a_missing_directory_has_the_disk_space_of_its_parent() {
+        let temp = tempfile::tempdir().unwrap();
+        let room_here = room(temp.path()).unwrap();
         assert!(0 < room_here.free && room_here.free <= room_here.whole);
-        assert_eq!(room(&dir.path().join("a/b")).unwrap().whole, room_here.whole);
+        assert_eq!(room(&temp.path().join("a/b")).unwrap().whole, room_here.whole);
     }
 
     #[test]
     fn a_folder_is_judged_by_what_is_there_and_not_made() {
-        let dir = tempfile::tempdir().unwrap();
-        can_hold_files(dir.path()).unwrap();
-        can_hold_files(&dir.path().join("a/b/c")).unwrap();
+        let temp = tempfile::tempdir().unwrap();
+        can_hold_files(temp.path()).unwrap();
+        can_hold_files(&temp.path().join("a/b/c")).unwrap();
         can_hold_files(Path::new("no-such-folder/within")).unwrap();
-        assert!(!dir.path().join("a").exists() && !Path::new("no-such-folder").exists());
-        let file = dir.path().join("file");
+        assert!(!temp.path().join("a").exists() && !Path::new("no-such-folder").exists());
+        let file = temp.path().join("file");
         std::fs::write(&file, "").unwrap();
         for path in [file.clone(), file.join("below")] {
             let refused = can_hold_files(&path).unwrap_err();

@@ -4,15 +4,15 @@
 #[must_use]
 pub fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     let chain = std::iter::successors(Some(error), |error| error.source());
-    let mut said = String::new();
+    let mut line = String::new();
     for text in chain.map(ToString::to_string).filter(|text| !text.is_empty()) {
-        if said.is_empty() {
-            said = text;
-        } else if !said.ends_with(&text) {
-            said.push_str(&format!(": {text}"));
+        if line.is_empty() {
+            line = text;
+        } else if !line.ends_with(&text) {
+            line.push_str(&format!(": {text}"));
         }
     }
-    said
+    line
 }
 
 #[cfg(test)]

@@ -76,9 +76,9 @@ mod tests {
     use super::*;
 
     /// Advances by the next step, in milliseconds, at every reading.
-    struct HeldUp(Mutex<(i64, Vec<i64>)>);
+    struct SteppingClock(Mutex<(i64, Vec<i64>)>);
 
-    impl HeldUp {
+    impl SteppingClock {
         fn next(&self) -> i64 {
             let mut state = self.0.lock().expect("no panic under this lock");
             state.0 += state.1.pop().unwrap_or_default();
@@ -86,7 +86,7 @@ mod tests {
         }
     }
 
-    impl Clock for HeldUp {
+    impl Clock for SteppingClock {
         fn boot(&self) -> BootTime {
             BootTime(Duration::from_millis(self.next().unsigned_abs()))
         }
@@ -99,14 +99,14 @@ mod tests {
     #[test]
     fn a_thread_that_is_held_up_between_two_clocks_reads_them_again() {
         // Popped from the end: held up before the wall clock, then after it, then not at all.
-        let clock = HeldUp(Mutex::new((0, vec![0, 0, 1, 700, 0, 3, 0, 500, 2])));
+        let clock = SteppingClock(Mutex::new((0, vec![0, 0, 1, 700, 0, 3, 0, 500, 2])));
         let (boot, wall_ms) = clock.both();
         assert_eq!(wall_ms - i64::try_from(boot.0.as_millis()).expect("small"), 1_000);
     }
 
     #[test]
-    fn who_is_always_held_up_ends_all_the_same() {
-        let clock = HeldUp(Mutex::new((0, vec![500; 1_000])));
+    fn retries_are_bounded() {
+        let clock = SteppingClock(Mutex::new((0, vec![500; 1_000])));
         let (boot, _) = clock.both();
         assert!(boot.0 > Duration::ZERO);
     }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::net::TcpStream;
 
 use crate::runtime_thread::RuntimeThread;
-use crate::spawn::{Spawner, Task, caught};
+use crate::spawn::{Spawner, Task, log_panic};
 
 /// Name of each thread.
 const THREAD: &str = "connections";
@@ -20,7 +20,7 @@ const THREAD: &str = "connections";
 pub(crate) struct ConnectionWorkers {
     threads: Vec<RuntimeThread>,
     /// The number of concurrent connections that stay on the accepting runtime.
-    few: usize,
+    unpinned: usize,
     /// Connections that are open, wherever they run.
     open: Arc<AtomicUsize>,
     next: AtomicUsize,
@@ -35,17 +35,17 @@ pub struct ConnectionWorker {
 
 impl ConnectionWorkers {
     /// Starts one worker per CPU.
-    pub(crate) fn start(few: usize) -> io::Result<Self> {
+    pub(crate) fn start(unpinned: usize) -> io::Result<Self> {
         let count = std::thread::available_parallelism().map_or(1, usize::from);
         let threads = (0..count).map(|_| RuntimeThread::start(THREAD)).collect::<io::Result<_>>()?;
-        Ok(Self { threads, few, open: Arc::default(), next: AtomicUsize::new(0) })
+        Ok(Self { threads, unpinned, open: Arc::default(), next: AtomicUsize::new(0) })
     }
 
     /// Assigns a worker, and registers the stream with its reactor.
     pub(crate) fn place(&self, stream: TcpStream) -> io::Result<(TcpStream, ConnectionWorker)> {
         let before = self.open.fetch_add(1, Ordering::Relaxed);
         let mut worker = ConnectionWorker { thread: None, open: Some(Arc::clone(&self.open)) };
-        if before < self.few {
+        if before < self.unpinned {
             return Ok((stream, worker));
         }
         let thread = &self.threads[self.next.fetch_add(1, Ordering::Relaxed) % self.threads.len()];
@@ -67,7 +67,7 @@ impl ConnectionWorker {
             drop(self);
         });
         match runtime {
-            Some(runtime) => drop(runtime.spawn(caught(name, counted))),
+            Some(runtime) => drop(runtime.spawn(log_panic(name, counted))),
             None => spawner.spawn(name, counted),
         }
     }

@@ -34,6 +34,7 @@ pub struct Proof {
 
 /// The clock readings taken before a probe was sent.
 #[derive(Clone, Copy, Debug)]
+// RENAME: ProbeStart
 pub struct Question {
     at: BootTime,
     offset_ms: i64,
@@ -94,7 +95,7 @@ struct Reference {
 /// The outcome of the latest probe.
 #[derive(Clone, Copy, Debug)]
 enum Attempt {
-    Answered,
+    Succeeded,
     Failed(BootTime),
     /// No source is reachable.
     Unreachable,
@@ -111,7 +112,7 @@ impl Freshness {
             was_proven: AtomicBool::new(false),
             reference: ArcSwapOption::empty(),
             generation: Mutex::new(0),
-            attempts: watch::Sender::new(Attempt::Answered),
+            attempts: watch::Sender::new(Attempt::Succeeded),
             wanted: Notify::new(),
             waiters: AtomicUsize::new(0),
             dropped: AtomicU64::new(0),
@@ -157,7 +158,7 @@ impl Freshness {
             Some(Breakage::ClockReadFirst) => return Some(padded(proof.taken_at.since(proof.as_of))),
             None => {}
         }
-        if is_apart(proof.offset_ms, offset_ms(wall_ms, now)) {
+        if is_stepped(proof.offset_ms, offset_ms(wall_ms, now)) {
             self.drop_proof(proof);
             return None;
         }
@@ -183,12 +184,12 @@ impl Freshness {
         let Some(_slot) = self.waiting_slot() else {
             return Err(self.stale(bound));
         };
-        let is_hopeless = match *attempts.borrow_and_update() {
-            Attempt::Answered => false,
+        let fails_fast = match *attempts.borrow_and_update() {
+            Attempt::Succeeded => false,
             Attempt::Failed(at) => self.inner.clock.boot().since(at) < FRESHNESS_FAILURE_MEMORY,
             Attempt::Unreachable => true,
         };
-        if is_hopeless {
+        if fails_fast {
             return Err(self.stale(bound));
         }
         self.inner.wanted.notify_one();
@@ -196,7 +197,7 @@ impl Freshness {
             while attempts.changed().await.is_ok() {
                 let attempt = *attempts.borrow_and_update();
                 let proof = self.within(bound);
-                if proof.is_some() || !matches!(attempt, Attempt::Answered) {
+                if proof.is_some() || !matches!(attempt, Attempt::Succeeded) {
                     return proof;
                 }
             }
@@ -212,7 +213,7 @@ impl Freshness {
     #[must_use]
     pub fn decision_wall_ms(&self) -> i64 {
         let local = self.inner.clock.wall_ms();
-        self.inner.reference.load().as_ref().map_or(local, |reference| local.min(self.carried_on(reference)))
+        self.inner.reference.load().as_ref().map_or(local, |reference| local.min(self.extrapolate(reference)))
     }
 
     /// How far the local wall clock is ahead of the cluster's, if that is far enough for an alarm.
@@ -220,21 +221,22 @@ impl Freshness {
     pub fn clock_alarm_ms(&self) -> Option<i64> {
         let reference = self.inner.reference.load();
         let cluster_ms =
-            reference.as_ref().filter(|reference| reference.is_timely).map(|reference| self.carried_on(reference))?;
+            reference.as_ref().filter(|reference| reference.is_timely).map(|reference| self.extrapolate(reference))?;
         let ahead_ms = self.inner.clock.wall_ms().saturating_sub(cluster_ms);
         (u128::from(ahead_ms.unsigned_abs()) > CLOCK_SKEW_MAX.as_millis()).then_some(ahead_ms)
     }
 
-    fn carried_on(&self, reference: &Reference) -> i64 {
+    fn extrapolate(&self, reference: &Reference) -> i64 {
         reference.wall_ms.saturating_add(whole_ms(self.inner.clock.boot().since(reference.at)))
     }
 
     /// Reads the clocks for a probe; every retry needs a new reading. Drops the proof if the clock was stepped.
     #[must_use]
+    // RENAME: start_probe
     pub fn ask(&self) -> Question {
         if let Some(proof) = self.proof() {
             let (boot, wall_ms) = self.inner.clock.both();
-            if is_apart(proof.offset_ms, offset_ms(wall_ms, boot)) {
+            if is_stepped(proof.offset_ms, offset_ms(wall_ms, boot)) {
                 self.drop_proof(&proof);
             }
         }
@@ -247,9 +249,9 @@ impl Freshness {
 
     /// Records the cluster's wall time from a response, and returns whether it was timely. A late response (the process may have
     /// been suspended) is used only if there is no other.
-    pub fn note_time(&self, question: &Question, wall_ms: i64) -> bool {
+    pub fn note_time(&self, probe: &Question, wall_ms: i64) -> bool {
         let at = self.inner.clock.boot();
-        let is_timely = at.since(question.at) <= CLOCK_WAY_MAX;
+        let is_timely = at.since(probe.at) <= CLOCK_WAY_MAX;
         if is_timely || self.inner.reference.load().is_none() {
             self.inner.reference.store(Some(Arc::new(Reference { wall_ms, at, is_timely })));
         }
@@ -258,17 +260,17 @@ impl Freshness {
 
     /// Records that the replica has caught up with a response whose source was `age` stale. Returns `false` if the clock was
     /// stepped meanwhile, or if the age reaches back before boot.
-    pub fn prove(&self, question: &Question, age: Duration) -> bool {
-        let Some(as_of) = question.at.0.checked_sub(age).map(BootTime) else { return false };
+    pub fn prove(&self, probe: &Question, age: Duration) -> bool {
+        let Some(as_of) = probe.at.0.checked_sub(age).map(BootTime) else { return false };
         let generation = self.generation();
-        if *generation != question.generation {
+        if *generation != probe.generation {
             return false;
         }
         self.inner.was_proven.store(true, Ordering::Release);
         if self.inner.proof.load().as_deref().is_none_or(|known| known.as_of < as_of) {
             let proof = Proof {
                 as_of,
-                offset_ms: question.offset_ms,
+                offset_ms: probe.offset_ms,
                 #[cfg(feature = "testing")]
                 taken_at: as_of,
             };
@@ -278,11 +280,13 @@ impl Freshness {
     }
 
     /// A probe succeeded: wakes the waiters.
+    // RENAME: probe_succeeded
     pub fn answered(&self) {
-        self.inner.attempts.send_replace(Attempt::Answered);
+        self.inner.attempts.send_replace(Attempt::Succeeded);
     }
 
     /// A probe failed: stale checks fail fast for a while.
+    // RENAME: probe_failed
     pub fn failed(&self) {
         self.inner.attempts.send_replace(Attempt::Failed(self.inner.clock.boot()));
     }
@@ -293,11 +297,13 @@ impl Freshness {
     }
 
     /// Requests an immediate probe.
+    // RENAME: request_probe
     pub fn want(&self) {
         self.inner.wanted.notify_one();
     }
 
     /// Resolves when a probe is requested.
+    // RENAME: probe_requested
     pub async fn wanted(&self) {
         self.inner.wanted.notified().await;
     }
@@ -361,6 +367,7 @@ pub fn padded(time: Duration) -> Duration {
 
 /// Milliseconds, rounded up so that staleness is never understated.
 #[must_use]
+// RENAME: millis_ceil
 pub fn whole_ms_up(age: Duration) -> u64 {
     u64::try_from(age.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }
@@ -378,7 +385,7 @@ pub fn offset_ms(wall_ms: i64, boot: BootTime) -> i64 {
 }
 
 /// Whether the wall clock was stepped between two offsets.
-fn is_apart(before_ms: i64, now_ms: i64) -> bool {
+fn is_stepped(before_ms: i64, now_ms: i64) -> bool {
     u128::from(now_ms.abs_diff(before_ms)) > CLOCK_STEP_MAX.as_millis()
 }
 

@@ -14,6 +14,7 @@ pub mod limits;
 pub mod net;
 pub mod random;
 pub mod rate_limit;
+mod rewind;
 pub mod runtime_thread;
 pub mod shared_port;
 pub mod spawn;
@@ -33,7 +34,7 @@ pub use random::{OsRandom, Random, SeededRandom};
 pub use rate_limit::RateLimit;
 pub use runtime_thread::RuntimeThread;
 pub use spawn::{HomeSpawner, Spawner, TokioSpawner};
-pub use tls::{ClientCertificates, ConnectTls, KeyPair, Lapsed, ListenTls, TlsError, TlsNetwork};
+pub use tls::{ClientCertificates, ConnectTls, KeyPair, ListenTls, TlsError, TlsNetwork};
 pub use vfs::{OpenMode, StdVfs, Vfs, VfsFile};
 
 /// All seams of one process.

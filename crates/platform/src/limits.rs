@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// Longest TLS handshake, either side. Then the connection is closed.
-pub const TLS_HANDSHAKE_MAX: Duration = Duration::from_secs(5);
+pub const TLS_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Concurrent TLS handshakes per listener. Further connections wait in the accept backlog.
 pub const TLS_HANDSHAKES_PENDING_MAX: usize = 1_024;
@@ -15,19 +15,20 @@ pub const TLS_RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 pub const TLS_FILE_BYTES_MAX: u64 = 1024 * 1024;
 
 /// Bytes of a plaintext request to a TLS listener that are drained before the connection is closed.
-pub const REFUSED_BYTES_MAX: usize = 64 * 1024;
+pub const PLAINTEXT_DRAIN_BYTES_MAX: usize = 64 * 1024;
 
 /// Minimum interval between warnings about clients on the wrong listener. Suppressed ones are counted.
+// RENAME: WARNING_INTERVAL
 pub const TOLD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Connections to a shared port that await classification (more wait in the backlog), or the second service (more are closed).
 pub const MARKED_CONNECTIONS_MAX: usize = 256;
 
 /// Time limit for the first bytes on a shared port. Then the connection is closed.
-pub const UNMARKED_MAX: Duration = Duration::from_secs(5);
+pub const MARKER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Delay after a failed accept, so that running out of descriptors does not spin.
-pub const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
+pub const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// Concurrent device connections that stay on the main runtime, which has the lowest latency at low load. More go to workers.
 pub const CONNECTIONS_BEFORE_WORKERS: usize = 8;
@@ -42,6 +43,7 @@ pub const BOTH_CLOCKS_TRIES: usize = 16;
 pub const FRESHNESS_WAITERS_MAX: usize = 1_024;
 
 /// How long a check waits for a probe before it is reported stale.
+// RENAME: FRESHNESS_TIMEOUT
 pub const FRESHNESS_WAIT_MAX: Duration = Duration::from_millis(200);
 
 /// For this long after a failed probe, stale checks do not wait.
@@ -55,4 +57,5 @@ pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(2);
 
 /// Longest round trip of a usable remote clock sample; it exceeds every probe timeout. A slower sample means that a process was
 /// suspended, and is ignored.
+// RENAME: CLOCK_ROUND_TRIP_MAX
 pub const CLOCK_WAY_MAX: Duration = Duration::from_secs(1);

@@ -51,8 +51,8 @@ pub trait Network: Send + Sync + 'static {
     /// Binds `addr`.
     fn listen(&self, addr: SocketAddr) -> NetFuture<'_, Box<dyn Listener>>;
     /// Binds `addr` and, if supported, pins all but the first `few` concurrent connections to worker threads.
-    fn listen_with_workers(&self, addr: SocketAddr, few: usize) -> NetFuture<'_, Box<dyn Listener>> {
-        let _ = few;
+    fn listen_with_workers(&self, addr: SocketAddr, unpinned: usize) -> NetFuture<'_, Box<dyn Listener>> {
+        let _ = unpinned;
         self.listen(addr)
     }
 }
@@ -82,10 +82,10 @@ impl Network for TcpNetwork {
         })
     }
 
-    fn listen_with_workers(&self, addr: SocketAddr, few: usize) -> NetFuture<'_, Box<dyn Listener>> {
+    fn listen_with_workers(&self, addr: SocketAddr, unpinned: usize) -> NetFuture<'_, Box<dyn Listener>> {
         Box::pin(async move {
             let listener = tokio::net::TcpListener::bind(addr).await?;
-            Ok(Box::new(TcpAcceptor { listener, workers: Some(ConnectionWorkers::start(few)?) }) as Box<dyn Listener>)
+            Ok(Box::new(TcpAcceptor { listener, workers: Some(ConnectionWorkers::start(unpinned)?) }) as Box<dyn Listener>)
         })
     }
 }
@@ -109,8 +109,8 @@ impl Listener for TcpAcceptor {
                 match accepted {
                     Ok(accepted) => return Ok(accepted),
                     Err(error) => {
-                        tracing::warn!(%error, "accept failed, going on");
-                        tokio::time::sleep(crate::limits::ACCEPT_PAUSE).await;
+                        tracing::warn!(%error, "accept failed, retrying");
+                        tokio::time::sleep(crate::limits::ACCEPT_RETRY_DELAY).await;
                     }
                 }
             }

@@ -15,7 +15,7 @@ pub struct RateLimit {
 #[derive(Debug, Default)]
 struct Last {
     admitted_at: Option<BootTime>,
-    left_out: u64,
+    suppressed: u64,
 }
 
 impl RateLimit {
@@ -29,11 +29,11 @@ impl RateLimit {
     pub fn admit(&self, now: BootTime) -> Option<u64> {
         let mut last = self.last.lock().expect("no panic happens under this lock");
         if last.admitted_at.is_some_and(|at| now.since(at) < self.interval) {
-            last.left_out += 1;
+            last.suppressed += 1;
             return None;
         }
         last.admitted_at = Some(now);
-        Some(std::mem::take(&mut last.left_out))
+        Some(std::mem::take(&mut last.suppressed))
     }
 }
 
@@ -42,9 +42,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_in_an_interval_is_admitted_and_tells_of_the_others() {
+    fn one_event_per_interval_is_admitted_with_the_suppressed_count() {
         let limit = RateLimit::new(Duration::from_secs(10));
-        let told = [0, 1, 9, 10, 11, 25, 40].map(|s| limit.admit(BootTime(Duration::from_secs(s))));
-        assert_eq!(told, [Some(0), None, None, Some(2), None, Some(1), Some(0)]);
+        let admitted = [0, 1, 9, 10, 11, 25, 40].map(|s| limit.admit(BootTime(Duration::from_secs(s))));
+        assert_eq!(admitted, [Some(0), None, None, Some(2), None, Some(1), Some(0)]);
     }
 }

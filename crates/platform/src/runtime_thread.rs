@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 /// Niceness of a background thread: about a tenth of a normal CPU share.
 #[cfg(target_os = "linux")]
-const BEHIND_OTHERS: i32 = 10;
+const BACKGROUND_NICENESS: i32 = 10;
 
 /// The thread and its tasks end when the last clone is dropped.
 #[derive(Clone, Debug)]
@@ -31,11 +31,12 @@ impl RuntimeThread {
     ///
     /// # Errors
     /// As [`start`](Self::start).
+    // RENAME: start_low_priority
     pub fn start_behind_others(name: &str) -> io::Result<Self> {
         Self::start_with(name, || {
             // Only Linux applies niceness per thread. Failure leaves the normal priority.
             #[cfg(target_os = "linux")]
-            let _is_set = rustix::process::nice(BEHIND_OTHERS).is_ok();
+            let _is_set = rustix::process::nice(BACKGROUND_NICENESS).is_ok();
         })
     }
 
@@ -105,7 +106,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_panic_is_that_of_who_waits() {
+    async fn a_panic_propagates_to_the_caller() {
         let apart = RuntimeThread::start("unlucky").unwrap();
         let ended = AssertUnwindSafe(apart.run(async { panic!("on purpose") })).catch_unwind().await;
         let payload: Box<dyn std::any::Any + Send> = ended.err().unwrap();

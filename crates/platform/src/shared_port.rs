@@ -4,18 +4,17 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex};
-use std::task::{Context, Poll};
 
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::mpsc;
 
-use crate::limits::{MARKED_CONNECTIONS_MAX, UNMARKED_MAX};
+use crate::limits::{MARKED_CONNECTIONS_MAX, MARKER_TIMEOUT};
 use crate::net::{Accepted, Io, Listener, NetFuture, Network};
+use crate::rewind::Rewind;
 
 /// What a connection to the second service begins with. HTTP/2 begins with `PRI * HTTP/2.0`.
 const MARK: [u8; 8] = *b"SECOND/1";
@@ -47,7 +46,7 @@ impl Network for First {
             let (sender, accepted) = mpsc::channel(MARKED_CONNECTIONS_MAX);
             let second = MarkedListener { accepted, local_addr: listener.local_addr()? };
             *self.marked.lock().expect("no panic happens under this lock") = Some(second);
-            Ok(Box::new(Sorting { listener, unsorted: FuturesUnordered::new(), marked: sender }) as Box<dyn Listener>)
+            Ok(Box::new(Demultiplexer { listener, pending: FuturesUnordered::new(), marked: sender }) as Box<dyn Listener>)
         })
     }
 }
@@ -77,45 +76,45 @@ impl Network for Second {
 }
 
 /// The classification of a new connection.
-enum Sorted {
+enum Classified {
     Marked(Accepted),
     Unmarked(Accepted),
-    Gone,
+    Closed,
 }
 
 /// The listener of the first service.
-struct Sorting {
+struct Demultiplexer {
     listener: Box<dyn Listener>,
-    unsorted: FuturesUnordered<BoxFuture<'static, Sorted>>,
+    pending: FuturesUnordered<BoxFuture<'static, Classified>>,
     marked: mpsc::Sender<Accepted>,
 }
 
-async fn sort(mut accepted: Accepted) -> Sorted {
-    let mut begin = [0; MARK.len()];
-    match tokio::time::timeout(UNMARKED_MAX, accepted.io.read_exact(&mut begin)).await {
-        Ok(Ok(_)) if begin == MARK => Sorted::Marked(accepted),
+async fn classify(mut accepted: Accepted) -> Classified {
+    let mut prefix = [0; MARK.len()];
+    match tokio::time::timeout(MARKER_TIMEOUT, accepted.io.read_exact(&mut prefix)).await {
+        Ok(Ok(_)) if prefix == MARK => Classified::Marked(accepted),
         Ok(Ok(_)) => {
-            let io = Box::new(Unread { begin, read: 0, io: accepted.io });
-            Sorted::Unmarked(Accepted { io, ..accepted })
+            let io = Box::new(Rewind { prefix: prefix.to_vec(), io: accepted.io });
+            Classified::Unmarked(Accepted { io, ..accepted })
         }
-        Ok(Err(_)) | Err(_) => Sorted::Gone,
+        Ok(Err(_)) | Err(_) => Classified::Closed,
     }
 }
 
-impl Listener for Sorting {
+impl Listener for Demultiplexer {
     fn accept(&mut self) -> NetFuture<'_, Accepted> {
         Box::pin(async move {
             loop {
                 tokio::select! {
                     biased;
-                    Some(sorted) = self.unsorted.next() => match sorted {
-                        Sorted::Unmarked(accepted) => return Ok(accepted),
+                    Some(classified) = self.pending.next() => match classified {
+                        Classified::Unmarked(accepted) => return Ok(accepted),
                         // Dropped if the queue is full; the peer reconnects.
-                        Sorted::Marked(accepted) => drop(self.marked.try_send(accepted)),
-                        Sorted::Gone => {}
+                        Classified::Marked(accepted) => drop(self.marked.try_send(accepted)),
+                        Classified::Closed => {}
                     },
-                    accepted = self.listener.accept(), if self.unsorted.len() < MARKED_CONNECTIONS_MAX => {
-                        self.unsorted.push(Box::pin(sort(accepted?)));
+                    accepted = self.listener.accept(), if self.pending.len() < MARKED_CONNECTIONS_MAX => {
+                        self.pending.push(Box::pin(classify(accepted?)));
                     }
                 }
             }
@@ -149,48 +148,6 @@ impl Listener for MarkedListener {
     }
 }
 
-/// A stream whose first bytes were read already.
-struct Unread {
-    begin: [u8; MARK.len()],
-    read: usize,
-    io: Box<dyn Io>,
-}
-
-impl AsyncRead for Unread {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let left = &self.begin[self.read..];
-        if left.is_empty() {
-            return Pin::new(&mut self.io).poll_read(cx, buf);
-        }
-        let count = left.len().min(buf.remaining());
-        buf.put_slice(&left[..count]);
-        self.read += count;
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl AsyncWrite for Unread {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.io).poll_write(cx, buf)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.io).poll_shutdown(cx)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.io.is_write_vectored()
-    }
-
-    fn poll_write_vectored(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bufs: &[io::IoSlice<'_>]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.io).poll_write_vectored(cx, bufs)
-    }
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
@@ -208,39 +165,39 @@ mod tests {
         (first, second, of_first, of_second, addr.to_string())
     }
 
-    async fn answers(mut accepted: Accepted, wanted: &[u8], answer: &[u8]) {
-        let mut heard = vec![0; wanted.len()];
-        accepted.io.read_exact(&mut heard).await.unwrap();
-        assert_eq!(heard, wanted);
-        accepted.io.write_all(answer).await.unwrap();
+    async fn respond(mut accepted: Accepted, wanted: &[u8], response: &[u8]) {
+        let mut received = vec![0; wanted.len()];
+        accepted.io.read_exact(&mut received).await.unwrap();
+        assert_eq!(received, wanted);
+        accepted.io.write_all(response).await.unwrap();
     }
 
-    async fn asks(mut io: Box<dyn Io>, said: &[u8]) -> [u8; 3] {
-        for part in said.chunks(3) {
+    async fn send(mut io: Box<dyn Io>, request: &[u8]) -> [u8; 3] {
+        for part in request.chunks(3) {
             io.write_all(part).await.unwrap();
         }
-        let mut answer = [0; 3];
-        io.read_exact(&mut answer).await.unwrap();
-        answer
+        let mut response = [0; 3];
+        io.read_exact(&mut response).await.unwrap();
+        response
     }
 
     #[tokio::test]
-    async fn each_service_hears_its_own_connections_whole() {
+    async fn each_service_receives_its_own_connections_intact() {
         let (first, second, mut of_first, mut of_second, addr) = listeners().await;
         // A silent connection blocks no others.
         let _silent = first.connect(&addr).await.unwrap();
         // Connections are classified while the first service accepts.
         let one = async {
-            answers(of_first.accept().await.unwrap(), b"PRI * HTTP/2.0", b"one").await;
+            respond(of_first.accept().await.unwrap(), b"PRI * HTTP/2.0", b"one").await;
             of_first.accept().await
         };
         let two = async {
-            answers(of_second.accept().await.unwrap(), b"PRI * HTTP/2.0", b"two").await;
+            respond(of_second.accept().await.unwrap(), b"PRI * HTTP/2.0", b"two").await;
             of_second.accept().await
         };
         let ask = async {
-            let two = asks(second.connect(&addr).await.unwrap(), b"PRI * HTTP/2.0");
-            let one = asks(first.connect(&addr).await.unwrap(), b"PRI * HTTP/2.0");
+            let two = send(second.connect(&addr).await.unwrap(), b"PRI * HTTP/2.0");
+            let one = send(first.connect(&addr).await.unwrap(), b"PRI * HTTP/2.0");
             assert_eq!(tokio::join!(one, two), (*b"one", *b"two"));
         };
         tokio::select! {

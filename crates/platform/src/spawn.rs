@@ -32,13 +32,13 @@ pub struct TokioSpawner;
 
 impl Spawner for TokioSpawner {
     fn spawn(&self, name: &'static str, task: Task) {
-        tokio::spawn(caught(name, task));
+        tokio::spawn(log_panic(name, task));
     }
 
     fn spawn_blocking(&self, name: &'static str, work: Box<dyn FnOnce() + Send + 'static>) {
         let spawned = std::thread::Builder::new().name(name.to_owned()).spawn(work);
         if let Err(error) = spawned {
-            tracing::error!(task = name, %error, "no thread could be started");
+            tracing::error!(task = name, %error, "cannot start a thread");
             std::process::abort();
         }
     }
@@ -50,6 +50,7 @@ impl Spawner for TokioSpawner {
 
 /// Spawns on one fixed runtime, from any thread.
 #[derive(Clone, Debug)]
+// RENAME: RuntimeSpawner
 pub struct HomeSpawner(Handle);
 
 impl HomeSpawner {
@@ -58,6 +59,7 @@ impl HomeSpawner {
     /// # Panics
     /// Outside of a runtime.
     #[must_use]
+    // RENAME: current
     pub fn here() -> Self {
         Self(Handle::current())
     }
@@ -65,7 +67,7 @@ impl HomeSpawner {
 
 impl Spawner for HomeSpawner {
     fn spawn(&self, name: &'static str, task: Task) {
-        self.0.spawn(caught(name, task));
+        self.0.spawn(log_panic(name, task));
     }
 
     fn spawn_blocking(&self, name: &'static str, work: Box<dyn FnOnce() + Send + 'static>) {
@@ -78,7 +80,7 @@ impl Spawner for HomeSpawner {
 }
 
 /// Logs a panic of the task. A supervising task would cost too much, since HTTP/2 spawns one task per request.
-pub(crate) fn caught(name: &'static str, task: Task) -> impl Future<Output = ()> + Send + 'static {
+pub(crate) fn log_panic(name: &'static str, task: Task) -> impl Future<Output = ()> + Send + 'static {
     AssertUnwindSafe(task).catch_unwind().map(move |ended| {
         if let Err(payload) = ended {
             tracing::error!(task = name, error = said(payload.as_ref()), "task panicked");
@@ -88,9 +90,10 @@ pub(crate) fn caught(name: &'static str, task: Task) -> impl Future<Output = ()>
 
 /// The message of a caught panic.
 #[must_use]
+// RENAME: panic_message
 pub fn said(payload: &(dyn Any + Send)) -> &str {
     let text = payload.downcast_ref::<&'static str>().copied();
-    text.or_else(|| payload.downcast_ref::<String>().map(String::as_str)).unwrap_or("it said nothing")
+    text.or_else(|| payload.downcast_ref::<String>().map(String::as_str)).unwrap_or("no panic message")
 }
 
 #[cfg(test)]
@@ -114,8 +117,8 @@ mod tests {
     }
 
     #[test]
-    fn what_a_panic_said_is_told() {
+    fn panic_messages_are_extracted() {
         let payloads: [Box<dyn Any + Send>; 3] = [Box::new("a"), Box::new("b".to_owned()), Box::new(3)];
-        assert_eq!(payloads.each_ref().map(|payload| said(payload.as_ref())), ["a", "b", "it said nothing"]);
+        assert_eq!(payloads.each_ref().map(|payload| said(payload.as_ref())), ["a", "b", "no panic message"]);
     }
 }

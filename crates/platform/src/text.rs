@@ -2,6 +2,7 @@
 
 /// Decodes UTF-16, detected by its byte-order mark or zero bytes; `None` for other encodings.
 #[must_use]
+// RENAME: decode_utf16
 pub fn of_utf16(content: &[u8]) -> Option<String> {
     let is_little = match content {
         [0xff, 0xfe, ..] | [1..=0xff, 0, ..] => true,

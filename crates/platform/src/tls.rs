@@ -10,8 +10,8 @@ mod client;
 mod config;
 mod error;
 mod files;
-mod first;
-mod lapsed;
+mod plaintext;
+mod validity;
 mod pem;
 
 use std::net::SocketAddr;
@@ -23,16 +23,15 @@ pub use client::ClientTls;
 pub use error::TlsError;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, future::BoxFuture};
-pub use lapsed::Lapsed;
+pub use validity::ValidityError;
 use rustls_pki_types::{CertificateDer, ServerName};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use self::certificate::Certificate;
 use self::config::{ClientSide, Reloaded, ServerSide};
-use self::first::{Begun, Opening};
 use crate::causes::causes;
 use crate::clock::Clock;
-use crate::limits::{TLS_HANDSHAKE_MAX, TLS_HANDSHAKES_PENDING_MAX, TOLD_INTERVAL};
+use crate::limits::{TLS_HANDSHAKE_TIMEOUT, TLS_HANDSHAKES_PENDING_MAX, TOLD_INTERVAL};
 use crate::net::{Accepted, Io, Listener, NetFuture, Network, PeerIdentity};
 use crate::rate_limit::RateLimit;
 use crate::vfs::Vfs;
@@ -134,25 +133,25 @@ impl TlsNetwork {
             Ok(()) => tracing::info!(listener, "certificates reloaded"),
             Err(error) => {
                 let error = causes(&error);
-                tracing::error!(listener, error, "certificates cannot be used, the former ones stay");
+                tracing::error!(listener, error, "cannot reload the certificates, keeping the previous ones");
             }
         }
     }
 
     /// The certificates in use that are expired or not yet valid.
     #[must_use]
-    pub fn lapsed(&self) -> Vec<Lapsed> {
-        let listen = self.listen.iter().flat_map(|side| side.lapsed());
-        let mut lapsed: Vec<Lapsed> = listen.chain(self.connect.iter().flat_map(|side| side.lapsed())).collect();
-        lapsed.sort_by(|a, b| (&a.path, a.line).cmp(&(&b.path, b.line)));
-        lapsed.dedup();
-        lapsed
+    pub fn validity_errors(&self) -> Vec<ValidityError> {
+        let listen = self.listen.iter().flat_map(|side| side.validity_errors());
+        let mut validity_errors: Vec<ValidityError> = listen.chain(self.connect.iter().flat_map(|side| side.validity_errors())).collect();
+        validity_errors.sort_by(|a, b| (&a.path, a.line).cmp(&(&b.path, b.line)));
+        validity_errors.dedup();
+        validity_errors
     }
 
     /// The expiry of the server certificate, in Unix milliseconds.
     #[must_use]
     pub fn expires_at_ms(&self) -> Option<i64> {
-        self.listen.as_ref()?.end()
+        self.listen.as_ref()?.expiry()
     }
 
     fn decorate(&self, inner: Box<dyn Listener>) -> Box<dyn Listener> {
@@ -160,8 +159,8 @@ impl TlsNetwork {
             None => inner,
             Some(config) => {
                 let (config, clock) = (Arc::clone(config), Arc::clone(&self.clock));
-                let told = Arc::new(RateLimit::new(TOLD_INTERVAL));
-                Box::new(TlsListener { inner, config, clock, told, handshakes: FuturesUnordered::new() })
+                let warnings = Arc::new(RateLimit::new(TOLD_INTERVAL));
+                Box::new(TlsListener { inner, config, clock, warnings, handshakes: FuturesUnordered::new() })
             }
         }
     }
@@ -175,7 +174,7 @@ impl Network for TlsNetwork {
             let name = ServerName::try_from(host_of(authority).to_owned()).map_err(std::io::Error::other)?;
             let io = self.inner.connect(authority).await?;
             let handshake = TlsConnector::from(config).connect(name, io);
-            let stream = tokio::time::timeout(TLS_HANDSHAKE_MAX, handshake).await??;
+            let stream = tokio::time::timeout(TLS_HANDSHAKE_TIMEOUT, handshake).await??;
             Ok(Box::new(stream) as Box<dyn Io>)
         })
     }
@@ -184,8 +183,8 @@ impl Network for TlsNetwork {
         Box::pin(async move { Ok(self.decorate(self.inner.listen(addr).await?)) })
     }
 
-    fn listen_with_workers(&self, addr: SocketAddr, few: usize) -> NetFuture<'_, Box<dyn Listener>> {
-        Box::pin(async move { Ok(self.decorate(self.inner.listen_with_workers(addr, few).await?)) })
+    fn listen_with_workers(&self, addr: SocketAddr, unpinned: usize) -> NetFuture<'_, Box<dyn Listener>> {
+        Box::pin(async move { Ok(self.decorate(self.inner.listen_with_workers(addr, unpinned).await?)) })
     }
 }
 
@@ -200,34 +199,28 @@ struct TlsListener {
     config: Arc<Reloaded<ServerSide>>,
     clock: Arc<dyn Clock>,
     /// Limits warnings about plaintext clients.
-    told: Arc<RateLimit>,
+    warnings: Arc<RateLimit>,
     handshakes: FuturesUnordered<BoxFuture<'static, Option<Accepted>>>,
 }
 
 impl TlsListener {
-    fn shake_hands(&self, accepted: Accepted) -> BoxFuture<'static, Option<Accepted>> {
+    fn handshake(&self, accepted: Accepted) -> BoxFuture<'static, Option<Accepted>> {
         let acceptor = TlsAcceptor::from(self.config.current());
         let Accepted { io, peer, worker, .. } = accepted;
-        let (clock, told) = (Arc::clone(&self.clock), Arc::clone(&self.told));
+        let (clock, warnings) = (Arc::clone(&self.clock), Arc::clone(&self.warnings));
         Box::pin(async move {
-            let shaking = async {
-                match Begun::read(io).await? {
-                    (Opening::Http(answer), io) => {
-                        if let Some(left_out) = told.admit(clock.boot()) {
-                            tracing::warn!(%peer, left_out, "plain HTTP came to a listener with TLS: it takes https:// only");
-                        }
-                        io.refuse(&answer).await?;
-                        Err(std::io::Error::new(std::io::ErrorKind::InvalidData, "plain HTTP"))
-                    }
-                    (Opening::Other, io) => acceptor.accept(io).await,
-                }
-            };
-            match tokio::time::timeout(TLS_HANDSHAKE_MAX, shaking).await {
+let warn = || {
+if let Some(left_out) = warnings.admit(clock.boot()) {
+tracing::warn!(%peer, left_out, "plain HTTP request on a TLS listener: use https://");
+}
+};
+let handshake = async { acceptor.accept(plaintext::reject(io, warn).await?).await };
+            match tokio::time::timeout(TLS_HANDSHAKE_TIMEOUT, handshake).await {
                 Ok(Ok(stream)) => {
-                    let shown = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
+                    let leaf = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
                     let names =
-                        |shown: &CertificateDer<'_>| Certificate::read(shown).map(|read| read.names()).unwrap_or_default();
-                    let identity = shown.map(|shown| PeerIdentity { names: names(shown) });
+                        |leaf: &CertificateDer<'_>| Certificate::read(leaf).map(|read| read.names()).unwrap_or_default();
+                    let identity = leaf.map(|leaf| PeerIdentity { names: names(leaf) });
                     Some(Accepted { io: Box::new(stream), peer, identity, worker })
                 }
                 Ok(Err(error)) => {
@@ -235,7 +228,7 @@ impl TlsListener {
                     None
                 }
                 Err(_) => {
-                    tracing::debug!(%peer, limit = ?TLS_HANDSHAKE_MAX, "TLS handshake took too long");
+                    tracing::debug!(%peer, limit = ?TLS_HANDSHAKE_TIMEOUT, "TLS handshake timed out");
                     None
                 }
             }
@@ -247,7 +240,7 @@ impl Listener for TlsListener {
     fn accept(&mut self) -> NetFuture<'_, Accepted> {
         Box::pin(async move {
             loop {
-                let has_room = self.handshakes.len() < TLS_HANDSHAKES_PENDING_MAX;
+                let has_capacity = self.handshakes.len() < TLS_HANDSHAKES_PENDING_MAX;
                 tokio::select! {
                     biased;
                     Some(finished) = self.handshakes.next() => {
@@ -255,8 +248,8 @@ impl Listener for TlsListener {
                             return Ok(accepted);
                         }
                     }
-                    accepted = self.inner.accept(), if has_room => {
-                        let handshake = self.shake_hands(accepted?);
+                    accepted = self.inner.accept(), if has_capacity => {
+                        let handshake = self.handshake(accepted?);
                         self.handshakes.push(handshake);
                     }
                 }

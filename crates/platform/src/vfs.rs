@@ -43,6 +43,17 @@ pub trait Vfs: Send + Sync + Debug + 'static {
     fn read_dir(&self, path: &Path) -> io::Result<Vec<String>>;
     /// Opens a file.
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn VfsFile>>;
+    /// Reads an entire file. `FileTooLarge` if it exceeds `bytes_max`.
+    fn read_bounded(&self, path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
+        let file = self.open(path, OpenMode::Read)?;
+        let len = file.len()?;
+        if len > bytes_max {
+            return Err(io::Error::new(io::ErrorKind::FileTooLarge, format!("the file has {len} bytes, must have <= {bytes_max}")));
+        }
+        let mut content = vec![0; usize::try_from(len).map_err(io::Error::other)?];
+        file.read_at(0, &mut content)?;
+        Ok(content)
+    }
     /// Whether a file or directory exists.
     fn exists(&self, path: &Path) -> io::Result<bool>;
     /// Length of a file, in bytes.
@@ -57,8 +68,8 @@ pub trait Vfs: Send + Sync + Debug + 'static {
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
     /// Removes group and other permissions, recursively, from the entries for which `is_ours`, and from `dir` itself if it has no
     /// others. Best effort; skips files of other users.
-    fn make_private(&self, folder: &Path, is_ours: &dyn Fn(&str) -> bool) {
-        let _ = (folder, is_ours);
+    fn make_private(&self, dir: &Path, is_ours: &dyn Fn(&str) -> bool) {
+        let _ = (dir, is_ours);
     }
 }
 

@@ -25,7 +25,7 @@ impl fmt::Debug for Certificates {
 
 impl Collector for Certificates {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
-        let help = "Until when the certificate of a listener holds, in seconds since the Unix epoch";
+        let help = "Expiry of the certificate of a listener, in seconds since the Unix epoch";
         let name = "tidegate_certificate_expires_timestamp_seconds";
         let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
         for (listener, end_ms) in self.0.expiries() {

@@ -9,7 +9,7 @@ use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair};
 use rustls_pki_types::PrivatePkcs8KeyDer;
 use rustls_pki_types::pem::PemObject as _;
 use tidegate_gateway::{CupKey, CupKeys};
-use tidegate_platform::{OpenMode, Vfs};
+use tidegate_platform::Vfs;
 
 /// Largest key file.
 const KEY_BYTES_MAX: u64 = 16 * 1024;
@@ -42,33 +42,22 @@ impl CupKey for Key {
 ///
 /// # Errors
 /// The first file with an invalid key or a non-numeric name.
-pub fn read_cup_keys(vfs: &dyn Vfs, folder: &Path) -> Result<CupKeys, CupKeyError> {
+pub fn read_cup_keys(vfs: &dyn Vfs, dir: &Path) -> Result<CupKeys, CupKeyError> {
     let wrong = |path: &Path, rule: String| CupKeyError { path: path.to_owned(), rule };
-    let names = vfs.read_dir(folder).map_err(|error| wrong(folder, error.to_string()))?;
+    let names = vfs.read_dir(dir).map_err(|error| wrong(dir, error.to_string()))?;
     let mut keys: BTreeMap<u64, Box<dyn CupKey + Send + Sync>> = BTreeMap::new();
     for name in names.iter().filter(|name| name.ends_with(".pem")) {
-        let path = folder.join(name);
+        let path = dir.join(name);
         let number = name.trim_end_matches(".pem").parse();
         let number = number.map_err(|_| wrong(&path, "must be named by the number of the key, such as 7.pem".to_owned()))?;
-        let content = read(vfs, &path).map_err(|error| wrong(&path, error.to_string()))?;
+        let content = vfs.read_bounded(&path, KEY_BYTES_MAX).map_err(|error| wrong(&path, error.to_string()))?;
         let der = PrivatePkcs8KeyDer::from_pem_slice(&content);
         let der = der.map_err(|_| wrong(&path, "must hold a private key in PKCS #8 (BEGIN PRIVATE KEY)".to_owned()))?;
         let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, der.secret_pkcs8_der(), &SystemRandom::new());
-        let pair = pair.map_err(|_| wrong(&path, "must be an elliptic key of curve P-256".to_owned()))?;
+        let pair = pair.map_err(|_| wrong(&path, "must be an ECDSA P-256 key".to_owned()))?;
         keys.insert(number, Box::new(Key(pair)));
     }
     Ok(CupKeys(keys))
-}
-
-fn read(vfs: &dyn Vfs, path: &Path) -> std::io::Result<Vec<u8>> {
-    let file = vfs.open(path, OpenMode::Read)?;
-    let bytes = file.len()?;
-    if bytes > KEY_BYTES_MAX {
-        return Err(std::io::Error::other(format!("must be at most {KEY_BYTES_MAX} bytes")));
-    }
-    let mut content = vec![0; usize::try_from(bytes).expect("at most the bound above")];
-    file.read_at(0, &mut content)?;
-    Ok(content)
 }
 
 #[cfg(test)]
@@ -89,11 +78,11 @@ mod tests {
 
     #[test]
     fn keys_are_found_by_their_numbers_and_sign() {
-        let (folder, vfs) = (tempfile::tempdir().unwrap(), Platform::system().vfs);
+        let (dir, vfs) = (tempfile::tempdir().unwrap(), Platform::system().vfs);
         let text = pem();
-        std::fs::write(folder.path().join("7.pem"), &text).unwrap();
-        std::fs::write(folder.path().join("README"), "not a key").unwrap();
-        let keys = read_cup_keys(&*vfs, folder.path()).unwrap().0;
+        std::fs::write(dir.path().join("7.pem"), &text).unwrap();
+        std::fs::write(dir.path().join("README"), "not a key").unwrap();
+        let keys = read_cup_keys(&*vfs, dir.path()).unwrap().0;
         assert_eq!(keys.keys().copied().collect::<Vec<_>>(), [7]);
         let signature = keys[&7].sign(b"message").unwrap();
         let der = PrivatePkcs8KeyDer::from_pem_slice(text.as_bytes()).unwrap();
@@ -104,16 +93,16 @@ mod tests {
 
     #[test]
     fn a_file_that_is_no_key_is_named() {
-        let (folder, vfs) = (tempfile::tempdir().unwrap(), Platform::system().vfs);
+        let (dir, vfs) = (tempfile::tempdir().unwrap(), Platform::system().vfs);
         let refused = |name: &str, text: &str| {
-            let path = folder.path().join(name);
+            let path = dir.path().join(name);
             std::fs::write(&path, text).unwrap();
-            let error = read_cup_keys(&*vfs, folder.path()).err().unwrap().to_string();
+            let error = read_cup_keys(&*vfs, dir.path()).err().unwrap().to_string();
             std::fs::remove_file(path).unwrap();
             error
         };
         assert!(refused("new.pem", &pem()).ends_with("new.pem: must be named by the number of the key, such as 7.pem"));
         assert!(refused("1.pem", "hello").contains("must hold a private key"));
-        assert!(read_cup_keys(&*vfs, &folder.path().join("none")).err().unwrap().to_string().contains("none: "));
+        assert!(read_cup_keys(&*vfs, &dir.path().join("none")).err().unwrap().to_string().contains("none: "));
     }
 }

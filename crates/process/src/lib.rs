@@ -4,7 +4,7 @@
 
 mod certificate_metrics;
 mod cup_keys;
-mod folder;
+mod dir_lock;
 pub mod limits;
 mod listeners;
 pub mod logging;
@@ -15,7 +15,7 @@ mod signals;
 
 pub use certificate_metrics::register_certificates;
 pub use cup_keys::{CupKeyError, read_cup_keys};
-pub use folder::take_folder;
+pub use dir_lock::take_folder;
 pub use listeners::{BindError, Bound, Listeners, Networks};
 pub use logging::LogFormat;
 pub use payload::open_payload;

@@ -34,7 +34,7 @@ pub fn start(level: &str, format: LogFormat) {
             if builder.try_init().is_ok() {
                 // Fails only after the subscriber is dropped.
                 let replace = move |filter| {
-                    let _is_heard = handle.reload(filter).is_ok();
+                    let _is_reloaded = handle.reload(filter).is_ok();
                 };
                 let _is_first = REPLACE.set(Box::new(replace)).is_ok();
             }

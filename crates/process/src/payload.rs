@@ -8,9 +8,9 @@ use tidegate_gateway::{Payload, PayloadUnavailable};
 use tidegate_pieces::{PieceCache, Unavailable};
 use tidegate_store::ContentId;
 
-struct Kept(tidegate_pieces::Payload);
+struct Hosted(tidegate_pieces::Payload);
 
-impl Payload for Kept {
+impl Payload for Hosted {
     fn size(&self) -> u64 {
         self.0.size()
     }
@@ -38,5 +38,5 @@ impl Payload for Kept {
 /// Its source is unavailable.
 pub async fn open_payload(payloads: &Arc<PieceCache>, file: ContentId) -> Result<Option<Arc<dyn Payload>>, PayloadUnavailable> {
     let payload = payloads.open(file).await.map_err(|error| PayloadUnavailable(error.to_string()))?;
-    Ok(payload.map(|payload| Arc::new(Kept(payload)) as Arc<dyn Payload>))
+    Ok(payload.map(|payload| Arc::new(Hosted(payload)) as Arc<dyn Payload>))
 }

@@ -24,7 +24,7 @@ pub async fn run<P: Process>(mut process: P, mut signals: Signals, mut reload: i
     loop {
         tokio::select! {
             failure = process.failed() => {
-                tracing::error!(%failure, "the process cannot go on");
+                tracing::error!(%failure, "fatal error");
                 return Err(failure);
             }
             is_stop = signals.next_is_stop() => {

@@ -24,6 +24,7 @@ pub struct ListenerFailure {
 }
 
 /// The supervisor of the listeners.
+// RENAME: Supervisor
 pub struct Shell {
     spawner: Arc<dyn Spawner>,
     stop: watch::Sender<bool>,
@@ -70,6 +71,7 @@ impl Shell {
     }
 
     /// Calls `refresh` periodically while `shared` lives, and publishes its result as gRPC health.
+    // RENAME: spawn_refresh
     pub fn keep_current<T: Send + Sync + 'static>(
         &self,
         shared: &Arc<T>,

@@ -7,7 +7,7 @@ use http::Uri;
 use ipnet::IpNet;
 use serde::Deserialize;
 use tidegate_http::Url;
-use tidegate_platform::{OpenMode, Vfs};
+use tidegate_platform::Vfs;
 
 use crate::news::RolloutNews;
 use crate::signature::Secret;
@@ -102,17 +102,7 @@ impl Webhooks {
     pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<Self, FileError> {
         let name = path.display().to_string();
         let failed = |rule: String| FileError { place: name.clone(), rule };
-        let bytes = || {
-            let file = vfs.open(path, OpenMode::Read)?;
-            let length = file.len()?.min(BYTES_MAX + 1);
-            let mut bytes = vec![0; usize::try_from(length).unwrap_or(usize::MAX)];
-            file.read_at(0, &mut bytes)?;
-            Ok::<_, std::io::Error>(bytes)
-        };
-        let bytes = bytes().map_err(|error| failed(format!("cannot be read: {error}")))?;
-        if bytes.len() as u64 > BYTES_MAX {
-            return Err(failed(format!("must have <= {BYTES_MAX} bytes")));
-        }
+let bytes = vfs.read_bounded(path, BYTES_MAX).map_err(|error| failed(format!("cannot be read: {error}")))?;
         let text = String::from_utf8(bytes).map_err(|_| failed("must be UTF-8".to_owned()))?;
         Self::parse(&name, &text)
     }

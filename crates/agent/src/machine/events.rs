@@ -1,7 +1,7 @@
 //! The queue of install events.
 
-use super::{Machine, pause};
-use crate::answer::{Event, Kind, Target};
+use super::{Machine, backoff_ms};
+use crate::messages::{Event, Kind, Target};
 use crate::limits::{EVENTS_BATCH_MAX, EVENTS_WAITING_MAX};
 use crate::text::for_event;
 
@@ -19,28 +19,28 @@ impl Machine {
     }
 
     /// An upstream acknowledged the batch.
-    pub fn told(&mut self, batch: &Batch) {
+    pub fn report_succeeded(&mut self, batch: &Batch) {
         self.forget(batch);
         self.batch_max = EVENTS_BATCH_MAX;
         self.state.report_due_ms = 0;
     }
 
     /// No upstream acknowledged the batch: backs off.
-    pub fn untold(&mut self, retry_after_ms: Option<i64>, now: i64, chance: u64) {
+    pub fn report_failed(&mut self, retry_after_ms: Option<i64>, now: i64, random: u64) {
         // Reports and checks fail together, so they share a failure count.
-        let failures = self.state.asking.failures.max(1);
-        let pause = pause(self.rules.retry_ms, self.rules.retry_ms_max, failures, chance);
-        self.state.report_due_ms = now + pause.max(retry_after_ms.unwrap_or(0));
+        let failures = self.state.checks.failures.max(1);
+        let delay = backoff_ms(self.rules.retry_ms, self.rules.retry_ms_max, failures, random);
+        self.state.report_due_ms = now + delay.max(retry_after_ms.unwrap_or(0));
     }
 
     /// An upstream rejected the entire batch for one invalid event. Halves the batch size until that event is isolated, then
     /// drops it.
-    pub fn refused(&mut self, batch: &Batch, message: &str, now: i64) {
+    pub fn report_rejected(&mut self, batch: &Batch, message: &str, now: i64) {
         if batch.0.len() > 1 {
             self.batch_max = batch.0.len() / 2;
         } else {
             self.forget(batch);
-            self.trouble("EVENT_REFUSED", message, now);
+            self.record_error("EVENT_REFUSED", message, now);
         }
     }
 
@@ -49,7 +49,7 @@ impl Machine {
     }
 
     /// Queues an event, unless the cluster does not know the target.
-    pub(super) fn tell(&mut self, kind: Kind, target: &Target, code: &str, message: &str, now: i64) {
+    pub(super) fn report(&mut self, kind: Kind, target: &Target, code: &str, message: &str, now: i64) {
         if target.key().is_none() {
             return;
         }
@@ -72,12 +72,12 @@ impl Machine {
     }
 
     /// Queues an event about the current update, at most once per code or kind.
-    pub(super) fn tell_once(&mut self, kind: Kind, code: &str, message: &str, now: i64) {
+    pub(super) fn report_once(&mut self, kind: Kind, code: &str, message: &str, now: i64) {
         let what = if code.is_empty() { format!("{kind:?}") } else { code.to_owned() };
-        let Some(update) = self.state.update.as_mut().filter(|update| !update.told.contains(&what)) else { return };
-        update.told.push(what);
+        let Some(update) = self.state.update.as_mut().filter(|update| !update.reported.contains(&what)) else { return };
+        update.reported.push(what);
         let target = update.target.clone();
-        self.tell(kind, &target, code, message, now);
+        self.report(kind, &target, code, message, now);
     }
 
     fn minutes_run(&self, now: i64) -> u32 {
@@ -85,18 +85,18 @@ impl Machine {
     }
 
     /// Whether the cluster knows the installed software.
-    pub(super) fn tells_running(&self) -> bool {
+    pub(super) fn reports_running(&self) -> bool {
         self.state.installed.as_ref().is_some_and(|installed| installed.target.key().is_some())
     }
 
-    pub(super) fn tell_running(&mut self, now: i64) {
+    pub(super) fn report_running(&mut self, now: i64) {
         if now - self.running_since_ms < self.rules.report_every_ms {
             return;
         }
         if let Some(installed) = &self.state.installed {
             let target = installed.target.clone();
             if !self.is_service() || installed.run.is_up {
-                self.tell(Kind::Running, &target, "", "", now);
+                self.report(Kind::Running, &target, "", "", now);
             }
         }
         self.running_since_ms = now;

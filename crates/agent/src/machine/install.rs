@@ -1,12 +1,12 @@
 //! Installation, health checks and rollback.
 
-use super::{Machine, Mode, pause};
-use crate::answer::{Kind, Target};
+use super::{Machine, Mode, backoff_ms};
+use crate::messages::{Kind, Target};
 use crate::limits::INSTALL_STARTS_MAX;
 use crate::state::{Fallback, Installed, Phase, Run, Update};
 
 /// The exit code with which an install command requests a retry (`EX_TEMPFAIL`).
-const NOT_NOW: i32 = 75;
+const EX_TEMPFAIL: i32 = 75;
 
 /// A payload that should run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,14 +23,14 @@ pub struct Wanted {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Exit {
     /// Its exit status.
-    pub how: Ending,
+    pub status: ExitStatus,
     /// The tail of its output.
     pub output: String,
 }
 
 /// How a child process terminated.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ending {
+pub enum ExitStatus {
     /// It exited with this code.
     Code(i32),
     /// It was killed by this signal.
@@ -44,27 +44,27 @@ pub enum Ending {
 impl Exit {
     /// The code for install events.
     fn code(&self) -> &'static str {
-        match self.how {
-            Ending::NotStarted => "EXEC_FAILED",
-            Ending::Code(_) | Ending::Signal(_) => "CRASHED",
-            Ending::Unknown => "INTERRUPTED",
+        match self.status {
+            ExitStatus::NotStarted => "EXEC_FAILED",
+            ExitStatus::Code(_) | ExitStatus::Signal(_) => "CRASHED",
+            ExitStatus::Unknown => "INTERRUPTED",
         }
     }
 
     fn message(&self) -> String {
-        let how = match self.how {
-            Ending::Code(code) => format!("exit code {code}"),
-            Ending::Signal(signal) => format!("signal {signal}"),
-            Ending::NotStarted => "not started".to_owned(),
-            Ending::Unknown => "the agent or the machine ended while it ran".to_owned(),
+        let status = match self.status {
+            ExitStatus::Code(code) => format!("exit code {code}"),
+            ExitStatus::Signal(signal) => format!("signal {signal}"),
+            ExitStatus::NotStarted => "not started".to_owned(),
+            ExitStatus::Unknown => "the agent or the device went down while it was running".to_owned(),
         };
-        if self.output.is_empty() { how } else { format!("{how}: {}", self.output) }
+        if self.output.is_empty() { status } else { format!("{status}: {}", self.output) }
     }
 }
 
 /// The health check that an update must pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Proof {
+pub enum Probe {
     /// Of the payload with this digest and start time.
     Payload(String, i64),
     /// Of the software that the install command installed.
@@ -103,13 +103,13 @@ impl Machine {
 
     /// The health check that should be running.
     #[must_use]
-    pub fn proof(&self) -> Option<Proof> {
+    pub fn probe(&self) -> Option<Probe> {
         let update = self.state.update.as_ref()?;
         let awaits_reboot = self.rules.mode == Mode::Hook { awaits_reboot: true };
         match &update.phase {
-            Phase::Trying { run, .. } if run.is_up => Some(Proof::Payload(update.artifact.sha256.clone(), run.since_ms)),
+            Phase::Trying { run, .. } if run.is_up => Some(Probe::Payload(update.artifact.sha256.clone(), run.since_ms)),
             Phase::Confirming { has_rebooted, .. } if *has_rebooted || !awaits_reboot => {
-                Some(Proof::Installation(update.artifact.sha256.clone()))
+                Some(Probe::Installation(update.artifact.sha256.clone()))
             }
             Phase::Fetching | Phase::Ready | Phase::Trying { .. } | Phase::Installing { .. } | Phase::Confirming { .. } => None,
         }
@@ -117,7 +117,7 @@ impl Machine {
 
     /// Starts to install the downloaded update.
     pub(super) fn install(&mut self, now: i64) {
-        self.tell_once(Kind::Installing, "", "", now);
+        self.report_once(Kind::Installing, "", "", now);
         let Some(update) = &mut self.state.update else { return };
         let running = self.state.installed.as_ref().and_then(|installed| installed.sha256.as_ref());
         match self.rules.mode {
@@ -173,45 +173,45 @@ impl Machine {
     }
 
     /// A payload exited unexpectedly.
-    pub fn ended(&mut self, sha256: &str, exit: &Exit, now: i64) {
+    pub fn exited(&mut self, sha256: &str, exit: &Exit, now: i64) {
         let (first, longest) = (self.rules.restart_ms, self.rules.restart_ms_max);
         let is_trial = self.is_trial(sha256);
         let Some(run) = self.run_of(sha256) else { return };
         // A long run resets the crash count.
         let streak = if run.is_up && now - run.since_ms >= longest { 0 } else { run.crashes };
         let crashes = streak.saturating_add(1);
-        *run = Run { is_up: false, crashes, due_ms: now + pause(first, longest, crashes, 0), ..*run };
+        *run = Run { is_up: false, crashes, due_ms: now + backoff_ms(first, longest, crashes, 0), ..*run };
         let is_streak = crashes >= self.rules.crashes_max;
-        let is_hopeless = is_streak || exit.how == Ending::NotStarted;
+        let is_fatal = is_streak || exit.status == ExitStatus::NotStarted;
         match (is_trial, self.state.fallback.is_some()) {
-            (true, _) if is_hopeless => self.give_up(exit.code(), &exit.message(), now),
-            (false, true) if is_hopeless => self.give_back(exit.code(), &exit.message(), now),
-            (false, false) => self.ended_in_daily_use(exit, crashes, is_streak, now),
+            (true, _) if is_fatal => self.abort_update(exit.code(), &exit.message(), now),
+            (false, true) if is_fatal => self.roll_back(exit.code(), &exit.message(), now),
+            (false, false) => self.exited_after_probation(exit, crashes, is_streak, now),
             (true, _) | (false, true) => {}
         }
     }
 
     /// After probation a payload is restarted indefinitely. If its file is corrupt or missing, it is downloaded again.
-    fn ended_in_daily_use(&mut self, exit: &Exit, crashes: u32, is_streak: bool, now: i64) {
+    fn exited_after_probation(&mut self, exit: &Exit, crashes: u32, is_streak: bool, now: i64) {
         let Some(target) = self.state.installed.as_ref().map(|installed| installed.target.clone()) else { return };
         if crashes == 1 {
-            self.tell(Kind::Crashed, &target, exit.code(), &exit.message(), now);
-            self.trouble(exit.code(), &exit.message(), now);
+            self.report(Kind::Crashed, &target, exit.code(), &exit.message(), now);
+            self.record_error(exit.code(), &exit.message(), now);
         }
-        if is_streak && exit.how == Ending::NotStarted {
+        if is_streak && exit.status == ExitStatus::NotStarted {
             self.state.installed = None;
-            self.state.asking.due_ms = now;
+            self.state.checks.due_ms = now;
         }
     }
 
     /// Records the output of the payload on trial, which may explain a health timeout.
-    pub fn says(&mut self, output: String) {
-        self.last_words = output;
+    pub fn record_output(&mut self, output: String) {
+        self.trial_output = output;
     }
 
     /// A health check passed.
-    pub fn proved(&mut self, proof: &Proof, now: i64) {
-        if self.proof().as_ref() == Some(proof) {
+    pub fn probe_passed(&mut self, probe: &Probe, now: i64) {
+        if self.probe().as_ref() == Some(probe) {
             self.succeed(now);
         }
     }
@@ -224,7 +224,7 @@ impl Machine {
     }
 
     fn succeed(&mut self, now: i64) {
-        self.tell_once(Kind::Succeeded, "", "", now);
+        self.report_once(Kind::Succeeded, "", "", now);
         let Some(Update { target, artifact, phase, .. }) = self.state.update.take() else { return };
         let sha256 = Some(artifact.sha256);
         let old = self.state.installed.take();
@@ -240,40 +240,40 @@ impl Machine {
         self.state.fallback = old
             .filter(|old| can_return && old.sha256.is_some())
             .map(|old| Fallback { software: Installed { run: Run::default(), ..old }, until_ms: now + self.rules.probation_ms });
-        self.state.person.approved_until_ms = None;
-        self.state.trouble = None;
-        self.state.asking.due_ms = self.state.asking.due_ms.min(now + self.rules.settle_ms);
+        self.state.user.approved_until_ms = None;
+        self.state.last_error = None;
+        self.state.checks.due_ms = self.state.checks.due_ms.min(now + self.rules.settle_ms);
         self.running_since_ms = now;
     }
 
     /// Aborts the installation. The previous version restarts if it was stopped.
-    fn give_up(&mut self, code: &str, message: &str, now: i64) {
+    fn abort_update(&mut self, code: &str, message: &str, now: i64) {
         let Some(update) = self.state.update.take_if(|update| update.phase.is_begun()) else { return };
         let was_started = matches!(update.phase, Phase::Trying { until_ms: Some(_), .. });
-        let is_back = was_started && self.state.installed.is_some();
-        self.went_wrong(&update.target, is_back, code, message, now);
+        let is_rolled_back = was_started && self.state.installed.is_some();
+        self.record_failure(&update.target, is_rolled_back, code, message, now);
     }
 
     /// Rolls a version on probation back to the last good one.
-    fn give_back(&mut self, code: &str, message: &str, now: i64) {
+    fn roll_back(&mut self, code: &str, message: &str, now: i64) {
         let Some(fallback) = self.state.fallback.take() else { return };
         if let Some(given_up) = self.state.installed.replace(fallback.software) {
-            self.went_wrong(&given_up.target, true, code, message, now);
+            self.record_failure(&given_up.target, true, code, message, now);
         }
     }
 
     /// Reports a failed release and blocks it.
-    fn went_wrong(&mut self, target: &Target, is_back: bool, code: &str, message: &str, now: i64) {
+    fn record_failure(&mut self, target: &Target, is_rolled_back: bool, code: &str, message: &str, now: i64) {
         if let Some(installed) = &mut self.state.installed {
             installed.run = Run { crashes: 0, due_ms: now, ..installed.run };
         }
-        self.tell(Kind::Failed, target, code, message, now);
-        if is_back {
-            self.tell(Kind::RolledBackLocally, target, code, "", now);
+        self.report(Kind::Failed, target, code, message, now);
+        if is_rolled_back {
+            self.report(Kind::RolledBackLocally, target, code, "", now);
         }
-        self.trouble(code, &format!("{}: {message}", target.name()), now);
-        self.refuse(target, code, message, now);
-        self.state.person.approved_until_ms = None;
+        self.record_error(code, &format!("{}: {message}", target.name()), now);
+        self.block(target, code, message, now);
+        self.state.user.approved_until_ms = None;
         self.running_since_ms = now;
     }
 
@@ -287,24 +287,24 @@ impl Machine {
     }
 
     /// The install command exited.
-    pub fn hook_ended(&mut self, exit: &Exit, now: i64) {
+    pub fn hook_exited(&mut self, exit: &Exit, now: i64) {
         let Some(update) = self.state.update.as_mut() else { return };
         let Phase::Installing { boot, .. } = &update.phase else { return };
-        match exit.how {
-            Ending::Code(0) => {
+        match exit.status {
+            ExitStatus::Code(0) => {
                 let until_ms = now + self.rules.confirm_within_ms;
                 update.phase = Phase::Confirming { until_ms, boot: boot.clone(), has_rebooted: false };
                 if self.rules.mode == (Mode::Hook { awaits_reboot: true }) {
-                    self.tell_once(Kind::Rebooting, "", "", now);
+                    self.report_once(Kind::Rebooting, "", "", now);
                 }
             }
-            Ending::Code(NOT_NOW) => {
+            ExitStatus::Code(EX_TEMPFAIL) => {
                 update.phase = Phase::Ready;
-                self.state.asking.due_ms = now + self.rules.restart_ms_max;
-                self.tell_once(Kind::Deferred, "INSTALLER_BUSY", &exit.output, now);
+                self.state.checks.due_ms = now + self.rules.restart_ms_max;
+                self.report_once(Kind::Deferred, "INSTALLER_BUSY", &exit.output, now);
             }
-            Ending::NotStarted => self.give_up(exit.code(), &exit.message(), now),
-            Ending::Code(_) | Ending::Signal(_) | Ending::Unknown => self.give_up("INSTALL_FAILED", &exit.message(), now),
+            ExitStatus::NotStarted => self.abort_update(exit.code(), &exit.message(), now),
+            ExitStatus::Code(_) | ExitStatus::Signal(_) | ExitStatus::Unknown => self.abort_update("INSTALL_FAILED", &exit.message(), now),
         }
     }
 
@@ -324,16 +324,16 @@ impl Machine {
     }
 
     /// Aborts an installation whose health or confirmation deadline has passed.
-    pub(super) fn end_installing(&mut self, now: i64) {
+    pub(super) fn expire_installation(&mut self, now: i64) {
         if self.installing_due_ms().is_none_or(|until| now < until) {
             return;
         }
         if self.is_service() {
-            let last_words = std::mem::take(&mut self.last_words);
-            let colon = if last_words.is_empty() { "" } else { ": " };
-            self.give_up("UNHEALTHY", &format!("it did not become healthy in time{colon}{last_words}"), now);
+            let trial_output = std::mem::take(&mut self.trial_output);
+            let colon = if trial_output.is_empty() { "" } else { ": " };
+            self.abort_update("UNHEALTHY", &format!("health check timed out{colon}{trial_output}"), now);
         } else {
-            self.give_up("NOT_CONFIRMED", "nobody confirmed in time that it works", now);
+            self.abort_update("NOT_CONFIRMED", "the installation was not confirmed in time", now);
         }
     }
 
@@ -350,14 +350,14 @@ impl Machine {
         match &mut update.phase {
             Phase::Installing { boot: begun, is_stopped: true, .. } if is_another(begun) => {
                 update.phase = Phase::Confirming { until_ms, boot: begun.clone(), has_rebooted: true };
-                self.tell_once(Kind::Rebooting, "", "", now);
+                self.report_once(Kind::Rebooting, "", "", now);
             }
             Phase::Installing { starts, .. } if *starts >= INSTALL_STARTS_MAX => {
-                self.give_up("INTERRUPTED", "the agent or the machine ended each time while it was installed", now);
+                self.abort_update("INTERRUPTED", "the agent or the device went down during every installation attempt", now);
             }
             Phase::Confirming { boot: begun, has_rebooted, .. } if is_another(begun) => {
                 *has_rebooted = true;
-                self.tell_once(Kind::Rebooting, "", "", now);
+                self.report_once(Kind::Rebooting, "", "", now);
             }
             Phase::Fetching | Phase::Ready | Phase::Trying { .. } | Phase::Installing { .. } | Phase::Confirming { .. } => {}
         }
@@ -366,12 +366,12 @@ impl Machine {
 
     /// A new payload that was running when the agent or device went down may be the cause, so that counts as a crash.
     fn resume_payloads(&mut self, now: i64) {
-        let exit = Exit { how: Ending::Unknown, output: String::new() };
+        let exit = Exit { status: ExitStatus::Unknown, output: String::new() };
         for wanted in self.wanted() {
             let is_new = self.is_trial(&wanted.sha256) || self.state.fallback.is_some();
             let was_up = self.run_of(&wanted.sha256).is_some_and(|run| run.is_up);
             if is_new && was_up {
-                self.ended(&wanted.sha256, &exit, now);
+                self.exited(&wanted.sha256, &exit, now);
             }
             if let Some(run) = self.run_of(&wanted.sha256) {
                 *run = Run { is_up: false, due_ms: now, ..*run };

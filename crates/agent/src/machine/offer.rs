@@ -1,9 +1,9 @@
 //! Checks, offers and downloads.
 
-use super::{Machine, pause};
-use crate::answer::{Answer, Artifact, Kind, Target};
+use super::{Machine, backoff_ms};
+use crate::messages::{CheckResponse, Artifact, Kind, Target};
 use crate::limits::FETCH_FAILURES_QUIET_MAX;
-use crate::state::{Asking, Phase, Update};
+use crate::state::{CheckSchedule, Phase, Update};
 
 /// Reason codes that decide nothing: a download continues, and nothing is installed.
 const UNDECIDED: [&str; 2] = ["SNAPSHOT_STALE", "REPLICA_BEHIND"];
@@ -12,7 +12,7 @@ const NO_ANSWER: &str = "NO_ANSWER";
 
 /// The part of a check request that depends on the state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Asked {
+pub struct CheckContext {
     /// What the device runs, if the agent installed it.
     pub runs: Option<Target>,
     /// Whether the user initiated the check.
@@ -30,66 +30,66 @@ pub struct FetchFailure {
     /// Human-readable detail.
     pub message: String,
     /// Whether to report and retry.
-    pub gravity: Gravity,
+    pub kind: FailureKind,
     /// Whether this attempt stored any new bytes.
     pub has_progressed: bool,
 }
 
 /// How a failed download is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Gravity {
+pub enum FailureKind {
     /// Retried, and reported only after several in a row; for example a dropped connection.
-    Passing,
+    Transient,
     /// Reported at once, and retried.
-    Told,
+    Retryable,
     /// Reported and not retried: the file itself is invalid.
-    Final,
+    Permanent,
 }
 
 impl Machine {
     /// The check that is due.
     #[must_use]
-    pub fn question(&self, now: i64) -> Option<Asked> {
+    pub fn due_check(&self, now: i64) -> Option<CheckContext> {
         let state = &self.state;
         let ready = state.update.as_ref().filter(|update| update.phase == Phase::Ready);
-        (state.asking.due_ms <= now).then(|| Asked {
+        (state.checks.due_ms <= now).then(|| CheckContext {
             runs: state.installed.as_ref().map(|installed| installed.target.clone()),
-            is_interactive: state.person.approved_until_ms.is_some(),
+            is_interactive: state.user.approved_until_ms.is_some(),
             pending: ready.and_then(|update| update.target.key().map(str::to_owned)),
         })
     }
 
     /// No upstream responded to a check: backs off.
-    pub fn unanswered(&mut self, message: &str, retry_after_ms: Option<i64>, now: i64, chance: u64) {
-        let failures = self.state.asking.failures.saturating_add(1);
-        let pause = pause(self.rules.retry_ms, self.rules.retry_ms_max, failures, chance);
-        self.state.asking.failures = failures;
-        self.state.asking.due_ms = now + pause.max(retry_after_ms.unwrap_or(0));
-        self.trouble(NO_ANSWER, message, now);
+    pub fn check_failed(&mut self, message: &str, retry_after_ms: Option<i64>, now: i64, random: u64) {
+        let failures = self.state.checks.failures.saturating_add(1);
+        let delay = backoff_ms(self.rules.retry_ms, self.rules.retry_ms_max, failures, random);
+        self.state.checks.failures = failures;
+        self.state.checks.due_ms = now + delay.max(retry_after_ms.unwrap_or(0));
+        self.record_error(NO_ANSWER, message, now);
     }
 
     /// Handles a check response.
-    pub fn answered(&mut self, asked: &Asked, answer: &Answer, now: i64) {
-        self.state.asking = Asking {
-            due_ms: now + next_check_ms(answer, now),
+    pub fn check_succeeded(&mut self, context: &CheckContext, response: &CheckResponse, now: i64) {
+        self.state.checks = CheckSchedule {
+            due_ms: now + next_check_ms(response, now),
             failures: 0,
-            answered_ms: Some(now),
-            reason: Some(answer.reason.clone()),
-            news: None,
+            responded_ms: Some(now),
+            reason: Some(response.reason.clone()),
+            announcement: None,
         };
-        if self.state.trouble.as_ref().is_some_and(|trouble| trouble.code == NO_ANSWER) {
-            self.state.trouble = None;
+        if self.state.last_error.as_ref().is_some_and(|last_error| last_error.code == NO_ANSWER) {
+            self.state.last_error = None;
         }
-        let is_undecided = UNDECIDED.contains(&answer.reason.as_str());
+        let is_undecided = UNDECIDED.contains(&response.reason.as_str());
         if is_undecided || self.state.update.as_ref().is_some_and(|update| update.phase.is_begun()) {
             return;
         }
-        match answer.target() {
-            Some(target) if answer.install_mode.as_deref() == Some("info") => {
+        match response.target() {
+            Some(target) if response.install_mode.as_deref() == Some("info") => {
                 self.not_offered();
-                self.state.asking.news = Some(target);
+                self.state.checks.announcement = Some(target);
             }
-            Some(target) if self.is_wanted(&target) => self.offered(asked, answer, target, now),
+            Some(target) if self.is_wanted(&target) => self.offered(context, response, target, now),
             Some(_) | None => self.not_offered(),
         }
     }
@@ -97,7 +97,7 @@ impl Machine {
     /// Whether an offer is neither installed already nor known to fail here.
     fn is_wanted(&self, target: &Target) -> bool {
         let installed = self.state.installed.as_ref().and_then(|installed| installed.target.key());
-        target.key() != installed && target.key().is_some_and(|key| !self.state.refused.contains_key(key))
+        target.key() != installed && target.key().is_some_and(|key| !self.state.blocked.contains_key(key))
     }
 
     /// The download is retained for a while, but not installed.
@@ -107,52 +107,52 @@ impl Machine {
         }
     }
 
-    fn offered(&mut self, asked: &Asked, answer: &Answer, target: Target, now: i64) {
-        let artifact = match choose(&answer.artifacts, self.rules.artifact.as_deref()) {
+    fn offered(&mut self, context: &CheckContext, response: &CheckResponse, target: Target, now: i64) {
+        let artifact = match choose(&response.artifacts, self.rules.artifact.as_deref()) {
             Ok(artifact) => artifact.clone(),
             Err((code, message)) => {
                 self.state.update = None;
-                self.tell(Kind::Failed, &target, code, &message, now);
-                self.trouble(code, &message, now);
-                return self.refuse(&target, code, &message, now);
+                self.report(Kind::Failed, &target, code, &message, now);
+                self.record_error(code, &message, now);
+                return self.block(&target, code, &message, now);
             }
         };
         let is_same = |update: &Update| update.target.key() == target.key() && update.artifact.sha256 == artifact.sha256;
         let known = self.state.update.take().filter(is_same);
-        let is_answer_to_it = asked.pending.is_some() && asked.pending.as_deref() == target.key();
+        let is_recheck = context.pending.is_some() && context.pending.as_deref() == target.key();
         let fresh = Update {
             target,
-            delta: self.delta(&answer.artifacts, &artifact),
+            delta: self.delta(&response.artifacts, &artifact),
             artifact,
             is_offered: true,
-            needs_approval: !answer.eligible || answer.install_mode.as_deref() == Some("ask"),
+            needs_approval: !response.eligible || response.install_mode.as_deref() == Some("ask"),
             offered_ms: now,
             phase: Phase::Fetching,
             fetch_failures: 0,
             fetch_due_ms: now,
-            told: Vec::new(),
+            reported: Vec::new(),
         };
         self.state.update = Some(match known {
             None => fresh,
-            Some(Update { phase, fetch_failures, fetch_due_ms, told, .. }) => {
-                Update { phase, fetch_failures, fetch_due_ms, told, ..fresh }
+            Some(Update { phase, fetch_failures, fetch_due_ms, reported, .. }) => {
+                Update { phase, fetch_failures, fetch_due_ms, reported, ..fresh }
             }
         });
-        self.tell_deferred(now);
+        self.report_deferred(now);
         // Only a check that was sent after the download is fresh enough.
         let is_ready = self.state.update.as_ref().is_some_and(|update| update.phase == Phase::Ready);
-        if is_ready && is_answer_to_it && answer.eligible && self.may_install() {
+        if is_ready && is_recheck && response.eligible && self.may_install() {
             self.install(now);
         }
     }
 
     /// The delta from the installed file to `full`. A release may have several files, so the name prefix must match.
-    fn delta(&self, artifacts: &[Artifact], whole: &Artifact) -> Option<Artifact> {
+    fn delta(&self, artifacts: &[Artifact], full: &Artifact) -> Option<Artifact> {
         let installed = self.state.installed.as_ref()?.sha256.as_ref()?;
         let is_it = |artifact: &&Artifact| {
             artifact.base_sha256.as_ref() == Some(installed)
-                && artifact.name.starts_with(&whole.name)
-                && artifact.size < whole.size
+                && artifact.name.starts_with(&full.name)
+                && artifact.size < full.size
                 && is_digest(&artifact.sha256)
                 && artifact.url.is_some()
         };
@@ -161,22 +161,22 @@ impl Machine {
 
     /// Whether the update is still offered and the user allows it.
     pub(super) fn may_install(&self) -> bool {
-        let person = &self.state.person;
+        let user = &self.state.user;
         let Some(update) = &self.state.update else { return false };
-        let is_approved = !update.needs_approval || person.approved_until_ms.is_some();
-        update.is_offered && is_approved && !person.heeded.is_opted_out && person.deferred_until_ms.is_none()
+        let is_approved = !update.needs_approval || user.approved_until_ms.is_some();
+        update.is_offered && is_approved && !user.applied.is_opted_out && user.deferred_until_ms.is_none()
     }
 
     /// Reports once that the user has deferred the update or opted out.
-    pub(super) fn tell_deferred(&mut self, now: i64) {
-        let person = &self.state.person;
-        let code = match (person.heeded.is_opted_out, person.deferred_until_ms) {
+    pub(super) fn report_deferred(&mut self, now: i64) {
+        let user = &self.state.user;
+        let code = match (user.applied.is_opted_out, user.deferred_until_ms) {
             (true, _) => "OPTED_OUT",
             (false, Some(_)) => "DEFERRED",
             (false, None) => return,
         };
         if self.state.update.as_ref().is_some_and(|update| update.is_offered && !update.phase.is_begun()) {
-            self.tell_once(Kind::Deferred, code, "", now);
+            self.report_once(Kind::Deferred, code, "", now);
         }
     }
 
@@ -184,12 +184,12 @@ impl Machine {
     #[must_use]
     pub fn download(&self) -> Option<&Update> {
         let update = self.state.update.as_ref()?;
-        (update.phase == Phase::Fetching && update.is_offered && !self.state.person.heeded.is_opted_out).then_some(update)
+        (update.phase == Phase::Fetching && update.is_offered && !self.state.user.applied.is_opted_out).then_some(update)
     }
 
     /// The download is about to start.
     pub fn download_begins(&mut self, now: i64) {
-        self.tell_once(Kind::Downloading, "", "", now);
+        self.report_once(Kind::Downloading, "", "", now);
     }
 
     /// The file with this digest is on disk, verified and unpacked.
@@ -198,37 +198,37 @@ impl Machine {
         if let Some(update) = self.state.update.as_mut().filter(is_it) {
             update.phase = Phase::Ready;
             update.fetch_failures = 0;
-            self.ask_if_ready(now);
+            self.check_if_ready(now);
         }
     }
 
     /// The download was interrupted, or failed verification.
-    pub fn download_failed(&mut self, failure: &FetchFailure, now: i64, chance: u64) {
-        let FetchFailure { code, message, gravity, has_progressed } = failure;
+    pub fn download_failed(&mut self, failure: &FetchFailure, now: i64, random: u64) {
+        let FetchFailure { code, message, kind, has_progressed } = failure;
         let (first, longest) = (self.rules.retry_ms, self.rules.retry_ms_max);
         let Some(update) = self.state.update.as_mut().filter(|update| update.phase == Phase::Fetching) else { return };
         update.fetch_failures = if *has_progressed { 1 } else { update.fetch_failures.saturating_add(1) };
-        update.fetch_due_ms = now + pause(first, longest, update.fetch_failures, chance);
-        let is_told = *gravity != Gravity::Passing || update.fetch_failures >= FETCH_FAILURES_QUIET_MAX;
+        update.fetch_due_ms = now + backoff_ms(first, longest, update.fetch_failures, random);
+        let is_reported = *kind != FailureKind::Transient || update.fetch_failures >= FETCH_FAILURES_QUIET_MAX;
         let target = update.target.clone();
-        self.trouble(code, message, now);
-        if is_told {
-            self.tell_once(Kind::Failed, code, message, now);
+        self.record_error(code, message, now);
+        if is_reported {
+            self.report_once(Kind::Failed, code, message, now);
         }
-        if *gravity == Gravity::Final {
-            self.refuse(&target, code, message, now);
+        if *kind == FailureKind::Permanent {
+            self.block(&target, code, message, now);
             self.state.update = None;
         }
     }
 }
 
 /// Delay until the next check: `retry_after_s`, or until the device may become eligible if that is sooner. At least a second.
-fn next_check_ms(answer: &Answer, now: i64) -> i64 {
-    let after = i64::try_from(answer.retry_after_s).unwrap_or(i64::MAX).clamp(1, 30 * 24 * 3_600);
+fn next_check_ms(response: &CheckResponse, now: i64) -> i64 {
+    let after = i64::try_from(response.retry_after_s).unwrap_or(i64::MAX).clamp(1, 30 * 24 * 3_600);
     let after_ms = after * 1_000;
     // Reuse the upstream's jitter to spread the devices after that time.
     let spread = after_ms % 60_000;
-    let opens = answer.next_eligible_ms().map(|at| at.saturating_sub(now)).filter(|until| *until > 0);
+    let opens = response.next_eligible_ms().map(|at| at.saturating_sub(now)).filter(|until| *until > 0);
     opens.map_or(after_ms, |until| until.saturating_add(spread).min(after_ms)).max(1_000)
 }
 
@@ -239,13 +239,13 @@ pub fn is_digest(sha256: &str) -> bool {
 
 /// The file to install: the named one, or else the only one that is not a delta.
 fn choose<'a>(artifacts: &'a [Artifact], name: Option<&str>) -> Result<&'a Artifact, (&'static str, String)> {
-    let whole: Vec<&Artifact> = artifacts.iter().filter(|artifact| artifact.base_sha256.is_none()).collect();
-    let names = || whole.iter().map(|artifact| artifact.name.as_str()).collect::<Vec<_>>().join(", ");
-    let chosen = match (name, whole.as_slice()) {
+    let full: Vec<&Artifact> = artifacts.iter().filter(|artifact| artifact.base_sha256.is_none()).collect();
+    let names = || full.iter().map(|artifact| artifact.name.as_str()).collect::<Vec<_>>().join(", ");
+    let chosen = match (name, full.as_slice()) {
         (_, []) => return Err(("NO_ARTIFACT", "the release has no file to install".to_owned())),
-        (Some(name), _) => match whole.iter().find(|artifact| artifact.name == name) {
+        (Some(name), _) => match full.iter().find(|artifact| artifact.name == name) {
             Some(artifact) => *artifact,
-            None => return Err(("NO_ARTIFACT", format!("the release has no file {name}, but {}", names()))),
+            None => return Err(("NO_ARTIFACT", format!("the release has no file {name}, only {}", names()))),
         },
         (None, [only]) => *only,
         (None, _) => {
@@ -253,7 +253,7 @@ fn choose<'a>(artifacts: &'a [Artifact], name: Option<&str>) -> Result<&'a Artif
         }
     };
     if !is_digest(&chosen.sha256) {
-        return Err(("BAD_ARTIFACT", "its SHA-256 must be 64 hexadecimal digits in lower case".to_owned()));
+        return Err(("BAD_ARTIFACT", "the SHA-256 must be 64 lowercase hex digits".to_owned()));
     }
     if chosen.url.is_none() {
         return Err(("NO_URL", format!("the file {} has no URL", chosen.name)));

@@ -7,8 +7,8 @@ use tidegate_platform::{SeededRandom, Vfs};
 use tidegate_store::testing::FaultVfs;
 
 use super::*;
-use crate::answer::{Answer, Artifact, Event, Kind};
-use crate::folder::Folder;
+use crate::messages::{CheckResponse, Artifact, Event, Kind};
+use crate::data_dir::DataDir;
 
 const SERVICE: Mode = Mode::Service { is_beside: false };
 const HOOK: Mode = Mode::Hook { awaits_reboot: false };
@@ -22,24 +22,24 @@ fn artifact(name: &str, release: &str) -> Artifact {
     Artifact { name: name.to_owned(), size: 7, sha256: sha(release), base_sha256: None, url: Some("/f".to_owned()) }
 }
 
-fn offer(release: &str) -> Answer {
-    Answer {
+fn offer(release: &str) -> CheckResponse {
+    CheckResponse {
         eligible: true,
         reason: "OFFER_LATEST".to_owned(),
         target_release: Some(release.to_owned()),
         artifacts: vec![artifact("app", release)],
         install_mode: Some("auto".to_owned()),
         retry_after_s: 300,
-        ..Answer::default()
+        ..CheckResponse::default()
     }
 }
 
-fn nothing(reason: &str) -> Answer {
-    Answer { reason: reason.to_owned(), retry_after_s: 300, ..Answer::default() }
+fn nothing(reason: &str) -> CheckResponse {
+    CheckResponse { reason: reason.to_owned(), retry_after_s: 300, ..CheckResponse::default() }
 }
 
 fn exit(code: i32) -> Exit {
-    Exit { how: Ending::Code(code), output: "the last line".to_owned() }
+    Exit { status: ExitStatus::Code(code), output: "the last line".to_owned() }
 }
 
 /// A machine with a clock, driven as the event loop would.
@@ -50,13 +50,13 @@ struct Device {
 
 impl Device {
     fn new(mode: Mode) -> Self {
-        Self { machine: Machine::wake(Rules::new(mode), State::new("d".to_owned()), None, 1_000), now: 1_000 }
+        Self { machine: Machine::restore(Rules::new(mode), State::new("d".to_owned()), None, 1_000), now: 1_000 }
     }
 
     /// Restarts from the saved state.
-    fn again(self, boot: Option<&str>) -> Self {
+    fn restarted(self, boot: Option<&str>) -> Self {
         let Self { machine, now } = self;
-        Self { machine: Machine::wake(machine.rules.clone(), machine.state, boot, now), now }
+        Self { machine: Machine::restore(machine.rules.clone(), machine.state, boot, now), now }
     }
 
     fn pass(&mut self, ms: i64) -> &mut Self {
@@ -66,11 +66,11 @@ impl Device {
     }
 
     /// Advances to the next check, which gets this response.
-    fn hears(&mut self, answer: &Answer) -> &mut Self {
-        self.now = self.now.max(self.machine.state.asking.due_ms);
+    fn receives(&mut self, response: &CheckResponse) -> &mut Self {
+        self.now = self.now.max(self.machine.state.checks.due_ms);
         self.machine.tick(self.now);
-        let asked = self.machine.question(self.now).unwrap();
-        self.machine.answered(&asked, answer, self.now);
+        let context = self.machine.due_check(self.now).unwrap();
+        self.machine.check_succeeded(&context, response, self.now);
         self
     }
 
@@ -89,31 +89,31 @@ impl Device {
         wanted.target.name().to_owned()
     }
 
-    fn proves(&mut self) -> &mut Self {
-        let proof = self.machine.proof().unwrap();
-        self.machine.proved(&proof, self.now);
+    fn passes_probe(&mut self) -> &mut Self {
+        let probe = self.machine.probe().unwrap();
+        self.machine.probe_passed(&probe, self.now);
         self
     }
 
     /// Takes a release from offer to success.
     fn installs(&mut self, release: &str) -> &mut Self {
-        self.hears(&offer(release)).fetches().hears(&offer(release));
+        self.receives(&offer(release)).fetches().receives(&offer(release));
         self.starts();
-        self.proves();
+        self.passes_probe();
         assert_eq!(self.runs(), release);
         self.events();
         self
     }
 
     fn ends(&mut self, release: &str, exit: &Exit) -> &mut Self {
-        self.machine.ended(&sha(release), exit, self.now);
+        self.machine.exited(&sha(release), exit, self.now);
         self
     }
 
-    fn wishes(&mut self, change: impl FnOnce(&mut Wishes)) -> &mut Self {
-        let mut wishes = self.machine.state.person.heeded.clone();
-        change(&mut wishes);
-        self.machine.heed(&wishes, self.now);
+    fn choices(&mut self, change: impl FnOnce(&mut UserChoices)) -> &mut Self {
+        let mut choices = self.machine.state.user.applied.clone();
+        change(&mut choices);
+        self.machine.apply_choices(&choices, self.now);
         self
     }
 
@@ -124,66 +124,66 @@ impl Device {
     /// Drains the event queue, as `kind release code`.
     fn events(&mut self) -> Vec<String> {
         let batch = Batch(self.machine.state.events.iter().cloned().collect());
-        self.machine.told(&batch);
+        self.machine.report_succeeded(&batch);
         let word = |event: &Event| format!("{:?} {} {}", event.kind, event.target.name(), event.code).trim_end().to_owned();
         batch.0.iter().map(word).collect()
     }
 }
 
 #[test]
-fn an_update_is_asked_for_again_before_it_is_installed() {
+fn an_offer_is_rechecked_before_installation() {
     let mut device = Device::new(SERVICE);
-    device.hears(&offer("r1")).fetches();
+    device.receives(&offer("r1")).fetches();
     assert!(device.machine.wanted().is_empty(), "what is on disk is not installed by itself");
-    assert_eq!(device.machine.question(device.now).unwrap().pending.as_deref(), Some("r1"), "and asked for at once");
-    device.hears(&offer("r1"));
+    assert_eq!(device.machine.due_check(device.now).unwrap().pending.as_deref(), Some("r1"), "and asked for at once");
+    device.receives(&offer("r1"));
     assert_eq!(device.starts(), "r1");
     assert_eq!(device.runs(), "nothing");
-    device.proves();
+    device.passes_probe();
     assert_eq!(device.runs(), "r1");
     assert_eq!(device.events(), ["Downloading r1", "Installing r1", "Succeeded r1"]);
-    device.hears(&offer("r1"));
+    device.receives(&offer("r1"));
     assert!(device.machine.download().is_none(), "what runs is not fetched again");
 }
 
 #[test]
 fn a_release_that_is_paused_meanwhile_waits_on_disk() {
     let mut device = Device::new(SERVICE);
-    device.installs("r1").hears(&offer("r2")).fetches().hears(&nothing("PAUSED"));
+    device.installs("r1").receives(&offer("r2")).fetches().receives(&nothing("PAUSED"));
     assert_eq!(device.starts(), "r1");
-    device.hears(&offer("r2"));
+    device.receives(&offer("r2"));
     assert!(device.machine.download().is_none(), "it is still there");
     assert_eq!(device.starts(), "r2");
 
     let mut device = Device::new(SERVICE);
-    device.hears(&offer("r2")).fetches().hears(&nothing("WITHDRAWN")).pass(8 * 24 * 3_600_000);
+    device.receives(&offer("r2")).fetches().receives(&nothing("WITHDRAWN")).pass(8 * 24 * 3_600_000);
     assert_eq!(device.machine.state.update, None, "but not for ever");
 }
 
 #[test]
 fn another_file_of_the_same_release_is_fetched_first() {
     let mut device = Device::new(SERVICE);
-    device.hears(&offer("r1")).fetches().hears(&Answer { artifacts: vec![artifact("app", "r1b")], ..offer("r1") });
+    device.receives(&offer("r1")).fetches().receives(&CheckResponse { artifacts: vec![artifact("app", "r1b")], ..offer("r1") });
     assert!(device.machine.wanted().is_empty() && device.machine.download().is_some());
 }
 
 #[test]
 fn a_new_version_that_crashes_gives_way_to_the_last_good_one() {
     let mut device = Device::new(SERVICE);
-    device.installs("r1").hears(&offer("r2")).fetches().hears(&offer("r2"));
+    device.installs("r1").receives(&offer("r2")).fetches().receives(&offer("r2"));
     for _ in 0..3 {
         assert_eq!(device.starts(), "r2");
         device.ends("r2", &exit(1));
     }
     assert_eq!((device.starts().as_str(), device.runs()), ("r1", "r1"));
-    let told = ["Downloading r2", "Installing r2", "Failed r2 CRASHED", "RolledBackLocally r2 CRASHED"];
-    assert_eq!(device.events(), told);
-    assert_eq!(device.machine.state.trouble.as_ref().unwrap().message, "r2: exit code 1: the last line");
-    device.hears(&offer("r2"));
+    let reported = ["Downloading r2", "Installing r2", "Failed r2 CRASHED", "RolledBackLocally r2 CRASHED"];
+    assert_eq!(device.events(), reported);
+    assert_eq!(device.machine.state.last_error.as_ref().unwrap().message, "r2: exit code 1: the last line");
+    device.receives(&offer("r2"));
     assert_eq!(device.machine.state.update, None, "it is not taken again");
-    device.hears(&offer("r3"));
+    device.receives(&offer("r3"));
     assert!(device.machine.download().is_some(), "another one is");
-    device.wishes(|wishes| wishes.approved_at_ms = Some(5)).hears(&offer("r2"));
+    device.choices(|choices| choices.approved_at_ms = Some(5)).receives(&offer("r2"));
     assert_eq!(device.machine.download().unwrap().target.name(), "r2", "unless somebody approves");
 }
 
@@ -210,60 +210,60 @@ fn a_healthy_version_is_on_probation() {
 }
 
 #[test]
-fn a_program_whose_file_is_gone_is_fetched_anew() {
+fn a_missing_executable_is_downloaded_again() {
     let mut device = Device::new(SERVICE);
     device.installs("r1");
     for _ in 0..3 {
-        device.ends("r1", &Exit { how: Ending::NotStarted, output: "no such file".to_owned() });
+        device.ends("r1", &Exit { status: ExitStatus::NotStarted, output: "no such file".to_owned() });
     }
     assert_eq!(device.events(), ["Crashed r1 EXEC_FAILED"]);
-    device.hears(&offer("r1"));
+    device.receives(&offer("r1"));
     assert!(device.machine.download().is_some());
 }
 
 #[test]
 fn an_old_version_that_crashes_beside_a_new_one_is_to_blame_itself() {
     let mut device = Device::new(Mode::Service { is_beside: true });
-    device.installs("r1").installs("r2").hears(&offer("r3")).fetches().hears(&offer("r3"));
+    device.installs("r1").installs("r2").receives(&offer("r3")).fetches().receives(&offer("r3"));
     device.starts();
     for _ in 0..3 {
         device.ends("r2", &exit(1));
     }
     assert_eq!(device.events()[2..], ["Failed r2 CRASHED", "RolledBackLocally r2 CRASHED"]);
-    device.proves();
+    device.passes_probe();
     assert_eq!(device.runs(), "r3");
 }
 
 #[test]
-fn an_upstream_that_knows_nothing_now_stops_no_download() {
+fn a_stale_upstream_stops_no_download() {
     let mut device = Device::new(SERVICE);
-    device.hears(&offer("r1")).hears(&nothing("SNAPSHOT_STALE"));
+    device.receives(&offer("r1")).receives(&nothing("SNAPSHOT_STALE"));
     assert!(device.machine.download().is_some());
-    device.fetches().hears(&nothing("SNAPSHOT_STALE"));
+    device.fetches().receives(&nothing("SNAPSHOT_STALE"));
     assert!(device.machine.wanted().is_empty());
-    device.hears(&offer("r1"));
+    device.receives(&offer("r1"));
     assert_eq!(device.starts(), "r1");
 }
 
 #[test]
-fn what_is_no_program_or_never_healthy_is_given_up() {
+fn unstartable_and_unhealthy_versions_are_rolled_back() {
     let mut device = Device::new(SERVICE);
-    device.installs("r1").hears(&offer("r2")).fetches().hears(&offer("r2"));
+    device.installs("r1").receives(&offer("r2")).fetches().receives(&offer("r2"));
     device.starts();
-    device.ends("r2", &Exit { how: Ending::NotStarted, output: String::new() });
+    device.ends("r2", &Exit { status: ExitStatus::NotStarted, output: String::new() });
     assert_eq!(device.events()[2..], ["Failed r2 EXEC_FAILED", "RolledBackLocally r2 EXEC_FAILED"]);
-    device.hears(&offer("r3")).fetches().hears(&offer("r3"));
+    device.receives(&offer("r3")).fetches().receives(&offer("r3"));
     device.starts();
     device.pass(29_999);
     assert_eq!(device.machine.wanted()[0].target.name(), "r3");
-    device.machine.says("no database".to_owned());
+    device.machine.record_output("no database".to_owned());
     device.pass(1);
     assert_eq!(device.machine.wanted()[0].target.name(), "r1");
-    assert_eq!(device.machine.state.refused["r3"].message, "it did not become healthy in time: no database");
+    assert_eq!(device.machine.state.blocked["r3"].message, "health check timed out: no database");
     assert_eq!(device.events()[2..], ["Failed r3 UNHEALTHY", "RolledBackLocally r3 UNHEALTHY"]);
     // Without anything to go back to, nothing was rolled back.
     let mut device = Device::new(SERVICE);
-    device.hears(&offer("r1")).fetches().hears(&offer("r1"));
+    device.receives(&offer("r1")).fetches().receives(&offer("r1"));
     device.starts();
     device.pass(30_000);
     assert!(device.machine.wanted().is_empty());
@@ -273,100 +273,100 @@ fn what_is_no_program_or_never_healthy_is_given_up() {
 #[test]
 fn a_version_that_takes_the_machine_down_is_given_up() {
     let mut device = Device::new(SERVICE);
-    device.installs("r1").hears(&offer("r2")).fetches().hears(&offer("r2"));
+    device.installs("r1").receives(&offer("r2")).fetches().receives(&offer("r2"));
     for _ in 0..3 {
         assert_eq!(device.starts(), "r2");
-        device = device.again(None);
+        device = device.restarted(None);
     }
     assert_eq!(device.starts(), "r1");
     assert_eq!(device.events()[2..], ["Failed r2 INTERRUPTED", "RolledBackLocally r2 INTERRUPTED"]);
     // A graceful stop is not a crash.
-    device.hears(&offer("r3")).fetches().hears(&offer("r3"));
+    device.receives(&offer("r3")).fetches().receives(&offer("r3"));
     for _ in 0..9 {
         assert_eq!(device.starts(), "r3");
         device.machine.stopped(&sha("r3"), device.now);
-        device = device.again(None);
+        device = device.restarted(None);
     }
 }
 
 #[test]
 fn beside_means_that_both_run_until_the_new_one_is_healthy() {
     let mut device = Device::new(Mode::Service { is_beside: true });
-    device.installs("r1").hears(&offer("r2")).fetches().hears(&offer("r2"));
+    device.installs("r1").receives(&offer("r2")).fetches().receives(&offer("r2"));
     let names = |device: &Device| -> Vec<String> {
         device.machine.wanted().iter().map(|wanted| wanted.target.name().to_owned()).collect()
     };
     assert_eq!(names(&device), ["r1", "r2"]);
     device.starts();
-    device.proves();
+    device.passes_probe();
     assert_eq!(names(&device), ["r2"]);
 }
 
 #[test]
 fn the_person_at_the_device_decides() {
-    let ask = |is_eligible| Answer { install_mode: Some("ask".to_owned()), eligible: is_eligible, ..offer("r1") };
+    let ask = |is_eligible| CheckResponse { install_mode: Some("ask".to_owned()), eligible: is_eligible, ..offer("r1") };
     let mut device = Device::new(SERVICE);
-    device.hears(&ask(false)).fetches().hears(&ask(false));
+    device.receives(&ask(false)).fetches().receives(&ask(false));
     assert!(device.machine.wanted().is_empty());
-    device.wishes(|wishes| wishes.approved_at_ms = Some(1));
-    let asked = device.machine.question(device.now).unwrap();
-    assert!(asked.is_interactive, "the next check asks as a user does, and at once");
-    device.hears(&ask(true));
+    device.choices(|choices| choices.approved_at_ms = Some(1));
+    let context = device.machine.due_check(device.now).unwrap();
+    assert!(context.is_interactive, "the next check asks as a user does, and at once");
+    device.receives(&ask(true));
     assert_eq!(device.starts(), "r1");
-    device.proves();
-    assert_eq!(device.machine.state.person.approved_until_ms, None, "one approval is for one release");
+    device.passes_probe();
+    assert_eq!(device.machine.state.user.approved_until_ms, None, "one approval is for one release");
     device.events();
 
-    device.wishes(|wishes| wishes.is_opted_out = true).hears(&offer("r2")).hears(&offer("r2"));
+    device.choices(|choices| choices.is_opted_out = true).receives(&offer("r2")).receives(&offer("r2"));
     assert!(device.machine.download().is_none());
     assert_eq!(device.events(), ["Deferred r2 OPTED_OUT"]);
-    device.wishes(|wishes| wishes.is_opted_out = false).fetches();
+    device.choices(|choices| choices.is_opted_out = false).fetches();
 
-    device.wishes(|wishes| (wishes.deferred_at_ms, wishes.deferred_for_ms) = (Some(1), 7_200_000));
-    device.hears(&offer("r2"));
+    device.choices(|choices| (choices.deferred_at_ms, choices.deferred_for_ms) = (Some(1), 7_200_000));
+    device.receives(&offer("r2"));
     assert_eq!(device.starts(), "r1");
     assert_eq!(device.events(), ["Downloading r2", "Deferred r2 DEFERRED"]);
     device.pass(7_200_000);
-    assert!(device.machine.question(device.now).is_some(), "it is asked for as soon as the time is over");
-    device.hears(&offer("r2"));
+    assert!(device.machine.due_check(device.now).is_some(), "it is asked for as soon as the time is over");
+    device.receives(&offer("r2"));
     assert_eq!(device.starts(), "r2");
 
     let mut device = Device::new(SERVICE);
-    device.hears(&Answer { install_mode: Some("info".to_owned()), ..offer("r1") });
-    assert!(device.machine.download().is_none() && device.machine.state.asking.news.is_some());
+    device.receives(&CheckResponse { install_mode: Some("info".to_owned()), ..offer("r1") });
+    assert!(device.machine.download().is_none() && device.machine.state.checks.announcement.is_some());
 }
 
 #[test]
 fn what_a_command_installs_has_to_be_confirmed() {
     let begin = |mode| {
         let mut device = Device::new(mode);
-        device.hears(&offer("r1")).fetches().hears(&offer("r1"));
+        device.receives(&offer("r1")).fetches().receives(&offer("r1"));
         assert_eq!(device.machine.hook().unwrap().target.name(), "r1");
         device.machine.hook_starting(Some("monday"));
         device
     };
     let mut device = begin(HOOK);
-    device.machine.hook_ended(&exit(0), device.now);
-    let mut device = device.again(Some("tuesday"));
+    device.machine.hook_exited(&exit(0), device.now);
+    let mut device = device.restarted(Some("tuesday"));
     assert_eq!(device.runs(), "nothing");
-    device.wishes(|wishes| wishes.confirmed_at_ms = Some(1));
+    device.choices(|choices| choices.confirmed_at_ms = Some(1));
     assert_eq!(device.runs(), "r1");
     assert_eq!(device.events(), ["Downloading r1", "Installing r1", "Rebooting r1", "Succeeded r1"]);
 
     let mut device = begin(HOOK);
-    device.machine.hook_ended(&exit(0), device.now);
+    device.machine.hook_exited(&exit(0), device.now);
     device.pass(3_600_000);
     assert_eq!(device.events()[2..], ["Failed r1 NOT_CONFIRMED"]);
 
     let mut device = begin(HOOK);
-    device.machine.hook_ended(&exit(4), device.now);
-    assert_eq!(device.machine.state.refused["r1"].message, "exit code 4: the last line");
+    device.machine.hook_exited(&exit(4), device.now);
+    assert_eq!(device.machine.state.blocked["r1"].message, "exit code 4: the last line");
     assert_eq!(device.events()[2..], ["Failed r1 INSTALL_FAILED"]);
 
     let mut device = begin(HOOK);
-    device.machine.hook_ended(&exit(75), device.now);
+    device.machine.hook_exited(&exit(75), device.now);
     assert_eq!(device.events()[2..], ["Deferred r1 INSTALLER_BUSY"]);
-    device.hears(&offer("r1"));
+    device.receives(&offer("r1"));
     assert!(device.machine.hook().is_some(), "it is tried again later");
 }
 
@@ -374,32 +374,32 @@ fn what_a_command_installs_has_to_be_confirmed() {
 fn a_command_may_reboot_the_machine_that_it_runs_on() {
     let begin = |mode| {
         let mut device = Device::new(mode);
-        device.hears(&offer("r1")).fetches().hears(&offer("r1"));
+        device.receives(&offer("r1")).fetches().receives(&offer("r1"));
         device.machine.hook_starting(Some("monday"));
         device
     };
     let reboots = Mode::Hook { awaits_reboot: true };
     let mut device = begin(reboots);
-    device.machine.hook_ended(&exit(0), device.now);
-    assert_eq!(device.machine.proof(), None, "what is healthy before the reboot is the old system");
-    let mut device = device.again(Some("tuesday"));
-    device.proves();
+    device.machine.hook_exited(&exit(0), device.now);
+    assert_eq!(device.machine.probe(), None, "what is healthy before the reboot is the old system");
+    let mut device = device.restarted(Some("tuesday"));
+    device.passes_probe();
     assert_eq!(device.events()[2..], ["Rebooting r1", "Succeeded r1"]);
 
     // The reboot came before the command had ended.
     let mut device = begin(HOOK);
     device.machine.hook_stopped();
-    let device = device.again(Some("tuesday"));
-    assert!(device.machine.hook().is_none() && device.machine.proof().is_some());
+    let device = device.restarted(Some("tuesday"));
+    assert!(device.machine.hook().is_none() && device.machine.probe().is_some());
 
     // The power was cut: the command runs again, but not for ever.
     let mut device = begin(HOOK);
     for _ in 0..2 {
-        device = device.again(Some("tuesday"));
+        device = device.restarted(Some("tuesday"));
         assert!(device.machine.hook().is_some());
         device.machine.hook_starting(Some("tuesday"));
     }
-    let mut device = device.again(Some("wednesday"));
+    let mut device = device.restarted(Some("wednesday"));
     assert_eq!(device.events()[2..], ["Failed r1 INTERRUPTED"]);
 }
 
@@ -411,69 +411,69 @@ fn a_release_has_one_file_to_install() {
         (vec![delta.clone(), artifact("app", "r1")], None, "app"),
         (two.clone(), Some("docs"), "docs"),
         (two.clone(), None, "SEVERAL_ARTIFACTS the release has several files, choose one with --artifact: app, docs"),
-        (two, Some("x"), "NO_ARTIFACT the release has no file x, but app, docs"),
+        (two, Some("x"), "NO_ARTIFACT the release has no file x, only app, docs"),
         (vec![delta], None, "NO_ARTIFACT the release has no file to install"),
         (vec![Artifact { url: None, ..artifact("app", "r1") }], None, "NO_URL the file app has no URL"),
         (
             vec![Artifact { sha256: "../../x".to_owned(), ..artifact("app", "r1") }],
             None,
-            "BAD_ARTIFACT its SHA-256 must be 64 hexadecimal digits in lower case",
+            "BAD_ARTIFACT the SHA-256 must be 64 lowercase hex digits",
         ),
     ] {
         let mut device = Device::new(SERVICE);
         device.machine.rules.artifact = name.map(str::to_owned);
-        device.hears(&Answer { artifacts, ..offer("r1") });
+        device.receives(&CheckResponse { artifacts, ..offer("r1") });
         let state = &device.machine.state;
-        let found = match (&state.update, &state.trouble) {
+        let found = match (&state.update, &state.last_error) {
             (Some(update), _) => update.artifact.name.clone(),
-            (None, trouble) => trouble.as_ref().map(|trouble| format!("{} {}", trouble.code, trouble.message)).unwrap(),
+            (None, last_error) => last_error.as_ref().map(|last_error| format!("{} {}", last_error.code, last_error.message)).unwrap(),
         };
         assert_eq!(found, expected);
     }
 }
 
 #[test]
-fn downloads_are_tried_again_and_told_of_once() {
-    let failure = |code, gravity| FetchFailure { code, message: "x".to_owned(), gravity, has_progressed: false };
+fn failed_downloads_are_retried_and_reported_once() {
+    let failure = |code, kind| FetchFailure { code, message: "x".to_owned(), kind, has_progressed: false };
     let mut device = Device::new(SERVICE);
-    device.hears(&offer("r1"));
+    device.receives(&offer("r1"));
     for _ in 0..6 {
-        device.machine.download_failed(&failure("DOWNLOAD_FAILED", Gravity::Passing), device.now, 0);
+        device.machine.download_failed(&failure("DOWNLOAD_FAILED", FailureKind::Transient), device.now, 0);
         let due_ms = device.machine.state.update.as_ref().unwrap().fetch_due_ms;
         assert!(due_ms >= device.now + 15_000, "never at once");
         device.now = due_ms;
     }
     assert_eq!(device.events(), ["Failed r1 DOWNLOAD_FAILED"]);
-    device.machine.download_failed(&failure("WRONG_DIGEST", Gravity::Told), device.now, 0);
-    device.machine.download_failed(&failure("WRONG_DIGEST", Gravity::Told), device.now, 0);
+    device.machine.download_failed(&failure("WRONG_DIGEST", FailureKind::Retryable), device.now, 0);
+    device.machine.download_failed(&failure("WRONG_DIGEST", FailureKind::Retryable), device.now, 0);
     assert_eq!(device.events(), ["Failed r1 WRONG_DIGEST"]);
-    device.machine.download_failed(&failure("BAD_ARCHIVE", Gravity::Final), device.now, 0);
-    assert!(device.machine.state.update.is_none() && device.machine.state.refused.contains_key("r1"));
+    device.machine.download_failed(&failure("BAD_ARCHIVE", FailureKind::Permanent), device.now, 0);
+    assert!(device.machine.state.update.is_none() && device.machine.state.blocked.contains_key("r1"));
 }
 
 #[test]
 fn weeks_without_a_network_are_ordinary() {
     let mut device = Device::new(SERVICE);
     device.installs("r1");
-    let mut pauses = Vec::new();
+    let mut delays = Vec::new();
     for round in 0..3_000_u64 {
         device.now = device.machine.due_ms(device.now).min(device.now + 3_600_000);
         device.machine.tick(device.now);
-        if device.machine.question(device.now).is_some() {
-            device.machine.unanswered("no route", None, device.now, round << 54);
-            pauses.push(device.machine.state.asking.due_ms - device.now);
+        if device.machine.due_check(device.now).is_some() {
+            device.machine.check_failed("no route", None, device.now, round << 54);
+            delays.push(device.machine.state.checks.due_ms - device.now);
         }
         if device.machine.batch(device.now).is_some() {
-            device.machine.untold(None, device.now, 0);
+            device.machine.report_failed(None, device.now, 0);
         }
     }
-    assert!(pauses.iter().all(|pause| (15_000..=3_600_000).contains(pause)), "{pauses:?}");
-    assert!(pauses[9..].iter().all(|pause| *pause >= 1_800_000));
+    assert!(delays.iter().all(|delay| (15_000..=3_600_000).contains(delay)), "{delays:?}");
+    assert!(delays[9..].iter().all(|delay| *delay >= 1_800_000));
     let events = &device.machine.state.events;
     assert!(events.len() <= crate::limits::EVENTS_WAITING_MAX && events.iter().all(|event| event.run_minutes >= 59));
-    let asked = device.machine.question(i64::MAX).unwrap();
-    device.machine.answered(&asked, &nothing("UP_TO_DATE"), device.now);
-    assert_eq!(device.machine.state.trouble, None, "what was only the network is forgotten");
+    let context = device.machine.due_check(i64::MAX).unwrap();
+    device.machine.check_succeeded(&context, &nothing("UP_TO_DATE"), device.now);
+    assert_eq!(device.machine.state.last_error, None, "what was only the network is forgotten");
 }
 
 #[test]
@@ -481,9 +481,9 @@ fn the_least_important_events_go_first() {
     let mut device = Device::new(SERVICE);
     device.installs("r1");
     let target = device.machine.state.installed.as_ref().unwrap().target.clone();
-    device.machine.tell(Kind::Failed, &target, "X", "", 0);
+    device.machine.report(Kind::Failed, &target, "X", "", 0);
     for _ in 0..600 {
-        device.machine.tell(Kind::Running, &target, "", "", 0);
+        device.machine.report(Kind::Running, &target, "", "", 0);
     }
     let events = &device.machine.state.events;
     assert_eq!((events.len(), events[0].kind), (500, Kind::Failed));
@@ -493,19 +493,19 @@ fn the_least_important_events_go_first() {
 }
 
 #[test]
-fn one_event_that_nobody_takes_holds_up_no_others() {
+fn a_rejected_event_blocks_no_others() {
     let mut device = Device::new(SERVICE);
     let target = Target { release: Some("r1".to_owned()), ..Target::default() };
     for number in 0..20 {
-        device.machine.tell(Kind::Failed, &target, &number.to_string(), "", 0);
+        device.machine.report(Kind::Failed, &target, &number.to_string(), "", 0);
     }
     let mut taken = Vec::new();
     while let Some(batch) = device.machine.batch(device.now) {
         if batch.0.iter().any(|event| event.code == "13") {
-            device.machine.refused(&batch, "breaks a rule", device.now);
+            device.machine.report_rejected(&batch, "breaks a rule", device.now);
         } else {
             taken.extend(batch.0.iter().map(|event| event.code.clone()));
-            device.machine.told(&batch);
+            device.machine.report_succeeded(&batch);
         }
     }
     assert_eq!(taken.len(), 19);
@@ -514,54 +514,54 @@ fn one_event_that_nobody_takes_holds_up_no_others() {
 #[test]
 fn checks_come_when_the_upstream_says() {
     let mut device = Device::new(SERVICE);
-    device.hears(&nothing("UP_TO_DATE"));
-    assert_eq!(device.machine.state.asking.due_ms - device.now, 300_000);
+    device.receives(&nothing("UP_TO_DATE"));
+    assert_eq!(device.machine.state.checks.due_ms - device.now, 300_000);
     let opens = |at_ms: i64| jiff::Timestamp::from_millisecond(at_ms).unwrap().to_string();
-    let soon = Answer { next_eligible_at: Some(opens(device.now + 400_000)), retry_after_s: 301, ..nothing("SCHEDULED") };
-    device.hears(&soon);
-    assert_eq!(device.machine.state.asking.due_ms - device.now, 101_000, "as soon as it can help, spread by the jitter");
-    device.hears(&Answer { retry_after_s: 0, ..nothing("UP_TO_DATE") });
-    assert_eq!(device.machine.state.asking.due_ms - device.now, 1_000);
+    let soon = CheckResponse { next_eligible_at: Some(opens(device.now + 400_000)), retry_after_s: 301, ..nothing("SCHEDULED") };
+    device.receives(&soon);
+    assert_eq!(device.machine.state.checks.due_ms - device.now, 101_000, "as soon as it can help, spread by the jitter");
+    device.receives(&CheckResponse { retry_after_s: 0, ..nothing("UP_TO_DATE") });
+    assert_eq!(device.machine.state.checks.due_ms - device.now, 1_000);
 }
 
 #[test]
-fn a_clock_that_is_set_changes_no_pause() {
+fn clock_steps_preserve_delays() {
     let mut device = Device::new(SERVICE);
-    device.hears(&nothing("UP_TO_DATE"));
-    device.machine.clock_was_set(50 * 365 * 86_400_000);
+    device.receives(&nothing("UP_TO_DATE"));
+    device.machine.clock_stepped(50 * 365 * 86_400_000);
     device.now += 50 * 365 * 86_400_000;
     assert_eq!(device.machine.due_ms(device.now) - device.now, 300_000);
     device.machine.saving(device.now);
     device.now = 0;
-    let device = device.again(None);
+    let device = device.restarted(None);
     assert_eq!(device.machine.due_ms(0), 300_000, "nor does a machine that begins in 1970");
 }
 
 #[test]
-fn pauses_double_within_their_bounds() {
-    assert_eq!([1, 2, 3, 9].map(|failures| pause(10, 100, failures, 0)), [10, 20, 40, 100]);
-    assert_eq!([0, u32::MAX].map(|failures| pause(10, 100, failures, u64::MAX)), [5, 50]);
+fn backoff_doubles_within_its_bounds() {
+    assert_eq!([1, 2, 3, 9].map(|failures| backoff_ms(10, 100, failures, 0)), [10, 20, 40, 100]);
+    assert_eq!([0, u32::MAX].map(|failures| backoff_ms(10, 100, failures, u64::MAX)), [5, 50]);
 }
 
 /// A device whose disk loses power.
-struct Life {
+struct FaultyDevice {
     vfs: FaultVfs,
-    folder: Folder,
+    dir: DataDir,
     machine: Machine,
     saved: State,
     now: i64,
 }
 
-impl Life {
+impl FaultyDevice {
     fn begin(vfs: FaultVfs, now: i64) -> Self {
-        let folder = Folder::new(Arc::new(vfs.clone()), PathBuf::from("/agent"));
-        let saved = folder.load(&SeededRandom::new(7)).unwrap();
-        let machine = Machine::wake(Rules::new(SERVICE), saved.clone(), None, now);
-        Self { vfs, folder, machine, saved, now }
+        let dir = DataDir::new(Arc::new(vfs.clone()), PathBuf::from("/agent"));
+        let saved = dir.load(&SeededRandom::new(7)).unwrap();
+        let machine = Machine::restore(Rules::new(SERVICE), saved.clone(), None, now);
+        Self { vfs, dir, machine, saved, now }
     }
 
     /// One iteration of the event loop; `false` once the power is off.
-    fn round(&mut self, release: &str, told: &mut Vec<Event>) -> bool {
+    fn round(&mut self, release: &str, reported: &mut Vec<Event>) -> bool {
         self.now = self.machine.due_ms(self.now).min(self.now + 1_000);
         self.machine.tick(self.now);
         for wanted in self.machine.wanted() {
@@ -572,24 +572,24 @@ impl Life {
         if !self.save() {
             return false;
         }
-        if let Some(proof) = self.machine.proof() {
-            self.machine.proved(&proof, self.now);
+        if let Some(probe) = self.machine.probe() {
+            self.machine.probe_passed(&probe, self.now);
         } else if let Some(update) = self.machine.download() {
             let sha256 = update.artifact.sha256.clone();
             self.machine.download_begins(self.now);
             self.machine.downloaded(&sha256, self.now);
         } else if let Some(batch) = self.machine.batch(self.now) {
-            told.extend(batch.0.iter().cloned());
-            self.machine.told(&batch);
-        } else if let Some(asked) = self.machine.question(self.now) {
-            self.machine.answered(&asked, &offer(release), self.now);
+            reported.extend(batch.0.iter().cloned());
+            self.machine.report_succeeded(&batch);
+        } else if let Some(context) = self.machine.due_check(self.now) {
+            self.machine.check_succeeded(&context, &offer(release), self.now);
         }
         self.save()
     }
 
     fn save(&mut self) -> bool {
         if self.machine.state != self.saved {
-            if self.folder.save(&self.machine.state).is_err() {
+            if self.dir.save(&self.machine.state).is_err() {
                 assert!(self.vfs.is_off());
                 return false;
             }
@@ -606,13 +606,13 @@ fn power_may_fail_at_every_step() {
         let vfs = FaultVfs::new();
         vfs.create_dir_all(Path::new("/agent")).unwrap();
         vfs.sync_dir(Path::new("/")).unwrap();
-        let (mut life, mut told) = (Life::begin(vfs, 1_000), Vec::new());
+        let (mut life, mut reported) = (FaultyDevice::begin(vfs, 1_000), Vec::new());
         life.vfs.cut_power_after(cut);
         let mut release = "r1";
         for _ in 0..200 {
-            if !life.round(release, &mut told) {
+            if !life.round(release, &mut reported) {
                 cuts += 1;
-                life = Life::begin(life.vfs.crash(cut), life.now);
+                life = FaultyDevice::begin(life.vfs.crash(cut), life.now);
             }
             let installed = life.machine.state.installed.as_ref().map(|installed| installed.target.name().to_owned());
             if installed.as_deref() == Some("r1") {
@@ -621,16 +621,16 @@ fn power_may_fail_at_every_step() {
         }
         let state = &life.machine.state;
         assert_eq!(state.installed.as_ref().unwrap().target.name(), "r2", "cut at {cut}");
-        assert!(state.refused.is_empty() && state.update.is_none(), "cut at {cut}: {state:?}");
+        assert!(state.blocked.is_empty() && state.update.is_none(), "cut at {cut}: {state:?}");
         // Resent events must be identical.
-        told.sort_by(|a, b| a.event_id.cmp(&b.event_id));
-        told.dedup();
-        let count = told.len();
-        told.dedup_by(|a, b| a.event_id == b.event_id);
-        assert_eq!(told.len(), count, "cut at {cut}: one id for two events");
+        reported.sort_by(|a, b| a.event_id.cmp(&b.event_id));
+        reported.dedup();
+        let count = reported.len();
+        reported.dedup_by(|a, b| a.event_id == b.event_id);
+        assert_eq!(reported.len(), count, "cut at {cut}: one id for two events");
         for release in ["r1", "r2"] {
-            let succeeded = told.iter().filter(|event| event.kind == Kind::Succeeded && event.target.name() == release);
-            assert_eq!(succeeded.count(), 1, "cut at {cut}: {told:?}");
+            let succeeded = reported.iter().filter(|event| event.kind == Kind::Succeeded && event.target.name() == release);
+            assert_eq!(succeeded.count(), 1, "cut at {cut}: {reported:?}");
         }
     }
     assert!(cuts > 50, "{cuts}");

@@ -17,7 +17,7 @@ pub(super) fn tar(from: impl Read, unpacker: &mut Unpacker<'_>) -> Result<(), Er
         let mut entry = entry.map_err(Error::Unreadable)?;
         let name = entry.path().map_err(Error::Unreadable)?.into_owned();
         let kind = match entry.header().entry_type() {
-            EntryType::Directory => Kind::Folder,
+            EntryType::Directory => Kind::Directory,
             EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
                 Kind::File { mode: entry.header().mode().unwrap_or(0) }
             }
@@ -42,7 +42,7 @@ pub(super) fn zip(from: impl Read + Seek, unpacker: &mut Unpacker<'_>) -> Result
         let mut file = archive.by_index(number).map_err(unreadable)?;
         let name = file.name().map_err(unreadable)?.into_owned();
         let kind = if file.is_dir() {
-            Kind::Folder
+            Kind::Directory
         } else if file.is_symlink() {
             let mut target = String::new();
             (&mut file).take(LINK_BYTES_MAX).read_to_string(&mut target).map_err(Error::Unreadable)?;

@@ -26,11 +26,11 @@ fn digest(content: &[u8]) -> String {
     hex::encode(Sha256::digest(content))
 }
 
-type Answerer = Box<dyn Fn(&Value) -> Value + Send>;
+type Responder = Box<dyn Fn(&Value) -> Value + Send>;
 
 /// Configured responses and recorded requests.
-pub struct Known {
-    pub answer: Answerer,
+pub struct Recorded {
+    pub response: Responder,
     pub files: BTreeMap<String, Vec<u8>>,
     /// The next download is cut after this many bytes.
     pub cut_after: Option<usize>,
@@ -42,13 +42,13 @@ pub struct Known {
     /// The path of each download.
     pub sent: Vec<String>,
     /// Devices that share what they have.
-    pub neighbours: Vec<String>,
+    pub peers: Vec<String>,
 }
 
 #[derive(Clone)]
 pub struct Upstream {
     pub address: SocketAddr,
-    pub known: Arc<Mutex<Known>>,
+    pub recorded: Arc<Mutex<Recorded>>,
 }
 
 /// An upstream that closes every connection.
@@ -65,19 +65,19 @@ impl Upstream {
     }
 
     pub async fn start_on(network: &dyn Network) -> Self {
-        let answer: Answerer = Box::new(|_| nothing("UP_TO_DATE"));
-        let known = Known {
-            answer,
+        let response: Responder = Box::new(|_| nothing("UP_TO_DATE"));
+        let recorded = Recorded {
+            response,
             files: BTreeMap::new(),
             cut_after: None,
             authorizations: vec![], checks: vec![],
             events: vec![],
             ranges: vec![],
             sent: vec![],
-            neighbours: vec![],
+            peers: vec![],
         };
         let mut listener = network.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
-        let upstream = Self { address: listener.local_addr().unwrap(), known: Arc::new(Mutex::new(known)) };
+        let upstream = Self { address: listener.local_addr().unwrap(), recorded: Arc::new(Mutex::new(recorded)) };
         let served = upstream.clone();
         tokio::spawn(async move {
             while let Ok(Accepted { io, .. }) = listener.accept().await {
@@ -92,13 +92,13 @@ impl Upstream {
     /// Offers a file from now on.
     pub fn offers(&self, version: &str, content: &[u8]) {
         let offer = self.offer(version, content);
-        self.answers(move |_| offer.clone());
+        self.responds(move |_| offer.clone());
     }
 
     /// Hosts a file, and returns the response that offers it.
     pub fn offer(&self, version: &str, content: &[u8]) -> Value {
         let path = format!("/files/{version}");
-        self.known.lock().unwrap().files.insert(path.clone(), content.to_vec());
+        self.recorded.lock().unwrap().files.insert(path.clone(), content.to_vec());
         let sha256 = digest(content);
         json!({"eligible": true, "reason": "OFFER_LATEST", "target_release": format!("os-{version}"), "target_bundle": "b",
             "version": version, "install_mode": "auto", "retry_after_s": 1,
@@ -106,56 +106,56 @@ impl Upstream {
     }
 
     /// Offers a file under `/v1/payloads`.
-    pub fn offers_kept(&self, version: &str, content: &[u8]) {
+    pub fn offers_hosted(&self, version: &str, content: &[u8]) {
         let mut offer = self.offer(version, content);
         let path = format!("/v1/payloads/{}", offer["artifacts"][0]["sha256"].as_str().unwrap());
-        self.known.lock().unwrap().files.insert(path.clone(), content.to_vec());
+        self.recorded.lock().unwrap().files.insert(path.clone(), content.to_vec());
         offer["artifacts"][0]["url"] = json!(path);
-        self.answers(move |_| offer.clone());
+        self.responds(move |_| offer.clone());
     }
 
     /// Offers a file and a delta to it.
-    pub fn offers_with(&self, version: &str, content: &[u8], difference: &[u8], base: &Value) {
-        let from = self.offer(&format!("{version}-from"), difference)["artifacts"][0].clone();
+    pub fn offers_with(&self, version: &str, content: &[u8], delta: &[u8], base: &Value) {
+        let from = self.offer(&format!("{version}-from"), delta)["artifacts"][0].clone();
         let mut offer = self.offer(version, content);
         let name = format!("{}.from-1", offer["artifacts"][0]["name"].as_str().unwrap());
         let artifact =
             json!({"name": name, "size": from["size"], "sha256": from["sha256"], "url": from["url"], "base_sha256": base});
         offer["artifacts"].as_array_mut().unwrap().push(artifact);
-        self.answers(move |_| offer.clone());
+        self.responds(move |_| offer.clone());
     }
 
-    pub fn answers(&self, answer: impl Fn(&Value) -> Value + Send + 'static) {
-        self.known.lock().unwrap().answer = Box::new(answer);
+    pub fn responds(&self, response: impl Fn(&Value) -> Value + Send + 'static) {
+        self.recorded.lock().unwrap().response = Box::new(response);
     }
 
     /// Events as `kind version code`.
     pub fn events(&self) -> Vec<String> {
         let text = |event: &Value, field: &str| event[field].as_str().unwrap_or_default().to_owned();
-        let known = self.known.lock().unwrap();
-        let words = known.events.iter().map(|event| ["kind", "version", "code"].map(|field| text(event, field)).join(" "));
+        let recorded = self.recorded.lock().unwrap();
+        let words = recorded.events.iter().map(|event| ["kind", "version", "code"].map(|field| text(event, field)).join(" "));
         words.map(|words| words.trim_end().to_owned()).collect()
     }
 
     async fn serve(self, request: Request<Incoming>) -> Result<Response<BoxBody<Bytes, io::Error>>, Infallible> {
         let (head, body) = request.into_parts();
         let body = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
-        let mut known = self.known.lock().unwrap();
-known.authorizations.push(head.headers.get("authorization").cloned());
+        let mut recorded = self.recorded.lock().unwrap();
+recorded.authorizations.push(head.headers.get("authorization").cloned());
         let json = |status: u16, value: &Value| {
             let body = Full::new(Bytes::from(value.to_string())).map_err(|never| match never {}).boxed();
             Response::builder().status(status).body(body).unwrap()
         };
-        let said: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let payload: Value = serde_json::from_slice(&body).unwrap_or_default();
         Ok(match head.uri.path() {
             "/v1/check" => {
-                known.checks.push(said.clone());
-                json(200, &(known.answer)(&said))
+                recorded.checks.push(payload.clone());
+                json(200, &(recorded.response)(&payload))
             }
             "/v1/events" => {
-                let events = said["events"].as_array().unwrap().clone();
+                let events = payload["events"].as_array().unwrap().clone();
                 let accepted = events.len();
-                known.events.extend(events);
+                recorded.events.extend(events);
                 json(202, &json!({"accepted": accepted, "duplicates": 0}))
             }
             path if path.starts_with("/moved/") => {
@@ -165,30 +165,30 @@ known.authorizations.push(head.headers.get("authorization").cloned());
                 response
             }
             path if head.method == "HEAD" => {
-                assert!(known.files.contains_key(path));
+                assert!(recorded.files.contains_key(path));
                 let shares = head.headers["tidegate-shares"].to_str().unwrap();
-                known.neighbours.push(shares.strip_prefix("shop 12 ").unwrap().to_owned());
+                recorded.peers.push(shares.strip_prefix("shop 12 ").unwrap().to_owned());
                 json(200, &Value::Null)
             }
             path if path.ends_with("/pieces") => {
-                let file = &known.files[path.trim_end_matches("/pieces")];
+                let file = &recorded.files[path.trim_end_matches("/pieces")];
                 let pieces = file.chunks(PIECE_BYTES).map(digest).collect::<Vec<_>>();
                 let mut response = json(200, &json!({"size": file.len(), "piece_bytes": PIECE_BYTES, "pieces": pieces}));
-                response.headers_mut().insert("tidegate-neighbours", known.neighbours.join(", ").parse().unwrap());
+                response.headers_mut().insert("tidegate-neighbours", recorded.peers.join(", ").parse().unwrap());
                 response
             }
-            path => match known.files.get(path).cloned() {
+            path => match recorded.files.get(path).cloned() {
                 None => json(404, &json!({"code": "NOT_FOUND"})),
                 Some(file) => {
-                    known.sent.push(path.to_owned());
-                    known.file(&head, file)
+                    recorded.sent.push(path.to_owned());
+                    recorded.file(&head, file)
                 }
             },
         })
     }
 }
 
-impl Known {
+impl Recorded {
     fn file(&mut self, head: &http::request::Parts, file: Vec<u8>) -> Response<BoxBody<Bytes, io::Error>> {
         let header = |name: &str| head.headers.get(name).map(|value| value.to_str().unwrap().to_owned());
         let range = header("range");

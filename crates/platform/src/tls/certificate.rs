@@ -21,7 +21,7 @@ impl Certificate {
         (validity.not_before.to_date_time(), validity.not_after.to_date_time())
     }
 
-    pub(super) fn is_authority(&self) -> bool {
+    pub(super) fn is_ca(&self) -> bool {
         matches!(self.0.tbs_certificate().get_extension::<BasicConstraints>(), Ok(Some((_, constraints))) if constraints.ca)
     }
 

@@ -19,6 +19,7 @@ pub enum Part {
     /// Its private key.
     Key,
     /// The CAs of its peers.
+    // RENAME: Ca
     Authority,
 }
 
@@ -42,12 +43,12 @@ impl ListenTls {
         };
         let certificates = |path: &Path| files::certificates(path, &read(&**vfs, path)?).map(drop);
         let key = |path: &Path| files::private_key(path, &read(&**vfs, path)?).map(drop);
-        let judged = [
+        let results = [
             (Part::Certificate, certificates(&self.identity.certificate)),
             (Part::Key, key(&self.identity.key)),
             (Part::Authority, authority.map_or(Ok(()), certificates)),
         ];
-        let broken: Vec<Defect> = judged.into_iter().filter_map(|(part, judged)| Some(defect(part, &judged.err()?))).collect();
+        let broken: Vec<Defect> = results.into_iter().filter_map(|(part, results)| Some(defect(part, &results.err()?))).collect();
         if !broken.is_empty() {
             return broken;
         }
@@ -55,12 +56,12 @@ impl ListenTls {
         match TlsNetwork::new(inner, Arc::clone(vfs), Arc::clone(clock), listen, connect.cloned()) {
             Ok(network) => {
                 let part = |path: &Path| if Some(path) == authority { Part::Authority } else { Part::Certificate };
-                let lapsed = network.lapsed();
-                lapsed.iter().map(|lapsed| Defect { part: part(&lapsed.path), rule: lapsed.to_string() }).collect()
+                let validity_errors = network.validity_errors();
+                validity_errors.iter().map(|validity_errors| Defect { part: part(&validity_errors.path), rule: validity_errors.to_string() }).collect()
             }
             Err(error) => {
-                let is_authority = error.path().is_some_and(|path| Some(path) == authority);
-                vec![defect(if is_authority { Part::Authority } else { Part::Certificate }, &error)]
+                let is_ca = error.path().is_some_and(|path| Some(path) == authority);
+                vec![defect(if is_ca { Part::Authority } else { Part::Certificate }, &error)]
             }
         }
     }

@@ -13,28 +13,11 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::error::TlsError;
 use super::files::{self, Certificate};
-use super::lapsed::{self, Lapsed};
+use super::validity::{self, ValidityError};
 use super::{ClientCertificates, ConnectTls, KeyPair, ListenTls};
 use crate::clock::{BootTime, Clock};
 use crate::limits::{TLS_FILE_BYTES_MAX, TLS_RELOAD_INTERVAL};
-use crate::vfs::{OpenMode, Vfs};
-
-impl TlsError {
-    /// The file concerned; for a mismatched pair, the certificate.
-    #[must_use]
-    pub fn path(&self) -> Option<&Path> {
-        match self {
-            Self::Read { path, .. }
-            | Self::TooLarge { path, .. }
-            | Self::NoPem { path, .. }
-            | Self::Section { path, .. }
-            | Self::Authority { path, .. }
-            | Self::Verifier { path, .. }
-            | Self::KeyPair { certificate: path, .. } => Some(path),
-            Self::Versions(_) => None,
-        }
-    }
-}
+use crate::vfs::Vfs;
 
 /// The content of the files of one side, in a fixed order.
 type Contents = Vec<Vec<u8>>;
@@ -52,10 +35,10 @@ pub(super) struct Reloaded<S: FromFiles> {
     vfs: Arc<dyn Vfs>,
     clock: Arc<dyn Clock>,
     config: ArcSwap<S::Config>,
-    looked: Mutex<Looked<S>>,
+    loaded: Mutex<Loaded<S>>,
 }
 
-struct Looked<S> {
+struct Loaded<S> {
     source: S,
     at: BootTime,
     contents: Contents,
@@ -65,18 +48,18 @@ impl<S: FromFiles> Reloaded<S> {
     pub(super) fn open(source: S, vfs: Arc<dyn Vfs>, clock: Arc<dyn Clock>) -> Result<Self, TlsError> {
         let contents = read_all(&*vfs, &source.files())?;
         let config = ArcSwap::from_pointee(source.build(&contents)?);
-        let looked = Mutex::new(Looked { source, at: clock.boot(), contents });
-        let this = Self { vfs, clock, config, looked };
-        this.tell_lapsed(&this.lock());
+        let loaded = Mutex::new(Loaded { source, at: clock.boot(), contents });
+        let this = Self { vfs, clock, config, loaded };
+        this.log_invalid(&this.lock());
         Ok(this)
     }
 
     /// The active configuration. Polls the files if that is due.
     pub(super) fn current(&self) -> Arc<S::Config> {
-        if let Err(error) = self.look() {
+        if let Err(error) = self.poll() {
             tracing::error!(
                 error = &error as &dyn std::error::Error,
-                "changed certificates cannot be used, the former ones stay"
+                "cannot load the changed certificates, keeping the previous ones"
             );
         }
         self.config.load_full()
@@ -84,64 +67,64 @@ impl<S: FromFiles> Reloaded<S> {
 
     /// Reloads now, from `source` or else the current files. An error changes nothing.
     pub(super) fn reload(&self, source: Option<S>) -> Result<(), TlsError> {
-        let mut looked = self.lock();
-        let source = source.unwrap_or_else(|| looked.source.clone());
+        let mut loaded = self.lock();
+        let source = source.unwrap_or_else(|| loaded.source.clone());
         let contents = read_all(&*self.vfs, &source.files())?;
         self.config.store(Arc::new(source.build(&contents)?));
-        *looked = Looked { source, at: self.clock.boot(), contents };
-        self.tell_lapsed(&looked);
+        *loaded = Loaded { source, at: self.clock.boot(), contents };
+        self.log_invalid(&loaded);
         Ok(())
     }
 
     /// The certificates outside their validity period.
-    pub(super) fn lapsed(&self) -> Vec<Lapsed> {
-        lapsed_of(&self.lock(), self.clock.wall_ms())
+    pub(super) fn validity_errors(&self) -> Vec<ValidityError> {
+        invalid_certificates(&self.lock(), self.clock.wall_ms())
     }
 
     /// The expiry of the first file, in Unix milliseconds.
-    pub(super) fn end(&self) -> Option<i64> {
+    pub(super) fn expiry(&self) -> Option<i64> {
         self.current();
-        let looked = self.lock();
-        lapsed::end_of(looked.source.files().first()?, looked.contents.first()?)
+        let loaded = self.lock();
+        validity::expiry(loaded.source.files().first()?, loaded.contents.first()?)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Looked<S>> {
-        self.looked.lock().expect("no panic happens under this lock")
+    fn lock(&self) -> MutexGuard<'_, Loaded<S>> {
+        self.loaded.lock().expect("no panic happens under this lock")
     }
 
-    fn look(&self) -> Result<(), TlsError> {
-        let mut looked = self.lock();
+    fn poll(&self) -> Result<(), TlsError> {
+        let mut loaded = self.lock();
         let now = self.clock.boot();
-        if now.since(looked.at) < TLS_RELOAD_INTERVAL {
+        if now.since(loaded.at) < TLS_RELOAD_INTERVAL {
             return Ok(());
         }
-        looked.at = now;
-        let contents = read_all(&*self.vfs, &looked.source.files())?;
-        if contents == looked.contents {
+        loaded.at = now;
+        let contents = read_all(&*self.vfs, &loaded.source.files())?;
+        if contents == loaded.contents {
             return Ok(());
         }
         // A certificate may be replaced before its key; the next poll sees both.
-        self.config.store(Arc::new(looked.source.build(&contents)?));
-        looked.contents = contents;
-        tracing::info!(files = ?looked.source.files(), "certificates reloaded");
-        self.tell_lapsed(&looked);
+        self.config.store(Arc::new(loaded.source.build(&contents)?));
+        loaded.contents = contents;
+        tracing::info!(files = ?loaded.source.files(), "certificates reloaded");
+        self.log_invalid(&loaded);
         Ok(())
     }
 
     /// Only logs: validity is judged by the peer's clock.
-    fn tell_lapsed(&self, looked: &Looked<S>) {
-        for lapsed in lapsed_of(looked, self.clock.wall_ms()) {
-            tracing::error!(file = %lapsed.path.display(), line = lapsed.line, "certificate {}", lapsed.rule);
+    fn log_invalid(&self, loaded: &Loaded<S>) {
+        for validity_errors in invalid_certificates(loaded, self.clock.wall_ms()) {
+            tracing::error!(file = %validity_errors.path.display(), line = validity_errors.line, "certificate {}", validity_errors.rule);
         }
     }
 }
 
-fn lapsed_of<S: FromFiles>(looked: &Looked<S>, now_ms: i64) -> Vec<Lapsed> {
-    let files = looked.source.files().into_iter().zip(&looked.contents);
-    let mut lapsed: Vec<Lapsed> = files.flat_map(|(path, content)| lapsed::of(path, content, now_ms)).collect();
+fn invalid_certificates<S: FromFiles>(loaded: &Loaded<S>, now_ms: i64) -> Vec<ValidityError> {
+    let files = loaded.source.files().into_iter().zip(&loaded.contents);
+    let mut validity_errors: Vec<ValidityError> = files.flat_map(|(path, content)| validity::of(path, content, now_ms)).collect();
     // Certificate and key may be in one file.
-    lapsed.dedup();
-    lapsed
+    validity_errors.dedup();
+    validity_errors
 }
 
 #[derive(Clone)]
@@ -174,7 +157,7 @@ impl FromFiles for ServerSide {
         let builder = ServerConfig::builder_with_provider(provider());
         let builder = builder.with_safe_default_protocol_versions().map_err(TlsError::Versions)?;
         let verifier = |path: &Path| -> Result<_, TlsError> {
-            let roots = Arc::new(authorities(path, &contents[2])?);
+            let roots = Arc::new(root_store(path, &contents[2])?);
             Ok(WebPkiClientVerifier::builder_with_provider(roots, provider()))
         };
         let unusable = |path: &Path| {
@@ -211,7 +194,7 @@ impl FromFiles for ClientSide {
         let builder = ClientConfig::builder_with_provider(provider());
         let builder = builder.with_safe_default_protocol_versions().map_err(TlsError::Versions)?;
         let builder: ConfigBuilder<ClientConfig, WantsClientCert> =
-            builder.with_root_certificates(authorities(&self.0.authority, &contents[0])?);
+            builder.with_root_certificates(root_store(&self.0.authority, &contents[0])?);
         let mut config = match &self.0.identity {
             None => builder.with_no_client_auth(),
             Some(pair) => {
@@ -229,18 +212,10 @@ fn read_all(vfs: &dyn Vfs, paths: &[&Path]) -> Result<Contents, TlsError> {
 }
 
 pub(super) fn read(vfs: &dyn Vfs, path: &Path) -> Result<Vec<u8>, TlsError> {
-    let failed = |source| TlsError::Read { path: path.to_owned(), source };
-    let file = vfs.open(path, OpenMode::Read).map_err(failed)?;
-    let bytes = file.len().map_err(failed)?;
-    if bytes > TLS_FILE_BYTES_MAX {
-        return Err(TlsError::TooLarge { path: path.to_owned(), bytes, max: TLS_FILE_BYTES_MAX });
-    }
-    let mut content = vec![0; usize::try_from(bytes).expect("at most the bound above")];
-    file.read_at(0, &mut content).map_err(failed)?;
-    Ok(content)
+vfs.read_bounded(path, TLS_FILE_BYTES_MAX).map_err(|source| TlsError::Read { path: path.to_owned(), source })
 }
 
-fn authorities(path: &Path, content: &[u8]) -> Result<RootCertStore, TlsError> {
+fn root_store(path: &Path, content: &[u8]) -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
     for Certificate { der, line } in files::certificates(path, content)? {
         roots.add(der).map_err(|source| TlsError::Authority { path: path.to_owned(), line, source })?;

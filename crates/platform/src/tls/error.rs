@@ -1,7 +1,7 @@
 //! What can be wrong with certificate and key files.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// A certificate or key file cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -14,16 +14,6 @@ pub enum TlsError {
         /// The cause.
         #[source]
         source: io::Error,
-    },
-    /// The file is larger than any certificate file.
-    #[error("{} has {bytes} bytes, must have <= {max}", path.display())]
-    TooLarge {
-        /// The file.
-        path: PathBuf,
-        /// Its size.
-        bytes: u64,
-        /// The bound.
-        max: u64,
     },
     /// The file is not PEM, or holds nothing of the wanted kind.
     #[error("{} holds no {wanted} in PEM{found}", path.display())]
@@ -46,7 +36,7 @@ pub enum TlsError {
         rule: String,
     },
     /// A CA certificate is invalid.
-    #[error("{}, line {line}: this authority cannot be used", path.display())]
+    #[error("{}, line {line}: invalid CA certificate", path.display())]
     Authority {
         /// The file.
         path: PathBuf,
@@ -79,3 +69,20 @@ pub enum TlsError {
     #[error("no TLS version is supported")]
     Versions(#[source] rustls::Error),
 }
+
+impl TlsError {
+    /// The file concerned; for a mismatched pair, the certificate.
+    #[must_use]
+    pub fn path(&self) -> Option<&Path> {
+        match self {
+            Self::Read { path, .. }
+            | Self::NoPem { path, .. }
+            | Self::Section { path, .. }
+            | Self::Authority { path, .. }
+            | Self::Verifier { path, .. }
+            | Self::KeyPair { certificate: path, .. } => Some(path),
+            Self::Versions(_) => None,
+        }
+    }
+}
+

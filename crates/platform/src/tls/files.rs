@@ -6,7 +6,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::certificate;
 use super::error::TlsError;
-use super::pem::{self, Broken, Section};
+use super::pem::{self, SyntaxError, Section};
 
 /// A certificate and its line number.
 pub(super) struct Certificate {
@@ -33,18 +33,18 @@ pub(super) fn certificates(path: &Path, content: &[u8]) -> Result<Vec<Certificat
             _ => continue, // Keys and parameters may stand in the same file.
         };
         if certificate::Certificate::read(&der).is_none() {
-            return Err(refused(path, line, "what is here must be an X.509 certificate"));
+            return Err(refused(path, line, "not a valid X.509 certificate"));
         }
         certificates.push(Certificate { der: der.into(), line });
     }
-    if certificates.is_empty() { Err(nothing(path, "certificate", content, &sections)) } else { Ok(certificates) }
+    if certificates.is_empty() { Err(missing_section(path, "certificate", content, &sections)) } else { Ok(certificates) }
 }
 
 /// The first private key of a file.
 pub(super) fn private_key(path: &Path, content: &[u8]) -> Result<PrivateKeyDer<'static>, TlsError> {
     let sections = sections(path, content)?;
     let Some(section) = sections.iter().find(|section| section.label.ends_with("PRIVATE KEY")) else {
-        return Err(nothing(path, "private key", content, &sections));
+        return Err(missing_section(path, "private key", content, &sections));
     };
     if section.is_encrypted || section.label == "ENCRYPTED PRIVATE KEY" {
         let rule = "the private key is encrypted and must not be: `openssl pkey -in FILE -out PLAIN` decrypts it";
@@ -66,16 +66,16 @@ fn sections(path: &Path, content: &[u8]) -> Result<Vec<Section>, TlsError> {
     pem::sections(content).map_err(|broken| at(path, broken))
 }
 
-fn at(path: &Path, broken: Broken) -> TlsError {
+fn at(path: &Path, broken: SyntaxError) -> TlsError {
     TlsError::Section { path: path.to_owned(), line: broken.line, rule: broken.rule }
 }
 
 fn refused(path: &Path, line: usize, rule: &str) -> TlsError {
-    at(path, Broken { line, rule: rule.to_owned() })
+    at(path, SyntaxError { line, rule: rule.to_owned() })
 }
 
 /// The error for a file without the expected section.
-fn nothing(path: &Path, wanted: &'static str, content: &[u8], sections: &[Section]) -> TlsError {
+fn missing_section(path: &Path, wanted: &'static str, content: &[u8], sections: &[Section]) -> TlsError {
     let found = match (sections.first(), content) {
         (Some(section), _) => format!(", but {}", section.label),
         (None, []) => ": it is empty".to_owned(),

@@ -23,7 +23,7 @@ pub(super) struct Section {
 /// A syntax error.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("line {line}: {rule}")]
-pub(super) struct Broken {
+pub(super) struct SyntaxError {
     pub(super) line: usize,
     pub(super) rule: String,
 }
@@ -36,19 +36,19 @@ const DASH_LIKE: [char; 6] = ['-', '\u{2010}', '\u{2011}', '\u{2012}', '\u{2013}
 
 impl Section {
     /// Its content.
-    pub(super) fn der(&self) -> Result<Vec<u8>, Broken> {
+    pub(super) fn der(&self) -> Result<Vec<u8>, SyntaxError> {
         // A legacy label for the same content.
         let label = if self.label == "X509 CERTIFICATE" { "CERTIFICATE" } else { &self.label };
         let text = format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", self.body);
         match <(SectionKind, Vec<u8>)>::from_pem_slice(text.as_bytes()) {
             Ok((_, der)) => Ok(der),
-            Err(_) => Err(Broken { line: self.line, rule: format!("what follows BEGIN {} must be whole base64", self.label) }),
+            Err(_) => Err(SyntaxError { line: self.line, rule: format!("what follows BEGIN {} must be valid base64", self.label) }),
         }
     }
 }
 
 /// All sections of a file, in their order. Text before, between and after them is left out.
-pub(super) fn sections(content: &[u8]) -> Result<Vec<Section>, Broken> {
+pub(super) fn sections(content: &[u8]) -> Result<Vec<Section>, SyntaxError> {
     // Other encodings occur only in comments.
     let text = of_utf16(content).unwrap_or_else(|| String::from_utf8_lossy(content).into_owned());
     let mut reader = Reader::default();
@@ -60,7 +60,7 @@ pub(super) fn sections(content: &[u8]) -> Result<Vec<Section>, Broken> {
     }
     match reader.open {
         None => Ok(reader.sections),
-        Some(open) => Err(unended(&open)),
+        Some(open) => Err(unterminated(&open)),
     }
 }
 
@@ -72,7 +72,7 @@ struct Reader {
 
 impl Reader {
     /// Takes one line, which may hold several markers, and line ends written as `\n`.
-    fn line(&mut self, line: usize, text: &str) -> Result<(), Broken> {
+    fn line(&mut self, line: usize, text: &str) -> Result<(), SyntaxError> {
         for text in text.split("\\n") {
             let mut rest = text;
             while let Some((before, is_begin, label, after)) = marker(rest) {
@@ -89,30 +89,30 @@ impl Reader {
         Ok(())
     }
 
-    fn begin(&mut self, line: usize, label: &str) -> Result<(), Broken> {
+    fn begin(&mut self, line: usize, label: &str) -> Result<(), SyntaxError> {
         if let Some(open) = &self.open {
-            return Err(unended(open));
+            return Err(unterminated(open));
         }
         self.open = Some(Section { label: label.to_owned(), line, body: String::new(), is_encrypted: false });
         Ok(())
     }
 
-    fn end(&mut self, line: usize, label: &str) -> Result<(), Broken> {
+    fn end(&mut self, line: usize, label: &str) -> Result<(), SyntaxError> {
         match self.open.take() {
             Some(open) if open.label == label => {
                 self.sections.push(open);
                 Ok(())
             }
-            Some(open) => Err(unended(&open)),
-            None => Err(Broken { line, rule: format!("-----END {label}----- must have a -----BEGIN {label}----- before it") }),
+            Some(open) => Err(unterminated(&open)),
+            None => Err(SyntaxError { line, rule: format!("-----END {label}----- must have a -----BEGIN {label}----- before it") }),
         }
     }
 
     /// Text between markers: content of the open section, or a comment.
-    fn text(&mut self, line: usize, text: &str) -> Result<(), Broken> {
-        if is_spoilt_marker(text) {
+    fn text(&mut self, line: usize, text: &str) -> Result<(), SyntaxError> {
+        if is_malformed_marker(text) {
             let rule = "a marker must be written as -----BEGIN CERTIFICATE-----, with five plain dashes on each side";
-            return Err(Broken { line, rule: rule.to_owned() });
+            return Err(SyntaxError { line, rule: rule.to_owned() });
         }
         let Some(open) = &mut self.open else { return Ok(()) };
         if text.contains(':') {
@@ -137,7 +137,7 @@ fn marker(text: &str) -> Option<(&str, bool, &str, &str)> {
 }
 
 /// Whether this looks like a marker with the wrong dashes.
-fn is_spoilt_marker(text: &str) -> bool {
+fn is_malformed_marker(text: &str) -> bool {
     ["BEGIN ", "END "].iter().any(|word| {
         text.match_indices(word).any(|(at, _)| {
             let is_named = ["CERTIFICATE", "KEY"].iter().any(|name| text[at..].contains(name));
@@ -146,8 +146,8 @@ fn is_spoilt_marker(text: &str) -> bool {
     })
 }
 
-fn unended(open: &Section) -> Broken {
-    Broken { line: open.line, rule: format!("-----BEGIN {0}----- must have its own -----END {0}----- after it", open.label) }
+fn unterminated(open: &Section) -> SyntaxError {
+    SyntaxError { line: open.line, rule: format!("-----BEGIN {0}----- must have its own -----END {0}----- after it", open.label) }
 }
 
 #[cfg(test)]
@@ -196,18 +196,18 @@ mod tests {
 
     #[test]
     fn what_cannot_be_read_whole_is_named_with_its_line() {
-        for (text, says) in [
+        for (text, expected) in [
             (ONE.replace("-----END CERTIFICATE-----\n", "") + TWO, "line 1: -----BEGIN CERTIFICATE----- must have its own"),
             (format!("{ONE}{}", TWO.replace("-----BEGIN CERTIFICATE-----\n", "")), "line 6: -----END CERTIFICATE----- must have"),
             (format!("{ONE}{}", TWO.replace("-----END CERTIFICATE-----", "")), "line 5: -----BEGIN CERTIFICATE----- must have"),
-            (format!("{ONE}{}", TWO.replace("BwgJ", "Bw=J")), "line 5: what follows BEGIN CERTIFICATE must be whole base64"),
+            (format!("{ONE}{}", TWO.replace("BwgJ", "Bw=J")), "line 5: what follows BEGIN CERTIFICATE must be valid base64"),
             (format!("{ONE}{}", TWO.replace("BwgJ", "B*gJ")), "line 5: what follows"),
             (format!("{ONE}{}", TWO.replacen("-----", "----", 1)), "line 5: a marker must be written as"),
             (format!("{ONE}{}", TWO.replace("-----", "\u{2014}\u{2013}-")), "line 5: a marker must be written as"),
             (ONE.replace("END CERTIFICATE", "END PRIVATE KEY"), "line 1: "),
         ] {
             let refused = read(&text).unwrap_err();
-            assert!(refused.starts_with(says), "{text}: {refused}");
+            assert!(refused.starts_with(expected), "{text}: {refused}");
         }
     }
 

@@ -34,12 +34,12 @@ impl Clock for TestClock {
     }
 }
 
-struct Folder {
+struct TestCa {
     dir: tempfile::TempDir,
     authority: CertifiedIssuer<'static, Key>,
 }
 
-impl Folder {
+impl TestCa {
     fn new() -> Self {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -114,13 +114,13 @@ async fn listener(network: &TlsNetwork) -> Box<dyn Listener> {
 
 #[tokio::test]
 async fn both_sides_prove_who_they_are() {
-    let folder = Folder::new();
-    let required = ClientCertificates::Required { authority: folder.path("ca.pem") };
-    let listen = folder.listen(folder.issue("server", "node-1"), required);
+    let dir = TestCa::new();
+    let required = ClientCertificates::Required { authority: dir.path("ca.pem") };
+    let listen = dir.listen(dir.issue("server", "node-1"), required);
     let clock = Arc::new(TestClock::default());
     let server = network(Arc::clone(&clock), Some(listen), None).unwrap();
     let mut listener = listener(&server).await;
-    let connect = folder.connect(Some(folder.issue("client", "node-2")));
+    let connect = dir.connect(Some(dir.issue("client", "node-2")));
     let client = network(clock, None, Some(connect)).unwrap();
     let identity = exchange(&mut listener, &client).await.unwrap().unwrap();
     assert_eq!(identity.names, ["node-2", "127.0.0.1"]);
@@ -128,16 +128,16 @@ async fn both_sides_prove_who_they_are() {
 
 #[tokio::test]
 async fn a_client_without_certificate_is_refused_only_where_one_is_required() {
-    let folder = Folder::new();
+    let dir = TestCa::new();
     let clock = Arc::new(TestClock::default());
-    let client = network(Arc::clone(&clock), None, Some(folder.connect(None))).unwrap();
-    let authority = folder.path("ca.pem");
+    let client = network(Arc::clone(&clock), None, Some(dir.connect(None))).unwrap();
+    let authority = dir.path("ca.pem");
     for (clients, is_served) in [
         (ClientCertificates::Ignored, true),
         (ClientCertificates::Optional { authority: authority.clone() }, true),
         (ClientCertificates::Required { authority: authority.clone() }, false),
     ] {
-        let listen = folder.listen(folder.issue("server", "node-1"), clients.clone());
+        let listen = dir.listen(dir.issue("server", "node-1"), clients.clone());
         let server = network(Arc::clone(&clock), Some(listen), None).unwrap();
         let mut listener = listener(&server).await;
         let result = exchange(&mut listener, &client).await;
@@ -148,7 +148,7 @@ async fn a_client_without_certificate_is_refused_only_where_one_is_required() {
 
 #[tokio::test]
 async fn a_server_of_another_authority_is_refused() {
-    let (ours, theirs) = (Folder::new(), Folder::new());
+    let (ours, theirs) = (TestCa::new(), TestCa::new());
     let clock = Arc::new(TestClock::default());
     let listen = theirs.listen(theirs.issue("server", "node-1"), ClientCertificates::Ignored);
     let server = network(Arc::clone(&clock), Some(listen), None).unwrap();
@@ -159,72 +159,72 @@ async fn a_server_of_another_authority_is_refused() {
 
 #[tokio::test]
 async fn a_silent_client_holds_up_nobody() {
-    let folder = Folder::new();
+    let dir = TestCa::new();
     let clock = Arc::new(TestClock::default());
-    let listen = folder.listen(folder.issue("server", "node-1"), ClientCertificates::Ignored);
+    let listen = dir.listen(dir.issue("server", "node-1"), ClientCertificates::Ignored);
     let server = network(Arc::clone(&clock), Some(listen), None).unwrap();
     let mut listener = listener(&server).await;
     let address = listener.local_addr().unwrap().to_string();
     let _silent = TcpNetwork.connect(&address).await.unwrap();
-    let client = network(clock, None, Some(folder.connect(None))).unwrap();
+    let client = network(clock, None, Some(dir.connect(None))).unwrap();
     exchange(&mut listener, &client).await.unwrap();
 }
 
 #[tokio::test]
 async fn changed_files_are_picked_up_and_broken_ones_change_nothing() {
-    let folder = Folder::new();
+    let dir = TestCa::new();
     let clock = Arc::new(TestClock::default());
-    let required = ClientCertificates::Required { authority: folder.path("ca.pem") };
-    let listen = folder.listen(folder.issue("server", "node-1"), required);
+    let required = ClientCertificates::Required { authority: dir.path("ca.pem") };
+    let listen = dir.listen(dir.issue("server", "node-1"), required);
     let server = network(Arc::clone(&clock), Some(listen), None).unwrap();
     let mut listener = listener(&server).await;
-    let pair = folder.issue("client", "before");
-    let client = network(Arc::clone(&clock), None, Some(folder.connect(Some(pair.clone())))).unwrap();
+    let pair = dir.issue("client", "before");
+    let client = network(Arc::clone(&clock), None, Some(dir.connect(Some(pair.clone())))).unwrap();
     let names = async |listener: &mut Box<dyn Listener>| exchange(listener, &client).await.unwrap().unwrap().names[0].clone();
     assert_eq!(names(&mut listener).await, "before");
-    folder.issue("client", "after");
+    dir.issue("client", "after");
     assert_eq!(names(&mut listener).await, "before", "no look within a second");
     clock.advance(Duration::from_secs(2));
     assert_eq!(names(&mut listener).await, "after");
     std::fs::write(&pair.certificate, "not a certificate").unwrap();
     clock.advance(Duration::from_secs(2));
     assert_eq!(names(&mut listener).await, "after", "the former certificate stays in force");
-    let again = || client.reload(None, Some(folder.connect(Some(pair.clone()))));
+    let again = || client.reload(None, Some(dir.connect(Some(pair.clone()))));
     let refused = again().unwrap_err();
     assert_eq!(refused.path(), Some(&*pair.certificate));
     assert_eq!(names(&mut listener).await, "after", "also when somebody asks for it");
-    folder.issue("client", "at once");
+    dir.issue("client", "at once");
     again().unwrap();
     assert_eq!(names(&mut listener).await, "at once", "whoever asks does not wait for the next look");
 }
 
 #[tokio::test]
 async fn a_chain_is_shown_whole_however_its_files_were_joined() {
-    let folder = Folder::new();
+    let dir = TestCa::new();
     let clock = Arc::new(TestClock::default());
     let mut params = CertificateParams::new(Vec::new()).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let between = CertifiedIssuer::signed_by(params, Key::generate().unwrap(), &folder.authority).unwrap();
-    let pair = folder.issue_by(&between, "server", "node-1", 4_096);
+    let between = CertifiedIssuer::signed_by(params, Key::generate().unwrap(), &dir.authority).unwrap();
+    let pair = dir.issue_by(&between, "server", "node-1", 4_096);
     let own = std::fs::read_to_string(&pair.certificate).unwrap();
-    let client = network(Arc::clone(&clock), None, Some(folder.connect(None))).unwrap();
+    let client = network(Arc::clone(&clock), None, Some(dir.connect(None))).unwrap();
     for chain in [
         format!("{}{}", own.trim_end(), between.pem()),
         format!("\u{feff}{own}\u{feff}{}", between.pem()),
         format!("{own}{}", between.pem()).replace('\n', "\r\n"),
     ] {
         std::fs::write(&pair.certificate, &chain).unwrap();
-        let server = network(Arc::clone(&clock), Some(folder.listen(pair.clone(), ClientCertificates::Ignored)), None).unwrap();
+        let server = network(Arc::clone(&clock), Some(dir.listen(pair.clone(), ClientCertificates::Ignored)), None).unwrap();
         let mut listener = listener(&server).await;
         exchange(&mut listener, &client).await.unwrap_or_else(|error| panic!("{error}: {chain}"));
     }
 }
 
 #[tokio::test]
-async fn who_speaks_plain_http_is_told_so() {
-    let folder = Folder::new();
+async fn plaintext_http_gets_an_explanatory_error() {
+    let dir = TestCa::new();
     let clock = Arc::new(TestClock::default());
-    let listen = folder.listen(folder.issue("server", "node-1"), ClientCertificates::Ignored);
+    let listen = dir.listen(dir.issue("server", "node-1"), ClientCertificates::Ignored);
     let server = network(Arc::clone(&clock), Some(listen), None).unwrap();
     let mut listener = listener(&server).await;
     let address = listener.local_addr().unwrap().to_string();
@@ -246,56 +246,56 @@ async fn who_speaks_plain_http_is_told_so() {
         () = tokio::time::sleep(Duration::from_secs(10)) => panic!("no answer"),
     };
     assert_eq!(alert.first(), Some(&0x15), "who speaks HTTP/2 hears that it is TLS: {alert:?}");
-    assert!(answer.starts_with("HTTP/1.1 400 ") && answer.ends_with("ask it with https://\n"), "{answer}");
-    let client = network(clock, None, Some(folder.connect(None))).unwrap();
+    assert!(answer.starts_with("HTTP/1.1 400 ") && answer.ends_with("use https://\n"), "{answer}");
+    let client = network(clock, None, Some(dir.connect(None))).unwrap();
     exchange(&mut listener, &client).await.unwrap();
 }
 
 #[test]
-fn certificates_out_of_their_time_are_named_and_used() {
-    let folder = Folder::new();
+fn expired_certificates_are_reported_but_used() {
+    let dir = TestCa::new();
     let clock = Arc::new(TestClock::default());
-    let old = folder.issue_by(&folder.authority, "old", "node-1", 2_025);
-    let lapsed = |pair: &KeyPair| {
-        let listen = folder.listen(pair.clone(), ClientCertificates::Required { authority: folder.path("ca.pem") });
+    let old = dir.issue_by(&dir.authority, "old", "node-1", 2_025);
+    let validity_errors = |pair: &KeyPair| {
+        let listen = dir.listen(pair.clone(), ClientCertificates::Required { authority: dir.path("ca.pem") });
         let network = network(Arc::clone(&clock), Some(listen), None).unwrap();
-        network.lapsed().iter().map(ToString::to_string).collect::<Vec<_>>()
+        network.validity_errors().iter().map(ToString::to_string).collect::<Vec<_>>()
     };
-    assert_eq!(lapsed(&folder.issue("new", "node-1")), [""; 0]);
-    let told = lapsed(&old);
-    assert_eq!(told.len(), 1);
-    assert!(told[0].starts_with(&format!("{}, line 1: the certificate expired on ", old.certificate.display())), "{told:?}");
+    assert_eq!(validity_errors(&dir.issue("new", "node-1")), [""; 0]);
+    let messages = validity_errors(&old);
+    assert_eq!(messages.len(), 1);
+    assert!(messages[0].starts_with(&format!("{}, line 1: the certificate expired on ", old.certificate.display())), "{messages:?}");
 }
 
 #[test]
 fn errors_name_the_file() {
-    let folder = Folder::new();
+    let dir = TestCa::new();
     let clock = Arc::new(TestClock::default());
-    let good = folder.issue("server", "node-1");
-    let other = folder.issue("other", "node-2");
-    let check = |pair: KeyPair, says: &str, about: &Path| {
-        let listen = folder.listen(pair, ClientCertificates::Ignored);
+    let good = dir.issue("server", "node-1");
+    let other = dir.issue("other", "node-2");
+    let check = |pair: KeyPair, expected: &str, about: &Path| {
+        let listen = dir.listen(pair, ClientCertificates::Ignored);
         let error = network(Arc::clone(&clock), Some(listen), None).err().unwrap().to_string();
-        assert!(error.contains(says) && error.contains(&about.display().to_string()), "{error}");
+        assert!(error.contains(expected) && error.contains(&about.display().to_string()), "{error}");
     };
-    let missing = folder.path("missing.pem");
+    let missing = dir.path("missing.pem");
     check(KeyPair { certificate: missing.clone(), ..good.clone() }, "cannot read", &missing);
     let key = good.key.clone();
     check(KeyPair { certificate: key.clone(), ..good.clone() }, "holds no certificate", &key);
     let certificate = good.certificate.clone();
     check(KeyPair { key: certificate.clone(), ..good.clone() }, "holds no private key", &certificate);
     check(KeyPair { key: other.key.clone(), ..good.clone() }, "the key belongs to another certificate", &other.key);
-    let reversed = folder.path("reversed.pem");
+    let reversed = dir.path("reversed.pem");
     let text = |path: &Path| std::fs::read_to_string(path).unwrap();
-    std::fs::write(&reversed, format!("{}{}", folder.authority.pem(), text(&good.certificate))).unwrap();
+    std::fs::write(&reversed, format!("{}{}", dir.authority.pem(), text(&good.certificate))).unwrap();
     check(KeyPair { certificate: reversed.clone(), ..good.clone() }, "must be the first one", &reversed);
-    let encrypted = folder.path("encrypted.key");
+    let encrypted = dir.path("encrypted.key");
     std::fs::write(&encrypted, text(&good.key).replace("PRIVATE KEY", "ENCRYPTED PRIVATE KEY")).unwrap();
     check(KeyPair { key: encrypted.clone(), ..good.clone() }, "line 1: the private key is encrypted", &encrypted);
-    let strange = folder.path("strange.key");
+    let strange = dir.path("strange.key");
     std::fs::write(&strange, "-----BEGIN PRIVATE KEY-----\nMAA=\n-----END PRIVATE KEY-----\n").unwrap();
     check(KeyPair { key: strange.clone(), ..good.clone() }, "the key must be RSA of 2048 bits or more, ECDSA", &strange);
-    let binary = folder.path("ca.der");
-    std::fs::write(&binary, folder.authority.der()).unwrap();
+    let binary = dir.path("ca.der");
+    std::fs::write(&binary, dir.authority.der()).unwrap();
     check(KeyPair { certificate: binary.clone(), ..good }, "but binary data (DER or PKCS#12)", &binary);
 }

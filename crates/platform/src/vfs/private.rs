@@ -5,15 +5,15 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 
 pub(super) const FILE_MODE: u32 = 0o600;
-pub(super) const FOLDER_MODE: u32 = 0o700;
+pub(super) const DIR_MODE: u32 = 0o700;
 /// The permission bits that remain.
 const OWNER: u32 = 0o700;
 /// Recursion limit; our own directories are shallower.
 const DEPTH_MAX: usize = 8;
 
 /// See [`Vfs::make_private`](super::Vfs::make_private).
-pub(super) fn make_private(folder: &Path, is_ours: &dyn Fn(&str) -> bool) {
-    let Ok(entries) = fs::read_dir(folder) else { return };
+pub(super) fn make_private(dir: &Path, is_ours: &dyn Fn(&str) -> bool) {
+    let Ok(entries) = fs::read_dir(dir) else { return };
     let mut is_shared = false;
     for entry in entries.flatten() {
         if entry.file_name().to_str().is_some_and(is_ours) {
@@ -23,8 +23,8 @@ pub(super) fn make_private(folder: &Path, is_ours: &dyn Fn(&str) -> bool) {
         }
     }
     // The directory itself may be a symlink.
-    if !is_shared && let Ok(found) = fs::metadata(folder) {
-        tighten(folder, &found);
+    if !is_shared && let Ok(found) = fs::metadata(dir) {
+        tighten(dir, &found);
     }
 }
 
@@ -43,8 +43,8 @@ fn tighten_all(path: &Path, depth: usize) {
 fn tighten(path: &Path, found: &Metadata) {
     let mode = found.mode() & 0o7777;
     // The sticky bit marks shared directories such as `/tmp`.
-    let is_for_everybody = mode & 0o1000 != 0;
-    if found.uid() != rustix::process::geteuid().as_raw() || mode & !OWNER == 0 || is_for_everybody {
+    let is_sticky = mode & 0o1000 != 0;
+    if found.uid() != rustix::process::geteuid().as_raw() || mode & !OWNER == 0 || is_sticky {
         return;
     }
     // Best effort.
@@ -65,17 +65,17 @@ mod tests {
 
     /// A world-readable directory, as older builds left it.
     fn open_folder(names: &[&str]) -> (tempfile::TempDir, PathBuf) {
-        let dir = tempfile::tempdir().unwrap();
-        let folder = dir.path().join("data");
-        fs::create_dir(&folder).unwrap();
+        let temp = tempfile::tempdir().unwrap();
+        let dir = temp.path().join("data");
+        fs::create_dir(&dir).unwrap();
         for name in names {
-            let path = folder.join(name);
+            let path = dir.join(name);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(&path, "x").unwrap();
             fs::set_permissions(&path, Permissions::from_mode(0o644)).unwrap();
             fs::set_permissions(path.parent().unwrap(), Permissions::from_mode(0o755)).unwrap();
         }
-        (dir, folder)
+        (temp, dir)
     }
 
     fn is_ours(name: &str) -> bool {
@@ -84,36 +84,36 @@ mod tests {
 
     #[test]
     fn new_files_and_folders_are_for_their_user_alone() {
-        let dir = tempfile::tempdir().unwrap();
-        let folder = dir.path().join("a/b");
-        StdVfs.create_dir_all(&folder).unwrap();
-        StdVfs.open(&folder.join("f"), OpenMode::CreateNew).unwrap();
-        assert_eq!([mode(&dir.path().join("a")), mode(&folder), mode(&folder.join("f"))], [0o700, 0o700, 0o600]);
+        let temp = tempfile::tempdir().unwrap();
+        let dir = temp.path().join("a/b");
+        StdVfs.create_dir_all(&dir).unwrap();
+        StdVfs.open(&dir.join("f"), OpenMode::CreateNew).unwrap();
+        assert_eq!([mode(&temp.path().join("a")), mode(&dir), mode(&dir.join("f"))], [0o700, 0o700, 0o600]);
     }
 
     #[test]
     fn what_others_could_read_is_closed_to_them() {
-        let (_dir, folder) = open_folder(&["identity", "journal/db"]);
-        StdVfs.make_private(&folder, &is_ours);
-        let modes = ["", "identity", "journal", "journal/db"].map(|name| mode(&folder.join(name)));
+        let (_dir, dir) = open_folder(&["identity", "journal/db"]);
+        StdVfs.make_private(&dir, &is_ours);
+        let modes = ["", "identity", "journal", "journal/db"].map(|name| mode(&dir.join(name)));
         assert_eq!(modes, [0o700, 0o600, 0o700, 0o600]);
     }
 
     #[test]
     fn a_folder_that_holds_other_things_keeps_its_rights_and_theirs() {
-        let (_dir, folder) = open_folder(&["identity", "theirs"]);
-        std::os::unix::fs::symlink(folder.join("theirs"), folder.join("link")).unwrap();
-        StdVfs.make_private(&folder, &is_ours);
-        let modes = ["", "identity", "theirs"].map(|name| mode(&folder.join(name)));
+        let (_dir, dir) = open_folder(&["identity", "theirs"]);
+        std::os::unix::fs::symlink(dir.join("theirs"), dir.join("link")).unwrap();
+        StdVfs.make_private(&dir, &is_ours);
+        let modes = ["", "identity", "theirs"].map(|name| mode(&dir.join(name)));
         assert_eq!(modes, [0o755, 0o600, 0o644]);
-        StdVfs.make_private(&folder.join("missing"), &is_ours);
+        StdVfs.make_private(&dir.join("missing"), &is_ours);
     }
 
     #[test]
     fn a_folder_for_everybody_stays_one() {
-        let (_dir, folder) = open_folder(&["identity"]);
-        fs::set_permissions(&folder, Permissions::from_mode(0o1777)).unwrap();
-        StdVfs.make_private(&folder, &is_ours);
-        assert_eq!((mode(&folder), mode(&folder.join("identity"))), (0o1777, 0o600));
+        let (_dir, dir) = open_folder(&["identity"]);
+        fs::set_permissions(&dir, Permissions::from_mode(0o1777)).unwrap();
+        StdVfs.make_private(&dir, &is_ours);
+        assert_eq!((mode(&dir), mode(&dir.join("identity"))), (0o1777, 0o600));
     }
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use rustix::fs::{FallocateFlags, fallocate};
 use rustix::io::Errno;
 
-use super::private::{FILE_MODE, FOLDER_MODE, make_private};
+use super::private::{FILE_MODE, DIR_MODE, make_private};
 use super::{OpenMode, Vfs, VfsFile};
 
 /// The machine's file system.
@@ -45,7 +45,7 @@ impl StdVfs {
 
 impl Vfs for StdVfs {
     fn create_dir_all(&self, path: &Path) -> io::Result<()> {
-        DirBuilder::new().recursive(true).mode(FOLDER_MODE).create(path)
+        DirBuilder::new().recursive(true).mode(DIR_MODE).create(path)
     }
 
     fn read_dir(&self, path: &Path) -> io::Result<Vec<String>> {
@@ -96,8 +96,8 @@ impl Vfs for StdVfs {
         File::open(path)?.sync_all()
     }
 
-    fn make_private(&self, folder: &Path, is_ours: &dyn Fn(&str) -> bool) {
-        make_private(folder, is_ours);
+    fn make_private(&self, dir: &Path, is_ours: &dyn Fn(&str) -> bool) {
+        make_private(dir, is_ours);
     }
 }
 
@@ -155,36 +155,38 @@ mod tests {
 
     #[test]
     fn files_keep_what_was_written_and_names_come_sorted() {
-        let dir = tempfile::tempdir().unwrap();
+        let temp = tempfile::tempdir().unwrap();
         let vfs = StdVfs;
-        let folder = dir.path().join("a/b");
-        vfs.create_dir_all(&folder).unwrap();
+        let dir = temp.path().join("a/b");
+        vfs.create_dir_all(&dir).unwrap();
         for name in ["z", "m", "a"] {
-            let file = vfs.open(&folder.join(name), OpenMode::CreateNew).unwrap();
+            let file = vfs.open(&dir.join(name), OpenMode::CreateNew).unwrap();
             file.write_at(3, name.as_bytes()).unwrap();
             file.sync_data().unwrap();
             assert_eq!(file.len().unwrap(), 4);
         }
-        vfs.sync_dir(&folder).unwrap();
-        assert_eq!(vfs.read_dir(&folder).unwrap(), ["a", "m", "z"]);
+        vfs.sync_dir(&dir).unwrap();
+        assert_eq!(vfs.read_dir(&dir).unwrap(), ["a", "m", "z"]);
 
         let mut bytes = [9; 4];
-        vfs.open(&folder.join("m"), OpenMode::Read).unwrap().read_at(0, &mut bytes).unwrap();
+        vfs.open(&dir.join("m"), OpenMode::Read).unwrap().read_at(0, &mut bytes).unwrap();
         assert_eq!(&bytes, b"\0\0\0m");
 
-        vfs.rename(&folder.join("m"), &folder.join("a")).unwrap();
-        assert_eq!(vfs.read_dir(&folder).unwrap(), ["a", "z"]);
-        assert_eq!(vfs.len(&folder.join("a")).unwrap(), 4);
-        vfs.remove_file(&folder.join("z")).unwrap();
-        assert!(!vfs.exists(&folder.join("z")).unwrap());
-        vfs.remove_dir_all(&dir.path().join("a")).unwrap();
-        assert!(!vfs.exists(&folder).unwrap());
+        vfs.rename(&dir.join("m"), &dir.join("a")).unwrap();
+        assert_eq!(vfs.read_dir(&dir).unwrap(), ["a", "z"]);
+        assert_eq!(vfs.len(&dir.join("a")).unwrap(), 4);
+        assert_eq!(vfs.read_bounded(&dir.join("a"), 4).unwrap(), bytes);
+        assert_eq!(vfs.read_bounded(&dir.join("a"), 3).unwrap_err().kind(), io::ErrorKind::FileTooLarge);
+        vfs.remove_file(&dir.join("z")).unwrap();
+        assert!(!vfs.exists(&dir.join("z")).unwrap());
+        vfs.remove_dir_all(&temp.path().join("a")).unwrap();
+        assert!(!vfs.exists(&dir).unwrap());
     }
 
     #[test]
     fn what_is_reserved_does_not_grow_the_file() {
-        let dir = tempfile::tempdir().unwrap();
-        let file = File::create(dir.path().join("f")).unwrap();
+        let temp = tempfile::tempdir().unwrap();
+        let file = File::create(temp.path().join("f")).unwrap();
         StdVfs.write_in_place(&file);
         StdVfs.reserve(&file, 0, 8_192).unwrap();
         assert_eq!(file.metadata().unwrap().len(), 0);
@@ -192,8 +194,8 @@ mod tests {
 
     #[test]
     fn opening_says_what_is_wrong() {
-        let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("f");
+        let temp = tempfile::tempdir().unwrap();
+        let path = temp.path().join("f");
         assert_eq!(StdVfs.open(&path, OpenMode::Write).unwrap_err().kind(), io::ErrorKind::NotFound);
         let file = StdVfs.open(&path, OpenMode::CreateNew).unwrap();
         assert_eq!(StdVfs.open(&path, OpenMode::CreateNew).unwrap_err().kind(), io::ErrorKind::AlreadyExists);
@@ -204,8 +206,8 @@ mod tests {
 
     #[test]
     fn allocation_grows_the_file_with_zeros() {
-        let dir = tempfile::tempdir().unwrap();
-        let file = StdVfs.open(&dir.path().join("f"), OpenMode::CreateNew).unwrap();
+        let temp = tempfile::tempdir().unwrap();
+        let file = StdVfs.open(&temp.path().join("f"), OpenMode::CreateNew).unwrap();
         file.write_at(0, b"head").unwrap();
         file.allocate(8_192).unwrap();
         assert_eq!(file.len().unwrap(), 8_192);
@@ -219,8 +221,8 @@ mod tests {
 
     #[test]
     fn a_lock_is_held_by_one_handle_until_it_is_dropped() {
-        let dir = tempfile::tempdir().unwrap();
-        let path = dir.path().join("lock");
+        let temp = tempfile::tempdir().unwrap();
+        let path = temp.path().join("lock");
         let first = StdVfs.open(&path, OpenMode::CreateNew).unwrap();
         assert!(first.try_lock().unwrap());
         let second = StdVfs.open(&path, OpenMode::Write).unwrap();

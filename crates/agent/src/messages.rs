@@ -51,7 +51,7 @@ pub struct Artifact {
 
 /// A check request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Question {
+pub struct CheckRequest {
     /// Id of the product.
     pub product: String,
     /// Device key.
@@ -72,7 +72,7 @@ pub struct Question {
 
 /// The fields of a check response that the agent uses. Unknown fields are ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-pub struct Answer {
+pub struct CheckResponse {
     /// Whether the device may install the target.
     pub eligible: bool,
     /// A stable code.
@@ -100,7 +100,7 @@ pub struct Answer {
     pub next_eligible_at: Option<String>,
 }
 
-impl Answer {
+impl CheckResponse {
     /// The software that the response names.
     #[must_use]
     pub fn target(&self) -> Option<Target> {
@@ -109,7 +109,7 @@ impl Answer {
         target.key().is_some().then_some(target)
     }
 
-    /// [`Answer::next_eligible_at`] in milliseconds since the Unix epoch.
+    /// [`CheckResponse::next_eligible_at`] in milliseconds since the Unix epoch.
     #[must_use]
     pub fn next_eligible_ms(&self) -> Option<i64> {
         self.next_eligible_at.as_ref()?.parse::<jiff::Timestamp>().ok().map(|at| at.as_millisecond())
@@ -174,8 +174,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_reads_what_is_asked() {
-        let question = Question {
+    fn the_server_parses_our_check_request() {
+        let request = CheckRequest {
             product: "os".to_owned(),
             device: "dev-1".to_owned(),
             runs: Target { release: Some("r1".to_owned()), bundle: Some("b1".to_owned()), version: Some("1.0".to_owned()) },
@@ -184,18 +184,18 @@ mod tests {
             mode: "interactive",
             pending: Some("r2".to_owned()),
         };
-        let read = tidegate_check::request_from_json(&serde_json::to_vec(&question).unwrap()).unwrap();
-        assert_eq!((read.product, read.device, read.tags), (question.product, Some(question.device), question.tags));
+        let read = tidegate_check::request_from_json(&serde_json::to_vec(&request).unwrap()).unwrap();
+        assert_eq!((read.product, read.device, read.tags), (request.product, Some(request.device), request.tags));
         assert_eq!(
             (read.release, read.bundle, read.version),
-            (question.runs.release, question.runs.bundle, question.runs.version)
+            (request.runs.release, request.runs.bundle, request.runs.version)
         );
-        assert_eq!((read.mode, read.pending), (tidegate_check::Mode::Interactive, question.pending));
-        assert_eq!(read.attributes, question.attributes.into_iter().collect::<Vec<_>>());
+        assert_eq!((read.mode, read.pending), (tidegate_check::Mode::Interactive, request.pending));
+        assert_eq!(read.attributes, request.attributes.into_iter().collect::<Vec<_>>());
     }
 
     #[test]
-    fn what_a_node_answers_is_read() {
+    fn we_parse_the_servers_check_response() {
         let artifacts = [tidegate_model::Artifact {
             name: "app".to_owned(),
             size: 3,
@@ -206,7 +206,7 @@ mod tests {
             signature: None,
             platform: None,
         }];
-        let said = tidegate_check::CheckAnswer {
+        let sent = tidegate_check::CheckAnswer {
             eligible: true,
             reason: tidegate_eligibility::Reason::OfferLatest,
             target_release: Some("r2"),
@@ -227,18 +227,18 @@ mod tests {
             hypothetical: false,
             trace: Vec::new(),
         };
-        let answer: Answer = serde_json::from_str(&said.to_json()).unwrap();
+        let response: CheckResponse = serde_json::from_str(&sent.to_json()).unwrap();
         let [release, bundle, version] = ["r2", "b2", "2.0"].map(|text| Some(text.to_owned()));
-        assert_eq!(answer.target(), Some(Target { release, bundle, version }));
+        assert_eq!(response.target(), Some(Target { release, bundle, version }));
         assert_eq!(
-            (answer.eligible, answer.reason.as_str(), answer.install_mode.as_deref()),
+            (response.eligible, response.reason.as_str(), response.install_mode.as_deref()),
             (true, "OFFER_LATEST", Some("auto"))
         );
-        assert_eq!((answer.next_eligible_ms(), answer.retry_after_s), (Some(1_000), 300));
-        assert_eq!((answer.artifacts[0].size, answer.artifacts[0].url.as_deref()), (3, Some("/app")));
+        assert_eq!((response.next_eligible_ms(), response.retry_after_s), (Some(1_000), 300));
+        assert_eq!((response.artifacts[0].size, response.artifacts[0].url.as_deref()), (3, Some("/app")));
         let nothing =
-            tidegate_check::CheckAnswer { target_release: None, target_bundle: None, version: None, artifacts: &[], ..said };
-        assert_eq!(serde_json::from_str::<Answer>(&nothing.to_json()).unwrap().target(), None);
+            tidegate_check::CheckAnswer { target_release: None, target_bundle: None, version: None, artifacts: &[], ..sent };
+        assert_eq!(serde_json::from_str::<CheckResponse>(&nothing.to_json()).unwrap().target(), None);
     }
 
     #[test]

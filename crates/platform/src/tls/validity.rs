@@ -8,7 +8,7 @@ use super::files;
 
 /// A certificate that is expired or not yet valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Lapsed {
+pub struct ValidityError {
     /// Its file.
     pub path: PathBuf,
     /// Line at which it begins, counted from one.
@@ -17,28 +17,28 @@ pub struct Lapsed {
     pub rule: String,
 }
 
-impl fmt::Display for Lapsed {
+impl fmt::Display for ValidityError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, line {}: the certificate {}", self.path.display(), self.line, self.rule)
     }
 }
 
 /// Every certificate of a chain counts. A CA bundle may contain expired ones, so it is reported only if none is valid.
-pub(super) fn of(path: &Path, content: &[u8], now_ms: i64) -> Vec<Lapsed> {
+pub(super) fn of(path: &Path, content: &[u8], now_ms: i64) -> Vec<ValidityError> {
     let Ok(certificates) = files::certificates(path, content) else { return Vec::new() };
-    let lapsed: Vec<Lapsed> = certificates
+    let validity_errors: Vec<ValidityError> = certificates
         .iter()
         .filter_map(|certificate| {
             let rule = rule(&certificate.der, now_ms.div_euclid(1_000))?;
-            Some(Lapsed { path: path.to_owned(), line: certificate.line, rule })
+            Some(ValidityError { path: path.to_owned(), line: certificate.line, rule })
         })
         .collect();
-    let is_bundle = certificates.iter().all(|certificate| is_authority(&certificate.der));
-    if is_bundle && lapsed.len() < certificates.len() { Vec::new() } else { lapsed }
+    let is_bundle = certificates.iter().all(|certificate| is_ca(&certificate.der));
+    if is_bundle && validity_errors.len() < certificates.len() { Vec::new() } else { validity_errors }
 }
 
 /// The earliest expiry in a chain, in Unix milliseconds.
-pub(super) fn end_of(path: &Path, content: &[u8]) -> Option<i64> {
+pub(super) fn expiry(path: &Path, content: &[u8]) -> Option<i64> {
     let certificates = files::certificates(path, content).ok()?;
     let ends = certificates.iter().filter_map(|certificate| Certificate::read(&certificate.der)).map(|found| found.validity().1);
     ends.map(|end| i64::try_from(end.unix_duration().as_millis()).unwrap_or(i64::MAX)).min()
@@ -56,6 +56,6 @@ fn rule(der: &[u8], now_s: i64) -> Option<String> {
     }
 }
 
-fn is_authority(der: &[u8]) -> bool {
-    Certificate::read(der).is_some_and(|certificate| certificate.is_authority())
+fn is_ca(der: &[u8]) -> bool {
+    Certificate::read(der).is_some_and(|certificate| certificate.is_ca())
 }

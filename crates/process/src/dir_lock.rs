@@ -10,8 +10,9 @@ use tidegate_platform::{OpenMode, Vfs, VfsFile};
 ///
 /// # Errors
 /// An I/O error.
-pub fn take_folder(vfs: &dyn Vfs, folder: &Path, name: &str) -> io::Result<Option<Arc<dyn VfsFile>>> {
-    let path = folder.join(name);
+// RENAME: lock_dir
+pub fn take_folder(vfs: &dyn Vfs, dir: &Path, name: &str) -> io::Result<Option<Arc<dyn VfsFile>>> {
+    let path = dir.join(name);
     let mode = if vfs.exists(&path)? { OpenMode::Write } else { OpenMode::CreateNew };
     let file = vfs.open(&path, mode)?;
     Ok(file.try_lock()?.then_some(file))

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use tidegate_http::{Client, Request, Timeouts, Url};
 use tidegate_platform::freshness::whole_ms;
 
-use crate::answer::{Answer, Event, Question};
-use crate::limits::{ANSWER_BYTES_MAX, ANSWER_WAIT_MAX, REDIRECTS_MAX};
+use crate::messages::{CheckResponse, Event, CheckRequest};
+use crate::limits::{RESPONSE_BYTES_MAX, RESPONSE_TIMEOUT, REDIRECTS_MAX};
 use crate::machine::Batch;
 use crate::text::for_event;
 
@@ -24,7 +24,7 @@ const RETRY_AFTER_MAX: Duration = Duration::from_secs(24 * 3_600);
 #[derive(Clone)]
 pub struct Upstreams {
     /// The HTTP client.
-    pub web: Client,
+    pub client: Client,
     /// Their base URLs.
     pub urls: Arc<[Url]>,
     /// Id of the product.
@@ -75,18 +75,18 @@ impl UpstreamError {
 }
 
 /// A response, and the index of the upstream that sent it.
-pub type Answered<T> = Result<(T, usize), UpstreamError>;
+pub type UpstreamResult<T> = Result<(T, usize), UpstreamError>;
 
 impl Upstreams {
     /// Checks for an update, starting with upstream `first`.
     ///
     /// # Errors
     /// The last error, if all upstreams failed.
-    pub async fn check(&self, request: &Question, first: usize) -> Answered<Answer> {
+    pub async fn check(&self, request: &CheckRequest, first: usize) -> UpstreamResult<CheckResponse> {
         let mut last = Err(UpstreamError::new("no upstream is configured"));
         for (index, url) in self.rotation(first) {
             let response = self.post(url.append("/v1/check"), request).await.and_then(|body| {
-                serde_json::from_slice::<Answer>(&body).map_err(|error| UpstreamError::new(format!("{url}: invalid check response: {error}")))
+                serde_json::from_slice::<CheckResponse>(&body).map_err(|error| UpstreamError::new(format!("{url}: invalid check response: {error}")))
             });
             match response {
                 Ok(response) if response.reason != STALE => return Ok((response, index)),
@@ -102,7 +102,7 @@ impl Upstreams {
     ///
     /// # Errors
     /// The first rejection, or else the last error if all upstreams failed.
-    pub async fn report(&self, batch: &Batch, first: usize) -> Answered<Receipt> {
+    pub async fn report(&self, batch: &Batch, first: usize) -> UpstreamResult<Receipt> {
         let events = batch.0.iter().map(|event| Sent { product: &self.product, device: &self.device, event }).collect();
         let report = Report { events };
         let mut last = UpstreamError::new("no upstream is configured");
@@ -122,12 +122,12 @@ impl Upstreams {
 
     async fn post(&self, url: Url, body: &impl Serialize) -> Result<Bytes, UpstreamError> {
         let body = serde_json::to_vec(body).map_err(UpstreamError::new)?.into();
-        let timeouts = Timeouts { headers: ANSWER_WAIT_MAX, stall: ANSWER_WAIT_MAX, total: Some(2 * ANSWER_WAIT_MAX) };
+        let timeouts = Timeouts { headers: RESPONSE_TIMEOUT, stall: RESPONSE_TIMEOUT, total: Some(2 * RESPONSE_TIMEOUT) };
         let mut request = Request { body, redirects_max: REDIRECTS_MAX, ..Request::new(Method::POST, url, timeouts) };
         request.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
         request.headers.extend(self.token.clone().map(|token| (AUTHORIZATION, token)));
-        let mut response = self.web.send(request).await.map_err(UpstreamError::new)?;
-        let body = response.bytes(ANSWER_BYTES_MAX).await.map_err(UpstreamError::new)?;
+        let mut response = self.client.send(request).await.map_err(UpstreamError::new)?;
+        let body = response.bytes(RESPONSE_BYTES_MAX).await.map_err(UpstreamError::new)?;
         let status = response.status();
         if status.is_success() {
             return Ok(body);

@@ -10,34 +10,34 @@ use tidegate_http::{Client, Request, Response, Timeouts, Url};
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
-use crate::answer::Artifact;
-use crate::limits::{ANSWER_BYTES_MAX, NEIGHBOUR_PIECE_BYTES_MAX, NEIGHBOUR_WAIT_MAX};
+use crate::messages::Artifact;
+use crate::limits::{RESPONSE_BYTES_MAX, PEER_PIECE_BYTES_MAX, PEER_TIMEOUT};
 use crate::settings::Sharing;
 
 const SHARES: HeaderName = HeaderName::from_static("tidegate-shares");
-const NEIGHBOURS: HeaderName = HeaderName::from_static("tidegate-neighbours");
+const PEERS: HeaderName = HeaderName::from_static("tidegate-neighbours");
 
 /// The piece list of a file.
 #[derive(Debug, Deserialize)]
-struct List {
+struct PieceList {
     size: u64,
     piece_bytes: u64,
     pieces: Vec<String>,
 }
 
 /// The peers that have a file.
-pub struct Neighbours<'a> {
-    web: &'a Client,
+pub struct Peers<'a> {
+    client: &'a Client,
     sha256: &'a str,
-    list: List,
+    list: PieceList,
     devices: Vec<SocketAddr>,
 }
 
 /// Sends a request with this device's site and address to the upstream.
-async fn ask(web: &Client, method: Method, url: Url, sharing: &Sharing) -> Option<Response> {
-    let mut request = Request::new(method, url, Timeouts::total(NEIGHBOUR_WAIT_MAX));
+async fn query(client: &Client, method: Method, url: Url, sharing: &Sharing) -> Option<Response> {
+    let mut request = Request::new(method, url, Timeouts::total(PEER_TIMEOUT));
     request.headers.insert(SHARES, format!("{} {}", sharing.site, sharing.address).parse().ok()?);
-    let response = web.send(request).await.ok()?;
+    let response = client.send(request).await.ok()?;
     (response.status() == StatusCode::OK).then_some(response)
 }
 
@@ -48,26 +48,26 @@ fn url_of(artifact: &Artifact, upstream: &Url) -> Option<Url> {
 }
 
 /// Announces to the upstream that this device has a file.
-pub async fn tell(web: &Client, artifact: &Artifact, upstream: &Url, sharing: &Sharing) {
+pub async fn announce(client: &Client, artifact: &Artifact, upstream: &Url, sharing: &Sharing) {
     if let Some(url) = url_of(artifact, upstream) {
         // Best effort: otherwise the upstream names other peers.
-        let _is_heard = ask(web, Method::HEAD, url, sharing).await.is_some();
+        let _is_announced = query(client, Method::HEAD, url, sharing).await.is_some();
     }
 }
 
-impl<'a> Neighbours<'a> {
+impl<'a> Peers<'a> {
     /// Fetches the peers and the piece list; `None` if there are no peers.
-    pub async fn find(web: &'a Client, artifact: &'a Artifact, upstream: &Url, sharing: &Sharing) -> Option<Self> {
+    pub async fn find(client: &'a Client, artifact: &'a Artifact, upstream: &Url, sharing: &Sharing) -> Option<Self> {
         let url = url_of(artifact, upstream)?.append("/pieces");
-        let mut response = ask(web, Method::GET, url, sharing).await?;
-        let named = response.header(NEIGHBOURS)?;
+        let mut response = query(client, Method::GET, url, sharing).await?;
+        let named = response.header(PEERS)?;
         let devices: Vec<SocketAddr> = named.split(',').filter_map(|address| address.trim().parse().ok()).collect();
-let body = response.bytes(ANSWER_BYTES_MAX).await.ok()?;
-        let list: List = serde_json::from_slice(&body).ok()?;
-        let is_right = list.size == artifact.size
-            && (1..=NEIGHBOUR_PIECE_BYTES_MAX).contains(&list.piece_bytes)
+let body = response.bytes(RESPONSE_BYTES_MAX).await.ok()?;
+        let list: PieceList = serde_json::from_slice(&body).ok()?;
+        let is_valid = list.size == artifact.size
+            && (1..=PEER_PIECE_BYTES_MAX).contains(&list.piece_bytes)
             && list.size.div_ceil(list.piece_bytes) == list.pieces.len() as u64;
-        (is_right && !devices.is_empty()).then_some(Self { web, sha256: &artifact.sha256, list, devices })
+        (is_valid && !devices.is_empty()).then_some(Self { client, sha256: &artifact.sha256, list, devices })
     }
 
     /// The bytes from `position` to the end of its piece; `None` if no peer has them.
@@ -84,7 +84,7 @@ let body = response.bytes(ANSWER_BYTES_MAX).await.ok()?;
             match piece.filter(|piece| piece.len() as u64 == length && hex::encode(Sha256::digest(piece)) == wanted) {
                 Some(piece) => return Some(piece.slice(usize::try_from(position - start).ok()?..)),
                 None => {
-                    tracing::info!(%address, "a neighbour does not have a piece of the file, or another one");
+                    tracing::info!(%address, "dropping a peer: piece missing or corrupt");
                     self.devices.swap_remove(device);
                 }
             }
@@ -94,11 +94,11 @@ let body = response.bytes(ANSWER_BYTES_MAX).await.ok()?;
 
     async fn fetch(&self, address: SocketAddr, start: u64, length: u64) -> Option<Bytes> {
         let url = format!("http://{address}/v1/payloads/{}", self.sha256);
-        let mut request = Request::new(Method::GET, url.parse().ok()?, Timeouts::total(NEIGHBOUR_WAIT_MAX));
+        let mut request = Request::new(Method::GET, url.parse().ok()?, Timeouts::total(PEER_TIMEOUT));
         // Peers are on the LAN.
         request.is_direct = true;
         request.headers.insert(RANGE, format!("bytes={start}-{}", start + length - 1).parse().ok()?);
-        let mut response = self.web.send(request).await.ok()?;
+        let mut response = self.client.send(request).await.ok()?;
         if response.status() != StatusCode::PARTIAL_CONTENT {
             return None;
         }

@@ -19,14 +19,14 @@ use serde::de::DeserializeOwned;
 use tidegate_platform::{OpenMode, Random, Vfs, VfsFile};
 
 use crate::limits::STATE_BYTES_MAX;
-use crate::state::{FORMAT, State, Wishes};
+use crate::state::{FORMAT, State, UserChoices};
 
 /// Path and length of the kernel's boot id.
 const BOOT_ID: (&str, usize) = ("/proc/sys/kernel/random/boot_id", 36);
 
 /// Why a data directory is unusable.
 #[derive(Debug, thiserror::Error)]
-pub enum FolderError {
+pub enum DataDirError {
     /// An I/O error.
     #[error("{}", .path.display())]
     Io {
@@ -37,10 +37,10 @@ pub enum FolderError {
         source: io::Error,
     },
     /// Locked: two agents would undo each other's work.
-    #[error("another agent runs in {}", .0.display())]
-    Taken(PathBuf),
+    #[error("another agent is running in {}", .0.display())]
+    Locked(PathBuf),
     /// Written by another version of the agent.
-    #[error("{} has format {found}, but this agent knows {FORMAT}", .path.display())]
+    #[error("{} has format {found}, but this agent supports {FORMAT}", .path.display())]
     Format {
         /// The file.
         path: PathBuf,
@@ -54,12 +54,12 @@ pub enum FolderError {
 
 /// Access to the files of one agent.
 #[derive(Clone, Debug)]
-pub struct Folder {
+pub struct DataDir {
     vfs: Arc<dyn Vfs>,
     path: PathBuf,
 }
 
-impl Folder {
+impl DataDir {
     /// Does not access the file system.
     #[must_use]
     pub fn new(vfs: Arc<dyn Vfs>, path: PathBuf) -> Self {
@@ -94,16 +94,16 @@ impl Folder {
     ///
     /// # Errors
     /// Another agent holds the lock, or I/O failed.
-    pub fn take(&self) -> Result<Arc<dyn VfsFile>, FolderError> {
-        for folder in ["files", "apps"] {
-            let folder = self.path.join(folder);
-            self.vfs.create_dir_all(&folder).map_err(|source| FolderError::Io { path: folder, source })?;
+    pub fn lock(&self) -> Result<Arc<dyn VfsFile>, DataDirError> {
+        for dir in ["files", "apps"] {
+            let dir = self.path.join(dir);
+            self.vfs.create_dir_all(&dir).map_err(|source| DataDirError::Io { path: dir, source })?;
         }
         let path = self.path.join("lock");
-        let failed = |source| FolderError::Io { path: path.clone(), source };
+        let failed = |source| DataDirError::Io { path: path.clone(), source };
         let lock = self.open_or_create(&path).map_err(failed)?;
         if !lock.try_lock().map_err(failed)? {
-            return Err(FolderError::Taken(self.path.clone()));
+            return Err(DataDirError::Locked(self.path.clone()));
         }
         let pid = std::process::id().to_string();
         lock.set_len(0).and_then(|()| lock.write_at(0, pid.as_bytes())).map_err(failed)?;
@@ -123,7 +123,7 @@ impl Folder {
 
     /// The process id of the agent that holds the lock.
     #[must_use]
-    pub fn holder(&self) -> Option<i32> {
+    pub fn lock_holder(&self) -> Option<i32> {
         let path = self.path.join("lock");
         let lock = self.vfs.open(&path, OpenMode::Write).ok()?;
         if lock.try_lock().ok()? {
@@ -137,8 +137,8 @@ impl Folder {
     ///
     /// # Errors
     /// I/O failed, or the file has an unsupported format.
-    pub fn load(&self, random: &dyn Random) -> Result<State, FolderError> {
-        match self.known()? {
+    pub fn load(&self, random: &dyn Random) -> Result<State, DataDirError> {
+        match self.read_state()? {
             Some(state) => Ok(state),
             None => Ok(State::new(format!("{:016x}{:016x}", random.u64(), random.u64()))),
         }
@@ -147,10 +147,10 @@ impl Folder {
     /// The stored state, if any.
     ///
     /// # Errors
-    /// Like those of [`Folder::load`].
-    pub fn known(&self) -> Result<Option<State>, FolderError> {
+    /// Like those of [`DataDir::load`].
+    pub fn read_state(&self) -> Result<Option<State>, DataDirError> {
         let path = self.path.join("state.json");
-        let failed = |source| FolderError::Io { path: path.clone(), source };
+        let failed = |source| DataDirError::Io { path: path.clone(), source };
         let Some(content) = self.read(&path).map_err(failed)? else { return Ok(None) };
         match serde_json::from_slice::<State>(&content) {
             Ok(state) if state.format == FORMAT => return Ok(Some(state)),
@@ -158,9 +158,9 @@ impl Folder {
         }
         let format = serde_json::from_slice::<serde_json::Value>(&content).ok().and_then(|value| value["format"].as_u64());
         if let Some(found) = format.filter(|found| *found != u64::from(FORMAT)) {
-            return Err(FolderError::Format { path, found });
+            return Err(DataDirError::Format { path, found });
         }
-        tracing::error!(file = %path.display(), "cannot be read and is put aside, the agent begins anew");
+        tracing::error!(file = %path.display(), "corrupt state file: moving it aside and starting with an empty state");
         self.vfs.rename(&path, &self.path.join("state.broken")).map_err(failed)?;
         Ok(None)
     }
@@ -175,7 +175,7 @@ impl Folder {
 
     /// The user's choices; the defaults if the file is missing or unreadable.
     #[must_use]
-    pub fn wishes(&self) -> Wishes {
+    pub fn choices(&self) -> UserChoices {
         self.read_json(&self.path.join("wishes.json")).unwrap_or_default()
     }
 
@@ -183,8 +183,8 @@ impl Folder {
     ///
     /// # Errors
     /// The write failed.
-    pub fn wish(&self, wishes: &Wishes) -> io::Result<()> {
-        self.write_json(&self.path.join("wishes.json"), wishes)
+    pub fn save_choices(&self, choices: &UserChoices) -> io::Result<()> {
+        self.write_json(&self.path.join("wishes.json"), choices)
     }
 
     /// Reads a small JSON file; `None` if it is missing or unreadable.
@@ -194,17 +194,10 @@ impl Folder {
     }
 
     fn read(&self, path: &Path) -> io::Result<Option<Vec<u8>>> {
-        let file = match self.vfs.open(path, OpenMode::Read) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            opened => opened?,
-        };
-        let len = file.len()?;
-        if len > STATE_BYTES_MAX {
-            return Err(io::Error::new(io::ErrorKind::FileTooLarge, format!("{len} bytes must be <= {STATE_BYTES_MAX}")));
-        }
-        let mut content = vec![0; usize::try_from(len).unwrap_or(0)];
-        file.read_at(0, &mut content)?;
-        Ok(Some(content))
+match self.vfs.read_bounded(path, STATE_BYTES_MAX) {
+Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+content => content.map(Some),
+}
     }
 
     /// Replaces a small JSON file atomically and durably.
@@ -213,32 +206,32 @@ impl Folder {
     /// The write failed; the old file remains.
     pub fn write_json(&self, path: &Path, value: &impl Serialize) -> io::Result<()> {
         let content = serde_json::to_vec(value)?;
-        let mut fresh = path.as_os_str().to_owned();
-        fresh.push(".new");
-        let fresh = PathBuf::from(fresh);
-        match self.vfs.remove_file(&fresh) {
+        let mut staging = path.as_os_str().to_owned();
+        staging.push(".new");
+        let staging = PathBuf::from(staging);
+        match self.vfs.remove_file(&staging) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             Ok(()) | Err(_) => {}
         }
-        let file = self.vfs.open(&fresh, OpenMode::CreateNew)?;
+        let file = self.vfs.open(&staging, OpenMode::CreateNew)?;
         file.write_at(0, &content)?;
         file.sync_data()?;
-        self.vfs.rename(&fresh, path)?;
+        self.vfs.rename(&staging, path)?;
         self.vfs.sync_dir(path.parent().unwrap_or(&self.path))
     }
 
     /// Removes all downloads and unpacked archives except those with these digests.
-    pub fn tidy(&self, kept: &[&str]) {
-        for folder in ["files", "apps"].map(|name| self.path.join(name)) {
-            for name in self.vfs.read_dir(&folder).unwrap_or_default() {
+    pub fn clean_up(&self, retained: &[&str]) {
+        for dir in ["files", "apps"].map(|name| self.path.join(name)) {
+            for name in self.vfs.read_dir(&dir).unwrap_or_default() {
                 let digest = name.split('.').next().unwrap_or_default();
-                if kept.contains(&digest) {
+                if retained.contains(&digest) {
                     continue;
                 }
-                let path = folder.join(&name);
-                let removed = if folder.ends_with("apps") { self.vfs.remove_dir_all(&path) } else { self.vfs.remove_file(&path) };
+                let path = dir.join(&name);
+                let removed = if dir.ends_with("apps") { self.vfs.remove_dir_all(&path) } else { self.vfs.remove_file(&path) };
                 if let Err(error) = removed {
-                    tracing::warn!(path = %path.display(), %error, "cannot be removed");
+                    tracing::warn!(path = %path.display(), %error, "cannot remove an unused file");
                 }
             }
         }
@@ -263,33 +256,33 @@ mod tests {
 
     #[test]
     fn a_broken_state_is_put_aside_and_a_later_one_refused() {
-        let dir = tempfile::tempdir().unwrap();
-        let folder = Folder::new(Arc::new(StdVfs), dir.path().to_owned());
+        let temp = tempfile::tempdir().unwrap();
+        let dir = DataDir::new(Arc::new(StdVfs), temp.path().to_owned());
         let random = SeededRandom::new(1);
-        let state = folder.load(&random).unwrap();
-        folder.save(&state).unwrap();
-        assert_eq!(folder.load(&random).unwrap(), state);
-        std::fs::write(dir.path().join("state.json"), "{\"format\":1,").unwrap();
-        assert_ne!(folder.load(&random).unwrap().id, state.id);
-        assert!(dir.path().join("state.broken").exists());
-        std::fs::write(dir.path().join("state.json"), "{\"format\":2}").unwrap();
-        let refused = folder.load(&random).unwrap_err().to_string();
-        assert!(refused.ends_with("state.json has format 2, but this agent knows 1"), "{refused}");
-        assert!(dir.path().join("state.json").exists());
+        let state = dir.load(&random).unwrap();
+        dir.save(&state).unwrap();
+        assert_eq!(dir.load(&random).unwrap(), state);
+        std::fs::write(temp.path().join("state.json"), "{\"format\":1,").unwrap();
+        assert_ne!(dir.load(&random).unwrap().id, state.id);
+        assert!(temp.path().join("state.broken").exists());
+        std::fs::write(temp.path().join("state.json"), "{\"format\":2}").unwrap();
+        let refused = dir.load(&random).unwrap_err().to_string();
+        assert!(refused.ends_with("state.json has format 2, but this agent supports 1"), "{refused}");
+        assert!(temp.path().join("state.json").exists());
     }
 
     #[test]
     fn only_what_is_needed_is_kept() {
-        let dir = tempfile::tempdir().unwrap();
-        let folder = Folder::new(Arc::new(StdVfs), dir.path().to_owned());
-        let _lock = folder.take().unwrap();
-        assert_eq!(folder.holder(), i32::try_from(std::process::id()).ok());
+        let temp = tempfile::tempdir().unwrap();
+        let dir = DataDir::new(Arc::new(StdVfs), temp.path().to_owned());
+        let _lock = dir.lock().unwrap();
+        assert_eq!(dir.lock_holder(), i32::try_from(std::process::id()).ok());
         for name in ["files/aa", "files/aa.part", "files/bb.part", "files/bb.from"] {
-            std::fs::write(dir.path().join(name), "x").unwrap();
+            std::fs::write(temp.path().join(name), "x").unwrap();
         }
-        std::fs::create_dir_all(dir.path().join("apps/cc.new/deep")).unwrap();
-        folder.tidy(&["aa"]);
-        assert_eq!(folder.vfs().read_dir(&dir.path().join("files")).unwrap(), ["aa", "aa.part"]);
-        assert!(folder.vfs().read_dir(&dir.path().join("apps")).unwrap().is_empty());
+        std::fs::create_dir_all(temp.path().join("apps/cc.new/deep")).unwrap();
+        dir.clean_up(&["aa"]);
+        assert_eq!(dir.vfs().read_dir(&temp.path().join("files")).unwrap(), ["aa", "aa.part"]);
+        assert!(dir.vfs().read_dir(&temp.path().join("apps")).unwrap().is_empty());
     }
 }

@@ -1,7 +1,6 @@
-//! The replicated application, as consensus sees it: bytes in log order, a cheap frozen copy, an install.
+//! The interface to the replicated state machine: apply, snapshot and install.
 //!
-//! It must not know what the bytes mean, nor where a snapshot is kept. `server` implements [`Application`] with the
-//! state machine and the compiled snapshot, and the simulation runs that one with the world looking on.
+//! Consensus must not know what the bytes mean.
 
 use std::io;
 
@@ -13,13 +12,13 @@ pub trait Application: Send + 'static {
     /// read neither clock nor randomness.
     fn apply(&mut self, index: u64, payload: &[u8]) -> Bytes;
 
-    /// Called after each batch, before any proposer is answered, with the index of the last applied entry of any kind
-    /// (blank and membership entries count): publish the snapshot that readers see. Everything applied up to
-    /// `applied_index` has to be visible to readers when this returns; freshness relies on it.
+    /// Publishes the state to readers. Called after each batch, before proposers get their responses. `applied_index` includes
+    /// blank and membership entries. Freshness relies on everything up to it being visible on return.
     fn publish(&mut self, applied_index: u64);
 
-    /// Whether the publication that is due may take longer than some dozen milliseconds. It is made on a thread of its own then,
-    /// so that the node hears and says meanwhile what keeps elections away.
+    /// Whether the next publication may take tens of milliseconds or more. It then runs on its own thread, so that heartbeats
+    /// continue.
+    // RENAME: is_publish_slow
     fn is_publishing_long(&self) -> bool {
         false
     }
@@ -30,7 +29,7 @@ pub trait Application: Send + 'static {
     /// Replaces the whole state, all or nothing, by records written by [`Frozen::write`], in their order.
     ///
     /// # Errors
-    /// The records cannot be read or mean nothing to this build; the old state stays, and the node stops.
+    /// The records are unreadable or invalid; the old state remains, and the node stops.
     fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError>;
 }
 
@@ -40,8 +39,7 @@ pub trait Frozen: Send + 'static {
     /// long, on a thread where blocking is allowed.
     ///
     /// # Errors
-    /// Those of `sink`, passed on unchanged. `WouldBlock` asks to be called again a moment later: something else has to be on
-    /// disk first.
+    /// Errors of `sink`, unchanged. `WouldBlock` requests a retry: other data must become durable first.
     fn write(&self, sink: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> io::Result<()>;
 }
 
@@ -51,18 +49,18 @@ pub enum InstallError {
     /// The records could not be read.
     #[error("cannot read the snapshot's records")]
     Read(#[source] io::Error),
-    /// A record means nothing to this build of the application.
-    #[error("snapshot record {number} cannot be understood: {reason}")]
+    /// This build cannot decode a record.
+    #[error("snapshot record {number} cannot be decoded: {reason}")]
     Record {
         /// Which record, counted from zero.
         number: u64,
-        /// What the application said about it.
+        /// The application's error.
         reason: String,
     },
     /// The records end too early or contradict one another.
-    #[error("snapshot does not form a state: {reason}")]
+    #[error("inconsistent snapshot: {reason}")]
     State {
-        /// What the application said about it.
+        /// The application's error.
         reason: String,
     },
 }

@@ -1,4 +1,4 @@
-//! The membership as this node knows it now, ready to be read from any task without asking consensus.
+//! A lock-free copy of the current membership.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,14 +8,13 @@ use arc_swap::ArcSwap;
 use crate::node::types::Membership;
 use crate::status::{Member, MemberKind};
 
-/// One member and how it takes part.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Entry {
     pub(crate) member: Member,
     pub(crate) kind: MemberKind,
 }
 
-/// All members of one moment.
+/// One membership.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Members {
     by_id: BTreeMap<u64, Entry>,

@@ -16,10 +16,9 @@ const KIND_BLANK: u8 = 0;
 const KIND_NORMAL: u8 = 1;
 const KIND_MEMBERSHIP: u8 = 2;
 
-/// Bytes or a message that do not mean anything here.
+/// Invalid data from a peer or the disk.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CodecError {
-    /// A field that has to be there is not.
     #[error("message lacks {field}")]
     Missing { field: &'static str },
     /// An identity of the wrong length.
@@ -181,7 +180,7 @@ pub(crate) fn stored_membership_to_disk(stored: &StoredMembership, retired: &BTr
     wire::StoredMembership { retired, ..stored_membership_out(stored) }.encode_to_vec().into()
 }
 
-/// Ids that were given up by the time of a snapshot.
+/// The ids of members removed before a snapshot.
 pub(crate) fn retired_from_disk(stored: &[u8]) -> Result<BTreeSet<u64>, CodecError> {
     Ok(wire::StoredMembership::decode(stored)?.retired.into_iter().collect())
 }
@@ -212,8 +211,7 @@ mod tests {
     }
 
     fn bytes(hex: &str) -> Bytes {
-        let digits: Vec<u8> = hex.bytes().map(|digit| char::from(digit).to_digit(16).unwrap().try_into().unwrap()).collect();
-        digits.chunks(2).map(|pair| pair[0] << 4 | pair[1]).collect::<Vec<_>>().into()
+hex::decode(hex).unwrap().into()
     }
 
     /// Bytes as the first release wrote them. They have to be understood for ever; never change them.

@@ -1,6 +1,6 @@
-//! What makes a node stop.
+//! Fatal errors of a node.
 
-/// What made a node stop. It is logged once; the process has to end, for what is on disk is no longer certain.
+/// A fatal error. It is logged once; the process must exit, because the state on disk is uncertain.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
     /// The log or a snapshot file failed.
@@ -21,7 +21,7 @@ pub enum Fault {
     /// The peer listener ended.
     #[error("the peer listener failed: {reason}")]
     Listener {
-        /// What the system said.
+        /// The I/O error.
         reason: String,
     },
 }

@@ -1,7 +1,6 @@
-//! The only way into a running node: [`Handle`], cheap to clone, usable from any task.
+//! The API of a running node.
 //!
-//! A handle hides which runtime and which application the node runs with. Every call has a deadline, and every answer
-//! is either definite or says in its type that the outcome is unknown; nothing is repeated silently.
+//! Every call has a deadline. Its result is either definite or typed as an unknown outcome; nothing is retried silently.
 
 use std::sync::Arc;
 
@@ -11,16 +10,16 @@ use tidegate_platform::Freshness;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::ask::{AskError, Target};
+use crate::rpc::{AskError, Target};
 use crate::recovery::{Recovering, Recovery};
 use crate::status::{Counters, Leadership, Member, Status};
 
 /// How a proposal is treated when the disk is nearly full, and how soon the others learn that it is committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Priority {
-    /// Refused as [`ProposeError::DiskLow`] below the low mark. Among many, told with the next entry, after a moment at the latest.
+    /// Rejected as [`ProposeError::DiskLow`] below the low watermark. Under load, its commit notice may be delayed briefly.
     Ordinary,
-    /// Taken from the reserve, and told at once: pause, withdraw, delete. The caller judges what deserves this.
+    /// May use the disk reserve, and its commit is announced at once. For pause, withdraw and delete.
     Emergency,
 }
 
@@ -38,7 +37,7 @@ pub struct Proposed {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// Another node leads, or nobody does.
-    #[error("this node does not lead, the leader is {leader:?}")]
+    #[error("this node is not the leader, the leader is {leader:?}")]
     NotLeader {
         /// The leader, where known.
         leader: Option<u64>,
@@ -55,16 +54,16 @@ pub enum ProposeError {
         /// Largest payload.
         max: usize,
     },
-    /// Too many proposals are under way.
-    #[error("{in_flight} proposals are under way, must be < {max}")]
+    /// Too many proposals are in flight.
+    #[error("{in_flight} proposals are in flight, must be < {max}")]
     Busy {
-        /// Proposals under way.
+        /// Their number.
         in_flight: usize,
         /// The bound.
         max: usize,
     },
     /// The disk is nearly full and the proposal is no emergency.
-    #[error("the disk is nearly full: only emergency proposals are taken")]
+    #[error("the disk is nearly full: only emergency proposals are accepted")]
     DiskLow,
     /// This leader's wall clock is too far from a majority's to stamp entries.
     #[error("the wall clock is {ahead_ms} ms ahead of a majority, must be within {max_ms} ms")]
@@ -91,9 +90,9 @@ pub enum ReadError {
     /// The index was confirmed, but this node did not apply so far before the deadline.
     #[error("applied index {applied} must be >= {needed} before the deadline")]
     Behind {
-        /// Where this node is.
+        /// The applied index.
         applied: u64,
-        /// Where it would have to be.
+        /// The read index.
         needed: u64,
     },
     /// Too many reads are waiting.
@@ -108,7 +107,7 @@ pub enum ReadError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
     /// Another node leads, or nobody does.
-    #[error("this node does not lead, the leader is {leader:?}")]
+    #[error("this node is not the leader, the leader is {leader:?}")]
     NotLeader {
         /// The leader, where known.
         leader: Option<u64>,
@@ -126,7 +125,7 @@ pub enum ChangeError {
         rule: String,
     },
     /// The node is not in the membership.
-    #[error("node {node} is no member")]
+    #[error("node {node} is not a member")]
     NoMember {
         /// The node named.
         node: u64,
@@ -151,19 +150,20 @@ pub enum ChangeError {
     /// The change would leave fewer reachable voters than a majority.
     #[error("{healthy} healthy voters would remain, must be >= {needed}")]
     MajorityAtRisk {
-        /// Voters of the new membership that were heard lately.
+        /// Responsive voters of the new membership.
         healthy: usize,
         /// The majority of the new membership.
         needed: usize,
     },
-    /// Another change is under way.
-    #[error("another membership change is under way")]
+    /// Another change is in progress.
+    #[error("another membership change is in progress")]
     InProgress,
     /// The change was written here, and then the deadline passed or leadership was lost.
     #[error("the outcome is unknown")]
     UnknownOutcome,
     /// The transfer did not take place before the deadline; this node may still lead.
-    #[error("leadership was not taken over in time")]
+    #[error("the leadership transfer timed out")]
+    // RENAME: TransferFailed
     NotTakenOver,
     /// The node is shutting down or has failed.
     #[error("the node has stopped")]
@@ -173,21 +173,21 @@ pub enum ChangeError {
 /// Why another node could not be identified by its address.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DiscoverError {
-    /// No connection, or no answer before the deadline.
-    #[error("no node answers at {address}")]
+    /// No connection, or no response before the deadline.
+    #[error("no node responds at {address}")]
     Unreachable {
-        /// The address asked.
+        /// The peer address.
         address: String,
     },
     /// The node belongs to another cluster.
     #[error("the node at {address} belongs to another cluster, epoch or group")]
     OtherCluster {
-        /// The address asked.
+        /// The peer address.
         address: String,
     },
 }
 
-/// Way into a running node; see the module text.
+/// A handle to a running node. Cheap to clone.
 #[derive(Clone)]
 pub struct Handle {
     pub(crate) port: Arc<dyn Port>,
@@ -195,7 +195,7 @@ pub struct Handle {
     pub(crate) recovery: Recovery,
 }
 
-/// What a node offers behind a [`Handle`]; one implementation, generic over runtime and application.
+/// Erases the runtime type of the node behind a [`Handle`].
 pub(crate) trait Port: Send + Sync + 'static {
     fn node(&self) -> u64;
     fn propose(
@@ -205,7 +205,7 @@ pub(crate) trait Port: Send + Sync + 'static {
         deadline: Instant,
     ) -> BoxFuture<'static, Result<Proposed, ProposeError>>;
     fn read_index(&self, deadline: Instant) -> BoxFuture<'static, Result<u64, ReadError>>;
-    fn ask(&self, target: Target, request: Bytes, deadline: Instant) -> BoxFuture<'static, Result<Bytes, AskError>>;
+    fn call(&self, target: Target, request: Bytes, deadline: Instant) -> BoxFuture<'static, Result<Bytes, AskError>>;
     fn discover(&self, peer_addr: String, deadline: Instant) -> BoxFuture<'static, Result<Member, DiscoverError>>;
     fn initialize(&self, members: Vec<Member>) -> BoxFuture<'static, Result<(), ChangeError>>;
     fn add_learner(&self, member: Member, deadline: Instant) -> BoxFuture<'static, Result<(), ChangeError>>;
@@ -235,9 +235,8 @@ impl Handle {
         self.port.propose(payload, priority, deadline).await
     }
 
-    /// Linearizable read barrier, from any node: returns an index such that everything acknowledged before this call
-    /// has been applied and published here. The leader confirms by a round to a majority that starts after the question
-    /// arrived.
+    /// Linearizable read barrier, on any node: returns once everything acknowledged before the call is published here. The leader
+    /// confirms with a quorum round that starts after the request arrives.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -245,16 +244,17 @@ impl Handle {
         self.port.read_index(deadline).await
     }
 
-    /// Sends `request` to the [`AskHandler`](crate::AskHandler) of another node, once, and returns its answer.
+    /// Sends `request` once to the [`AskHandler`](crate::AskHandler) of a node.
     ///
     /// # Errors
-    /// See [`AskError`], which tells "certainly not executed" from "unknown".
+    /// [`AskError`] distinguishes "not executed" from "unknown".
+    // RENAME: call
     pub async fn ask(&self, target: Target, request: Bytes, deadline: Instant) -> Result<Bytes, AskError> {
-        self.port.ask(target, request, deadline).await
+        self.port.call(target, request, deadline).await
     }
 
-    /// Asks the node that listens for peers at `peer_addr` who it is: its id, store and advertised addresses. The answer
-    /// is what [`initialize`](Self::initialize) and [`add_learner`](Self::add_learner) take.
+    /// Fetches the id, store and addresses of the node at `peer_addr`, for [`initialize`](Self::initialize) or
+    /// [`add_learner`](Self::add_learner).
     ///
     /// # Errors
     /// See [`DiscoverError`].
@@ -303,7 +303,7 @@ impl Handle {
         self.port.transfer_leader(to, deadline).await
     }
 
-    /// Asks for a snapshot file of the state now applied, and returns without waiting for it.
+    /// Triggers a snapshot, without waiting for it.
     pub async fn build_snapshot(&self) {
         self.port.build_snapshot().await;
     }
@@ -326,19 +326,20 @@ impl Handle {
         self.port.leadership()
     }
 
-    /// Tells the other nodes why this one answers no checks now; nothing if it does. They show it with their members.
+    /// Sets the reason why this node serves no checks, which peers show in their status. `None` means ready.
+    // RENAME: set_unready
     pub fn declare(&self, unready: Option<String>) {
         self.port.declare(unready);
     }
 
-    /// What this node waits for before anything that it has may be shown: it may have shown more before it was started again.
-    /// Nothing once it may. A linearizable read does not need to ask.
+    /// `Some` while this node must not serve local reads, because it may have served newer data before a restart. Linearizable
+    /// reads need not check this.
     #[must_use]
     pub fn recovering(&self) -> Option<Recovering> {
-        self.recovery.under_way()
+        self.recovery.pending()
     }
 
-    /// How old this node's published snapshot provably is at most.
+    /// The staleness of this node's published snapshot.
     #[must_use]
     pub fn freshness(&self) -> &Freshness {
         &self.freshness

@@ -1,11 +1,10 @@
 //! Consensus: replicates an [`Application`] over a few nodes with Raft, and proves how fresh each node's copy is.
 //!
-//! It must not know what the replicated bytes mean, nor axum, nor any word of the admin API. Openraft appears in no public
-//! signature. Start with [`Handle`] (what a running node offers) and [`Service::start`] (how it comes to run); then
-//! `node` (the glue), `peer` (the transport) and [`freshness`] (the staleness promise).
+//! It must not know what the replicated bytes mean, nor the admin API. openraft appears in no public signature. Start with
+//! [`Handle`] and [`Service::start`]; then `node` (openraft adapters), `peer` (transport) and [`freshness`].
 
 pub mod application;
-pub mod ask;
+pub mod rpc;
 mod cluster_members;
 mod codec;
 mod contacts;
@@ -23,7 +22,7 @@ pub mod settings;
 pub mod status;
 
 pub use application::{Application, Frozen, InstallError};
-pub use ask::{AskError, AskHandler, AskRefused, NotDelivered, Target};
+pub use rpc::{AskError, AskHandler, AskRefused, NotDelivered, Target};
 pub use fault::Fault;
 pub use handle::{ChangeError, DiscoverError, Handle, Priority, ProposeError, Proposed, ReadError};
 pub use recovery::Recovering;

@@ -1,7 +1,7 @@
-//! The folder of a node that does not run: reading back what it had, and making one in which a new epoch begins.
+//! Offline access to a data directory: replaying it, and bootstrapping a new epoch.
 //!
-//! Start with [`Folder::open`] and [`found`]. Nothing here talks to anybody. A new epoch begins with one voter and a
-//! snapshot; its log begins behind that. Terms begin anew, because nobody of an earlier epoch is ever listened to.
+//! Start with [`Folder::open`] and [`found`]. A new epoch has one voter and a snapshot, after which its log starts. Terms
+//! restart, because calls from earlier epochs are rejected.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -10,11 +10,12 @@ use std::sync::Arc;
 use openraft::EntryPayload;
 use tidegate_platform::{Platform, Vfs};
 use tidegate_store as store;
-use tidegate_store::{Log, LogStore as _, LogWriter, Op, Snapshots};
+use tidegate_store::{Log, LogStore as _, LogWriter, Op};
 
 use crate::application::{Application, Frozen, InstallError};
 use crate::codec::{CodecError, payload_from_disk, stored_membership_from_disk, stored_membership_to_disk, vote_to_disk};
-use crate::limits::{APPLY_BATCH_ENTRIES_MAX, REPLICATION_BYTES_MAX, SNAPSHOT_RECORD_BYTES_MAX};
+use crate::limits::{APPLY_BATCH_ENTRIES_MAX, REPLICATION_BYTES_MAX};
+use crate::node::snapshot;
 use crate::node::types::{Membership, Record, StoredMembership, Vote, log_id};
 use crate::settings::{Settings, SettingsError};
 use crate::status::Member;
@@ -22,16 +23,16 @@ use crate::status::Member;
 /// Term of the snapshot with which an epoch begins.
 const FIRST_TERM: u64 = 1;
 
-/// Why a folder cannot be read back, or made.
+/// Why a data directory cannot be replayed or created.
 #[derive(Debug, thiserror::Error)]
 pub enum OfflineError {
     /// A rule between settings is broken.
     #[error("invalid settings")]
     Settings(#[from] SettingsError),
-    /// No node has ever kept anything there.
+    /// The directory holds no node data.
     #[error("{} holds no node's data", folder.display())]
     NoStore {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
     },
     /// The disk failed, or what is on it is damaged; names file and place.
@@ -41,14 +42,15 @@ pub enum OfflineError {
     #[error("cannot install the newest snapshot")]
     Install(#[from] InstallError),
     /// The log or a snapshot holds something that this build cannot read.
-    #[error("{what} cannot be understood: {reason}")]
+    #[error("{what} cannot be decoded: {reason}")]
+    // RENAME: Undecodable
     NotUnderstood {
         /// Which part.
         what: String,
         /// What is wrong with it.
         reason: String,
     },
-    /// The log begins behind what the snapshots hold.
+    /// There is a gap between the snapshot and the log.
     #[error("entries {first} to {last} are neither in a snapshot nor in the log")]
     Hole {
         /// First missing index.
@@ -61,7 +63,7 @@ pub enum OfflineError {
     Write(#[source] std::io::Error),
 }
 
-/// What a node has left behind.
+/// The result of a replay.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OfflineState {
     /// Last entry in its newest snapshot.
@@ -74,29 +76,30 @@ pub struct OfflineState {
     pub members: Vec<Member>,
 }
 
-/// The folder of a node that does not run, locked.
+/// The locked data directory of a stopped node.
 #[derive(Debug)]
+// RENAME: OfflineStore
 pub struct Folder {
-    home: store::DataDir,
+    data_dir: store::DataDir,
     identity: store::Identity,
     epoch: u64,
 }
 
 impl Folder {
-    /// Opens and locks the folder.
+    /// Opens and locks the directory.
     ///
     /// # Errors
-    /// There is none, a process has it, or its identity is damaged.
+    /// It is missing or locked, or its identity is corrupt.
     pub fn open(vfs: Arc<dyn Vfs>, folder: &Path) -> Result<Self, OfflineError> {
         let no_store = || OfflineError::NoStore { folder: folder.to_owned() };
         let path = folder.join("identity");
-        // Opening would make the folder.
+        // Opening would create the directory.
         if !vfs.exists(&path).map_err(|_| no_store())? {
             return Err(no_store());
         }
-        let home = store::DataDir::open(vfs, folder)?;
-        let (identity, epoch) = home.identity().copied().zip(home.epoch()).ok_or_else(no_store)?;
-        Ok(Self { home, identity, epoch })
+        let data_dir = store::DataDir::open(vfs, folder)?;
+        let (identity, epoch) = data_dir.identity().copied().zip(data_dir.epoch()).ok_or_else(no_store)?;
+        Ok(Self { data_dir, identity, epoch })
     }
 
     /// The cluster that it belongs to.
@@ -117,22 +120,21 @@ impl Folder {
         self.epoch
     }
 
-    /// Brings `application` forward by everything that the folder holds: its newest snapshot, then every entry of the log,
-    /// known as committed or not. The log is verified on the way.
+    /// Installs the newest snapshot into `application`, then verifies and applies every log entry, committed or not.
     ///
     /// # Errors
-    /// The first thing that is damaged, missing or not understood; the application is of no use then.
+    /// The first corrupt, missing or undecodable item. Discard the application then.
     pub fn replay(&self, group: u32, application: &mut dyn Application) -> Result<OfflineState, OfflineError> {
         let group = u64::from(group);
         // The writer stays: without it the log would close.
-        let (log, _writer) = self.home.open_log(group, &store::LogOptions::production())?;
-        let snapshots = self.home.open_snapshots(group)?;
+        let (log, _writer) = self.data_dir.open_log(group, &store::LogOptions::production())?;
+        let snapshots = self.data_dir.open_snapshots(group)?;
         let mut members = Membership::default();
         let mut next = 0;
         let snapshot = snapshots.latest();
         if let Some(meta) = &snapshot {
             let stored = stored_membership_from_disk(&meta.membership);
-            members = stored.map_err(not_understood(&meta.path().display()))?.membership().clone();
+            members = stored.map_err(undecodable(&meta.path().display()))?.membership().clone();
             let mut records = snapshots.read(meta)?.map(|record| record.map_err(std::io::Error::other));
             application.install(&mut records)?;
             next = meta.last.map_or(0, |last| last.index + 1);
@@ -169,7 +171,7 @@ fn replay_log(
                 return Err(OfflineError::Hole { first: next, last: record.id.index.saturating_sub(1) });
             }
             let name = format!("log entry {}", record.id);
-            match payload_from_disk(&record.payload).map_err(not_understood(&name))? {
+            match payload_from_disk(&record.payload).map_err(undecodable(&name))? {
                 EntryPayload::Blank => {}
                 EntryPayload::Normal(payload) => drop(application.apply(record.id.index, &payload.0)),
                 EntryPayload::Membership(membership) => *members = membership,
@@ -182,16 +184,17 @@ fn replay_log(
     }
 }
 
-fn not_understood(what: &impl std::fmt::Display) -> impl FnOnce(CodecError) -> OfflineError {
+fn undecodable(what: &impl std::fmt::Display) -> impl FnOnce(CodecError) -> OfflineError {
     let what = what.to_string();
     move |error| OfflineError::NotUnderstood { what, reason: error.to_string() }
 }
 
-/// Makes the empty folder of `settings` that of the only voter of a cluster in the epoch of `settings`, whose state at
-/// `index` is `state`. A crash leaves a folder with all of it, or one without identity.
+/// Initializes the empty data directory of `settings` as the only voter of its epoch, with `state` at `index`. After a crash the
+/// directory is complete or has no identity.
 ///
 /// # Errors
-/// The folder has an owner, the disk failed, or the state could not be written.
+/// The directory is already initialized, or a write failed.
+// RENAME: bootstrap
 pub fn found(settings: &Settings, platform: &Platform, index: u64, state: &dyn Frozen) -> Result<Member, OfflineError> {
     settings.validate()?;
     let mut uuid = [0; 16];
@@ -208,52 +211,29 @@ pub fn found(settings: &Settings, platform: &Platform, index: u64, state: &dyn F
     let mut options = store::LogOptions::production();
     options.segment_bytes = u32::try_from(settings.retention.segment_bytes).unwrap_or(u32::MAX);
     let last = store::LogId { term: FIRST_TERM, node: 0, index };
-    let header = store::SnapshotHeader { epoch: settings.epoch, last: Some(last), membership: alone(&me, index)? };
-    let mut home = store::DataDir::open(Arc::clone(&platform.vfs), &settings.data_dir)?;
-    home.initialize_with(identity, settings.epoch, u64::from(settings.group), &options, |snapshots, log, writer| {
-        write_snapshot(snapshots, &header, state)?;
+    let header = store::SnapshotHeader { epoch: settings.epoch, last: Some(last), membership: single_voter(&me, index) };
+    let mut data_dir = store::DataDir::open(Arc::clone(&platform.vfs), &settings.data_dir)?;
+    data_dir.initialize_with(identity, settings.epoch, u64::from(settings.group), &options, |snapshots, log, writer| {
+        snapshot::write(snapshots, &header, state).map_err(|error| error.downcast().map_or_else(OfflineError::Write, OfflineError::Store))?;
         begin_log(log, writer, last, me.id)
     })?;
     Ok(me)
 }
 
 /// The membership of one voter, as a snapshot's header carries it.
-fn alone(me: &Member, index: u64) -> Result<bytes::Bytes, OfflineError> {
+fn single_voter(me: &Member, index: u64) -> bytes::Bytes {
     let nodes = BTreeMap::from([Record::of(me.clone())]);
     let membership = Membership::new(vec![BTreeSet::from([me.id])], nodes);
     let membership = membership.expect("the only voter is among the nodes");
     let stored = StoredMembership::new(Some(log_id(FIRST_TERM, index)), membership);
-    Ok(stored_membership_to_disk(&stored, &BTreeSet::new()))
+    stored_membership_to_disk(&stored, &BTreeSet::new())
 }
 
-fn write_snapshot(snapshots: &Snapshots, header: &store::SnapshotHeader, state: &dyn Frozen) -> Result<(), OfflineError> {
-    let mut writer = snapshots.begin(header)?;
-    let mut fault = None;
-    let mut sink = |record: &[u8]| {
-        if record.len() > SNAPSHOT_RECORD_BYTES_MAX {
-            let len = record.len();
-            return Err(std::io::Error::other(format!("snapshot record of {len} bytes must be <= {SNAPSHOT_RECORD_BYTES_MAX}")));
-        }
-        writer.record(record).map_err(|error| {
-            let told = std::io::Error::other(error.to_string());
-            fault = Some(error);
-            told
-        })
-    };
-    let written = state.write(&mut sink);
-    if let Some(fault) = fault {
-        return Err(fault.into());
-    }
-    written.map_err(OfflineError::Write)?;
-    snapshots.finish(writer)?;
-    Ok(())
-}
-
-/// A log in which nothing is left, whose vote is above the snapshot's term.
+/// Starts an empty log after `last`.
 fn begin_log(log: &Log, writer: &mut LogWriter, last: store::LogId, node: u64) -> Result<(), OfflineError> {
     let vote = vote_to_disk(&Vote::new(FIRST_TERM, node));
     for op in [Op::Purge { upto: last }, Op::SaveCommitted(Some(last)), Op::SaveVote(vote)] {
-        // A fault stops the writer, which says so itself.
+        // `drive` reports any fault.
         let taken = log.submit(op, Box::new(drop));
         taken.expect("an empty log takes a purge mark, and its queue has room for three operations");
     }

@@ -1,13 +1,11 @@
-//! Whether a node that was started again knows as much as it may have answered from before.
+//! Keeps reads monotonic across a restart.
 //!
-//! What was committed is applied again at the start as far as the disk tells, but a node may have applied and shown more: that an
-//! entry is committed is written down a moment later, and a follower may be told of it before its own disk has the entry. So
-//! nothing is shown until the node has proven itself fresh once: then it has everything that anybody had before it asked.
+//! A node may have served more than its disk records as committed: the commit index is persisted lazily, and a follower can learn
+//! of a commit before the entry is durable locally. So it serves nothing until its first freshness proof.
 //!
-//! A node that is cut off from the others cannot prove that. After a while it shows what it has all the same,
-//! provided that its log ends with an entry that the disk says is committed: such a log is that of a node which had nothing under
-//! way. (It could still lack what it showed if its disk was full, or lost power in the middle of a write.) With an undecided entry at
-//! the end it shows nothing, for only the others can say what became of that.
+//! An isolated node cannot get one. After a timeout it serves anyway if its last log entry is recorded as committed, which means
+//! that nothing was in flight (unless the disk was full or lost power during a write). With an undecided last entry it needs its
+//! peers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,7 +14,7 @@ use std::time::Duration;
 use tidegate_platform::{BootTime, Clock, Freshness};
 use tidegate_store::LogState;
 
-/// One life of a node, from its start on. Cheap to clone.
+/// The recovery state since startup. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Recovery(Arc<Inner>);
 
@@ -25,20 +23,20 @@ struct Inner {
     freshness: Freshness,
     started_at: BootTime,
     alone_after: Duration,
-    log: Found,
+    log: StartupLog,
     is_done: AtomicBool,
 }
 
-/// What the disk held at the start.
+/// The log's state at startup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Found {
-    /// Last entry of the log, or the last one removed from it; nothing on a node that never had one.
+pub(crate) struct StartupLog {
+    /// Last entry, including purged ones.
     last_index: Option<u64>,
-    /// Last entry that the disk says is committed.
+    /// Last entry recorded as committed.
     committed_index: Option<u64>,
 }
 
-impl Found {
+impl StartupLog {
     pub(crate) fn new(log: &LogState, snapshot_index: Option<u64>) -> Self {
         Self {
             last_index: log.last.map(|last| last.index),
@@ -56,26 +54,26 @@ impl Found {
     }
 }
 
-/// A node that has been started and shows nothing yet.
+/// A restarted node that does not serve reads yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Recovering {
     /// Last entry of its log when it was started.
     pub last_index: u64,
-    /// Whether the others have to say what became of the last entries: without them this node will show nothing.
+    /// Whether its last entries are undecided, so that it cannot serve without its peers.
     pub needs_others: bool,
 }
 
 impl Recovery {
-    /// Begins now. A node that hears nothing of the others for `alone_after` counts as cut off.
-    pub(crate) fn new(clock: Arc<dyn Clock>, freshness: Freshness, alone_after: Duration, log: Found) -> Self {
+    /// A node without a proof after `alone_after` counts as isolated.
+    pub(crate) fn new(clock: Arc<dyn Clock>, freshness: Freshness, alone_after: Duration, log: StartupLog) -> Self {
         let started_at = clock.boot();
-        // Who never had anything has shown nothing.
+        // An empty node has never served anything.
         let is_done = AtomicBool::new(log.is_empty());
         Self(Arc::new(Inner { clock, freshness, started_at, alone_after, log, is_done }))
     }
 
-    /// What it waits for; nothing once the node may show what it has.
-    pub(crate) fn under_way(&self) -> Option<Recovering> {
+    /// `None` once the node may serve reads.
+    pub(crate) fn pending(&self) -> Option<Recovering> {
         let inner = &self.0;
         if inner.is_done.load(Ordering::Acquire) {
             return None;
@@ -101,9 +99,9 @@ mod tests {
     const ALONE: Duration = Duration::from_secs(5);
 
     #[derive(Default)]
-    struct Hand(Mutex<Duration>);
+    struct ManualClock(Mutex<Duration>);
 
-    impl Clock for Hand {
+    impl Clock for ManualClock {
         fn boot(&self) -> BootTime {
             BootTime(*self.0.lock().unwrap())
         }
@@ -113,20 +111,20 @@ mod tests {
         }
     }
 
-    /// A node whose disk says so much, and its clock.
-    fn started(last: Option<u64>, committed: Option<u64>, snapshot: Option<u64>) -> (Arc<Hand>, Recovery) {
-        let hand = Arc::new(Hand::default());
-        let clock = Arc::clone(&hand) as Arc<dyn Clock>;
+    /// A node with this log state, and its clock.
+    fn started(last: Option<u64>, committed: Option<u64>, snapshot: Option<u64>) -> (Arc<ManualClock>, Recovery) {
+        let manual = Arc::new(ManualClock::default());
+        let clock = Arc::clone(&manual) as Arc<dyn Clock>;
         let id = |index| LogId { term: 1, node: 0, index };
         let log = LogState { last: last.map(id), committed: committed.map(id), ..LogState::default() };
         let freshness = Freshness::new(Arc::clone(&clock), ALONE);
-        (hand, Recovery::new(clock, freshness, ALONE, Found::new(&log, snapshot)))
+        (manual, Recovery::new(clock, freshness, ALONE, StartupLog::new(&log, snapshot)))
     }
 
     #[test]
     fn a_new_node_has_nothing_to_recover() {
         let (_, recovery) = started(None, None, None);
-        assert_eq!(recovery.under_way(), None);
+        assert_eq!(recovery.pending(), None);
     }
 
     #[test]
@@ -134,11 +132,11 @@ mod tests {
         for (last, committed, snapshot, needs_others) in
             [(9, Some(9), None, false), (9, Some(5), Some(9), false), (9, Some(8), Some(5), true), (0, None, None, true)]
         {
-            let (hand, recovery) = started(Some(last), committed, snapshot);
+            let (manual, recovery) = started(Some(last), committed, snapshot);
             let waits = Recovering { last_index: last, needs_others };
-            assert_eq!(recovery.under_way(), Some(waits), "the others may know more");
-            *hand.0.lock().unwrap() += ALONE;
-            assert_eq!(recovery.under_way(), needs_others.then_some(waits), "last {last}, committed {committed:?}");
+            assert_eq!(recovery.pending(), Some(waits), "the others may know more");
+            *manual.0.lock().unwrap() += ALONE;
+            assert_eq!(recovery.pending(), needs_others.then_some(waits), "last {last}, committed {committed:?}");
         }
     }
 }

@@ -13,7 +13,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use crate::application::Application;
-use crate::ask::AskHandler;
+use crate::rpc::AskHandler;
 use crate::cluster_members::{ClusterMembers, Members};
 use crate::contacts::Contacts;
 use crate::fault::Fault;
@@ -33,13 +33,13 @@ use crate::node::rounds::Rounds;
 use crate::node::snapshot::SnapshotFiles;
 use crate::node::types::Raft;
 use crate::node::watchers;
-use crate::peer::api::{self, Api};
+use crate::peer::api::Api;
 use crate::peer::install::Receiver;
 use crate::peer::network::Factory;
 use crate::peer::peers::Peers;
 use crate::peer::route::{Gate, Identity};
 use crate::peer::server;
-use crate::recovery::{Found, Recovery};
+use crate::recovery::{StartupLog, Recovery};
 use crate::runtime::{Production, Runtime};
 use crate::settings::{Settings, SettingsError};
 use crate::status::Member;
@@ -52,14 +52,14 @@ pub struct Service {
     running: Box<dyn Running>,
     /// Becomes true when the log's driver has ended.
     log_ended: watch::Receiver<bool>,
-    /// Holds the lock of the data folder, until the log is closed.
-    home: store::DataDir,
+    /// Holds the directory lock until the log is closed.
+    data_dir: store::DataDir,
 }
 
-/// A node on its way to run.
+/// The future of a starting node.
 pub type Starting = BoxFuture<'static, Result<Service, StartError>>;
 
-/// What a service ends, whatever it runs with.
+/// Shutdown, with the runtime type erased.
 trait Running: Send + Sync + 'static {
     fn end(self: Box<Self>) -> BoxFuture<'static, ()>;
 }
@@ -75,57 +75,56 @@ pub enum StartError {
     Listen {
         /// The address.
         address: SocketAddr,
-        /// What the system said.
+        /// The cause.
         #[source]
         source: std::io::Error,
     },
     /// The log or a snapshot cannot be used.
     #[error("cannot use the store in {folder}: {reason}")]
     Store {
-        /// The data folder.
+        /// The data directory.
         folder: String,
         /// What is wrong, naming file and place.
         reason: String,
     },
-    /// Bytes that the node has promised to keep are not what was written. What is left must not vote: a part of it would
-    /// pass for all of it.
+    /// Acknowledged data is corrupt. The node must not vote with the partial log that remains.
     #[error("the store in {folder} is damaged: {reason}")]
     Damaged {
-        /// The data folder.
+        /// The data directory.
         folder: String,
         /// What is wrong, naming file and place.
         reason: String,
     },
-    /// The folder was made in another epoch than the one that is configured.
+    /// The stored epoch differs from the configured one.
     #[error("the store in {folder} is of epoch {found}, this node is configured for epoch {configured}")]
     Epoch {
-        /// The data folder.
+        /// The data directory.
         folder: String,
-        /// The folder's epoch.
+        /// The stored epoch.
         found: u64,
         /// The configured one.
         configured: u64,
     },
 }
 
-/// Those of production, with one step left out if there is one.
+/// Production options, optionally sabotaged.
 #[cfg(feature = "testing")]
 fn log_options(left_out: Option<store::Sabotage>) -> store::LogOptions {
-    let whole = store::LogOptions::production();
-    if let Some(step) = left_out { whole.broken(step) } else { whole }
+    let options = store::LogOptions::production();
+    if let Some(step) = left_out { options.broken(step) } else { options }
 }
 
 impl Service {
     /// Opens the store, starts consensus, the peer listener and the probe.
     ///
-    /// `platform.network` is the peers' network: decorate it with TLS beforehand. `asks` answers other nodes and is
-    /// usually built before the node runs; give it the [`Handle`] afterwards.
+    /// `platform.network` connects the peers; decorate it with TLS first. `rpcs` serves other nodes, and usually receives its
+    /// [`Handle`] after the start.
     ///
     /// # Errors
     /// See [`StartError`]; nothing keeps running.
-    pub fn start(settings: Settings, platform: Platform, application: impl Application, asks: Arc<dyn AskHandler>) -> Starting {
+    pub fn start(settings: Settings, platform: Platform, application: impl Application, rpcs: Arc<dyn AskHandler>) -> Starting {
         let (faults, log_options) = (Faults::default(), store::LogOptions::production());
-        Startup { settings, platform, asks, faults, log_options }.in_production(Box::new(application))
+        Startup { settings, platform, rpcs, faults, log_options }.in_production(Box::new(application))
     }
 
     /// The same with freshness or the log deliberately broken, for tests that prove they would notice.
@@ -134,12 +133,12 @@ impl Service {
         settings: Settings,
         platform: Platform,
         application: impl Application,
-        asks: Arc<dyn AskHandler>,
+        rpcs: Arc<dyn AskHandler>,
         freshness: Option<crate::freshness::Sabotage>,
         log: Option<store::Sabotage>,
     ) -> Starting {
         let (faults, log_options) = (Faults { chosen: freshness }, log_options(log));
-        Startup { settings, platform, asks, faults, log_options }.in_production(Box::new(application))
+        Startup { settings, platform, rpcs, faults, log_options }.in_production(Box::new(application))
     }
 
     /// The same on the runtime of the simulation.
@@ -151,16 +150,16 @@ impl Service {
         settings: Settings,
         platform: Platform,
         application: impl Application,
-        asks: Arc<dyn AskHandler>,
+        rpcs: Arc<dyn AskHandler>,
         freshness: Option<crate::freshness::Sabotage>,
         log: Option<store::Sabotage>,
     ) -> Result<Self, StartError> {
         let (faults, log_options) = (Faults { chosen: freshness }, log_options(log));
-        let startup = Startup { settings, platform, asks, faults, log_options };
+        let startup = Startup { settings, platform, rpcs, faults, log_options };
         startup.start::<crate::runtime::Simulated>(Box::new(application)).await
     }
 
-    /// The way in.
+    /// A handle to this node.
     #[must_use]
     pub fn handle(&self) -> Handle {
         self.handle.clone()
@@ -172,7 +171,7 @@ impl Service {
         self.local_addr
     }
 
-    /// Waits until the node cannot go on. The process has to end then, without waiting for anything on disk.
+    /// Waits for a fatal error. The process must then exit without waiting for the disk.
     pub async fn failed(&self) -> Fault {
         let mut faults = self.health.faults();
         match faults.wait_for(Option::is_some).await {
@@ -193,13 +192,13 @@ impl Service {
         let mut log_ended = self.log_ended;
         let end = async {
             self.running.end().await;
-            // Nobody else may open the folder while the log still tidies up. A driver that is gone has ended, too.
+            // Keep the directory locked until the log writer has finished or is gone.
             let _ = log_ended.wait_for(|ended| *ended).await;
         };
         if tokio::time::timeout_at(deadline, end).await.is_err() {
             tracing::warn!("shutdown took too long, tasks abandoned");
         }
-        drop(self.home);
+        drop(self.data_dir);
     }
 }
 
@@ -207,14 +206,14 @@ impl Service {
 struct Startup {
     settings: Settings,
     platform: Platform,
-    asks: Arc<dyn AskHandler>,
+    rpcs: Arc<dyn AskHandler>,
     faults: Faults,
     log_options: store::LogOptions,
 }
 
 /// The opened store of one node.
 struct Opened {
-    home: store::DataDir,
+    data_dir: store::DataDir,
     log: store::Log,
     writer: store::LogWriter,
     snapshots: store::Snapshots,
@@ -226,13 +225,13 @@ impl Startup {
         self.settings.data_dir.display().to_string()
     }
 
-    /// Damage is told apart wherever it lies in the chain of causes.
+    /// Detects corruption anywhere in the error chain.
     fn store_error(&self, error: &(dyn std::error::Error + 'static)) -> StartError {
         let (folder, reason) = (self.folder(), causes(error));
         if is_damage(error) { StartError::Damaged { folder, reason } } else { StartError::Store { folder, reason } }
     }
 
-    /// Opens the folder, makes it this node's if it is empty, and refuses somebody else's.
+    /// Opens the data directory; initializes an empty one, and rejects that of another node.
     fn open_store(&self) -> Result<Opened, StartError> {
         let s = &self.settings;
         let fail = |fault: store::Fault| self.store_error(&fault);
@@ -240,22 +239,22 @@ impl Startup {
         let mut options = self.log_options.clone();
         options.segment_bytes = u32::try_from(s.retention.segment_bytes).unwrap_or(u32::MAX);
         let cluster = store::ClusterId(s.cluster_id.to_be_bytes());
-        let mut home = store::DataDir::open(Arc::clone(&self.platform.vfs), &s.data_dir).map_err(fail)?;
-        if home.identity().is_none() {
+        let mut data_dir = store::DataDir::open(Arc::clone(&self.platform.vfs), &s.data_dir).map_err(fail)?;
+        if data_dir.identity().is_none() {
             let mut uuid = [0; 16];
             self.platform.random.fill(&mut uuid);
             let identity = store::Identity { cluster, node: s.node, store: store::StoreUuid(uuid) };
-            home.initialize(identity, s.epoch, group, &options).map_err(fail)?;
+            data_dir.initialize(identity, s.epoch, group, &options).map_err(fail)?;
         }
-        let identity = *home.identity().expect("it was just initialized if it had none");
+        let identity = *data_dir.identity().expect("it was just initialized if it had none");
         let expected = store::Identity { cluster, node: s.node, store: identity.store };
         identity.check(&s.data_dir.join("identity"), &expected).map_err(fail)?;
-        if let Some(found) = home.epoch().filter(|epoch| *epoch != s.epoch) {
+        if let Some(found) = data_dir.epoch().filter(|epoch| *epoch != s.epoch) {
             return Err(StartError::Epoch { folder: self.folder(), found, configured: s.epoch });
         }
-        let (log, writer) = home.open_log(group, &options).map_err(fail)?;
-        let snapshots = home.open_snapshots(group).map_err(fail)?;
-        Ok(Opened { home, log, writer, snapshots, store_uuid: u128::from_be_bytes(identity.store.0) })
+        let (log, writer) = data_dir.open_log(group, &options).map_err(fail)?;
+        let snapshots = data_dir.open_snapshots(group).map_err(fail)?;
+        Ok(Opened { data_dir, log, writer, snapshots, store_uuid: u128::from_be_bytes(identity.store.0) })
     }
 
     /// Starts the log's driver; what it returns becomes true when the driver has ended.
@@ -276,8 +275,7 @@ impl Startup {
         log_ended
     }
 
-    /// In a box, so that consensus is compiled with this crate: an async function is compiled where it is awaited, with the settings
-    /// of whoever does.
+    /// Boxed so that consensus is compiled in this crate, with its profile: an async function is compiled where it is awaited.
     fn in_production(self, application: Box<dyn Application>) -> Starting {
         Box::pin(self.start::<Production>(application))
     }
@@ -294,7 +292,7 @@ impl Startup {
         let address = self.settings.listen;
         let listener = self.platform.network.listen(address).await.map_err(|source| StartError::Listen { address, source })?;
         let local_addr = listener.local_addr().map_err(|source| StartError::Listen { address, source })?;
-        let health = Arc::new(Health::new());
+        let health = Arc::new(Health::default());
         let counters = Arc::new(LiveCounters::default());
         let spawner = &self.platform.spawner;
         let files = SnapshotFiles::new(opened.snapshots.clone(), Arc::clone(spawner), self.settings.epoch);
@@ -303,7 +301,7 @@ impl Startup {
         let (machine, published) = opening.map_err(|error| self.store_error(&error))?;
         let retired = machine.retired();
         let pending = Pending::new(Arc::clone(&self.platform.clock));
-        let found = Found::new(&opened.log.state(), opened.snapshots.latest().and_then(|meta| meta.last).map(|last| last.index));
+        let found = StartupLog::new(&opened.log.state(), opened.snapshots.latest().and_then(|meta| meta.last).map(|last| last.index));
         let log = RaftLog::new(opened.log, pending.clone());
         let identity = self.identity(opened.store_uuid, local_addr);
         let contacts = Arc::new(Contacts::new(Arc::clone(&self.platform.clock)));
@@ -319,7 +317,7 @@ impl Startup {
         let freshness = core.freshness.clone();
         let recovery = Recovery::new(Arc::clone(&self.platform.clock), freshness.clone(), self.settings.max_staleness, found);
         let handle = Handle { port, freshness, recovery };
-        Ok(Service { handle, local_addr, health, running: Box::new(Shared(core)), log_ended, home: opened.home })
+        Ok(Service { handle, local_addr, health, running: Box::new(Shared(core)), log_ended, data_dir: opened.data_dir })
     }
 
     fn identity(&self, store_uuid: u128, local_addr: SocketAddr) -> Identity {
@@ -361,7 +359,7 @@ impl Startup {
             cluster_members: cluster_members.clone(),
             peer_clocks: Arc::clone(&peer_clocks),
             contacts: Arc::clone(peers.contacts()),
-            told: ArcSwapOption::empty(),
+            received: ArcSwapOption::empty(),
             unready: ArcSwapOption::empty(),
         };
         Core {
@@ -375,7 +373,7 @@ impl Startup {
             cluster_members,
             retired: Retired::default(),
             freshness: self.faults.freshness(Arc::clone(&platform.clock), self.settings.max_staleness),
-            asks: Arc::clone(&self.asks),
+            rpcs: Arc::clone(&self.rpcs),
             random: Arc::clone(&platform.random),
             published,
             health,
@@ -383,7 +381,7 @@ impl Startup {
             slots: Slots {
                 proposals: Semaphore::new(limits::PROPOSALS_IN_FLIGHT_MAX),
                 reads: Semaphore::new(limits::READS_IN_FLIGHT_MAX),
-                asks: Semaphore::new(limits::ASKS_IN_FLIGHT_MAX),
+                rpcs: Semaphore::new(limits::ASKS_IN_FLIGHT_MAX),
             },
             election_max: self.settings.timing.election_max,
             supported_version: self.settings.supported_version,
@@ -400,9 +398,9 @@ impl Startup {
             peer_clocks: Arc::clone(&core.peer_clocks),
             records: Arc::clone(&core.records),
             receiver: Arc::new(Receiver::new(files, Arc::clone(spawner))),
-            asks: Arc::clone(&self.asks),
+            rpcs: Arc::clone(&self.rpcs),
             installer: Installer::new(core.raft.clone()),
-            ask_slots: api::ask_slots(),
+            rpc_slots: Semaphore::new(limits::ASKS_IN_FLIGHT_MAX),
             random: Arc::clone(&self.platform.random),
             supported_version: self.settings.supported_version,
         });
@@ -415,7 +413,7 @@ impl Startup {
         };
         let probe = Probe {
             freshness: core.freshness.clone(),
-            questions: Arc::new(Shared(Arc::clone(core))),
+            source: Arc::new(Shared(Arc::clone(core))),
             random: Arc::clone(&self.platform.random),
             published: core.published.clone(),
             interval: self.settings.timing.probe,
@@ -428,25 +426,25 @@ impl Startup {
         spawner.spawn("disk-watch", Box::pin(watchers::watch_disk(Arc::clone(core), pending)));
         spawner.spawn("majority-watch", Box::pin(watchers::watch_majority(Arc::clone(core))));
         spawner.spawn("clock-watch", Box::pin(watchers::watch_clock(Arc::clone(core))));
-        spawner.spawn("commit-notes", Box::pin(note_commits(Arc::clone(core))));
+        spawner.spawn("commit-notes", Box::pin(persist_commits(Arc::clone(core))));
         spawner.spawn("freshness-probe", Box::pin(recover_then_probe(Arc::clone(core), probe)));
     }
 }
 
-/// Has the log write down what is committed soon after it was shown, so that a node which is killed while nothing happens knows at its
-/// next start that it has everything it showed. Whatever is appended takes it along, so this is for the last entry before a pause.
-async fn note_commits<Rt: Runtime>(core: Arc<Core<Rt>>) {
+/// Persists the commit index soon after a publication, so that a node killed while idle knows at restart that it has all that it
+/// served. Appends persist it too, so this matters only for the last entry of a burst.
+async fn persist_commits<Rt: Runtime>(core: Arc<Core<Rt>>) {
     let (mut stop, mut published) = (core.health.stopping(), core.published.clone());
     loop {
-        let shown = async {
+        let publication = async {
             let is_there = published.changed().await.is_ok();
-            tokio::time::sleep(limits::COMMIT_NOTED_AFTER).await;
+            tokio::time::sleep(limits::COMMIT_PERSIST_DELAY).await;
             is_there
         };
         tokio::select! {
             biased;
             _ = stop.wait_for(|stop| *stop) => return,
-            is_there = shown => if !is_there { return },
+            is_there = publication => if !is_there { return },
         }
         if let Some(log) = core.log.load().as_ref() {
             log.store().write_waiting();
@@ -477,7 +475,7 @@ impl<Rt: Runtime> Running for Shared<Rt> {
             move || random.u64(),
             Box::pin(async move {
                 if let Err(error) = self.0.raft.shutdown().await {
-                    tracing::warn!(%error, "consensus did not end cleanly");
+                    tracing::warn!(%error, "consensus did not shut down cleanly");
                 }
                 self.0.log.store(None);
             }),
@@ -485,8 +483,7 @@ impl<Rt: Runtime> Running for Shared<Rt> {
     }
 }
 
-/// Whether the store says that bytes are not what was written, at any depth. An `io::Error` hides what it carries from
-/// its chain of sources.
+/// Whether the chain contains a corruption fault. `io::Error::source` skips the wrapped error, so that is checked separately.
 fn is_damage(error: &(dyn std::error::Error + 'static)) -> bool {
     let fault =
         |error: &(dyn std::error::Error + 'static)| error.downcast_ref::<store::Fault>().is_some_and(store::Fault::is_damage);
@@ -506,9 +503,9 @@ fn raft_config(settings: &Settings) -> Config {
         election_timeout_max: ms(timing.election_max),
         quorum_loss_probe_interval: Some(ms(timing.quorum_loss_probe)),
         enable_pre_vote: Some(true),
-        // A restarted leader asks for votes like everybody else.
+        // A restarted leader must win a new election.
         enable_leader_restore: Some(false),
-        // Losing a part of the log is a fault, never something to go along with.
+        // A follower that loses log entries is faulty.
         allow_log_reversion: Some(false),
         snapshot_policy: SnapshotPolicy::LogsSinceLast(retention.snapshot_entries),
         max_in_snapshot_log_to_keep: retention.log_entries_kept,
@@ -516,7 +513,7 @@ fn raft_config(settings: &Settings) -> Config {
         purge_batch_size: (retention.log_entries_kept / 8).max(1),
         // Bytes are bounded where the log is read; this only keeps the number sane.
         max_payload_entries: 4_096,
-        install_snapshot_timeout: ms(limits::SNAPSHOT_INSTALL_MAX),
+        install_snapshot_timeout: ms(limits::SNAPSHOT_INSTALL_TIMEOUT),
         api_channel_size: Some(limits::PROPOSALS_IN_FLIGHT_MAX as u64),
         ..Config::default()
     };

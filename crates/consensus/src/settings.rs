@@ -1,11 +1,10 @@
-//! What a deployment chooses for its node, and the rules between the choices, checked before anything starts.
+//! The settings of a node, and their validation.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// One node's settings. There is no default: identity, addresses and folder are a deployment's choice; use
-/// [`Timing::production`] and [`Retention::production`] for the rest.
+/// Identity, addresses and directory have no defaults; use [`Timing::production`] and [`Retention::production`] for the rest.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// Identity of the cluster; calls of any other one are refused.
@@ -16,7 +15,7 @@ pub struct Settings {
     pub group: u32,
     /// This node's id, never reused within the cluster.
     pub node: u64,
-    /// Folder of the log and the snapshots; made if missing.
+    /// Directory of the log and snapshots; created if missing.
     pub data_dir: PathBuf,
     /// Where the peer listener binds.
     pub listen: SocketAddr,
@@ -26,9 +25,9 @@ pub struct Settings {
     pub admin_addr: String,
     /// `host:port` of this node's device listener, recorded for the others.
     pub device_addr: String,
-    /// Newest command kind that this build understands, told to the others in probes.
+    /// Newest command kind that this build supports; advertised in probes.
     pub supported_version: u32,
-    /// Oldest snapshot that an update check may be answered from.
+    /// Maximum staleness at which checks are served.
     pub max_staleness: Duration,
     /// Heartbeats, elections, probes.
     pub timing: Timing,

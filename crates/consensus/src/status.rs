@@ -41,17 +41,17 @@ pub enum Role {
     Stopped,
 }
 
-/// Whether a member is there, by the leader's record; without a leader, as far as this node knows.
+/// A member's reachability, according to the leader or else to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
-    /// It answers.
+    /// It responds.
     Up,
-    /// It has not answered for [`AWAY_AFTER`](crate::limits::AWAY_AFTER) or longer.
+    /// It has not responded for at least [`AWAY_AFTER`](crate::limits::AWAY_AFTER).
     Away {
-        /// Since when, in milliseconds since the Unix epoch by the leader's wall clock. For people: no age is computed from it.
+        /// Unix milliseconds on the leader's clock; for display only.
         since_ms: i64,
     },
-    /// Nobody has asked it lately.
+    /// It has not been contacted recently.
     Unknown,
 }
 
@@ -66,15 +66,17 @@ pub struct MemberStatus {
     pub matched_index: Option<u64>,
     /// Entries that the member lacks (`last_index - matched_index` of the leader).
     pub lag: Option<u64>,
-    /// Newest command kind that the member says it understands, from its last probe; `None` if not heard on this node.
+    /// Newest command kind that the member supports, from its last probe.
     pub supported_version: Option<u32>,
-    /// How far the member's wall clock lay ahead of this node's, from its last probe; `None` if not heard on this node.
+    /// How far its wall clock is ahead of this node's, from its last probe.
     pub wall_offset_ms: Option<i64>,
-    /// Time since this node last heard a probe of that member or an answer to one; `None` if never.
+    /// Time since the last probe or probe response from it.
+    // RENAME: last_contact_age
     pub heard_ago: Option<Duration>,
-    /// Whether it is there.
+    /// Its reachability.
     pub presence: Presence,
-    /// Why it is away, or why it answers no checks although it is up.
+    /// Why it is away, or up but not serving checks.
+    // RENAME: reason
     pub why: Option<String>,
 }
 
@@ -107,7 +109,7 @@ pub struct Status {
     pub purged_index: u64,
     /// All members by id; empty before the cluster is initialized.
     pub members: Vec<MemberStatus>,
-    /// The disk is so full that only emergency proposals are taken.
+    /// The disk is so full that only emergency proposals are accepted.
     pub is_disk_low: bool,
     /// This node's wall clock is too far from the others', see [`ClockAlarm`].
     pub clock_alarm: Option<ClockAlarm>,
@@ -128,7 +130,7 @@ pub struct ClockAlarm {
     pub ahead_ms: i64,
 }
 
-/// Who leads, for those who want to hear of changes.
+/// The current leader and term.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Leadership {
     /// Current term.
@@ -136,17 +138,18 @@ pub struct Leadership {
     /// Leader of that term, where known.
     pub leader: Option<u64>,
     /// Whether that is this node.
+    // RENAME: is_local
     pub is_here: bool,
 }
 
 /// Counters since start. They only grow; names and help texts belong to the server's metric list.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Proposals taken.
+    /// Proposals accepted.
     pub proposals: u64,
     /// Proposals that ended with an unknown outcome.
     pub proposals_unknown: u64,
-    /// Proposals refused at the door, for any reason.
+    /// Proposals rejected before they were appended.
     pub proposals_refused: u64,
     /// Entries applied.
     pub entries_applied: u64,

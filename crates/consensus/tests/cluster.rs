@@ -196,12 +196,12 @@ async fn leadership_can_be_handed_over() {
     let cluster = Cluster::led(Retention::production()).await;
     cluster.propose(numbered(1)).await;
     let leader = cluster.leader().await;
-    let heir = cluster.nodes.keys().copied().find(|id| *id != leader).unwrap();
-    assert_eq!(cluster.handle(leader).transfer_leader(Some(heir), in_secs(5)).await, Ok(heir));
-    assert_eq!(cluster.leader().await, heir);
+    let successor = cluster.nodes.keys().copied().find(|id| *id != leader).unwrap();
+    assert_eq!(cluster.handle(leader).transfer_leader(Some(successor), in_secs(5)).await, Ok(successor));
+    assert_eq!(cluster.leader().await, successor);
     cluster.propose(numbered(2)).await;
     let error = cluster.handle(leader).transfer_leader(None, in_secs(5)).await.unwrap_err();
-    assert_eq!(error, ChangeError::NotLeader { leader: Some(heir) });
+    assert_eq!(error, ChangeError::NotLeader { leader: Some(successor) });
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -264,22 +264,22 @@ async fn the_last_healthy_majority_is_not_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn asks_reach_leader_and_nodes_or_say_that_they_did_not() {
+async fn rpcs_are_delivered_or_fail_as_not_delivered() {
     let mut cluster = Cluster::led(Retention::production()).await;
     let leader = cluster.leader().await;
     let others: Vec<u64> = cluster.nodes.keys().copied().filter(|id| *id != leader).collect();
-    let asker = cluster.handle(others[0]);
+    let caller = cluster.handle(others[0]);
     // Two of three may agree on a leader before the third has heard of it.
-    eventually("the asker knows the leader", 10, async || (asker.status().leader == Some(leader)).then_some(())).await;
-    let answer = asker.ask(Target::Leader, Bytes::from_static(b"hello"), in_secs(5)).await.unwrap();
-    assert_eq!(answer, format!("{leader} heard {}: hello", others[0]));
-    let here = asker.ask(Target::Node(others[0]), Bytes::from_static(b"me"), in_secs(5)).await.unwrap();
+    eventually("the asker knows the leader", 10, async || (caller.status().leader == Some(leader)).then_some(())).await;
+    let response = caller.ask(Target::Leader, Bytes::from_static(b"hello"), in_secs(5)).await.unwrap();
+    assert_eq!(response, format!("{leader} heard {}: hello", others[0]));
+    let here = caller.ask(Target::Node(others[0]), Bytes::from_static(b"me"), in_secs(5)).await.unwrap();
     assert_eq!(here, format!("{0} heard {0}: me", others[0]));
-    let stranger = asker.ask(Target::Node(9), Bytes::new(), in_secs(5)).await.unwrap_err();
+    let stranger = caller.ask(Target::Node(9), Bytes::new(), in_secs(5)).await.unwrap_err();
     assert_eq!(stranger, AskError::NotDelivered { reason: NotDelivered::NoMember { node: 9 } });
     cluster.stop(others[1]).await;
     let down = eventually("the connection is gone", 10, async || {
-        match asker.ask(Target::Node(others[1]), Bytes::new(), in_secs(2)).await {
+        match caller.ask(Target::Node(others[1]), Bytes::new(), in_secs(2)).await {
             Err(AskError::NotDelivered { reason }) => Some(reason),
             Ok(_) | Err(_) => None,
         }

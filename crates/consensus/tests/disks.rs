@@ -87,7 +87,7 @@ async fn a_stalled_disk_costs_the_leadership_and_then_the_node() {
     let fault = tokio::time::timeout(Duration::from_secs(30), service.failed()).await.unwrap();
     assert!(matches!(fault, Fault::DiskStalled { stalled_ms } if stalled_ms >= 10_000), "{fault}");
     // In production the process ends here; in this one its thread does, once the disk lets it.
-    disks[&stalled].go_on();
+    disks[&stalled].resume();
     service.shutdown().await;
     let proposed = cluster.propose(Bytes::from_static(b"without it")).await;
     cluster.applied_everywhere(proposed.index, 10).await;

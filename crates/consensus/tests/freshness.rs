@@ -21,8 +21,8 @@ async fn believes_itself_without_a_majority(sabotage: Option<Sabotage>) -> bool 
     eventually("a proof", 10, async || freshness.proof()).await;
     cluster.wires.cut(leader);
     let cut = SystemClock::new().boot();
-    let (end, mut looks) = (in_secs(3), tokio::time::interval(Duration::from_millis(20)));
-    while looks.tick().await < end {
+    let (end, mut ticks) = (in_secs(3), tokio::time::interval(Duration::from_millis(20)));
+    while ticks.tick().await < end {
         if freshness.proof().is_some_and(|proof| proof.as_of.since(cut) > MARGIN) {
             return true;
         }

@@ -40,7 +40,7 @@ async fn acknowledges_on_a_stalled_disk(log_sabotage: Option<Sabotage>) -> bool 
         eventually("the disk is quiet", 10, is_quiet).await;
         disk.stall();
         let proposed = node.propose(Bytes::from_static(b"lost"), Priority::Ordinary, Instant::now() + SYNC_WAIT).await;
-        disk.go_on();
+        disk.resume();
         if proposed.is_ok() {
             return true;
         }

@@ -189,7 +189,8 @@ impl Network for TlsNetwork {
 }
 
 /// `host` of `host:port`, without the brackets of an IPv6 address.
-fn host_of(authority: &str) -> &str {
+#[must_use]
+pub fn host_of(authority: &str) -> &str {
     let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
     host.trim_start_matches('[').trim_end_matches(']')
 }

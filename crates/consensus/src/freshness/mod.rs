@@ -1,5 +1,5 @@
-//! How this node proves how old its published snapshot is: `probe` asks the leader and keeps the record of
-//! [`tidegate_platform::freshness`], `peer_clocks` compares the clocks of the members.
+//! Staleness of this node's snapshot: `probe` queries the leader and feeds [`tidegate_platform::freshness`]; `peer_clocks`
+//! compares the members' clocks.
 
 #[cfg(any(test, feature = "testing"))]
 pub use self::sabotage::Sabotage;

@@ -1,14 +1,12 @@
-//! The nodes' wall clocks, as far as this node has heard of them, and the cluster's wall time made from them.
+//! The members' wall clocks, and the cluster time derived from them.
 //!
-//! The cluster's time is the lower middle of the voters' clocks as the leader knows them: one clock that runs ahead, be
-//! it the leader's own, moves it nowhere. It bounds decision times only; no staleness is ever computed from it.
+//! Cluster time is the lower median of the voters' clocks, so one fast clock, even the leader's, does not move it. It bounds
+//! decision times only; staleness never depends on it.
 //!
-//! What others said is remembered against this node's boot clock. Against its wall clock it would move along when that one
-//! is set: a leader an hour fast would take the others for an hour fast too, until it heard each of them again.
+//! Samples are stored relative to the local boot clock. Relative to the wall clock, a local step would shift them all.
 //!
-//! A reading that was long under way is not remembered: it lay in a queue while one of the two processes was stopped, or its machine
-//! suspended, and would make the other clock look as late as it is itself. How long it was under way is measured by one clock: there
-//! and back, less the time in between.
+//! A sample with a long round trip is discarded: one of the processes was suspended, and the other clock would look slow. Round
+//! trips are measured on one clock, minus the time that the peer held the echo.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -22,10 +20,10 @@ use tidegate_proto::peer::v1 as wire;
 use crate::cluster_members::ClusterMembers;
 use crate::limits::CLOCK_REPORT_AGE_MAX;
 
-/// What one node said last.
+/// The latest report of one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Report {
-    /// Its newest clock reading that came in time.
+    /// Its latest timely clock sample.
     reading: Option<Reading>,
     pub(crate) supported_version: u32,
     pub(crate) at: BootTime,
@@ -38,14 +36,14 @@ struct Reading {
     at: BootTime,
 }
 
-/// What another node's last answer said of its boot clock, to be told back to it.
+/// A peer's boot time from its last response, to be echoed back.
 #[derive(Clone, Copy, Debug)]
 struct Echo {
     boot_ms: u64,
-    came: BootTime,
+    received_at: BootTime,
 }
 
-/// All reports; bounded by the number of nodes that ever were members, for strangers' probes are refused.
+/// Bounded by the number of nodes that ever were members: probes of other nodes are rejected.
 pub(crate) struct PeerClocks {
     clock: Arc<dyn Clock>,
     cluster_members: ClusterMembers,
@@ -67,38 +65,38 @@ impl PeerClocks {
         self.clock.boot()
     }
 
-    /// Notes that `node` said it was `wall_ms` there, at most `under_way` ago; `None`: not known, as of a first question.
-    pub(crate) fn heard(&self, node: u64, wall_ms: i64, supported_version: u32, under_way: Option<Duration>) {
+    /// Records a clock sample of `node`. The round trip is unknown for a first probe.
+    pub(crate) fn record_sample(&self, node: u64, wall_ms: i64, supported_version: u32, round_trip: Option<Duration>) {
         let at = self.clock.boot();
-        let is_timely = under_way.is_none_or(|under_way| under_way <= CLOCK_WAY_MAX);
+        let is_timely = round_trip.is_none_or(|round_trip| round_trip <= CLOCK_WAY_MAX);
         let reading = is_timely.then(|| Reading { ahead_of_boot_ms: offset_ms(wall_ms, at), at });
         let mut reports = self.reports.lock().expect("no panic happens under this lock");
         let known = reports.get(&node).and_then(|report| report.reading);
         reports.insert(node, Report { reading: reading.or(known), supported_version, at });
     }
 
-    /// This node's boot clock, for an answer.
+    /// This node's boot time, for a response.
     pub(crate) fn boot_ms(&self) -> u64 {
         u64::try_from(self.clock.boot().0.as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Keeps what an answer of `node` said of its boot clock.
-    pub(crate) fn keep_echo(&self, node: u64, boot_ms: u64) {
-        let echo = Echo { boot_ms, came: self.clock.boot() };
+    /// Stores the boot time from a response of `node`.
+    pub(crate) fn store_echo(&self, node: u64, boot_ms: u64) {
+        let echo = Echo { boot_ms, received_at: self.clock.boot() };
         self.echoes.lock().expect("no panic happens under this lock").insert(node, echo);
     }
 
-    /// What the next question tells `node` of its last answer.
+    /// The echo for the next probe to `node`.
     pub(crate) fn echo_to(&self, node: u64) -> Option<wire::Echo> {
         let echo = self.echoes.lock().expect("no panic happens under this lock").get(&node).copied()?;
-        let held = self.clock.boot().since(echo.came);
-        // Older builds say nothing of their clock.
+        let held = self.clock.boot().since(echo.received_at);
+        // Older builds send no boot time.
         (echo.boot_ms > 0)
             .then(|| wire::Echo { boot_ms: echo.boot_ms, held_ms: u64::try_from(held.as_millis()).unwrap_or(u64::MAX) })
     }
 
-    /// How long the answer before it and this question were under way together.
-    pub(crate) fn way_of(&self, echo: &wire::Echo) -> Duration {
+    /// The transit time of the previous response plus that of this request.
+    pub(crate) fn round_trip(&self, echo: &wire::Echo) -> Duration {
         Duration::from_millis(self.boot_ms().saturating_sub(echo.boot_ms).saturating_sub(echo.held_ms))
     }
 
@@ -110,7 +108,7 @@ impl PeerClocks {
         self.clock.boot().since(report.at)
     }
 
-    /// How far the clock of whoever gave the report lies ahead of this node's wall clock, if it told it in time.
+    /// How far the reporter's clock is ahead of the local one, if there is a timely sample.
     pub(crate) fn offset_ms(&self, report: &Report) -> Option<i64> {
         Some(report.reading?.ahead_of_boot_ms.saturating_sub(self.own_ms()))
     }
@@ -121,12 +119,12 @@ impl PeerClocks {
         offset_ms(wall_ms, boot)
     }
 
-    /// How far this node's wall clock lies ahead of the cluster's; 0 as long as nobody else was heard.
+    /// How far the local wall clock is ahead of cluster time; 0 without samples.
     pub(crate) fn ahead_ms(&self) -> i64 {
         self.local_ms().saturating_sub(self.reference_ms())
     }
 
-    /// The cluster's wall time now: the lower middle of the clocks of this node and the voters heard lately.
+    /// Cluster time: the lower median of this node's clock and recent samples of the voters.
     pub(crate) fn reference_ms(&self) -> i64 {
         let now = self.clock.boot();
         let reports = self.reports.lock().expect("no panic happens under this lock");
@@ -135,12 +133,11 @@ impl PeerClocks {
         let readings = others.filter_map(|voter| reports.get(&voter.id)?.reading);
         let fresh = readings.filter(|reading| now.since(reading.at) <= CLOCK_REPORT_AGE_MAX);
         let mut clocks: Vec<i64> = fresh.map(|reading| reading.ahead_of_boot_ms).chain([self.own_ms()]).collect();
-        whole_ms(now.0).saturating_add(lower_middle(&mut clocks))
+        whole_ms(now.0).saturating_add(lower_median(&mut clocks))
     }
 }
 
-/// The middle of the sorted values, the smaller one of two.
-fn lower_middle(values: &mut [i64]) -> i64 {
+fn lower_median(values: &mut [i64]) -> i64 {
     values.sort_unstable();
     values.get(values.len().saturating_sub(1) / 2).copied().unwrap_or(0)
 }
@@ -190,32 +187,32 @@ mod tests {
         PeerClocks::new(clock, cluster_members, 1)
     }
 
-    /// A leader that is stopped finds, when it goes on, what the others asked before: their clocks are not behind for that.
+    /// A suspended leader reads old probes when it resumes; their senders' clocks are not slow.
     #[test]
     fn a_gap_in_the_running_of_either_node_is_no_wrong_clock() {
         for (voters, stopped_ms) in [(2, 3_000), (3, 3_000), (3, 60_000)] {
             let clock = Arc::new(RightClock(AtomicU64::new(0)));
             let pass = |ms| clock.0.fetch_add(ms, Ordering::Relaxed);
             let peer_clocks = peer_clocks(Arc::clone(&clock) as Arc<dyn Clock>, voters);
-            let mut asked = Vec::new();
+            let mut probes = Vec::new();
             for node in 2..=voters {
-                // The answer to each is 5 ms under way, is held for 200 ms, and the next question comes after 5 ms.
-                peer_clocks.heard(node, clock.wall_ms(), 1, None);
+                // 5 ms in transit each way, and 200 ms at the peer.
+                peer_clocks.record_sample(node, clock.wall_ms(), 1, None);
                 let boot_ms = peer_clocks.boot_ms();
                 pass(205);
-                asked.push((node, clock.wall_ms(), wire::Echo { boot_ms, held_ms: 200 }));
+                probes.push((node, clock.wall_ms(), wire::Echo { boot_ms, held_ms: 200 }));
                 pass(5);
             }
             pass(stopped_ms);
-            for (node, wall_ms, echo) in asked {
-                let way = peer_clocks.way_of(&echo);
-                assert!(way >= Duration::from_millis(stopped_ms), "{way:?}");
-                peer_clocks.heard(node, wall_ms, 1, Some(way));
+            for (node, wall_ms, echo) in probes {
+                let round_trip = peer_clocks.round_trip(&echo);
+                assert!(round_trip >= Duration::from_millis(stopped_ms), "{round_trip:?}");
+                peer_clocks.record_sample(node, wall_ms, 1, Some(round_trip));
                 assert!(peer_clocks.ahead_ms().abs() <= 10, "{} ms ahead after {stopped_ms} ms", peer_clocks.ahead_ms());
             }
             let boot_ms = peer_clocks.boot_ms();
             pass(210);
-            peer_clocks.heard(2, clock.wall_ms() - 5_000, 1, Some(peer_clocks.way_of(&wire::Echo { boot_ms, held_ms: 200 })));
+            peer_clocks.record_sample(2, clock.wall_ms() - 5_000, 1, Some(peer_clocks.round_trip(&wire::Echo { boot_ms, held_ms: 200 })));
             assert_eq!(
                 peer_clocks.offset_ms(&peer_clocks.report(2).unwrap()),
                 Some(-5_000),
@@ -229,20 +226,20 @@ mod tests {
         let clock = Arc::new(RightClock(AtomicU64::new(0)));
         let peer_clocks = peer_clocks(Arc::clone(&clock) as Arc<dyn Clock>, 3);
         assert_eq!(peer_clocks.echo_to(2), None);
-        peer_clocks.keep_echo(2, 777);
+        peer_clocks.store_echo(2, 777);
         clock.0.fetch_add(150, Ordering::Relaxed);
         assert_eq!(peer_clocks.echo_to(2), Some(wire::Echo { boot_ms: 777, held_ms: 150 }));
-        peer_clocks.keep_echo(2, 0);
+        peer_clocks.store_echo(2, 0);
         assert_eq!(peer_clocks.echo_to(2), None, "an older build says nothing of its clock");
     }
 
-    /// P-43: a leader whose clock is set between two words of the others does not take them along.
+    /// P-43: a step of the leader's clock does not shift the stored samples.
     #[test]
     fn a_clock_that_is_set_moves_nobody_elses() {
         let clock = Arc::new(SetClock(AtomicI64::new(0)));
         let peer_clocks = peer_clocks(Arc::clone(&clock) as Arc<dyn Clock>, 3);
-        peer_clocks.heard(2, TRUE_MS + 3, 1, None);
-        peer_clocks.heard(3, TRUE_MS - 4, 1, None);
+        peer_clocks.record_sample(2, TRUE_MS + 3, 1, None);
+        peer_clocks.record_sample(3, TRUE_MS - 4, 1, None);
         assert_eq!(peer_clocks.reference_ms(), TRUE_MS);
         for (step_ms, expected_ms) in [(HOUR_MS, TRUE_MS + 3), (-HOUR_MS, TRUE_MS - 4)] {
             clock.0.store(step_ms, Ordering::Relaxed);
@@ -254,16 +251,16 @@ mod tests {
 
     #[test]
     fn one_wrong_clock_of_three_moves_nothing() {
-        assert_eq!(lower_middle(&mut [0, 3_600_000, 5]), 5);
-        assert_eq!(lower_middle(&mut [0, -3_600_000, -4]), -4);
+        assert_eq!(lower_median(&mut [0, 3_600_000, 5]), 5);
+        assert_eq!(lower_median(&mut [0, -3_600_000, -4]), -4);
         // This node itself is an hour ahead of two others that agree.
-        assert_eq!(lower_middle(&mut [0, -3_600_000, -3_600_010]), -3_600_000);
+        assert_eq!(lower_median(&mut [0, -3_600_000, -3_600_010]), -3_600_000);
     }
 
     #[test]
     fn of_two_clocks_the_earlier_counts() {
-        assert_eq!(lower_middle(&mut [0, 7_000]), 0);
-        assert_eq!(lower_middle(&mut [0, -7_000]), -7_000);
-        assert_eq!(lower_middle(&mut [0]), 0);
+        assert_eq!(lower_median(&mut [0, 7_000]), 0);
+        assert_eq!(lower_median(&mut [0, -7_000]), -7_000);
+        assert_eq!(lower_median(&mut [0]), 0);
     }
 }

@@ -1,5 +1,4 @@
-//! Deliberately broken freshness, so that tests can prove they would notice. Compiled in with the feature `testing`
-//! only; without it every question below is answered `false` by a constant.
+//! Injected freshness bugs, to show that tests detect them. Without the feature `testing`, every switch is a constant `false`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,9 +13,9 @@ use tidegate_platform::{Clock, Freshness};
 pub enum Sabotage {
     /// Takes the clock when the proof is taken, before the decision, so that a stop in between goes unnoticed.
     ClockReadFirst,
-    /// A repeated probe keeps the first attempt's start, and a failed one's start is credited to the next answer.
+    /// A late response is credited to the start time of a later attempt.
     ReusedStart,
-    /// The leader answers read indexes from memory, without asking a majority.
+    /// The leader serves read indexes without a quorum round.
     NoQuorumRound,
     /// Age is always zero.
     NeverExpires,
@@ -53,7 +52,7 @@ faults! {
 }
 
 impl Faults {
-    /// The record that the node keeps, broken if that is what was chosen.
+    /// The node's freshness tracker, with the chosen bug.
     pub(crate) fn freshness(self, clock: Arc<dyn Clock>, max_staleness: Duration) -> Freshness {
         let freshness = Freshness::new(clock, max_staleness);
         #[cfg(any(test, feature = "testing"))]

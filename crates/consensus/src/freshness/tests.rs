@@ -1,4 +1,4 @@
-//! The staleness promise on a clock and a leader of the test's own; time stands still except where a test waits.
+//! The staleness guarantee, with a fake leader and virtual time.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +13,7 @@ use tidegate_platform::{BootTime, Clock, Freshness, SeededRandom};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use super::probe::{Answer, Probe, Questions};
+use super::probe::{ReadIndex, Probe, ReadIndexSource};
 use super::sabotage::{Faults, Sabotage};
 use crate::node::live_counters::LiveCounters;
 
@@ -57,7 +57,7 @@ async fn pass(by: Duration) {
     let _elapsed = timeout(by, std::future::pending::<()>()).await.is_err();
 }
 
-/// A leader that knows what was acknowledged when a question arrives, and takes its time to answer.
+/// Samples the acknowledged index when a request arrives, and responds after a delay.
 struct Leader {
     clock: Arc<TestClock>,
     acknowledged: Mutex<u64>,
@@ -66,22 +66,22 @@ struct Leader {
     asked: AtomicU64,
 }
 
-impl Questions for Leader {
-    fn ask(&self, _nonce: u64) -> BoxFuture<'static, Option<Answer>> {
+impl ReadIndexSource for Leader {
+    fn request(&self, _nonce: u64) -> BoxFuture<'static, Option<ReadIndex>> {
         self.asked.fetch_add(1, Ordering::Relaxed);
         let (index, takes) = (*self.acknowledged.lock().unwrap(), *self.takes.lock().unwrap());
         let is_silent = *self.is_silent.lock().unwrap();
-        // The time of the answer, which is then on its way.
+        // Sampled before the transit delay.
         let reference_wall_ms = self.clock.true_wall_ms();
         async move {
             pass(takes).await;
-            (!is_silent).then_some(Answer { index, reference_wall_ms })
+            (!is_silent).then_some(ReadIndex { index, reference_wall_ms })
         }
         .boxed()
     }
 }
 
-/// A node under test: its freshness, and the levers that move its world.
+/// A probing node and its fakes.
 struct Bench {
     clock: Arc<TestClock>,
     leader: Arc<Leader>,
@@ -106,7 +106,7 @@ impl Bench {
         let (published, stop) = (watch::Sender::new(Some(1)), watch::Sender::new(false));
         let probe = Probe {
             freshness: freshness.clone(),
-            questions: Arc::clone(&leader) as Arc<dyn Questions>,
+            source: Arc::clone(&leader) as Arc<dyn ReadIndexSource>,
             random: Arc::new(SeededRandom::new(1)),
             published: published.subscribe(),
             interval: MS * 200,
@@ -248,7 +248,7 @@ async fn a_fast_clock_opens_nothing_early_and_raises_the_alarm() {
     assert!(bench.freshness.clock_alarm_ms().unwrap() < -6_000);
 }
 
-/// A process that is stopped while an answer is on its way reads it late: neither its clock nor its decision time is wrong for that.
+/// A suspended process reads a response late, which must not affect its clock alarm or decision time.
 #[tokio::test(start_paused = true)]
 async fn a_gap_in_the_running_of_this_node_is_no_wrong_clock() {
     let bench = Bench::new(None);
@@ -265,8 +265,8 @@ async fn a_gap_in_the_running_of_this_node_is_no_wrong_clock() {
     assert!(bench.freshness.current_staleness().is_some_and(|age| age < MS * 500));
 }
 
-/// Everything that a gateway does for one check, stopped for a while between deciding and reading the clock; says
-/// whether the answer's claim was true. Index 2 is acknowledged while it is stopped.
+/// Suspends a check between deciding and reading the clock, while index 2 is acknowledged. Returns whether the claimed staleness
+/// was true.
 async fn check_stopped_in_the_middle(sabotage: Option<Sabotage>) -> bool {
     let bench = Bench::new(sabotage);
     bench.proven().await;
@@ -281,7 +281,7 @@ async fn check_stopped_in_the_middle(sabotage: Option<Sabotage>) -> bool {
     decided_on >= 2 || acknowledged.0 >= covered
 }
 
-/// An answer that is late by more than a question lives, while index 2 is acknowledged and not yet published here.
+/// A response arrives after the probe timeout, while index 2 is acknowledged but not yet published here.
 async fn late_answer(sabotage: Option<Sabotage>) -> bool {
     let bench = Bench::new(sabotage);
     *bench.leader.takes.lock().unwrap() = MS * 2_500;
@@ -297,7 +297,7 @@ async fn late_answer(sabotage: Option<Sabotage>) -> bool {
     is_true
 }
 
-/// A node that hears nothing any more; says whether it calls itself stale in the end.
+/// Whether an isolated node eventually reports itself stale.
 async fn goes_stale(sabotage: Option<Sabotage>) -> bool {
     let bench = Bench::new(sabotage);
     let proof = bench.proven().await;
@@ -306,7 +306,7 @@ async fn goes_stale(sabotage: Option<Sabotage>) -> bool {
     bench.freshness.staleness(&proof).is_none_or(|age| age > MAX)
 }
 
-/// P-41: each broken build makes a claim that is false, and the whole one does not.
+/// P-41: each sabotaged build makes a false claim, and the correct one does not.
 #[tokio::test(start_paused = true)]
 async fn broken_builds_are_told_from_the_whole_one() {
     assert!(check_stopped_in_the_middle(None).await);

@@ -15,7 +15,7 @@ pub(crate) async fn run<T: Send + 'static>(
     spawner.spawn_blocking(
         name,
         Box::new(move || {
-            // Nobody waits any more if the task was cancelled; the work is then for nothing, not wrong.
+            // The caller may have been cancelled.
             let _ = done.send(work());
         }),
     );

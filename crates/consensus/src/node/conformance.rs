@@ -55,24 +55,24 @@ impl Frozen for Counter {
 
 /// An empty store in memory. The caller drives the log's writer.
 pub(super) fn empty_store(spawner: Arc<dyn Spawner>) -> (DataDir, RaftLog, LogWriter, SnapshotFiles) {
-    let mut home = DataDir::open(Arc::new(FaultVfs::new()), Path::new("/data")).unwrap();
+    let mut data_dir = DataDir::open(Arc::new(FaultVfs::new()), Path::new("/data")).unwrap();
     let options = LogOptions::small();
     let identity = Identity { cluster: ClusterId([1; 16]), node: 0, store: StoreUuid([2; 16]) };
-    home.initialize(identity, 1, 0, &options).unwrap();
-    let (log, writer) = home.open_log(0, &options).unwrap();
+    data_dir.initialize(identity, 1, 0, &options).unwrap();
+    let (log, writer) = data_dir.open_log(0, &options).unwrap();
     let log = RaftLog::new(log, Pending::new(Arc::new(SystemClock::new())));
-    let files = SnapshotFiles::new(home.open_snapshots(0).unwrap(), spawner, 1);
-    (home, log, writer, files)
+    let files = SnapshotFiles::new(data_dir.open_snapshots(0).unwrap(), spawner, 1);
+    (data_dir, log, writer, files)
 }
 
 struct Builder;
 
 impl StoreBuilder<Types<Production>, RaftLog, Machine, DataDir> for Builder {
     async fn build(&self) -> Result<(DataDir, RaftLog, Machine), StorageError<Types<Production>>> {
-        let (home, log, writer, files) = empty_store(Arc::new(TokioSpawner));
+        let (data_dir, log, writer, files) = empty_store(Arc::new(TokioSpawner));
         writer.spawn(&TokioSpawner, Box::new(|ended| ended.unwrap()));
         let (machine, _) = Machine::open(Box::new(Counter(0)), files, Arc::new(LiveCounters::default())).await.unwrap();
-        Ok((home, log, machine))
+        Ok((data_dir, log, machine))
     }
 }
 

@@ -1,4 +1,4 @@
-//! The node behind a handle: proposals, read barriers, asks, status.
+//! The node behind a handle: proposals, read barriers, application RPCs, status.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,13 +24,13 @@ use super::machine::{Machine, Retired};
 use super::record::MemberRecords;
 use super::rounds::{Confirmation, Rounds};
 use super::types::{Payload, Raft, RaftMetrics};
-use crate::ask::{AskError, AskHandler, AskRefused, NotDelivered, Target};
+use crate::rpc::{AskError, AskHandler, AskRefused, NotDelivered, Target};
 use crate::cluster_members::ClusterMembers;
 use crate::codec;
 use crate::freshness::peer_clocks::PeerClocks;
-use crate::freshness::probe::{Answer, Questions};
+use crate::freshness::probe::{ReadIndex, ReadIndexSource};
 use crate::handle::{ChangeError, DiscoverError, Port, Priority, ProposeError, Proposed, ReadError};
-use crate::limits::{ASK_BYTES_MAX, PAYLOAD_BYTES_MAX, PROBE_QUESTION_MAX, PROPOSALS_IN_FLIGHT_MAX};
+use crate::limits::{ASK_BYTES_MAX, PAYLOAD_BYTES_MAX, PROBE_TIMEOUT, PROPOSALS_IN_FLIGHT_MAX};
 use crate::peer::link::{CallError, Client};
 use crate::peer::peers::Peers;
 use crate::peer::route::Gate;
@@ -40,7 +40,7 @@ use crate::status::{ClockAlarm, Counters, Leadership, Member, Role, Status};
 /// One running node. Held by the service, the handle and the node's own tasks.
 pub(crate) struct Core<Rt: Runtime> {
     pub(crate) raft: Raft<Rt, Machine>,
-    /// Let go at the end, so that the log can close while handles live on.
+    /// Cleared at shutdown, so that the log can close while handles exist.
     pub(crate) log: ArcSwapOption<RaftLog>,
     pub(crate) peers: Peers,
     pub(crate) gate: Arc<Gate>,
@@ -50,7 +50,7 @@ pub(crate) struct Core<Rt: Runtime> {
     pub(crate) peer_clocks: Arc<PeerClocks>,
     pub(crate) records: Arc<MemberRecords<Rt>>,
     pub(crate) freshness: Freshness,
-    pub(crate) asks: Arc<dyn AskHandler>,
+    pub(crate) rpcs: Arc<dyn AskHandler>,
     pub(crate) random: Arc<dyn Random>,
     pub(crate) published: watch::Receiver<Option<u64>>,
     pub(crate) health: Arc<Health>,
@@ -60,20 +60,20 @@ pub(crate) struct Core<Rt: Runtime> {
     pub(crate) supported_version: u32,
 }
 
-/// What a question to the leader asks for.
+/// What a read index request returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum QuestionKind {
+enum ReadIndexKind {
     /// A confirmed index.
     IndexOnly,
     /// The record of the members as well.
-    MembersToo,
+    WithMembers,
 }
 
-/// Bounds on what is under way.
+/// Concurrency limits.
 pub(crate) struct Slots {
     pub(crate) proposals: Semaphore,
     pub(crate) reads: Semaphore,
-    pub(crate) asks: Semaphore,
+    pub(crate) rpcs: Semaphore,
 }
 
 /// What a port method captures, so that its future outlives the handle.
@@ -103,8 +103,8 @@ impl<Rt: Runtime> Core<Rt> {
         self.log.load().as_ref().is_some_and(|log| log.store().space().below_low_mark)
     }
 
-    /// Whether the log waits for room on the disk, which is not the silence of a disk that stalls.
-    pub(crate) fn is_disk_waited_for(&self) -> bool {
+    /// Whether the log waits for disk space, which does not count as a stall.
+    pub(crate) fn awaits_disk_space(&self) -> bool {
         self.log.load().as_ref().is_some_and(|log| log.store().space().is_waiting)
     }
 
@@ -128,8 +128,8 @@ impl<Rt: Runtime> Core<Rt> {
         Ok(())
     }
 
-    /// How far this leader's wall clock is ahead of the others', if that is too far to stamp entries. Looked up at every
-    /// proposal: the alarm is raised by probes, and log time would never come back from what was stamped before it.
+    /// The leader's clock skew, if it is too large to stamp entries. Checked at every proposal: the probe's alarm would come too
+    /// late, and log time never goes back.
     pub(crate) fn clock_skew_ms(&self) -> Option<i64> {
         let ahead_ms = self.peer_clocks.ahead_ms();
         (u128::from(ahead_ms.unsigned_abs()) > CLOCK_SKEW_MAX.as_millis()).then_some(ahead_ms)
@@ -140,7 +140,7 @@ impl<Rt: Runtime> Core<Rt> {
         let Ok(_slot) = self.slots.proposals.try_acquire() else {
             return Err(ProposeError::Busy { in_flight: PROPOSALS_IN_FLIGHT_MAX, max: PROPOSALS_IN_FLIGHT_MAX });
         };
-        self.counters.proposals.one();
+        self.counters.proposals.increment();
         let _urgent = (priority == Priority::Emergency).then(|| self.peers.urgency().begin());
         match tokio::time::timeout_at(deadline, self.raft.client_write(Payload(payload))).await {
             Ok(Ok(response)) => Ok(Proposed { index: response.log_id.index, response: response.data.0 }),
@@ -158,30 +158,30 @@ impl<Rt: Runtime> Core<Rt> {
 
     async fn propose_counted(&self, payload: Bytes, priority: Priority, deadline: Instant) -> Result<Proposed, ProposeError> {
         self.propose(payload, priority, deadline).await.inspect_err(|error| match error {
-            ProposeError::UnknownOutcome => self.counters.proposals_unknown.one(),
+            ProposeError::UnknownOutcome => self.counters.proposals_unknown.increment(),
             ProposeError::NotLeader { .. }
             | ProposeError::TooLarge { .. }
             | ProposeError::Busy { .. }
             | ProposeError::DiskLow
             | ProposeError::ClockSkewed { .. }
-            | ProposeError::Stopped => self.counters.proposals_refused.one(),
+            | ProposeError::Stopped => self.counters.proposals_refused.increment(),
         })
     }
 
-    /// Asks the leader once for a confirmed index, from whichever node.
-    async fn confirm(&self, nonce: u64, limit: Duration, asks: QuestionKind) -> Result<Answer, Option<u64>> {
+    /// Requests a read index from the leader, once.
+    async fn confirm(&self, nonce: u64, limit: Duration, kind: ReadIndexKind) -> Result<ReadIndex, Option<u64>> {
         match self.leader() {
             None => Err(None),
             Some(leader) if leader == self.me() => match self.rounds.confirm().await {
-                Confirmation::Confirmed { index } => Ok(Answer { index, reference_wall_ms: self.peer_clocks.reference_ms() }),
+                Confirmation::Confirmed { index } => Ok(ReadIndex { index, reference_wall_ms: self.peer_clocks.reference_ms() }),
                 Confirmation::NotLeader { leader } => Err(leader),
                 Confirmation::NotConfirmed => Err(None),
             },
-            Some(leader) => self.confirm_at(leader, nonce, limit, asks).await,
+            Some(leader) => self.confirm_at(leader, nonce, limit, kind).await,
         }
     }
 
-    async fn confirm_at(&self, leader: u64, nonce: u64, limit: Duration, asks: QuestionKind) -> Result<Answer, Option<u64>> {
+    async fn confirm_at(&self, leader: u64, nonce: u64, limit: Duration, kind: ReadIndexKind) -> Result<ReadIndex, Option<u64>> {
         use wire::read_index_response::Result as Outcome;
         let member = self.cluster_members.load().get(leader).map(|entry| entry.member.clone()).ok_or(None)?;
         let peer = self.peers.peer(&member);
@@ -192,26 +192,26 @@ impl<Rt: Runtime> Core<Rt> {
             supported_version: self.supported_version,
             echo: self.peer_clocks.echo_to(leader),
             unready: self.records.unready(),
-            wants_members: asks == QuestionKind::MembersToo,
+            wants_members: kind == ReadIndexKind::WithMembers,
         };
-        let asked = self.peer_clocks.now();
+        let sent_at = self.peer_clocks.now();
         let call = |mut client: Client| async move { client.read_index(request).await };
-        let answer = peer.calls.call(limit, call).await;
-        self.peers.contacts().note(leader, &answer);
-        let answer = answer.map_err(|error| {
-            tracing::debug!(leader, %error, "read index not answered");
+        let response = peer.calls.call(limit, call).await;
+        self.peers.contacts().note(leader, &response);
+        let response = response.map_err(|error| {
+            tracing::debug!(leader, %error, "read index request failed");
             None
         })?;
-        if answer.nonce != nonce {
+        if response.nonce != nonce {
             return Err(None);
         }
-        let under_way = self.peer_clocks.now().since(asked);
-        self.peer_clocks.heard(leader, answer.wall_ms, answer.supported_version, Some(under_way));
-        self.peer_clocks.keep_echo(leader, answer.boot_ms);
-        self.records.learn(leader, answer.members);
-        match answer.result {
+        let round_trip = self.peer_clocks.now().since(sent_at);
+        self.peer_clocks.record_sample(leader, response.wall_ms, response.supported_version, Some(round_trip));
+        self.peer_clocks.store_echo(leader, response.boot_ms);
+        self.records.learn(leader, response.members);
+        match response.result {
             Some(Outcome::Confirmed(confirmed)) => {
-                Ok(Answer { index: confirmed.index, reference_wall_ms: confirmed.reference_wall_ms })
+                Ok(ReadIndex { index: confirmed.index, reference_wall_ms: confirmed.reference_wall_ms })
             }
             Some(Outcome::NotLeader(wire::NotLeader { leader })) => Err((leader != 0).then_some(leader)),
             Some(Outcome::NotConfirmed(_)) | None => Err(None),
@@ -230,7 +230,7 @@ impl<Rt: Runtime> Core<Rt> {
         }
     }
 
-    /// Asks until a leader confirms or the deadline passes: a read has no effect, so it may be asked again.
+    /// Retries until a leader confirms or the deadline passes; reads are idempotent.
     async fn confirmed_before(&self, deadline: Instant) -> Result<u64, ReadError> {
         let mut has_known_leader = false;
         loop {
@@ -239,19 +239,19 @@ impl<Rt: Runtime> Core<Rt> {
             }
             has_known_leader |= self.leader().is_some();
             let left = deadline.saturating_duration_since(Instant::now());
-            let question = self.confirm(self.random.u64(), PROBE_QUESTION_MAX.min(left), QuestionKind::IndexOnly);
-            if let Ok(Ok(answer)) = tokio::time::timeout_at(deadline, question).await {
-                return Ok(answer.index);
+            let attempt = self.confirm(self.random.u64(), PROBE_TIMEOUT.min(left), ReadIndexKind::IndexOnly);
+            if let Ok(Ok(response)) = tokio::time::timeout_at(deadline, attempt).await {
+                return Ok(response.index);
             }
-            let pause = Instant::now() + Duration::from_millis(20);
-            if pause >= deadline {
+            let retry_at = Instant::now() + Duration::from_millis(20);
+            if retry_at >= deadline {
                 return Err(if has_known_leader { ReadError::NotConfirmed } else { ReadError::NoLeader });
             }
-            tokio::time::sleep_until(pause).await;
+            tokio::time::sleep_until(retry_at).await;
         }
     }
 
-    async fn ask(&self, target: Target, request: Bytes, deadline: Instant) -> Result<Bytes, AskError> {
+    async fn call(&self, target: Target, request: Bytes, deadline: Instant) -> Result<Bytes, AskError> {
         let not_delivered = |reason| Err(AskError::NotDelivered { reason });
         if self.health.is_stopped() {
             return not_delivered(NotDelivered::Stopped);
@@ -266,14 +266,14 @@ impl<Rt: Runtime> Core<Rt> {
                 None => return not_delivered(NotDelivered::NoLeader),
             },
         };
-        let Ok(_slot) = self.slots.asks.try_acquire() else { return not_delivered(NotDelivered::Busy) };
+        let Ok(_slot) = self.slots.rpcs.try_acquire() else { return not_delivered(NotDelivered::Busy) };
         if Instant::now() >= deadline {
             return not_delivered(NotDelivered::Deadline);
         }
         if node == self.me() {
-            let answer = tokio::time::timeout_at(deadline, self.asks.handle(node, request)).await;
-            return match answer {
-                Ok(Ok(answer)) => Ok(answer),
+            let response = tokio::time::timeout_at(deadline, self.rpcs.handle(node, request)).await;
+            return match response {
+                Ok(Ok(response)) => Ok(response),
                 Ok(Err(refused)) => Err(AskError::Refused { node, refused }),
                 Err(_) => Err(AskError::Unknown { node }),
             };
@@ -281,10 +281,10 @@ impl<Rt: Runtime> Core<Rt> {
         let Some(member) = self.cluster_members.load().get(node).map(|entry| entry.member.clone()) else {
             return not_delivered(NotDelivered::NoMember { node });
         };
-        self.ask_member(&member, request, deadline).await
+        self.call_member(&member, request, deadline).await
     }
 
-    async fn ask_member(&self, member: &Member, request: Bytes, deadline: Instant) -> Result<Bytes, AskError> {
+    async fn call_member(&self, member: &Member, request: Bytes, deadline: Instant) -> Result<Bytes, AskError> {
         use wire::ask_response::Result as Outcome;
         let node = member.id;
         let message = wire::AskRequest { route: Some(self.peers.identity().route_to(member)), request };
@@ -292,8 +292,8 @@ impl<Rt: Runtime> Core<Rt> {
         let limit = deadline.saturating_duration_since(Instant::now());
         let refused = |refused| Err(AskError::Refused { node, refused });
         match self.peers.peer(member).calls.call(limit, call).await {
-            Ok(answer) => match answer.result {
-                Some(Outcome::Answer(answer)) => Ok(answer),
+            Ok(response) => match response.result {
+                Some(Outcome::Answer(response)) => Ok(response),
                 Some(Outcome::NotLeader(wire::NotLeader { leader })) => {
                     refused(AskRefused::NotLeader { leader: (leader != 0).then_some(leader) })
                 }
@@ -302,10 +302,10 @@ impl<Rt: Runtime> Core<Rt> {
                 None => Err(AskError::Unknown { node }),
             },
             Err(CallError::NotConnected(_)) => Err(AskError::NotDelivered { reason: NotDelivered::Unreachable { node } }),
-            Err(CallError::Answered(status)) if status.code() == tonic::Code::FailedPrecondition => {
+            Err(CallError::Remote(status)) if status.code() == tonic::Code::FailedPrecondition => {
                 Err(AskError::NotDelivered { reason: NotDelivered::Identity { node } })
             }
-            Err(CallError::Answered(_) | CallError::Broken(_) | CallError::TimedOut(_)) => Err(AskError::Unknown { node }),
+            Err(CallError::Remote(_) | CallError::Broken(_) | CallError::TimedOut(_)) => Err(AskError::Unknown { node }),
         }
     }
 
@@ -317,19 +317,19 @@ impl<Rt: Runtime> Core<Rt> {
         self.identify(address, deadline).await.map(|(member, _)| member)
     }
 
-    /// Who listens there, and whether that node knows a membership already.
+    /// The node at `address`, and whether it already has a membership.
     pub(crate) async fn identify(&self, address: String, deadline: Instant) -> Result<(Member, bool), DiscoverError> {
         let identity = self.peers.identity();
         let message = wire::IdentifyRequest { route: Some(identity.route_to_unknown()) };
         let call = |mut client: Client| async move { client.identify(message).await };
         let limit = deadline.saturating_duration_since(Instant::now());
         match self.peers.link_to(&address).call(limit, call).await {
-            Ok(answer) => {
-                let member = answer.member.map(codec::member_in);
+            Ok(response) => {
+                let member = response.member.map(codec::member_in);
                 let member = member.and_then(Result::ok).ok_or(DiscoverError::Unreachable { address })?;
-                Ok((member, answer.is_in_cluster))
+                Ok((member, response.is_in_cluster))
             }
-            Err(CallError::Answered(status)) if status.code() == tonic::Code::FailedPrecondition => {
+            Err(CallError::Remote(status)) if status.code() == tonic::Code::FailedPrecondition => {
                 Err(DiscoverError::OtherCluster { address })
             }
             Err(error) => {
@@ -364,7 +364,7 @@ impl<Rt: Runtime> Core<Rt> {
                 applied_index: self.published.borrow().unwrap_or(0),
                 snapshot_index: index(&m.snapshot),
                 purged_index: index(&m.purged),
-                members: self.records.lines(m),
+                members: self.records.statuses(m),
                 is_disk_low,
                 clock_alarm: self.freshness.clock_alarm_ms().map(|ahead_ms| ClockAlarm { ahead_ms }),
             }
@@ -406,9 +406,9 @@ impl<Rt: Runtime> Shared<Rt> {
     }
 }
 
-impl<Rt: Runtime> Questions for Shared<Rt> {
-    fn ask(&self, nonce: u64) -> BoxFuture<'static, Option<Answer>> {
-        self.run(|core| async move { core.confirm(nonce, PROBE_QUESTION_MAX, QuestionKind::MembersToo).await.ok() })
+impl<Rt: Runtime> ReadIndexSource for Shared<Rt> {
+    fn request(&self, nonce: u64) -> BoxFuture<'static, Option<ReadIndex>> {
+        self.run(|core| async move { core.confirm(nonce, PROBE_TIMEOUT, ReadIndexKind::WithMembers).await.ok() })
     }
 }
 
@@ -430,8 +430,8 @@ impl<Rt: Runtime> Port for Shared<Rt> {
         self.run(|core| async move { core.read_index(deadline).await })
     }
 
-    fn ask(&self, target: Target, request: Bytes, deadline: Instant) -> BoxFuture<'static, Result<Bytes, AskError>> {
-        self.run(|core| async move { core.ask(target, request, deadline).await })
+    fn call(&self, target: Target, request: Bytes, deadline: Instant) -> BoxFuture<'static, Result<Bytes, AskError>> {
+        self.run(|core| async move { core.call(target, request, deadline).await })
     }
 
     fn discover(&self, peer_addr: String, deadline: Instant) -> BoxFuture<'static, Result<Member, DiscoverError>> {
@@ -460,7 +460,7 @@ impl<Rt: Runtime> Port for Shared<Rt> {
 
     fn build_snapshot(&self) -> BoxFuture<'static, ()> {
         self.run(|core| async move {
-            // Refused only by a node that has stopped, and then there is nothing to ask for.
+            // Fails only if the node has stopped.
             let _ = core.raft.trigger().snapshot().await;
         })
     }

@@ -1,4 +1,4 @@
-//! Whether a node can go on, and who leads: whatever can fail reports here.
+//! The fault, shutdown and leadership state of a node.
 
 use tokio::sync::watch;
 
@@ -6,6 +6,7 @@ use crate::fault::Fault;
 use crate::status::Leadership;
 
 /// Shared by everything that can fail.
+#[derive(Default)]
 pub(crate) struct Health {
     fault: watch::Sender<Option<Fault>>,
     stop: watch::Sender<bool>,
@@ -13,21 +14,13 @@ pub(crate) struct Health {
 }
 
 impl Health {
-    pub(crate) fn new() -> Self {
-        Self {
-            fault: watch::Sender::new(None),
-            stop: watch::Sender::new(false),
-            leadership: watch::Sender::new(Leadership::default()),
-        }
-    }
-
     /// Reports a fault; the first one counts, and is logged here, once.
     pub(crate) fn fail(&self, fault: Fault) {
         self.fault.send_if_modified(|known| {
             if known.is_some() || *self.stop.borrow() {
                 return false;
             }
-            tracing::error!(%fault, "the node cannot go on");
+            tracing::error!(%fault, "fatal consensus error");
             *known = Some(fault);
             true
         });
@@ -37,7 +30,7 @@ impl Health {
         self.fault.subscribe()
     }
 
-    /// Tells all tasks to end.
+    /// Signals all tasks to stop.
     pub(crate) fn stop(&self) {
         self.stop.send_replace(true);
     }

@@ -11,7 +11,7 @@ impl Count {
         self.0.fetch_add(by, Ordering::Relaxed);
     }
 
-    pub(crate) fn one(&self) {
+    pub(crate) fn increment(&self) {
         self.add(1);
     }
 

@@ -1,8 +1,7 @@
-//! The store's log in the form that openraft wants.
+//! Adapts the store's log to openraft.
 //!
-//! Order is everything: operations enter one queue in the order of the calls, take effect for readers at once, and are
-//! durable when their callback says so. Votes and truncations are awaited; appends report later; a purge needs no answer, for
-//! whatever is acknowledged after it is durable after it.
+//! Operations are queued in call order, are visible to readers at once, and are durable when their callback runs. Votes and
+//! truncations are awaited; appends complete later. A purge is not awaited: it is durable before any later operation is.
 
 use std::fmt::Debug;
 use std::io;
@@ -33,7 +32,7 @@ pub(crate) struct RaftLog {
     appended: Arc<watch::Sender<u64>>,
 }
 
-/// Since when the disk has been owing an answer; watched for stalls.
+/// Tracks outstanding disk writes, to detect stalls.
 #[derive(Clone)]
 pub(crate) struct Pending {
     clock: Arc<dyn Clock>,
@@ -42,7 +41,7 @@ pub(crate) struct Pending {
 
 #[derive(Default)]
 struct PendingState {
-    under_way: u64,
+    in_flight: u64,
     since: Option<BootTime>,
 }
 
@@ -54,19 +53,19 @@ impl Pending {
     fn begin(&self) {
         let now = self.clock.boot();
         let mut state = self.state.lock().expect("no panic happens under this lock");
-        state.under_way += 1;
+        state.in_flight += 1;
         state.since.get_or_insert(now);
     }
 
     fn end(&self) {
         let now = self.clock.boot();
         let mut state = self.state.lock().expect("no panic happens under this lock");
-        state.under_way = state.under_way.saturating_sub(1);
-        state.since = (state.under_way > 0).then_some(now);
+        state.in_flight = state.in_flight.saturating_sub(1);
+        state.since = (state.in_flight > 0).then_some(now);
     }
 
-    /// This process did not run for a while, in which the disk may have done what it was asked to: the wait begins anew.
-    pub(crate) fn begin_anew(&self) {
+    /// Restarts the stall timer after the process was suspended.
+    pub(crate) fn restart_timer(&self) {
         let now = self.clock.boot();
         let mut state = self.state.lock().expect("no panic happens under this lock");
         state.since = state.since.map(|_| now);
@@ -76,7 +75,7 @@ impl Pending {
         self.clock.boot()
     }
 
-    /// How long the disk has not finished anything although it was asked to.
+    /// How long outstanding writes have made no progress.
     pub(crate) fn stalled_for(&self) -> Duration {
         let state = self.state.lock().expect("no panic happens under this lock");
         state.since.map_or(Duration::ZERO, |since| self.clock.boot().since(since))
@@ -118,7 +117,7 @@ impl RaftLog {
         Self { log, pending, appended: Arc::new(watch::Sender::new(last)) }
     }
 
-    /// Index of the last entry, told as soon as it can be read. It goes back when what follows it is taken away and written anew.
+    /// Index of the last readable entry. Decreases when entries are truncated and rewritten.
     pub(crate) fn appended(&self) -> watch::Receiver<u64> {
         self.appended.subscribe()
     }
@@ -127,7 +126,7 @@ impl RaftLog {
         &self.log
     }
 
-    /// Puts an operation into the queue, waiting for room; `done` hears when it is durable or why it never will be.
+    /// Queues an operation, waiting for capacity. Calls `done` when it is durable or has failed.
     async fn submit(&self, op: Op, done: impl FnOnce(io::Result<()>) + Send + 'static) -> io::Result<()> {
         self.pending.begin();
         let pending = self.pending.clone();
@@ -145,17 +144,15 @@ impl RaftLog {
             let _ = done.send(outcome);
         };
         self.submit(op, done).await?;
-        result.await.map_err(|_| io::Error::other("the log's driver is gone"))?
+        result.await.map_err(|_| io::Error::other("the log writer has stopped"))?
     }
 
-    /// Puts an operation into the queue whose durability nobody waits for: a fault stops the log, and the next
-    /// operation that somebody waits for reports it.
+    /// Queues an operation without awaiting it. A fault stops the log, and the next awaited operation reports it.
     async fn submit_unwatched(&self, op: Op) -> io::Result<()> {
         self.submit(op, |_| {}).await
     }
 
-    /// The same for an operation that the driver may leave until the next one: a disk that has not written it has not
-    /// stalled.
+    /// Queues an operation that the writer may defer, so it does not count towards a stall.
     async fn submit_for_later(&self, op: Op) -> io::Result<()> {
         self.log.submit_when_ready(op, Box::new(|_| {})).await.map_err(io::Error::other)
     }
@@ -164,7 +161,7 @@ impl RaftLog {
         let records = self.log.get(range, bytes_max).map_err(failed)?;
         let decode = |record: store::LogRecord| {
             let payload = payload_from_disk(&record.payload)
-                .map_err(|error| io::Error::other(format!("log entry {} cannot be understood: {error}", record.id)))?;
+                .map_err(|error| io::Error::other(format!("log entry {} cannot be decoded: {error}", record.id)))?;
             Ok(Entry { log_id: id_from_store(record.id), payload })
         };
         records.into_iter().map(decode).collect()
@@ -176,20 +173,20 @@ impl RaftLog {
     }
 }
 
-/// Entries of `range` piece by piece, so that a long range never lies in memory as a whole.
-fn pieces(log: RaftLog, range: Range<u64>) -> impl Stream<Item = io::Result<Entry>> + Send {
+/// Streams `range` in batches, to bound memory.
+fn batches(log: RaftLog, range: Range<u64>) -> impl Stream<Item = io::Result<Entry>> + Send {
     let ranges = stream::unfold((log, range), |(log, range)| async move {
         if range.is_empty() {
             return None;
         }
-        let piece = log.read(range.clone(), REPLICATION_BYTES_MAX);
-        let next = match &piece {
+        let batch = log.read(range.clone(), REPLICATION_BYTES_MAX);
+        let next = match &batch {
             Ok(entries) => entries.last().map_or(range.end, |entry| entry.log_id.index + 1),
             Err(_) => range.end,
         };
-        Some((piece, (log, next..range.end)))
+        Some((batch, (log, next..range.end)))
     });
-    ranges.flat_map(|piece| match piece {
+    ranges.flat_map(|batch| match batch {
         Ok(entries) => stream::iter(entries.into_iter().map(Ok).collect::<Vec<_>>()),
         Err(error) => stream::iter(vec![Err(error)]),
     })
@@ -200,7 +197,7 @@ impl<Rt: Runtime> RaftLogReader<Types<Rt>> for RaftLog {
     where
         RB: RangeBounds<u64> + Clone + Debug + Send,
     {
-        let entries: Vec<io::Result<Entry>> = pieces(self.clone(), start_of(&range)..end_of(&range)).collect().await;
+        let entries: Vec<io::Result<Entry>> = batches(self.clone(), start_of(&range)..end_of(&range)).collect().await;
         entries.into_iter().collect()
     }
 
@@ -222,7 +219,7 @@ impl<Rt: Runtime> RaftLogReader<Types<Rt>> for RaftLog {
         RB: RangeBounds<u64> + Clone + Debug + Send,
     {
         let range = start_of(&range)..end_of(&range);
-        Box::pin(pieces(self.clone(), range)) as BoxStream<'static, _>
+        Box::pin(batches(self.clone(), range)) as BoxStream<'static, _>
     }
 }
 

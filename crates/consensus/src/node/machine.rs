@@ -1,4 +1,4 @@
-//! The application in the form that openraft wants: applied in batches, each published before anybody is answered.
+//! Adapts the application to openraft. Each batch is published before its proposers get responses.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -13,14 +13,14 @@ use tokio::sync::watch;
 
 use super::live_counters::LiveCounters;
 use super::snapshot::{Snapshot, SnapshotData, SnapshotFiles};
-use super::types::{Answer, Entry, LogId, Membership, SnapshotMeta, StoredMembership, Types};
+use super::types::{ApplyResponse, Entry, LogId, Membership, SnapshotMeta, StoredMembership, Types};
 use crate::application::{Application, Frozen, InstallError};
 use crate::limits::APPLY_BATCH_ENTRIES_MAX;
 use crate::runtime::Runtime;
 
-/// The replicated application with what openraft wants to know about it.
+/// The application and its Raft metadata.
 pub(crate) struct Machine {
-    /// Away only while something is done with it that takes long. The mutex is never locked: it makes the field shareable.
+    /// `None` only during blocking work. The mutex is never locked: it makes the field `Sync`.
     application: Mutex<Option<Box<dyn Application>>>,
     applied: Option<LogId>,
     membership: StoredMembership,
@@ -30,7 +30,7 @@ pub(crate) struct Machine {
     counters: Arc<LiveCounters>,
 }
 
-/// Ids of nodes that were members and are none any more, by the entries applied here. Clones show the same.
+/// Ids of removed members, according to the applied entries. Clones share the set.
 #[derive(Clone, Default)]
 pub(crate) struct Retired(Arc<ArcSwap<BTreeSet<u64>>>);
 
@@ -43,7 +43,7 @@ impl Retired {
         self.0.load().len()
     }
 
-    /// Notes who left between two memberships. Whoever is back, by an older build, is a member.
+    /// Records the members removed by a change. One that an older build added again is no longer retired.
     fn follow(&self, before: &Membership, after: &Membership) {
         let is_member = |id: &u64| after.nodes().any(|(member, _)| member == id);
         let left = before.nodes().map(|(id, _)| *id).filter(|id| !is_member(id));
@@ -84,7 +84,7 @@ impl Machine {
         Ok((machine, receiver))
     }
 
-    /// Ids that may not be given again.
+    /// Ids that must not be reused.
     pub(crate) fn retired(&self) -> Retired {
         self.retired.clone()
     }
@@ -94,24 +94,24 @@ impl Machine {
         &mut **slot.as_mut().expect("openraft makes one call at a time, and installing puts the application back")
     }
 
-    /// Makes everything applied visible, then answers those who wait for it.
-    async fn publish(&mut self, answers: &mut Vec<(ApplyResponderOf, Bytes)>) -> io::Result<()> {
+    /// Publishes the applied state, then responds to the proposers.
+    async fn publish(&mut self, responders: &mut Vec<(ApplyResponderOf, Bytes)>) -> io::Result<()> {
         let Some(index) = self.applied.map(|id| id.index) else { return Ok(()) };
         if self.application().is_publishing_long() {
-            self.away("publish", move |application| application.publish(index)).await?;
+            self.run_blocking("publish", move |application| application.publish(index)).await?;
         } else {
             self.application().publish(index);
         }
         self.published.send_replace(Some(index));
-        self.counters.batches_published.one();
-        for (answer, response) in answers.drain(..) {
-            answer(response);
+        self.counters.batches_published.increment();
+        for (respond, response) in responders.drain(..) {
+            respond(response);
         }
         Ok(())
     }
 
-    /// Does something with the application that takes long, off the async threads; it is back afterwards.
-    async fn away<T: Send + 'static>(
+    /// Lends the application to a blocking thread.
+    async fn run_blocking<T: Send + 'static>(
         &mut self,
         name: &'static str,
         work: impl FnOnce(&mut dyn Application) -> T + Send + 'static,
@@ -138,11 +138,11 @@ impl Machine {
             }
         };
         self.applied = Some(entry.log_id);
-        self.counters.entries_applied.one();
+        self.counters.entries_applied.increment();
         response
     }
 
-    /// Installs a snapshot into the application, off the async threads; the application is whole again afterwards.
+    /// Installs a snapshot into the application, on a blocking thread.
     async fn replace(&mut self, meta: &SnapshotMeta, data: SnapshotData) -> Result<(), OpenError> {
         let retired = data.retired().map_err(OpenError::Read)?;
         let install = move |application: &mut dyn Application| {
@@ -152,7 +152,7 @@ impl Machine {
                 Err(error) => Err(InstallError::Read(io::Error::new(error.kind(), error.to_string()))),
             }
         };
-        let result = self.away("install-snapshot", install).await.map_err(OpenError::Read)?;
+        let result = self.run_blocking("install-snapshot", install).await.map_err(OpenError::Read)?;
         result.map_err(OpenError::Install)?;
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
@@ -161,11 +161,11 @@ impl Machine {
     }
 }
 
-/// Answers one proposer.
+/// Responds to one proposer.
 type ApplyResponderOf = Box<dyn FnOnce(Bytes) + Send>;
 
-fn answer_through<Rt: Runtime>(responder: ApplyResponder<Types<Rt>>) -> ApplyResponderOf {
-    Box::new(move |response| responder.send(Answer(response)))
+fn boxed_responder<Rt: Runtime>(responder: ApplyResponder<Types<Rt>>) -> ApplyResponderOf {
+    Box::new(move |response| responder.send(ApplyResponse(response)))
 }
 
 /// A frozen state on its way into a snapshot file.
@@ -184,7 +184,7 @@ impl<Rt: Runtime> RaftSnapshotBuilder<Types<Rt>> for Builder {
         let frozen = self.frozen.get_mut().expect("this mutex is never locked, so it cannot be poisoned").take();
         let frozen = frozen.ok_or_else(|| io::Error::other("a snapshot is built once"))?;
         let snapshot = self.files.build(self.meta.clone(), Arc::clone(&self.retired), frozen).await?;
-        self.counters.snapshots_built.one();
+        self.counters.snapshots_built.increment();
         Ok(Snapshot { meta: self.meta.clone(), snapshot })
     }
 }
@@ -201,23 +201,23 @@ impl<Rt: Runtime> RaftStateMachine<Types<Rt>> for Machine {
     where
         Strm: Stream<Item = Result<EntryResponder<Types<Rt>>, io::Error>> + Unpin + Send,
     {
-        let mut answers = Vec::new();
+        let mut responders = Vec::new();
         let mut unpublished = 0;
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
             let response = self.apply_one(&entry);
             if let Some(responder) = responder {
-                answers.push((answer_through(responder), response));
+                responders.push((boxed_responder(responder), response));
             }
             unpublished += 1;
             if unpublished >= APPLY_BATCH_ENTRIES_MAX {
-                self.publish(&mut answers).await?;
+                self.publish(&mut responders).await?;
                 unpublished = 0;
-                // A node that catches up still has to answer the others.
+                // A node that is catching up must still serve its peers.
                 tokio::task::yield_now().await;
             }
         }
-        self.publish(&mut answers).await
+        self.publish(&mut responders).await
     }
 
     async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
@@ -228,9 +228,9 @@ impl<Rt: Runtime> RaftStateMachine<Types<Rt>> for Machine {
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotData) -> Result<(), io::Error> {
-        let kept = self.files.keep(snapshot).await?;
-        self.replace(meta, kept).await.map_err(io::Error::other)?;
-        self.counters.snapshots_installed.one();
+        let stored = self.files.persist(snapshot).await?;
+        self.replace(meta, stored).await.map_err(io::Error::other)?;
+        self.counters.snapshots_installed.increment();
         Ok(())
     }
 

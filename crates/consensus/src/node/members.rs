@@ -13,7 +13,7 @@ use super::core::Core;
 use super::types::{CommittedLeaderId, Record, Types};
 use crate::cluster_members::Members;
 use crate::handle::ChangeError;
-use crate::limits::{PEER_CONNECT_MAX, PROBE_QUESTION_MAX, PROMOTE_LAG_MAX, RETIRED_MAX};
+use crate::limits::{PEER_CONNECT_TIMEOUT, PROBE_TIMEOUT, PROMOTE_LAG_MAX, RETIRED_MAX};
 use crate::runtime::Runtime;
 use crate::status::{Member, MemberKind};
 
@@ -47,10 +47,10 @@ impl<Rt: Runtime> Core<Rt> {
         check_members(&members, &me)?;
         // Two empty nodes would outvote one that has a state: that of a cluster restored or recovered in this epoch.
         for member in members.iter().filter(|member| member.id != me.id) {
-            match self.identify(member.peer_addr.clone(), Instant::now() + PEER_CONNECT_MAX + PROBE_QUESTION_MAX).await {
+            match self.identify(member.peer_addr.clone(), Instant::now() + PEER_CONNECT_TIMEOUT + PROBE_TIMEOUT).await {
                 Ok((found, true)) => return Err(ChangeError::AlreadyInitialized { node: found.id }),
                 Ok((found, false)) if found == *member => {}
-                // Silence, or another node's answer, does not show that this member is empty.
+                // A timeout, or a response from another node, does not show that this member is empty.
                 Ok(_) | Err(_) => {
                     let rule = format!("node {} must be reachable at {}", member.id, member.peer_addr);
                     return Err(ChangeError::InvalidMembers { rule });
@@ -75,10 +75,10 @@ impl<Rt: Runtime> Core<Rt> {
         }
         self.check_unused(member.id, deadline).await?;
         let (id, record) = Record::of(member);
-        self.in_time(deadline, self.raft.add_learner(id, record, false)).await
+        self.await_change(deadline, self.raft.add_learner(id, record, false)).await
     }
 
-    /// Ids of former members are not given again: whoever remembers one would take the new node for the old one.
+    /// Ids are never reused: peers would mistake the new node for the old one.
     async fn check_unused(&self, node: u64, deadline: Instant) -> Result<(), ChangeError> {
         // A new leader may not have applied yet what its predecessors committed.
         let committed = self.raft.ensure_linearizable(LinearizerOption::new(Some(Duration::ZERO), true));
@@ -106,7 +106,7 @@ impl<Rt: Runtime> Core<Rt> {
             return Err(ChangeError::NotCaughtUp { node, lag, max: PROMOTE_LAG_MAX });
         }
         let change = ChangeMembers::AddVoterIds(BTreeSet::from([node]));
-        self.in_time(deadline, self.raft.change_membership(change, true)).await
+        self.await_change(deadline, self.raft.change_membership(change, true)).await
     }
 
     pub(crate) async fn remove(&self, node: u64, deadline: Instant) -> Result<(), ChangeError> {
@@ -120,55 +120,55 @@ impl<Rt: Runtime> Core<Rt> {
         if kind == MemberKind::Voter {
             self.check_majority_without(node).await?;
             let change = ChangeMembers::RemoveVoters(BTreeSet::from([node]));
-            return self.in_time(deadline, self.raft.change_membership(change, false)).await;
+            return self.await_change(deadline, self.raft.change_membership(change, false)).await;
         }
         let change = ChangeMembers::RemoveNodes(BTreeSet::from([node]));
-        self.in_time(deadline, self.raft.change_membership(change, false)).await
+        self.await_change(deadline, self.raft.change_membership(change, false)).await
     }
 
-    /// The voters that would remain have to hold a majority of healthy ones: those that answer a heartbeat sent from now
-    /// on, within one election timeout. An earlier answer proves nothing about a node that died since.
+    /// A majority of the remaining voters must acknowledge a new heartbeat within one election timeout. An earlier
+    /// acknowledgement proves nothing about a node that has died since.
     async fn check_majority_without(&self, node: u64) -> Result<(), ChangeError> {
         let members = self.cluster_members.load_full();
         let remaining: Vec<u64> = members.voters().map(|voter| voter.id).filter(|id| *id != node).collect();
         let needed = remaining.len() / 2 + 1;
-        let (asked, patience) = (Rt::Instant::now(), Instant::now() + self.election_max);
+        let (sent_at, deadline) = (Rt::Instant::now(), Instant::now() + self.election_max);
         // Refused only by a node that has stopped, which the change itself reports.
         let _ = self.raft.trigger().heartbeat().await;
         loop {
-            let has_answered = |id: &&u64| **id == self.me() || self.answered(**id).is_some_and(|at| at >= asked);
-            let healthy = remaining.iter().filter(has_answered).count();
+            let has_acked = |id: &&u64| **id == self.me() || self.last_ack(**id).is_some_and(|at| at >= sent_at);
+            let healthy = remaining.iter().filter(has_acked).count();
             if healthy >= needed && !remaining.is_empty() {
                 return Ok(());
             }
-            if Instant::now() >= patience {
+            if Instant::now() >= deadline {
                 return Err(ChangeError::MajorityAtRisk { healthy, needed });
             }
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     }
 
-    /// When the newest heartbeat that the follower answered was sent.
-    fn answered(&self, node: u64) -> Option<Rt::Instant> {
+    /// Send time of the latest heartbeat that the follower acknowledged.
+    fn last_ack(&self, node: u64) -> Option<Rt::Instant> {
         let at = self.metrics(|metrics| metrics.heartbeat.as_ref().and_then(|heartbeat| heartbeat.get(&node).cloned().flatten()));
         at.map(|at| *at)
     }
 
-    /// Whether the follower answered within the last two election timeouts.
-    fn is_answering(&self, node: u64) -> bool {
-        self.answered(node).is_some_and(|at| openraft::Instant::elapsed(&at) <= self.election_max * 2)
+    /// Whether the follower responded within the last two election timeouts.
+    fn is_responsive(&self, node: u64) -> bool {
+        self.last_ack(node).is_some_and(|at| openraft::Instant::elapsed(&at) <= self.election_max * 2)
     }
 
-    /// Whether a majority of the voters, this node among them, answered within the last election timeout.
-    pub(crate) fn is_majority_answering(&self) -> bool {
+    /// Whether a majority, including this node, responded within the last election timeout.
+    pub(crate) fn has_quorum_contact(&self) -> bool {
         let members = self.cluster_members.load_full();
         let voters: Vec<u64> = members.voters().map(|voter| voter.id).collect();
-        let has_answered = |id: u64| self.answered(id).is_some_and(|at| openraft::Instant::elapsed(&at) <= self.election_max);
-        let answering = voters.iter().filter(|id| **id == self.me() || has_answered(**id)).count();
-        answering * 2 > voters.len()
+        let has_acked = |id: u64| self.last_ack(id).is_some_and(|at| openraft::Instant::elapsed(&at) <= self.election_max);
+        let responsive = voters.iter().filter(|id| **id == self.me() || has_acked(**id)).count();
+        responsive * 2 > voters.len()
     }
 
-    /// The other voters, the one with most of the log first, whether they answer or not.
+    /// The other voters, most up-to-date first, responsive or not.
     pub(crate) fn possible_successors(&self) -> Vec<u64> {
         let members = self.cluster_members.load_full();
         let mut others: Vec<u64> = members.voters().map(|voter| voter.id).filter(|id| *id != self.me()).collect();
@@ -184,7 +184,7 @@ impl<Rt: Runtime> Core<Rt> {
 
     pub(crate) async fn transfer_leader(&self, to: Option<u64>, deadline: Instant) -> Result<u64, ChangeError> {
         self.require_leadership()?;
-        let is_anybody_fine = to.is_none();
+        let accepts_any = to.is_none();
         let to = match to {
             Some(to) => to,
             None => self.best_successor().ok_or(ChangeError::NotTakenOver)?,
@@ -198,17 +198,17 @@ impl<Rt: Runtime> Core<Rt> {
         }
         drop(members);
         self.raft.trigger().transfer_leader(to).await.map_err(|_| ChangeError::Stopped)?;
-        self.wait_for_leader(to, is_anybody_fine, deadline).await
+        self.wait_for_leader(to, accepts_any, deadline).await
     }
 
-    /// Waits until somebody else leads. The one asked may be late and lose to another: then nobody has to wait for it.
-    async fn wait_for_leader(&self, to: u64, is_anybody_fine: bool, deadline: Instant) -> Result<u64, ChangeError> {
+    /// Waits until another node leads. The target may lose the election to a third one.
+    async fn wait_for_leader(&self, to: u64, accepts_any: bool, deadline: Instant) -> Result<u64, ChangeError> {
         let mut metrics = self.raft.metrics();
         let taken_over = async {
             loop {
                 let leader = metrics.borrow_watched().current_leader.filter(|leader| *leader != self.me());
                 match leader {
-                    Some(leader) if leader == to || is_anybody_fine => return Ok(leader),
+                    Some(leader) if leader == to || accepts_any => return Ok(leader),
                     Some(_) => return Err(ChangeError::NotTakenOver),
                     None => metrics.changed().await.map_err(|_| ChangeError::Stopped)?,
                 }
@@ -217,7 +217,7 @@ impl<Rt: Runtime> Core<Rt> {
         tokio::time::timeout_at(deadline, taken_over).await.unwrap_or(Err(ChangeError::NotTakenOver))
     }
 
-    /// The voter that has most of the log, and answers.
+    /// The most up-to-date responsive voter.
     pub(crate) fn best_successor(&self) -> Option<u64> {
         self.best_successor_if(|_| true)
     }
@@ -234,7 +234,7 @@ impl<Rt: Runtime> Core<Rt> {
     fn best_successor_if(&self, is_fit: impl Fn(u64) -> bool) -> Option<u64> {
         let members = self.cluster_members.load_full();
         let others = members.voters().map(|voter| voter.id);
-        let others = others.filter(|id| *id != self.me() && self.is_answering(*id) && is_fit(*id));
+        let others = others.filter(|id| *id != self.me() && self.is_responsive(*id) && is_fit(*id));
         others.max_by_key(|id| self.matched_index(*id))
     }
 
@@ -245,21 +245,21 @@ impl<Rt: Runtime> Core<Rt> {
         if self.is_leader() { Ok(()) } else { Err(ChangeError::NotLeader { leader: self.leader() }) }
     }
 
-    /// Awaits a change; past the deadline its outcome is unknown, for it goes on without us.
-    async fn in_time<T>(
+    /// Awaits a change. Past the deadline it continues, so its outcome is unknown.
+    async fn await_change<T>(
         &self,
         deadline: Instant,
         change: impl Future<Output = Result<T, WriteError<Rt>>>,
     ) -> Result<(), ChangeError> {
         match tokio::time::timeout_at(deadline, change).await {
-            Ok(Ok(_)) => self.wait_for_roster(deadline).await,
+            Ok(Ok(_)) => self.await_membership(deadline).await,
             Ok(Err(error)) => Err(change_error(error)),
             Err(_) => Err(ChangeError::UnknownOutcome),
         }
     }
 
-    /// The change is committed; the roster follows in a moment, and callers may rely on it.
-    async fn wait_for_roster(&self, deadline: Instant) -> Result<(), ChangeError> {
+    /// Waits until the cached membership reflects the committed change, which callers rely on.
+    async fn await_membership(&self, deadline: Instant) -> Result<(), ChangeError> {
         loop {
             let recorded = self.metrics(|metrics| Members::of(metrics.membership_config.membership()));
             if **self.cluster_members.load() == recorded || Instant::now() >= deadline {

@@ -1,8 +1,7 @@
 //! The glue between openraft and the rest: type configuration, log, state machine, and the node behind a handle.
 //!
-//! Everything here is generic over the runtime, and the state machine over the application. Start with `types`; then
-//! `log`, `machine` and `snapshot` (storage as openraft wants it), `core` (the port behind a handle), `rounds` (read
-//! indexes) and `members` (membership changes), and `record` (what is known of the members). `health` watches disk, openraft and leadership.
+//! Everything here is generic over the runtime. Start with `types`; then `log`, `machine` and `snapshot` (storage adapters),
+//! `core` (behind the handle), `rounds` (read indexes), `members` (membership changes), `record` (member status) and `watchers`.
 
 pub(crate) mod blocking;
 #[cfg(test)]

@@ -60,7 +60,7 @@ struct Follower {
 
 impl Follower {
     async fn start() -> Self {
-        let (home, log, writer, files) = empty_store(Arc::new(Inline));
+        let (data_dir, log, writer, files) = empty_store(Arc::new(Inline));
         let (is_stalled, stalled) = watch::channel(false);
         TokioSpawner.spawn("store-log", Box::pin(drive(writer, stalled)));
         let (machine, applied) = Machine::open(Box::new(Counter(0)), files.clone(), Arc::default()).await.unwrap();
@@ -68,7 +68,7 @@ impl Follower {
         let identity = Identity { cluster_id: 1, epoch: 1, group: 0, me: Member::default() };
         let peers = Peers::new(identity, network, spawner, log.appended(), Arc::new(Contacts::new(clock)));
         let raft = Raft::new(2, Arc::default(), Factory { peers }, log.clone(), machine).await.unwrap();
-        Self { installer: Installer::new(raft.clone()), raft, log, files, applied, is_stalled, _home: home }
+        Self { installer: Installer::new(raft.clone()), raft, log, files, applied, is_stalled, _home: data_dir }
     }
 
     /// The leader of `term` sends these entries, which are all of term 1.
@@ -85,11 +85,11 @@ impl Follower {
     /// The leader of term 2 sends a snapshot. False if the follower has stopped.
     async fn install(&self, path: Path, snapshot: Snapshot) -> bool {
         let vote = Vote::new_committed(2, 1);
-        let answer = match path {
+        let response = match path {
             Path::Guarded => self.installer.install(vote, snapshot).await.ok(),
-            Path::Unguarded => self.raft.install_full_snapshot(vote, snapshot).await.ok().map(|answer| answer.vote),
+            Path::Unguarded => self.raft.install_full_snapshot(vote, snapshot).await.ok().map(|response| response.vote),
         };
-        answer == Some(vote)
+        response == Some(vote)
     }
 
     async fn applies(&self, index: u64) -> bool {

@@ -1,6 +1,6 @@
-//! The record of members: what the leader knows of each of them, the same on every node.
+//! Member status, as the leader sees it.
 //!
-//! The leader answers every probe with it. A node without a leader shows what it knows by itself.
+//! The leader includes it in every probe response. A node without a leader shows its local view.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::limits::RECORD_AGE_MAX;
 use crate::runtime::Runtime;
 use crate::status::{MemberStatus, Presence};
 
-/// See the module text.
+/// Merges the local view of the members with the leader's.
 pub(crate) struct MemberRecords<Rt: Runtime> {
     pub(crate) raft: Raft<Rt, Machine>,
     pub(crate) me: u64,
@@ -28,13 +28,13 @@ pub(crate) struct MemberRecords<Rt: Runtime> {
     pub(crate) cluster_members: ClusterMembers,
     pub(crate) peer_clocks: Arc<PeerClocks>,
     pub(crate) contacts: Arc<Contacts>,
-    /// What the leader said last.
-    pub(crate) told: ArcSwapOption<LeaderRecord>,
-    /// Why this node answers no checks.
+    /// The leader's latest record.
+    pub(crate) received: ArcSwapOption<LeaderRecord>,
+    /// Why this node serves no checks.
     pub(crate) unready: ArcSwapOption<String>,
 }
 
-/// What a leader said of the members.
+/// The member status received from a leader.
 pub(crate) struct LeaderRecord {
     leader: u64,
     at: BootTime,
@@ -43,46 +43,46 @@ pub(crate) struct LeaderRecord {
 
 /// The leader's record as of now.
 struct KnownRecord<'t> {
-    told: &'t LeaderRecord,
+    received: &'t LeaderRecord,
     age: Duration,
     /// How far the leader's wall clock lies ahead of this node's.
     leader_offset_ms: Option<i64>,
 }
 
 impl<Rt: Runtime> MemberRecords<Rt> {
-    /// Why this node answers no checks now; empty if it does.
+    /// Why this node serves no checks; empty if it does.
     pub(crate) fn unready(&self) -> String {
         self.unready.load().as_deref().cloned().unwrap_or_default()
     }
 
     /// All members, by id.
-    pub(crate) fn lines(&self, metrics: &RaftMetrics<Rt>) -> Vec<MemberStatus> {
+    pub(crate) fn statuses(&self, metrics: &RaftMetrics<Rt>) -> Vec<MemberStatus> {
         let leads = metrics.current_leader == Some(self.me);
-        let told = self.told.load();
+        let received = self.received.load();
         let now = self.peer_clocks.now();
-        let is_heeded =
-            |told: &&LeaderRecord| !leads && metrics.current_leader == Some(told.leader) && now.since(told.at) <= RECORD_AGE_MAX;
-        let heard = told.as_deref().filter(is_heeded).map(|told| KnownRecord {
-            told,
-            age: now.since(told.at),
-            leader_offset_ms: self.peer_clocks.report(told.leader).and_then(|report| self.peer_clocks.offset_ms(&report)),
+        let is_current =
+            |received: &&LeaderRecord| !leads && metrics.current_leader == Some(received.leader) && now.since(received.at) <= RECORD_AGE_MAX;
+        let known = received.as_deref().filter(is_current).map(|received| KnownRecord {
+            received,
+            age: now.since(received.at),
+            leader_offset_ms: self.peer_clocks.report(received.leader).and_then(|report| self.peer_clocks.offset_ms(&report)),
         });
-        let line = |entry: &Entry| {
-            let line = self.own_line(entry, metrics);
-            match heard.as_ref().and_then(|heard| Some((heard, heard.told.by_id.get(&entry.member.id)?))) {
-                Some((heard, record)) => self.completed(line, record, heard),
-                // Others ask the leader, not this node: what it heard of them is of the time when it led.
-                None if !leads && line.presence == Presence::Unknown => {
-                    MemberStatus { heard_ago: None, wall_offset_ms: None, ..line }
+        let status = |entry: &Entry| {
+            let status = self.local_status(entry, metrics);
+            match known.as_ref().and_then(|known| Some((known, known.received.by_id.get(&entry.member.id)?))) {
+                Some((known, record)) => self.merge(status, record, known),
+                // Only the leader receives probes, so these samples date from when this node led.
+                None if !leads && status.presence == Presence::Unknown => {
+                    MemberStatus { heard_ago: None, wall_offset_ms: None, ..status }
                 }
-                None => line,
+                None => status,
             }
         };
-        self.cluster_members.load().iter().map(line).collect()
+        self.cluster_members.load().iter().map(status).collect()
     }
 
-    /// What this node knows by itself.
-    fn own_line(&self, entry: &Entry, metrics: &RaftMetrics<Rt>) -> MemberStatus {
+    /// The local view of a member.
+    fn local_status(&self, entry: &Entry, metrics: &RaftMetrics<Rt>) -> MemberStatus {
         let id = entry.member.id;
         let last = metrics.last_log_index.unwrap_or(0);
         let matched = metrics.replication.as_ref().and_then(|replication| replication.get(&id));
@@ -104,37 +104,37 @@ impl<Rt: Runtime> MemberRecords<Rt> {
         }
     }
 
-    /// The same with what only the leader knows. This node knows itself and the leader best.
-    fn completed(&self, line: MemberStatus, record: &wire::MemberRecord, heard: &KnownRecord<'_>) -> MemberStatus {
-        let line = MemberStatus {
+    /// Adds the leader's data. For this node and the leader, local samples are better.
+    fn merge(&self, status: MemberStatus, record: &wire::MemberRecord, known: &KnownRecord<'_>) -> MemberStatus {
+        let status = MemberStatus {
             matched_index: record.matched_index,
             lag: record.lag,
-            supported_version: line.supported_version.or(record.supported_version),
-            ..line
+            supported_version: status.supported_version.or(record.supported_version),
+            ..status
         };
-        if line.member.id == self.me || line.member.id == heard.told.leader {
-            return line;
+        if status.member.id == self.me || status.member.id == known.received.leader {
+            return status;
         }
-        let offset_ms = record.wall_offset_ms.zip(heard.leader_offset_ms);
+        let offset_ms = record.wall_offset_ms.zip(known.leader_offset_ms);
         MemberStatus {
             supported_version: record.supported_version,
             wall_offset_ms: offset_ms.map(|(theirs, leaders)| theirs.saturating_add(leaders)),
-            heard_ago: record.heard_ago_ms.map(|ms| Duration::from_millis(ms).saturating_add(heard.age)),
-            ..line
+            heard_ago: record.heard_ago_ms.map(|ms| Duration::from_millis(ms).saturating_add(known.age)),
+            ..status
         }
     }
 
-    /// The record for a member that asks; nobody's unless this node leads.
+    /// The record for a probe response; empty unless this node leads.
     pub(crate) fn for_members(&self) -> Vec<wire::MemberRecord> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         if metrics.current_leader != Some(self.me) {
             return Vec::new();
         }
-        self.lines(&metrics).into_iter().map(record_out).collect()
+        self.statuses(&metrics).into_iter().map(record_out).collect()
     }
 
-    /// Takes in what the leader says.
+    /// Stores the leader's record.
     pub(crate) fn learn(&self, leader: u64, records: Vec<wire::MemberRecord>) {
         if records.is_empty() {
             return;
@@ -142,36 +142,36 @@ impl<Rt: Runtime> MemberRecords<Rt> {
         for record in records.iter().filter(|record| record.node != leader && record.node != self.me) {
             match record.state() {
                 wire::MemberState::Up => {
-                    self.contacts.answered(record.node);
-                    self.contacts.says(record.node, &record.why);
+                    self.contacts.mark_up(record.node);
+                    self.contacts.set_unready(record.node, &record.why);
                 }
                 wire::MemberState::Away => self.contacts.away(record.node, record.away_since_ms, record.why.clone()),
                 wire::MemberState::Unspecified => {}
             }
         }
         if let Some(own) = records.iter().find(|record| record.node == leader) {
-            self.contacts.says(leader, &own.why);
+            self.contacts.set_unready(leader, &own.why);
         }
         let by_id = records.into_iter().map(|record| (record.node, record)).collect();
-        self.told.store(Some(Arc::new(LeaderRecord { leader, at: self.peer_clocks.now(), by_id })));
+        self.received.store(Some(Arc::new(LeaderRecord { leader, at: self.peer_clocks.now(), by_id })));
     }
 }
 
-fn record_out(line: MemberStatus) -> wire::MemberRecord {
-    let (state, away_since_ms) = match line.presence {
+fn record_out(status: MemberStatus) -> wire::MemberRecord {
+    let (state, away_since_ms) = match status.presence {
         Presence::Up => (wire::MemberState::Up, 0),
         Presence::Away { since_ms } => (wire::MemberState::Away, since_ms),
         Presence::Unknown => (wire::MemberState::Unspecified, 0),
     };
     wire::MemberRecord {
-        node: line.member.id,
-        matched_index: line.matched_index,
-        lag: line.lag,
-        supported_version: line.supported_version,
-        wall_offset_ms: line.wall_offset_ms,
-        heard_ago_ms: line.heard_ago.map(|ago| u64::try_from(ago.as_millis()).unwrap_or(u64::MAX)),
+        node: status.member.id,
+        matched_index: status.matched_index,
+        lag: status.lag,
+        supported_version: status.supported_version,
+        wall_offset_ms: status.wall_offset_ms,
+        heard_ago_ms: status.heard_ago.map(|ago| u64::try_from(ago.as_millis()).unwrap_or(u64::MAX)),
         state: state.into(),
         away_since_ms,
-        why: line.why.unwrap_or_default(),
+        why: status.why.unwrap_or_default(),
     }
 }

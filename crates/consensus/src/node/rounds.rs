@@ -1,6 +1,6 @@
-//! Read indexes on the leader: each is confirmed by a round to a majority that starts after the question arrived.
+//! Read indexes on the leader. Each is confirmed by a quorum round that starts after its request arrived.
 //!
-//! One round runs at a time. Questions that arrive meanwhile share the next one, so that their number does not matter.
+//! One round runs at a time; requests that arrive meanwhile share the next one.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -14,52 +14,51 @@ use super::live_counters::LiveCounters;
 use super::machine::Machine;
 use super::types::Raft;
 use crate::freshness::sabotage::Faults;
-use crate::limits::{READ_ROUND_MAX, READS_IN_FLIGHT_MAX};
+use crate::limits::{READ_ROUND_TIMEOUT, READS_IN_FLIGHT_MAX};
 use crate::runtime::Runtime;
 
-/// What the leader says to a question.
+/// The result of a read index request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Confirmation {
-    /// Everything acknowledged before the question arrived lies at or below this index.
+    /// Everything acknowledged before the request arrived is at or below this index.
     Confirmed { index: u64 },
     /// This node does not lead.
     NotLeader { leader: Option<u64> },
-    /// No majority answered in time, or too many questions wait.
+    /// No majority responded in time, or the queue is full.
     NotConfirmed,
 }
 
-/// See the module text.
+/// Batches read index requests into quorum rounds.
 pub(crate) struct Rounds<Rt: Runtime> {
     raft: Raft<Rt, Machine>,
     counters: Arc<LiveCounters>,
     faults: Faults,
     queue: Mutex<Queue>,
-    /// Told with each question.
-    asked: Notify,
+    /// Notified for each request.
+    requested: Notify,
 }
 
 #[derive(Default)]
 struct Queue {
     waiting: Vec<oneshot::Sender<Confirmation>>,
-    /// Nobody answers any more.
     is_closed: bool,
 }
 
 impl<Rt: Runtime> Rounds<Rt> {
     pub(crate) fn new(raft: Raft<Rt, Machine>, counters: Arc<LiveCounters>, faults: Faults) -> Self {
-        Self { raft, counters, faults, queue: Mutex::default(), asked: Notify::new() }
+        Self { raft, counters, faults, queue: Mutex::default(), requested: Notify::new() }
     }
 
-    /// Asks for a read index; the round starts after this call.
+    /// Requests a read index; the round starts after this call.
     pub(crate) async fn confirm(&self) -> Confirmation {
         if self.faults.skips_quorum_round() {
-            return self.answer_from_memory();
+            return self.confirm_locally();
         }
-        let (sender, answer) = oneshot::channel();
+        let (sender, response) = oneshot::channel();
         if !self.enqueue(sender) {
             return Confirmation::NotConfirmed;
         }
-        answer.await.unwrap_or(Confirmation::NotConfirmed)
+        response.await.unwrap_or(Confirmation::NotConfirmed)
     }
 
     fn enqueue(&self, sender: oneshot::Sender<Confirmation>) -> bool {
@@ -69,49 +68,49 @@ impl<Rt: Runtime> Rounds<Rt> {
         }
         queue.waiting.push(sender);
         drop(queue);
-        self.asked.notify_one();
+        self.requested.notify_one();
         true
     }
 
-    /// Answers until `stop` becomes true. On the runtime of consensus, so that a round changes threads on its way here and back
-    /// and not in between.
+    /// Serves requests until `stop` becomes true. Runs on the consensus runtime, so that a round needs no further thread
+    /// switches.
     pub(crate) async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
         tokio::select! {
             biased;
             _ = stop.wait_for(|stop| *stop) => {}
-            () = self.answer_questions() => {}
+            () = self.serve() => {}
         }
         let mut queue = self.queue.lock().expect("no panic happens under this lock");
-        // Whoever waits hears that nothing was confirmed.
+        // Dropping the senders fails all waiters.
         *queue = Queue { waiting: Vec::new(), is_closed: true };
     }
 
-    async fn answer_questions(&self) {
+    async fn serve(&self) {
         loop {
-            let waiting = self.next_questions();
+            let waiting = self.take_batch();
             if waiting.is_empty() {
-                self.asked.notified().await;
+                self.requested.notified().await;
                 continue;
             }
             let confirmation = self.round().await;
-            self.counters.read_rounds.one();
+            self.counters.read_rounds.increment();
             if matches!(confirmation, Confirmation::Confirmed { .. }) {
                 self.counters.reads_confirmed.add(waiting.len() as u64);
             }
             for sender in waiting {
-                // The one who asked may have given up.
+                // The caller may have timed out.
                 let _ = sender.send(confirmation);
             }
         }
     }
 
-    fn next_questions(&self) -> Vec<oneshot::Sender<Confirmation>> {
+    fn take_batch(&self) -> Vec<oneshot::Sender<Confirmation>> {
         std::mem::take(&mut self.queue.lock().expect("no panic happens under this lock").waiting)
     }
 
     async fn round(&self) -> Confirmation {
-        // No age of a former acknowledgement is accepted, and heartbeats go out at once.
-        let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(READ_ROUND_MAX);
+        // No lease: send heartbeats now.
+        let option = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(READ_ROUND_TIMEOUT);
         match self.raft.get_read_linearizer(option).await {
             Ok(linearizer) => Confirmation::Confirmed { index: linearizer.read_log_id().index() },
             Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => {
@@ -123,8 +122,8 @@ impl<Rt: Runtime> Rounds<Rt> {
         }
     }
 
-    /// The broken build's answer: what this node believes, without asking anybody.
-    fn answer_from_memory(&self) -> Confirmation {
+    /// The sabotaged build skips the quorum round.
+    fn confirm_locally(&self) -> Confirmation {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         if metrics.current_leader != Some(metrics.id) {

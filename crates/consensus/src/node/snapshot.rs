@@ -1,19 +1,18 @@
-//! Snapshot files in the form that openraft wants: built from a frozen state, read into the application, sent and received.
+//! Adapts the store's snapshot files to openraft.
 
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use tidegate_platform::Spawner;
+use tidegate_platform::{Backoff, Spawner};
 use tidegate_store as store;
 use tidegate_store::{SnapshotHeader, Snapshots};
 
 use super::blocking;
-use super::types::{CommittedLeaderId, Record, SnapshotMeta, StoredMembership, log_id, term_of};
+use super::types::{CommittedLeaderId, Record, SnapshotMeta, log_id, term_of};
 use crate::application::Frozen;
 use crate::codec::{retired_from_disk, stored_membership_from_disk, stored_membership_to_disk};
-use crate::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_PAUSE_MAX, SNAPSHOT_PAUSE_MIN, SNAPSHOT_RECORD_BYTES_MAX};
+use crate::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_BACKOFF_MAX, SNAPSHOT_BACKOFF_MIN, SNAPSHOT_RECORD_BYTES_MAX};
 
 /// A snapshot with its description.
 pub(crate) type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Record, SnapshotData>;
@@ -22,7 +21,7 @@ pub(crate) type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Record, Sn
 pub(crate) enum SnapshotData {
     /// A complete, verified file.
     Stored {
-        /// The folder it lies in.
+        /// Its directory.
         snapshots: Snapshots,
         /// Which one.
         meta: store::SnapshotMeta,
@@ -36,29 +35,29 @@ impl SnapshotData {
     pub(crate) fn retired(&self) -> io::Result<BTreeSet<u64>> {
         match self {
             Self::Stored { meta, .. } => retired_from_disk(&meta.membership).map_err(io::Error::other),
-            Self::Received(_) => Err(io::Error::other("a received snapshot is read only after it was kept")),
+            Self::Received(_) => Err(io::Error::other("a received snapshot is read only after it is stored")),
         }
     }
 
-    /// The records, verified as they are read: the last one is an error if the whole does not fit.
+    /// The records. The last item is an error if verification fails.
     pub(crate) fn records(&self) -> io::Result<impl Iterator<Item = io::Result<Vec<u8>>> + use<>> {
         match self {
             Self::Stored { snapshots, meta } => {
                 let reader = snapshots.read(meta).map_err(io::Error::other)?;
                 Ok(reader.map(|record| record.map_err(io::Error::other)))
             }
-            Self::Received(_) => Err(io::Error::other("a received snapshot is read only after it was kept")),
+            Self::Received(_) => Err(io::Error::other("a received snapshot is read only after it is stored")),
         }
     }
 }
 
-/// The snapshot folder of one node. Cheap to clone.
+/// The snapshot directory of one node. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct SnapshotFiles {
     snapshots: Snapshots,
     spawner: Arc<dyn Spawner>,
     epoch: u64,
-    /// Counts who has these files: a snapshot that waits for room is the only one when the node has gone.
+    /// Counts the clones, so that a waiting build notices that the node has shut down.
     holders: Arc<()>,
 }
 
@@ -91,8 +90,8 @@ impl SnapshotFiles {
         Ok(Some((raft_meta, SnapshotData::Stored { snapshots: self.snapshots.clone(), meta })))
     }
 
-    /// Writes a frozen state into a new file, verified and durable when this returns. It waits where there is no room, or the
-    /// state has to wait for something: until then the log keeps its entries, and openraft asks for no other snapshot.
+    /// Writes a verified, durable snapshot. Retries while the disk is full or the state is not ready; meanwhile the log retains
+    /// its entries, and openraft starts no other build.
     pub(crate) async fn build(
         &self,
         meta: SnapshotMeta,
@@ -100,8 +99,9 @@ impl SnapshotFiles {
         mut frozen: Box<dyn Frozen>,
     ) -> io::Result<SnapshotData> {
         let header = Arc::new(header_of(&meta, &retired, self.epoch));
-        let mut pause = SNAPSHOT_PAUSE_MIN;
+        let mut backoff = Backoff::new(SNAPSHOT_BACKOFF_MIN, SNAPSHOT_BACKOFF_MAX);
         loop {
+let delay = backoff.next_delay();
             let (snapshots, header) = (self.snapshots.clone(), Arc::clone(&header));
             let work = move || {
                 let written = write(&snapshots, &header, &*frozen);
@@ -109,22 +109,20 @@ impl SnapshotFiles {
             };
             let (back, written) = self.blocking("build-snapshot", work).await?;
             match written {
-                Err(error) if can_wait(&error) && Arc::strong_count(&self.holders) > 1 => {
-                    if pause == SNAPSHOT_PAUSE_MAX {
-                        tracing::warn!(%error, "a snapshot waits");
+                Err(error) if is_retryable(&error) && Arc::strong_count(&self.holders) > 1 => {
+                    if delay == SNAPSHOT_BACKOFF_MAX {
+                        tracing::warn!(%error, "cannot write the snapshot yet, retrying");
                     }
                 }
                 written => return written.map(|meta| SnapshotData::Stored { snapshots: self.snapshots.clone(), meta }),
             }
             frozen = back;
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(SNAPSHOT_PAUSE_MAX);
+            tokio::time::sleep(delay).await;
         }
     }
 
-    /// Verifies received bytes and makes them the newest snapshot, durably. One that lies here is kept already; one of
-    /// another folder, as openraft's own suite hands over, is copied.
-    pub(crate) async fn keep(&self, data: SnapshotData) -> io::Result<SnapshotData> {
+    /// Verifies and durably stores a received snapshot. One from another directory, as openraft's test suite passes, is copied.
+    pub(crate) async fn persist(&self, data: SnapshotData) -> io::Result<SnapshotData> {
         match data {
             SnapshotData::Stored { ref meta, .. } if self.snapshots.list().contains(meta) => Ok(data),
             SnapshotData::Stored { snapshots: other, meta } => {
@@ -143,7 +141,7 @@ impl SnapshotFiles {
     }
 }
 
-fn write(snapshots: &Snapshots, header: &SnapshotHeader, frozen: &dyn Frozen) -> io::Result<store::SnapshotMeta> {
+pub(crate) fn write(snapshots: &Snapshots, header: &SnapshotHeader, frozen: &dyn Frozen) -> io::Result<store::SnapshotMeta> {
     let mut writer = snapshots.begin(header).map_err(io::Error::other)?;
     frozen.write(&mut |record| {
         if record.len() > SNAPSHOT_RECORD_BYTES_MAX {
@@ -155,8 +153,8 @@ fn write(snapshots: &Snapshots, header: &SnapshotHeader, frozen: &dyn Frozen) ->
     snapshots.finish(writer).map_err(io::Error::other)
 }
 
-/// Whether the same may go well a moment later.
-fn can_wait(error: &io::Error) -> bool {
+/// Whether a retry may succeed.
+fn is_retryable(error: &io::Error) -> bool {
     let fault = error.get_ref().and_then(|source| source.downcast_ref::<store::Fault>());
     error.kind() == io::ErrorKind::WouldBlock || fault.is_some_and(store::Fault::is_full)
 }
@@ -179,12 +177,8 @@ fn header_of(meta: &SnapshotMeta, retired: &BTreeSet<u64>, epoch: u64) -> Snapsh
 fn meta_from_store(meta: &store::SnapshotMeta) -> io::Result<SnapshotMeta> {
     Ok(SnapshotMeta {
         last_log_id: meta.last.map(|id| log_id(id.term, id.index)),
-        last_membership: membership_of(&meta.membership).map_err(|reason| {
-            io::Error::other(format!("the membership in {} cannot be understood: {reason}", meta.path().display()))
+        last_membership: stored_membership_from_disk(&meta.membership).map_err(|reason| {
+            io::Error::other(format!("the membership in {} cannot be decoded: {reason}", meta.path().display()))
         })?,
     })
-}
-
-fn membership_of(stored: &Bytes) -> Result<StoredMembership, crate::codec::CodecError> {
-    stored_membership_from_disk(stored)
 }

@@ -1,4 +1,4 @@
-//! openraft's type configuration: what an entry, a node and an answer are here.
+//! openraft's type configuration.
 //!
 //! Leaders are identified by their term alone (`leader_id_std`): one leader per term, and a log id is (term, index). This
 //! is stored and cannot be changed later.
@@ -18,7 +18,7 @@ pub(crate) struct Types<Rt>(PhantomData<fn() -> Rt>);
 
 impl<Rt: Runtime> RaftTypeConfig for Types<Rt> {
     type D = Payload;
-    type R = Answer;
+    type R = ApplyResponse;
     type NodeId = u64;
     type Node = Record;
     type Term = u64;
@@ -63,9 +63,9 @@ impl Record {
     }
 }
 
-/// What the application answered; empty for blank and membership entries.
+/// The application's response; empty for blank and membership entries.
 #[derive(Debug)]
-pub(crate) struct Answer(pub(crate) Bytes);
+pub(crate) struct ApplyResponse(pub(crate) Bytes);
 
 pub(crate) type LeaderId = leader_id_std::LeaderId<u64, u64>;
 pub(crate) type CommittedLeaderId = <LeaderId as openraft::vote::RaftLeaderId>::Committed;
@@ -100,7 +100,7 @@ impl fmt::Display for Payload {
     }
 }
 
-// Written by hand: derived ones would ask the same of the runtime, which is only a name here.
+// Derives would require these traits of the runtime, which is only a marker here.
 impl<Rt> Clone for Types<Rt> {
     fn clone(&self) -> Self {
         *self

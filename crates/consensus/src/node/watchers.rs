@@ -1,4 +1,4 @@
-//! What is watched while a node runs: openraft's metrics, the disk, the majority and the clock.
+//! Background monitors: openraft's metrics, the disk, the quorum and the clock.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,15 +10,15 @@ use super::core::Core;
 use super::log::Pending;
 use crate::cluster_members::Members;
 use crate::fault::Fault;
-use crate::limits::{CLOCK_WATCH_INTERVAL, DISK_SLOW_MAX, DISK_STALL_MAX, MAJORITY_WATCH_INTERVAL, OWN_GAP_MIN};
+use crate::limits::{CLOCK_WATCH_INTERVAL, DISK_SLOW_MAX, DISK_STALL_MAX, MAJORITY_WATCH_INTERVAL, SUSPEND_GAP_MIN};
 use crate::runtime::Runtime;
 use crate::status::Leadership;
 
-/// Follows openraft's metrics: roster, leadership, and whether it still runs.
+/// Tracks membership, leadership and fatal errors in openraft's metrics.
 pub(crate) async fn follow_metrics<Rt: Runtime>(core: Arc<Core<Rt>>) {
     let mut metrics = core.raft.metrics();
     let mut stop = core.health.stopping();
-    // Metrics change with every entry, the membership hardly ever: it is one object until then.
+    // Metrics change with every entry, but the membership stays the same `Arc` until it changes.
     let mut membership = None;
     loop {
         let (leadership, running) = {
@@ -37,7 +37,7 @@ pub(crate) async fn follow_metrics<Rt: Runtime>(core: Arc<Core<Rt>>) {
             }
             if known.leader != leadership.leader {
                 tracing::info!(term = leadership.term, leader = ?leadership.leader, "leadership changed");
-                core.counters.leader_changes.one();
+                core.counters.leader_changes.increment();
             }
             *known = leadership;
             true
@@ -46,7 +46,7 @@ pub(crate) async fn follow_metrics<Rt: Runtime>(core: Arc<Core<Rt>>) {
             Ok(()) => {}
             Err(Fatal::StorageError(error)) => core.health.fail(Fault::Storage { reason: error.to_string() }),
             Err(Fatal::Panicked) => core.health.fail(Fault::Panicked),
-            // Orderly, if we asked for it; `fail` knows.
+            // `fail` ignores this during shutdown.
             Err(Fatal::Stopped) => core.health.fail(Fault::Panicked),
         }
         tokio::select! {
@@ -62,24 +62,19 @@ pub(crate) async fn follow_metrics<Rt: Runtime>(core: Arc<Core<Rt>>) {
     }
 }
 
-/// Watches the disk: a slow one costs the leadership, a stalled one the node.
+/// A slow disk causes a leadership transfer; a stalled one is fatal.
 pub(crate) async fn watch_disk<Rt: Runtime>(core: Arc<Core<Rt>>, pending: Pending) {
     let mut stop = core.health.stopping();
-    let mut looked = pending.now();
-    loop {
-        tokio::select! {
-            biased;
-            _ = stop.wait_for(|stop| *stop) => return,
-            () = tokio::time::sleep(Duration::from_millis(250)) => {}
-        }
+    let mut last_check = pending.now();
+    while tick(&mut stop, Duration::from_millis(250)).await {
         let now = pending.now();
-        // Nobody can have seen the disk stall while this process was stopped, or the machine suspended.
-        if now.since(std::mem::replace(&mut looked, now)) > OWN_GAP_MIN {
-            pending.begin_anew();
+        // Time during which the process was suspended is not a stall.
+        if now.since(std::mem::replace(&mut last_check, now)) > SUSPEND_GAP_MIN {
+            pending.restart_timer();
         }
         let stalled = pending.stalled_for();
-        // A full disk does what it is asked: it says that it is full. The log goes on when there is room.
-        if stalled > DISK_STALL_MAX && !core.is_disk_waited_for() {
+        // A full disk is not stalled: the log resumes when space is freed.
+        if stalled > DISK_STALL_MAX && !core.awaits_disk_space() {
             let stalled_ms = stalled.as_millis().try_into().unwrap_or(u64::MAX);
             core.health.fail(Fault::DiskStalled { stalled_ms });
             return;
@@ -88,39 +83,34 @@ pub(crate) async fn watch_disk<Rt: Runtime>(core: Arc<Core<Rt>>, pending: Pendin
             && core.is_leader()
             && let Some(successor) = core.best_successor()
         {
-            tracing::warn!(?stalled, successor, "the disk is slow, handing leadership on");
+            tracing::warn!(?stalled, successor, "the disk is slow, transferring leadership");
             // Refused only by a node that has stopped.
             let _ = core.raft.trigger().transfer_leader(successor).await;
         }
     }
 }
 
-/// Watches the majority: a leader that hears nobody may still be heard, and what it sends would keep the others from finding
-/// one that they can answer. It asks them to, one after the other; if it is not heard either, they have done so by themselves.
+/// Handles one-way partitions: a leader that can send but not receive suppresses elections with its heartbeats. It therefore
+/// tries to transfer leadership to each voter in turn.
 pub(crate) async fn watch_majority<Rt: Runtime>(core: Arc<Core<Rt>>) {
     let mut stop = core.health.stopping();
     let mut alone_since: Option<tokio::time::Instant> = None;
-    let mut asked = 0_usize;
-    loop {
-        tokio::select! {
-            biased;
-            _ = stop.wait_for(|stop| *stop) => return,
-            () = tokio::time::sleep(MAJORITY_WATCH_INTERVAL) => {}
-        }
-        if !core.is_leader() || core.is_majority_answering() {
-            (alone_since, asked) = (None, 0);
+    let mut attempts = 0_usize;
+    while tick(&mut stop, MAJORITY_WATCH_INTERVAL).await {
+        if !core.is_leader() || core.has_quorum_contact() {
+            (alone_since, attempts) = (None, 0);
             continue;
         }
         let now = tokio::time::Instant::now();
         let alone = now - *alone_since.get_or_insert(now);
-        // Nobody has answered a new leader yet; each successor is given the time of an election, too.
+        // Allow a new leader, and then each successor, one election timeout.
         let successors = core.possible_successors();
-        let patience = core.election_max * (u32::try_from(asked).unwrap_or(u32::MAX).saturating_add(1));
-        if alone >= patience
-            && let Some(successor) = successors.get(asked % successors.len().max(1)).copied()
+        let timeout = core.election_max * (u32::try_from(attempts).unwrap_or(u32::MAX).saturating_add(1));
+        if alone >= timeout
+            && let Some(successor) = successors.get(attempts % successors.len().max(1)).copied()
         {
-            asked += 1;
-            tracing::warn!(?alone, successor, "no majority answers this leader, asking another voter to lead");
+            attempts += 1;
+            tracing::warn!(?alone, successor, "lost contact with the majority, transferring leadership");
             // Refused only by a node that has stopped.
             let _ = core.raft.trigger().transfer_leader(successor).await;
         }
@@ -131,19 +121,19 @@ pub(crate) async fn watch_majority<Rt: Runtime>(core: Arc<Core<Rt>>) {
 /// whose clock agrees with the cluster's.
 pub(crate) async fn watch_clock<Rt: Runtime>(core: Arc<Core<Rt>>) {
     let mut stop = core.health.stopping();
-    loop {
-        tokio::select! {
-            biased;
-            _ = stop.wait_for(|stop| *stop) => return,
-            () = tokio::time::sleep(CLOCK_WATCH_INTERVAL) => {}
-        }
+    while tick(&mut stop, CLOCK_WATCH_INTERVAL).await {
         if core.is_leader()
             && let Some(ahead_ms) = core.clock_skew_ms()
             && let Some(successor) = core.successor_with_clock(ahead_ms)
         {
-            tracing::warn!(ahead_ms, successor, "this leader's clock is wrong, handing leadership on");
+            tracing::warn!(ahead_ms, successor, "this leader's clock is wrong, transferring leadership");
             // Refused only by a node that has stopped.
             let _ = core.raft.trigger().transfer_leader(successor).await;
         }
     }
+}
+
+/// Sleeps for `interval`. Returns `false` if the node stops first.
+async fn tick(stop: &mut tokio::sync::watch::Receiver<bool>, interval: Duration) -> bool {
+    tokio::time::timeout(interval, stop.wait_for(|stop| *stop)).await.is_err()
 }

@@ -1,4 +1,4 @@
-//! Answers peer calls: checks the route, hands the call to consensus, and says what came of it.
+//! The peer gRPC service: checks the route and passes each call to consensus.
 //!
 //! Handlers run on whatever task the connection uses; everything that reaches openraft goes through the runtime's scope.
 
@@ -17,10 +17,10 @@ use super::append;
 use super::install::Receiver;
 use super::route::{Gate, Trust};
 use super::server::Certificate;
-use crate::ask::{AskHandler, AskRefused};
+use crate::rpc::{AskHandler, AskRefused};
 use crate::codec::{CodecError, entry_in, log_id_in, log_id_out, member_out, uuid_bytes, vote_in, vote_out};
 use crate::freshness::peer_clocks::PeerClocks;
-use crate::limits::{ASK_BYTES_MAX, ASKS_IN_FLIGHT_MAX};
+use crate::limits::ASK_BYTES_MAX;
 use crate::node::installer::Installer;
 use crate::node::machine::Machine;
 use crate::node::record::MemberRecords;
@@ -37,15 +37,10 @@ pub(crate) struct Api<Rt: Runtime> {
     pub(crate) records: Arc<MemberRecords<Rt>>,
     pub(crate) receiver: Arc<Receiver>,
     pub(crate) installer: Installer<Rt>,
-    pub(crate) asks: Arc<dyn AskHandler>,
-    pub(crate) ask_slots: Semaphore,
+    pub(crate) rpcs: Arc<dyn AskHandler>,
+    pub(crate) rpc_slots: Semaphore,
     pub(crate) random: Arc<dyn Random>,
     pub(crate) supported_version: u32,
-}
-
-/// Slots for asks served at the same time.
-pub(crate) fn ask_slots() -> Semaphore {
-    Semaphore::new(ASKS_IN_FLIGHT_MAX)
 }
 
 fn certificate<T>(request: &Request<T>) -> Option<PeerIdentity> {
@@ -69,7 +64,7 @@ fn append_in<Rt: Runtime>(append: wire::Append) -> Result<AppendEntriesRequest<T
     })
 }
 
-/// The appends of a stream until it ends, breaks, or carries something that is none.
+/// The appends of a stream, until it ends, fails or carries another message.
 fn appends<Rt: Runtime>(
     messages: Streaming<wire::StreamAppendRequest>,
 ) -> impl Stream<Item = AppendEntriesRequest<Types<Rt>>> + Send + 'static {
@@ -94,7 +89,7 @@ impl<Rt: Runtime> Api<Rt> {
         || self.random.u64()
     }
 
-    async fn answer_read(&self, request: &wire::ReadIndexRequest) -> wire::read_index_response::Result {
+    async fn confirm_read(&self, request: &wire::ReadIndexRequest) -> wire::read_index_response::Result {
         use wire::read_index_response::Result as Outcome;
         match Rt::scope(self.seed(), self.rounds.confirm()).await {
             Confirmation::Confirmed { index } => {
@@ -128,8 +123,8 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         self.admit(route, certificate.as_ref(), Trust::Consensus)?;
         // The stream's own task starts inside the scope.
         let results = Rt::scope(self.seed(), async { self.raft.stream_append(appends::<Rt>(messages)) }).await;
-        let answers = results.map(|result| result.map(|result| append::result_out::<Rt>(&result)).map_err(stopped));
-        Ok(Response::new(Box::pin(answers)))
+        let responses = results.map(|result| result.map(|result| append::result_out::<Rt>(&result)).map_err(stopped));
+        Ok(Response::new(Box::pin(responses)))
     }
 
     async fn append(&self, request: Request<wire::AppendRequest>) -> Result<Response<wire::AppendResponse>, Status> {
@@ -139,8 +134,8 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         self.admit(message.route.as_ref(), certificate.as_ref(), Trust::Consensus)?;
         let append = message.append.ok_or(CodecError::Missing { field: "append" }).map_err(malformed)?;
         let append = append_in::<Rt>(append).map_err(malformed)?;
-        let answer = Rt::scope(self.seed(), self.raft.append_entries(append)).await.map_err(stopped)?;
-        let outcome = match answer {
+        let response = Rt::scope(self.seed(), self.raft.append_entries(append)).await.map_err(stopped)?;
+        let outcome = match response {
             AppendEntriesResponse::Success => Outcome::Success(wire::Success {}),
             AppendEntriesResponse::PartialSuccess(matched) => {
                 Outcome::Partial(wire::Matched { log_id: matched.as_ref().map(log_id_out) })
@@ -157,11 +152,11 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         self.admit(message.route.as_ref(), certificate.as_ref(), Trust::Consensus)?;
         let mut rpc = VoteRequest::new(vote_in(message.ballot).map_err(malformed)?, message.last.map(log_id_in));
         rpc.leadership_transfer = message.is_transfer;
-        let answer = Rt::scope(self.seed(), self.raft.vote(rpc)).await.map_err(stopped)?;
+        let response = Rt::scope(self.seed(), self.raft.vote(rpc)).await.map_err(stopped)?;
         Ok(Response::new(wire::VoteResponse {
-            ballot: Some(vote_out(&answer.vote)),
-            is_granted: answer.vote_granted,
-            last: answer.last_log_id.as_ref().map(log_id_out),
+            ballot: Some(vote_out(&response.vote)),
+            is_granted: response.vote_granted,
+            last: response.last_log_id.as_ref().map(log_id_out),
         }))
     }
 
@@ -170,11 +165,11 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         let message = request.into_inner();
         self.admit(message.route.as_ref(), certificate.as_ref(), Trust::Consensus)?;
         let rpc = VoteRequest::new(vote_in(message.ballot).map_err(malformed)?, message.last.map(log_id_in));
-        let answer = Rt::scope(self.seed(), self.raft.pre_vote(rpc)).await.map_err(stopped)?;
+        let response = Rt::scope(self.seed(), self.raft.pre_vote(rpc)).await.map_err(stopped)?;
         Ok(Response::new(wire::PreVoteResponse {
-            ballot: Some(vote_out(&answer.vote)),
-            is_granted: answer.vote_granted,
-            last: answer.last_log_id.as_ref().map(log_id_out),
+            ballot: Some(vote_out(&response.vote)),
+            is_granted: response.vote_granted,
+            last: response.last_log_id.as_ref().map(log_id_out),
         }))
     }
 
@@ -188,8 +183,8 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         self.admit(message.route.as_ref(), certificate.as_ref(), Trust::Consensus)?;
         let from = vote_in(message.from).map_err(malformed)?;
         let rpc = TransferLeaderRequest::new(from, message.to, message.last.map(log_id_in));
-        let answer = Rt::scope(self.seed(), self.raft.handle_transfer_leader(rpc)).await.map_err(stopped)?;
-        let outcome = match answer {
+        let response = Rt::scope(self.seed(), self.raft.handle_transfer_leader(rpc)).await.map_err(stopped)?;
+        let outcome = match response {
             Ok(()) => Outcome::Success(wire::Success {}),
             Err(TransferLeaderError::VoteChanged { expected, actual }) => Outcome::BallotChanged(wire::BallotChanged {
                 expected: Some(vote_out(&expected)),
@@ -209,8 +204,8 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
     ) -> Result<Response<wire::InstallSnapshotResponse>, Status> {
         use wire::install_snapshot_request::Message;
         let certificate = certificate(&request);
-        let mut pieces = request.into_inner();
-        let begin = match pieces.message().await?.and_then(|message| message.message) {
+        let mut chunks = request.into_inner();
+        let begin = match chunks.message().await?.and_then(|message| message.message) {
             Some(Message::Begin(begin)) => begin,
             Some(Message::Chunk(_) | Message::End(_)) | None => {
                 return Err(malformed(CodecError::Missing { field: "install_snapshot.begin" }));
@@ -223,7 +218,7 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
             let metrics = openraft::async_runtime::watch::WatchReceiver::borrow_watched(&metrics);
             metrics.local_committed
         };
-        let snapshot = self.receiver.receive(begin, vote, committed, &mut pieces).await?;
+        let snapshot = self.receiver.receive(begin, vote, committed, &mut chunks).await?;
         let own_vote = Rt::scope(self.seed(), self.installer.install(vote, snapshot)).await.map_err(stopped)?;
         Ok(Response::new(wire::InstallSnapshotResponse { ballot: Some(vote_out(&own_vote)) }))
     }
@@ -232,10 +227,10 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         let certificate = certificate(&request);
         let message = request.into_inner();
         let sender = self.admit(message.route.as_ref(), certificate.as_ref(), Trust::Members)?;
-        let under_way = message.echo.as_ref().map(|echo| self.peer_clocks.way_of(echo));
-        self.peer_clocks.heard(sender, message.wall_ms, message.supported_version, under_way);
-        self.records.contacts.says(sender, &message.unready);
-        let result = self.answer_read(&message).await;
+        let round_trip = message.echo.as_ref().map(|echo| self.peer_clocks.round_trip(echo));
+        self.peer_clocks.record_sample(sender, message.wall_ms, message.supported_version, round_trip);
+        self.records.contacts.set_unready(sender, &message.unready);
+        let result = self.confirm_read(&message).await;
         let members = if message.wants_members { self.records.for_members() } else { Vec::new() };
         Ok(Response::new(wire::ReadIndexResponse {
             nonce: message.nonce,
@@ -252,15 +247,15 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         let certificate = certificate(&request);
         let message = request.into_inner();
         let sender = self.admit(message.route.as_ref(), certificate.as_ref(), Trust::Members)?;
-        let answer = match self.ask_slots.try_acquire() {
-            Ok(_slot) => Rt::scope(self.seed(), self.asks.handle(sender, message.request)).await,
+        let response = match self.rpc_slots.try_acquire() {
+            Ok(_slot) => Rt::scope(self.seed(), self.rpcs.handle(sender, message.request)).await,
             Err(_) => Err(AskRefused::Busy),
         };
-        let outcome = match answer {
-            Ok(answer) if answer.len() > ASK_BYTES_MAX => {
-                return Err(Status::out_of_range(format!("answer of {} bytes must be <= {ASK_BYTES_MAX}", answer.len())));
+        let outcome = match response {
+            Ok(response) if response.len() > ASK_BYTES_MAX => {
+                return Err(Status::out_of_range(format!("response of {} bytes must be <= {ASK_BYTES_MAX}", response.len())));
             }
-            Ok(answer) => Outcome::Answer(answer),
+            Ok(response) => Outcome::Answer(response),
             Err(AskRefused::NotLeader { leader }) => Outcome::NotLeader(wire::NotLeader { leader: leader.unwrap_or(0) }),
             Err(AskRefused::Busy) => Outcome::Busy(wire::Busy {}),
             Err(AskRefused::Invalid { reason }) => Outcome::Invalid(reason),

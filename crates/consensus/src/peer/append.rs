@@ -1,5 +1,4 @@
-//! Log replication as one pipelined stream: requests go out without waiting for answers, up to a bound, and answers come
-//! back in order.
+//! Log replication as one pipelined stream, with a bounded window and responses in order.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -22,29 +21,29 @@ use crate::runtime::Runtime;
 
 type Item<Rt> = Result<StreamAppendResult<Types<Rt>>, RPCError<Types<Rt>>>;
 
-/// What is under way on one stream.
+/// The requests in flight on one stream.
 struct Window {
-    room: Semaphore,
-    /// The log id at which each unanswered request ends, oldest first.
-    unanswered: Mutex<VecDeque<Option<LogId>>>,
+    permits: Semaphore,
+    /// The last log id of each request in flight, oldest first.
+    in_flight: Mutex<VecDeque<Option<LogId>>>,
 }
 
 impl Window {
-    fn unanswered(&self) -> MutexGuard<'_, VecDeque<Option<LogId>>> {
-        self.unanswered.lock().expect("no panic happens under this lock")
+    fn in_flight(&self) -> MutexGuard<'_, VecDeque<Option<LogId>>> {
+        self.in_flight.lock().expect("no panic happens under this lock")
     }
 
-    /// Whether openraft would take an acknowledgement of `matched` for the answer to a request that is still in flight.
+    /// Whether openraft would attribute an acknowledgement of `matched` to a request that is still in flight.
     ///
     /// openraft pairs the two by log id, and a commit notice ends at the same id as the request before it. A delayed
     /// acknowledgement would count as contact at the notice's later send time, with which a deposed leader could confirm a read
     /// (ADR 0002). Requests are made on the consensus thread too, so none can be added before openraft sees the result.
     fn is_ambiguous(&self, matched: Option<LogId>) -> bool {
-        self.unanswered().front().is_some_and(|last| *last <= matched)
+        self.in_flight().front().is_some_and(|last| *last <= matched)
     }
 }
 
-/// Opens the stream and returns its answers. It ends after the first conflict, higher ballot or error.
+/// Opens the stream and returns its responses. It ends after the first conflict, higher ballot or error.
 pub(crate) async fn stream<'s, Rt: Runtime, S>(
     peer: Arc<Peer>,
     route: Option<wire::Route>,
@@ -55,11 +54,11 @@ where
     S: Stream<Item = AppendEntriesRequest<Types<Rt>>> + Send + Unpin + 'static,
 {
     use wire::stream_append_request::Message;
-    let window = Arc::new(Window { room: Semaphore::new(APPENDS_IN_FLIGHT_MAX), unanswered: Mutex::default() });
+    let window = Arc::new(Window { permits: Semaphore::new(APPENDS_IN_FLIGHT_MAX), in_flight: Mutex::default() });
     let open = wire::StreamAppendRequest { message: route.map(Message::Open) };
     let mut requests = Box::pin(bounded(coalesce_commits::<Rt, S>(input, urgency, appended), Arc::clone(&window)));
-    // openraft puts its pause after a failure into the input, so the first request is awaited before connecting: a peer
-    // that refuses connections would otherwise be tried without any pause.
+    // openraft applies its backoff inside `input`, so await the first request before connecting. Otherwise a peer that refuses
+    // connections would be retried in a busy loop.
     let Some(first) = requests.next().await else { return Ok(Box::pin(stream::empty())) };
     let appends = stream::iter([first])
         .chain(requests)
@@ -67,23 +66,23 @@ where
     let outgoing = stream::iter([open]).chain(appends);
     let call = |mut client: super::link::Client| async move { client.stream_append(outgoing).await };
     let incoming = peer.replication.call(APPEND_STALL_MAX, call).await.map_err(|error| unreachable(&error))?;
-    Ok(answers(peer, incoming, window))
+    Ok(responses(peer, incoming, window))
 }
 
-/// Passes requests on while there is room in the window.
+/// Forwards requests while the window has capacity.
 fn bounded<Rt: Runtime, S>(input: S, window: Arc<Window>) -> impl Stream<Item = S::Item> + Send + 'static
 where
     S: Stream<Item = AppendEntriesRequest<Types<Rt>>> + Send + Unpin + 'static,
 {
     stream::unfold((input, window), |(mut input, window)| async move {
-        window.room.acquire().await.ok()?.forget();
+        window.permits.acquire().await.ok()?.forget();
         let request = input.next().await?;
-        window.unanswered().push_back(request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id));
+        window.in_flight().push_back(request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id));
         Some((request, (input, window)))
     })
 }
 
-fn answers<'s, Rt: Runtime>(
+fn responses<'s, Rt: Runtime>(
     peer: Arc<Peer>,
     incoming: tonic::Streaming<wire::StreamAppendResponse>,
     window: Arc<Window>,
@@ -91,40 +90,40 @@ fn answers<'s, Rt: Runtime>(
     Box::pin(stream::unfold(Some((peer, incoming, window)), |state| async move {
         let (peer, mut incoming, window) = state?;
         let item = loop {
-            let response = match next_answer(&mut incoming, &window).await {
+            let response = match next_response(&mut incoming, &window).await {
                 Ok(response) => response?,
                 Err(error) => {
-                    peer.replication.distrust();
+                    peer.replication.invalidate();
                     break Err(RPCError::Network(NetworkError::new(&error)));
                 }
             };
-            window.unanswered().pop_front();
-            window.room.add_permits(1);
+            window.in_flight().pop_front();
+            window.permits.add_permits(1);
             match result_in::<Rt>(response) {
-                // The next answer acknowledges the same entries.
+                // The next response acknowledges the same entries.
                 Ok(Ok(matched)) if window.is_ambiguous(matched) => {}
                 result => break result.map_err(|error| malformed(&error)),
             }
         };
-        let goes_on = matches!(item, Ok(Ok(_)));
-        Some((item, goes_on.then_some((peer, incoming, window))))
+        let continues = matches!(item, Ok(Ok(_)));
+        Some((item, continues.then_some((peer, incoming, window))))
     }))
 }
 
-/// The next answer; an error if none comes although requests wait for one.
-async fn next_answer(
+/// The next response. Times out only while requests are in flight.
+async fn next_response(
     incoming: &mut tonic::Streaming<wire::StreamAppendResponse>,
     window: &Window,
 ) -> Result<Option<wire::StreamAppendResponse>, CallError> {
     let mut silent = Duration::ZERO;
-    let look = APPEND_STALL_MAX / 4;
+    let interval = APPEND_STALL_MAX / 4;
     loop {
-        match tokio::time::timeout(look, incoming.message()).await {
+        match tokio::time::timeout(interval, incoming.message()).await {
             Ok(Ok(response)) => return Ok(response),
             Ok(Err(status)) => return Err(CallError::Broken(status)),
-            Err(_) if window.unanswered().is_empty() => silent = Duration::ZERO,
+            Err(_) if window.in_flight().is_empty() => silent = Duration::ZERO,
             Err(_) => {
-                silent += look;
+                silent += interval;
                 if silent >= APPEND_STALL_MAX {
                     return Err(CallError::TimedOut(silent));
                 }

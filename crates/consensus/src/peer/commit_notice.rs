@@ -1,9 +1,8 @@
-//! When followers learn that an entry is committed.
+//! Piggybacks commit notices on entries.
 //!
-//! The next entry tells them, and if none comes, a message without entries. With a few clients that write one entry after the
-//! other there is always such a gap, and the message costs each side as much as an entry. So while entries follow each other
-//! closely it may wait a moment for one to travel with, unless something under way is urgent: a release that is stopped is stopped
-//! everywhere at once. An entry on its own is told of at once as well, for whoever wrote it may look for it elsewhere next.
+//! Followers learn of a commit from the next entry, or else from an empty append that costs as much as an entry. During a burst,
+//! the notice therefore waits briefly for the next entry. It never waits for an urgent proposal, so that a pause takes effect
+//! everywhere at once, nor for a lone entry, whose writer may read from a follower next.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,45 +16,44 @@ use crate::limits::{COMMIT_NOTICE_GAP, COMMIT_NOTICE_RUN, COMMIT_NOTICE_WAIT};
 use crate::node::types::Types;
 use crate::runtime::Runtime;
 
-/// Proposals that everybody is to learn of at once.
+/// Counts the proposals whose commit must be announced at once.
 #[derive(Debug, Default)]
 pub(crate) struct Urgency {
-    under_way: AtomicU64,
+    in_flight: AtomicU64,
     ended: AtomicU64,
 }
 
-/// One of them, from its proposal to its answer.
+/// Marks one urgent proposal as in flight until dropped.
 #[derive(Debug)]
 pub(crate) struct Urgent(Arc<Urgency>);
 
 impl Urgency {
     pub(crate) fn begin(self: &Arc<Self>) -> Urgent {
-        self.under_way.fetch_add(1, Ordering::AcqRel);
+        self.in_flight.fetch_add(1, Ordering::AcqRel);
         Urgent(Arc::clone(self))
     }
 
-    /// Whether there was one since this stream looked last. One that is answered is committed, but its followers may not have
-    /// been told yet: it counts once more.
-    fn is_felt(&self, seen: &mut u64) -> bool {
-        let is_under_way = self.under_way.load(Ordering::Acquire) > 0;
+    /// Whether an urgent proposal was in flight since the last call. A finished one counts once more, because followers may not
+    /// know of its commit yet.
+    fn is_urgent(&self, seen: &mut u64) -> bool {
+        let is_in_flight = self.in_flight.load(Ordering::Acquire) > 0;
         let ended = self.ended.load(Ordering::Acquire);
-        std::mem::replace(seen, ended) != ended || is_under_way
+        std::mem::replace(seen, ended) != ended || is_in_flight
     }
 }
 
 impl Drop for Urgent {
     fn drop(&mut self) {
-        // In this order: in between it counts twice, never not at all.
+        // In this order it may be counted twice, but never missed.
         self.0.ended.fetch_add(1, Ordering::AcqRel);
-        self.0.under_way.fetch_sub(1, Ordering::AcqRel);
+        self.0.in_flight.fetch_sub(1, Ordering::AcqRel);
     }
 }
 
-/// Passes requests on as openraft makes them, but asks for the next one only when an entry was appended, something is urgent, or
-/// a moment has passed: a commit that came meanwhile is told with the entry. It waits only while entries come closely.
+/// Forwards openraft's requests. During a burst, it polls for the next one only after an append or a short delay.
 ///
-/// The wait comes before the question, never during it: openraft holds a lock while it makes a request, which nobody would give
-/// back if this stream, with its question half asked, waited for the follower.
+/// The delay must come before the poll, never during it: openraft holds a lock while it builds a request, and a half-polled
+/// stream that waits for the follower would not release it.
 pub(crate) fn coalesce_commits<Rt: Runtime, S>(
     input: S,
     urgency: Arc<Urgency>,
@@ -82,7 +80,7 @@ where
 struct CommitDelay {
     urgency: Arc<Urgency>,
     appended: watch::Receiver<u64>,
-    /// Urgent proposals that had ended when this looked last.
+    /// The count of finished urgent proposals at the last check.
     seen: u64,
     /// Index of the last entry that the follower was sent.
     sent: Option<u64>,
@@ -91,10 +89,10 @@ struct CommitDelay {
 
 impl CommitDelay {
     async fn wait(&mut self) {
-        let is_felt = self.urgency.is_felt(&mut self.seen);
+        let is_urgent = self.urgency.is_urgent(&mut self.seen);
         if let Some(sent) = self.sent
-            && self.pace.is_close()
-            && !is_felt
+            && self.pace.is_burst()
+            && !is_urgent
         {
             // An error means that the log is gone, and the node with it.
             let more = self.appended.wait_for(|last| *last > sent);
@@ -103,11 +101,11 @@ impl CommitDelay {
     }
 }
 
-/// How closely messages with entries follow each other.
+/// Detects bursts of entries.
 #[derive(Default)]
 struct MessageRate {
     last: Option<Instant>,
-    /// How many in a row came soon after the one before.
+    /// Length of the current burst.
     run: u32,
 }
 
@@ -117,7 +115,7 @@ impl MessageRate {
         self.run = if is_soon { self.run.saturating_add(1) } else { 0 };
     }
 
-    fn is_close(&self) -> bool {
+    fn is_burst(&self) -> bool {
         self.run >= COMMIT_NOTICE_RUN
     }
 }
@@ -135,7 +133,7 @@ mod tests {
 
     type Append = AppendEntriesRequest<Types<Production>>;
 
-    /// A message up to this index that tells of this commit, with an entry or without.
+    /// An append up to `index`, with or without an entry.
     fn append(index: u64, has_entry: bool, commit: u64) -> Append {
         let entries = if has_entry { vec![Entry { log_id: log_id(1, index), payload: EntryPayload::Blank }] } else { Vec::new() };
         let previous = if has_entry { index - 1 } else { index };
@@ -147,15 +145,15 @@ mod tests {
         }
     }
 
-    /// A log with what openraft makes of it: requests as they are asked for.
+    /// A fake source of openraft's requests.
     struct Leader {
         appended: watch::Sender<u64>,
         requests: mpsc::UnboundedSender<Append>,
         began: Instant,
     }
 
-    /// What a follower is told of each message: how many entries, and which commit.
-    async fn told(stream: &mut (impl Stream<Item = Append> + Unpin)) -> Option<(usize, u64)> {
+    /// Entry count and commit index of the next message.
+    async fn next_message(stream: &mut (impl Stream<Item = Append> + Unpin)) -> Option<(usize, u64)> {
         let request = stream.next().await?;
         Some((request.entries.len(), request.leader_commit.unwrap().index))
     }
@@ -178,7 +176,7 @@ mod tests {
             self.requests.send(append(index, false, index)).unwrap();
         }
 
-        /// Time since this was asked last.
+        /// Time since the previous call.
         fn passed(&mut self) -> Duration {
             std::mem::replace(&mut self.began, Instant::now()).elapsed()
         }
@@ -189,12 +187,12 @@ mod tests {
         let last = u64::from(COMMIT_NOTICE_RUN) + 1;
         for index in 1..=last {
             leader.append(index, index - 1);
-            assert_eq!(told(messages).await, Some((1, index - 1)));
+            assert_eq!(next_message(messages).await, Some((1, index - 1)));
         }
         last
     }
 
-    /// With the step of the timer.
+    /// Allows for timer granularity.
     fn is_a_moment(passed: Duration) -> bool {
         (COMMIT_NOTICE_WAIT..=COMMIT_NOTICE_WAIT + Duration::from_millis(1)).contains(&passed)
     }
@@ -205,60 +203,60 @@ mod tests {
         let last = run(&leader, &mut messages).await;
         assert_eq!(leader.passed(), Duration::ZERO, "entries wait for nothing");
 
-        let (said, ()) = tokio::join!(told(&mut messages), async {
+        let (message, ()) = tokio::join!(next_message(&mut messages), async {
             advance(Duration::from_micros(700)).await;
             leader.append(last + 1, last);
         });
-        assert_eq!((said, leader.passed()), (Some((1, last)), Duration::from_micros(700)), "one message for both");
+        assert_eq!((message, leader.passed()), (Some((1, last)), Duration::from_micros(700)), "one message for both");
 
         leader.commit(last + 1);
-        assert_eq!(told(&mut messages).await, Some((0, last + 1)));
+        assert_eq!(next_message(&mut messages).await, Some((0, last + 1)));
         let passed = leader.passed();
         assert!(is_a_moment(passed), "{passed:?}");
         drop(leader);
-        assert_eq!(told(&mut messages).await, None);
+        assert_eq!(next_message(&mut messages).await, None);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_commit_of_an_entry_on_its_own_is_told_at_once() {
+    async fn a_lone_commit_is_announced_at_once() {
         let (mut leader, mut messages) = leader(&Arc::default());
         leader.commit(5);
-        assert_eq!(told(&mut messages).await, Some((0, 5)), "the first asks how far the logs agree");
+        assert_eq!(next_message(&mut messages).await, Some((0, 5)), "the first asks how far the logs agree");
         for index in 6..=7 {
             leader.append(index, index - 1);
-            assert_eq!(told(&mut messages).await, Some((1, index - 1)));
+            assert_eq!(next_message(&mut messages).await, Some((1, index - 1)));
             leader.commit(index);
-            assert_eq!(told(&mut messages).await, Some((0, index)));
+            assert_eq!(next_message(&mut messages).await, Some((0, index)));
         }
         assert_eq!(leader.passed(), Duration::ZERO);
         let last = run(&leader, &mut messages).await;
         advance(COMMIT_NOTICE_GAP + Duration::from_millis(1)).await;
         leader.append(last + 1, last);
-        assert_eq!(told(&mut messages).await, Some((1, last)));
+        assert_eq!(next_message(&mut messages).await, Some((1, last)));
         leader.passed();
         leader.commit(last + 1);
-        assert_eq!(told(&mut messages).await, Some((0, last + 1)));
+        assert_eq!(next_message(&mut messages).await, Some((0, last + 1)));
         assert_eq!(leader.passed(), Duration::ZERO, "a run is over when nothing came for a while");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_is_urgent_is_told_at_once() {
+    async fn urgent_commits_are_announced_at_once() {
         let urgency = Arc::new(Urgency::default());
         let (mut leader, mut messages) = leader(&urgency);
         let last = run(&leader, &mut messages).await;
 
         let urgent = urgency.begin();
         leader.commit(last);
-        assert_eq!(told(&mut messages).await, Some((0, last)), "while it is under way");
+        assert_eq!(next_message(&mut messages).await, Some((0, last)), "while it is under way");
         leader.append(last + 1, last);
-        assert_eq!(told(&mut messages).await, Some((1, last)));
+        assert_eq!(next_message(&mut messages).await, Some((1, last)));
         drop(urgent);
         leader.commit(last + 1);
-        assert_eq!(told(&mut messages).await, Some((0, last + 1)), "it was answered before the followers were told");
+        assert_eq!(next_message(&mut messages).await, Some((0, last + 1)), "it was answered before the followers were told");
         assert_eq!(leader.passed(), Duration::ZERO);
 
         leader.commit(last + 2);
-        assert_eq!(told(&mut messages).await, Some((0, last + 2)));
+        assert_eq!(next_message(&mut messages).await, Some((0, last + 2)));
         let passed = leader.passed();
         assert!(is_a_moment(passed), "and then as before: {passed:?}");
     }

@@ -1,5 +1,5 @@
-//! The heartbeats of one client, on a stream that stays open: a call of its own for each would cost either side several times as
-//! much, and every linearizable read waits for a round of them.
+//! Heartbeats on a long-lived stream. Unary calls would cost several times as much, and every linearizable read waits for a
+//! round.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use wire::stream_append_request::Message;
 
 use super::link::{CallError, Client, Link};
 
-/// A stream on which one heartbeat is under way at a time.
+/// A stream with at most one heartbeat in flight.
 pub(crate) struct HeartbeatStream {
     beats: mpsc::Sender<wire::Append>,
-    answers: Streaming<wire::StreamAppendResponse>,
+    responses: Streaming<wire::StreamAppendResponse>,
 }
 
 /// Where a client keeps its stream.
@@ -28,7 +28,7 @@ impl HeartbeatStream {
         let messages = stream::iter([route.map(Message::Open)]).chain(appends.map(|append| Some(Message::Append(append))));
         let outgoing = messages.map(|message| wire::StreamAppendRequest { message });
         let call = |mut client: Client| async move { client.stream_append(outgoing).await };
-        Ok(Self { beats, answers: link.call(limit, call).await? })
+        Ok(Self { beats, responses: link.call(limit, call).await? })
     }
 
     /// `None`: the stream has ended.
@@ -36,12 +36,12 @@ impl HeartbeatStream {
         if self.beats.send(append).await.is_err() {
             return Ok(None);
         }
-        self.answers.message().await.map_err(CallError::Broken)
+        self.responses.message().await.map_err(CallError::Broken)
     }
 }
 
 impl HeartbeatStreams {
-    /// Sends one heartbeat and returns its answer. A stream that has ended since the last one is begun anew.
+    /// Sends one heartbeat and returns its response. Reopens a closed stream.
     pub(crate) async fn beat(
         &mut self,
         link: &Link,
@@ -49,23 +49,23 @@ impl HeartbeatStreams {
         append: wire::Append,
         limit: Duration,
     ) -> Result<wire::StreamAppendResponse, CallError> {
-        // Taken out: if this future is dropped, or times out, an answer is on its way that must not pass for the next one's.
+        // Take the stream: after a cancellation or timeout, its late response must not be attributed to the next heartbeat.
         let mut kept = self.0.take();
         let exchange = async {
             if let Some(mut heartbeats) = kept.take()
-                && let Ok(Some(answer)) = heartbeats.beat(append.clone()).await
+                && let Ok(Some(response)) = heartbeats.beat(append.clone()).await
             {
-                return Ok((heartbeats, answer));
+                return Ok((heartbeats, response));
             }
             let mut heartbeats = HeartbeatStream::open(link, route, limit).await?;
-            let answer = heartbeats.beat(append).await?;
-            let ended = || CallError::Answered(tonic::Status::unavailable("the stream ended without an answer"));
-            Ok((heartbeats, answer.ok_or_else(ended)?))
+            let response = heartbeats.beat(append).await?;
+            let ended = || CallError::Remote(tonic::Status::unavailable("the stream ended without a response"));
+            Ok((heartbeats, response.ok_or_else(ended)?))
         };
-        let (heartbeats, answer) = tokio::time::timeout(limit, exchange).await.unwrap_or(Err(CallError::TimedOut(limit)))?;
-        // After any other answer the peer ends the stream.
-        let goes_on = matches!(answer.result, Some(wire::stream_append_response::Result::Matched(_)));
-        self.0 = goes_on.then_some(heartbeats);
-        Ok(answer)
+        let (heartbeats, response) = tokio::time::timeout(limit, exchange).await.unwrap_or(Err(CallError::TimedOut(limit)))?;
+        // After any other response the peer closes the stream.
+        let continues = matches!(response.result, Some(wire::stream_append_response::Result::Matched(_)));
+        self.0 = continues.then_some(heartbeats);
+        Ok(response)
     }
 }

@@ -1,4 +1,4 @@
-//! A snapshot from one node to another: its file in pieces, kept only if it came whole.
+//! Snapshot transfer in chunks. Only a complete file is stored.
 
 use std::io;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use tonic::{Status, Streaming};
 use super::link::CallError;
 use super::peers::{Peer, Peers};
 use crate::codec::{log_id_in, log_id_out, stored_membership_in, stored_membership_out, vote_in, vote_out};
-use crate::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_INSTALL_MAX, SNAPSHOT_STALL_MAX};
+use crate::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_INSTALL_TIMEOUT, SNAPSHOT_STALL_MAX};
 use crate::node::blocking;
 use crate::node::snapshot::{Snapshot, SnapshotData, SnapshotFiles};
 use crate::node::types::{LogId, SnapshotMeta, Types, Vote, term_of};
@@ -39,18 +39,18 @@ pub(crate) async fn send<Rt: Runtime>(
         membership: Some(stored_membership_out(&snapshot.meta.last_membership)),
     };
     let (progress, watched) = watch::channel(0);
-    let pieces = pieces(begin, bytes, Arc::clone(peers.spawner()), progress);
-    let call = |mut client: super::link::Client| async move { client.install_snapshot(pieces).await };
-    let transfer = peer.snapshot.call(SNAPSHOT_INSTALL_MAX, call);
-    let answer = tokio::select! {
+    let chunks = chunks(begin, bytes, Arc::clone(peers.spawner()), progress);
+    let call = |mut client: super::link::Client| async move { client.install_snapshot(chunks).await };
+    let transfer = peer.snapshot.call(SNAPSHOT_INSTALL_TIMEOUT, call);
+    let response = tokio::select! {
         biased;
-        answer = transfer => answer.map_err(|error| unreachable(&error))?,
+        response = transfer => response.map_err(|error| unreachable(&error))?,
         stalled = stalled(watched) => {
-            peer.snapshot.distrust();
+            peer.snapshot.invalidate();
             return Err(unreachable(&CallError::TimedOut(stalled)));
         }
     };
-    let vote = vote_in(answer.ballot).map_err(|error| StreamingError::Network(NetworkError::new(&error)))?;
+    let vote = vote_in(response.ballot).map_err(|error| StreamingError::Network(NetworkError::new(&error)))?;
     Ok(SnapshotResponse::new(vote))
 }
 
@@ -58,10 +58,10 @@ fn unreachable<Rt: Runtime>(error: &CallError) -> StreamingError<Types<Rt>> {
     StreamingError::Unreachable(Unreachable::new(error))
 }
 
-/// The bytes of a file that was read once more: damage on this node's disk is this node's fault, not the receiver's.
+/// Verifies the file before sending, so that local corruption fails this node and not the receiver.
 async fn open_verified<Rt: Runtime>(peers: &Peers, data: SnapshotData) -> Result<SnapshotBytes, StreamingError<Types<Rt>>> {
     let SnapshotData::Stored { snapshots, meta } = data else {
-        let error = io::Error::other("a received snapshot is sent on only after it was kept");
+        let error = io::Error::other("a received snapshot is sent on only after it is stored");
         return Err(StreamingError::Network(NetworkError::new(&error)));
     };
     let work = move || {
@@ -86,15 +86,15 @@ async fn stalled(mut progress: watch::Receiver<u64>) -> std::time::Duration {
     loop {
         match tokio::time::timeout(SNAPSHOT_STALL_MAX, progress.changed()).await {
             Ok(Ok(())) => {}
-            // All pieces are out; the receiver may take its time to install.
+            // All chunks are sent; installation may take long.
             Ok(Err(_)) => std::future::pending().await,
             Err(_) => return SNAPSHOT_STALL_MAX,
         }
     }
 }
 
-/// Begin, chunks and end, each chunk read when it is wanted.
-fn pieces(
+/// The messages of a transfer. Chunks are read on demand.
+fn chunks(
     begin: wire::SnapshotBegin,
     bytes: SnapshotBytes,
     spawner: Arc<dyn Spawner>,
@@ -130,31 +130,31 @@ impl Receiver {
         Self { files, spawner, slot: Semaphore::new(1) }
     }
 
-    /// Writes the pieces into a file; it becomes a snapshot only when openraft accepts it.
+    /// Writes the chunks to a file, which becomes a snapshot only when openraft accepts it.
     pub(crate) async fn receive(
         &self,
         begin: wire::SnapshotBegin,
         vote: Vote,
         committed: Option<LogId>,
-        pieces: &mut Streaming<wire::InstallSnapshotRequest>,
+        chunks: &mut Streaming<wire::InstallSnapshotRequest>,
     ) -> Result<Snapshot, Status> {
         let meta = meta_in(begin, &vote, committed)?;
         let _slot = self.slot.try_acquire().map_err(|_| Status::resource_exhausted("another snapshot is being received"))?;
         let begun = self.files.store().begin_install().map_err(|fault| disk(&fault))?;
-        let incoming = self.write_all(begun, pieces).await?;
+        let incoming = self.write_all(begun, chunks).await?;
         Ok(Snapshot { meta, snapshot: SnapshotData::Received(incoming) })
     }
 
     async fn write_all(
         &self,
         mut incoming: Incoming,
-        pieces: &mut Streaming<wire::InstallSnapshotRequest>,
+        chunks: &mut Streaming<wire::InstallSnapshotRequest>,
     ) -> Result<Incoming, Status> {
         use wire::install_snapshot_request::Message;
         loop {
-            let piece = tokio::time::timeout(SNAPSHOT_STALL_MAX, pieces.message()).await;
-            let piece = piece.map_err(|_| Status::deadline_exceeded("the snapshot's next piece did not come"))??;
-            match piece.and_then(|piece| piece.message) {
+            let next = tokio::time::timeout(SNAPSHOT_STALL_MAX, chunks.message()).await;
+            let next = next.map_err(|_| Status::deadline_exceeded("timed out waiting for the next snapshot chunk"))??;
+            match next.and_then(|next| next.message) {
                 Some(Message::Chunk(chunk)) => {
                     let write = move || {
                         let offset = incoming.received();
@@ -164,7 +164,7 @@ impl Receiver {
                     incoming = written.map_err(|error| disk(&error))?.map_err(|fault| disk(&fault))?;
                 }
                 Some(Message::End(end)) if end.bytes == incoming.received() => {
-                    // Here a full disk costs this transfer; once openraft has the snapshot, it would cost the node.
+                    // Sync now: a full disk fails only this transfer, whereas inside openraft it is fatal.
                     let synced = blocking::run(&*self.spawner, "sync-snapshot", move || incoming.sync().map(|()| incoming));
                     return synced.await.map_err(|error| disk(&error))?.map_err(|fault| disk(&fault));
                 }
@@ -172,7 +172,7 @@ impl Receiver {
                     let received = incoming.received();
                     return Err(Status::data_loss(format!("snapshot of {} bytes came as {received} bytes", end.bytes)));
                 }
-                Some(Message::Begin(_)) | None => return Err(Status::data_loss("the snapshot ends before its end")),
+                Some(Message::Begin(_)) | None => return Err(Status::data_loss("the snapshot is truncated")),
             }
         }
     }
@@ -182,7 +182,7 @@ fn disk(error: &impl std::fmt::Display) -> Status {
     Status::internal(format!("the snapshot cannot be written: {error}"))
 }
 
-/// Checks what openraft would take for a broken cluster and stop at.
+/// Rejects metadata that openraft would treat as fatal.
 fn meta_in(begin: wire::SnapshotBegin, vote: &Vote, committed: Option<LogId>) -> Result<SnapshotMeta, Status> {
     let missing = |field: &'static str| Status::invalid_argument(format!("snapshot lacks {field}"));
     let membership = begin.membership.ok_or_else(|| missing("membership"))?;

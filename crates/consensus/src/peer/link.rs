@@ -1,8 +1,7 @@
-//! One connection to one peer, made when first needed and again after it broke.
+//! One lazily opened connection to one peer.
 //!
-//! Replication, heartbeats, snapshots and calls each have a link of their own, so that none delays another. A network
-//! that swallows packets leaves connections that look alive: each call has its own limit, and after a few calls in a row
-//! without an answer the link connects anew rather than waiting for the system to notice.
+//! Replication, heartbeats, snapshots and calls have separate links, so that none delays another. Packet loss can leave a
+//! connection half-open, so each call has a timeout, and the link reconnects after several in a row.
 //!
 //! A healthy connection can also lead to the wrong process, if the peer's name resolved to an address that has changed hands.
 //! The link therefore replaces a connection on which a call failed. Every new connection resolves the name again.
@@ -24,44 +23,35 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::limits::{
-    LINK_GIVEN_UP, LINK_MISSES_MAX, LINK_PING, LINK_PING_TIMEOUT, LINK_RECONNECT_INTERVAL, PEER_CONNECT_MAX,
+    LINK_RESET_STREAM_DURATION, LINK_MISSES_MAX, LINK_PING, LINK_PING_TIMEOUT, LINK_RECONNECT_INTERVAL, PEER_CONNECT_TIMEOUT,
     PEER_MESSAGE_BYTES_MAX, PEER_STREAMS_MAX, PEER_WINDOW_BYTES,
 };
 
 /// A client of the peer protocol over one connection.
 pub(crate) type Client = PeerServiceClient<Pipe>;
 
-/// What became of a call.
-#[derive(Debug)]
+/// Why a call failed.
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum CallError {
-    /// No connection: the call never left.
+    /// No connection: the request was not sent.
+#[error("cannot connect: {0}")]
     NotConnected(std::io::Error),
-    /// The other side answered with an error.
-    Answered(tonic::Status),
-    /// The connection broke with the call under way.
+    /// The peer returned an error.
+#[error("refused: {}", .0.message())]
+    Remote(tonic::Status),
+    /// The connection broke during the call.
+#[error("connection broke: {}", .0.message())]
     Broken(tonic::Status),
-    /// No answer within the limit.
+    /// No response within the timeout.
+#[error("no response within {0:?}")]
     TimedOut(Duration),
 }
-
-impl std::fmt::Display for CallError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::NotConnected(error) => write!(f, "cannot connect: {error}"),
-            Self::Answered(status) => write!(f, "refused: {}", status.message()),
-            Self::Broken(status) => write!(f, "connection broke: {}", status.message()),
-            Self::TimedOut(limit) => write!(f, "no answer within {limit:?}"),
-        }
-    }
-}
-
-impl std::error::Error for CallError {}
 
 impl CallError {
     fn of(status: tonic::Status) -> Self {
         use std::error::Error as _;
         // An error that came over the wire has no local cause.
-        if status.source().is_none() { Self::Answered(status) } else { Self::Broken(status) }
+        if status.source().is_none() { Self::Remote(status) } else { Self::Broken(status) }
     }
 }
 
@@ -111,7 +101,7 @@ impl Link {
         }
     }
 
-    /// A client on the living connection, made now if there is none.
+    /// A client on the current connection; connects if necessary.
     pub(crate) async fn client(&self) -> Result<Client, CallError> {
         let mut connection = self.connection.lock().await;
         let pipe = match connection.as_ref().filter(|open| self.is_usable(open)) {
@@ -130,7 +120,7 @@ impl Link {
             .max_encoding_message_size(PEER_MESSAGE_BYTES_MAX))
     }
 
-    /// Makes one call, answered within `limit` or given up.
+    /// Makes one call, with the timeout `limit`.
     pub(crate) async fn call<T, F>(&self, limit: Duration, call: impl FnOnce(Client) -> F) -> Result<T, CallError>
     where
         F: Future<Output = Result<tonic::Response<T>, tonic::Status>>,
@@ -143,13 +133,13 @@ impl Link {
             response.map(tonic::Response::into_inner).map_err(CallError::of)
         };
         let result = tokio::time::timeout(limit, exchange).await;
-        let is_under_way = client.is_some();
+        let is_in_flight = client.is_some();
         if let (Some(attempt), Ok(_)) = (client, &result) {
-            attempt.answered();
+            attempt.complete();
         }
         match result {
             Ok(result) => result,
-            Err(_) if is_under_way => Err(CallError::TimedOut(limit)),
+            Err(_) if is_in_flight => Err(CallError::TimedOut(limit)),
             Err(_) => {
                 let error = std::io::Error::new(std::io::ErrorKind::TimedOut, format!("{} within {limit:?}", self.authority));
                 Err(CallError::NotConnected(error))
@@ -157,8 +147,8 @@ impl Link {
         }
     }
 
-    /// Forgets the connection: the next call makes a new one.
-    pub(crate) fn distrust(&self) {
+    /// Forces the next call to reconnect.
+    pub(crate) fn invalidate(&self) {
         self.misses.store(LINK_MISSES_MAX, Ordering::Relaxed);
     }
 
@@ -178,9 +168,9 @@ impl Link {
                 .keep_alive_while_idle(true)
                 .initial_stream_window_size(PEER_WINDOW_BYTES)
                 .initial_connection_window_size(PEER_WINDOW_BYTES)
-                // What still comes for a call that was given up is ignored for so long. HTTP/2 measures it by the machine's own clock, which
-                // runs on in the simulation: longer than any run takes, or no run could be repeated.
-                .reset_stream_duration(LINK_GIVEN_UP)
+                // h2 measures this on the real clock, even in the simulation, so it must outlast any run to keep runs
+                // deterministic.
+                .reset_stream_duration(LINK_RESET_STREAM_DURATION)
                 .max_concurrent_reset_streams(PEER_STREAMS_MAX as usize)
                 .handshake(TokioIo::new(io))
                 .await
@@ -193,30 +183,30 @@ impl Link {
             self.tasks.0.spawn("peer-connection", Box::pin(drive));
             Ok(Pipe(sender))
         };
-        tokio::time::timeout(PEER_CONNECT_MAX, attempt).await.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()))
+        tokio::time::timeout(PEER_CONNECT_TIMEOUT, attempt).await.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()))
     }
 }
 
-/// Counts a call that ended without an answer, in whichever way it ended.
+/// Counts a miss when dropped without a response.
 struct Attempt<'a> {
     link: &'a Link,
-    is_answered: bool,
+    is_complete: bool,
 }
 
 impl<'a> Attempt<'a> {
     fn new(link: &'a Link) -> Self {
-        Self { link, is_answered: false }
+        Self { link, is_complete: false }
     }
 
-    fn answered(mut self) {
-        self.is_answered = true;
+    fn complete(mut self) {
+        self.is_complete = true;
         self.link.misses.store(0, Ordering::Relaxed);
     }
 }
 
 impl Drop for Attempt<'_> {
     fn drop(&mut self) {
-        if !self.is_answered {
+        if !self.is_complete {
             self.link.misses.fetch_add(1, Ordering::Relaxed);
         }
     }

@@ -1,9 +1,8 @@
 //! The transport between nodes: gRPC over HTTP/2 on the connections of `platform::Network`.
 //!
-//! HTTP/2 is driven directly rather than by a channel of tonic's, so that every task starts through the spawner, no
-//! answer carries the wall clock in a `date` header, and it is known whether a call ever left. `link` is one connection to
-//! one peer; `network` and `append` are what openraft calls, with `heartbeats` for heartbeats and `notice` for when a commit is told;
-//! `server` and `api` answer; `route` keeps strangers out.
+//! It drives HTTP/2 directly instead of using a tonic channel, so that all tasks use the spawner, responses have no `date`
+//! header, and callers know whether a request was sent. `link` is one connection; `network` and `append` implement openraft's
+//! client; `server` and `api` serve; `route` authenticates.
 
 pub(crate) mod api;
 pub(crate) mod append;

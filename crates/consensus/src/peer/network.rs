@@ -96,9 +96,9 @@ impl PeerClient {
         limit: Duration,
     ) -> Result<StreamAppendResult<Types<Rt>>, RPCError<Types<Rt>>> {
         let route = self.route();
-        let answer = self.heartbeats.beat(&self.peer.control, route, append_out(request), limit).await;
-        self.note(&answer);
-        append::result_in(answer.map_err(|error| unreachable(&error))?).map_err(|error| malformed(&error))
+        let response = self.heartbeats.beat(&self.peer.control, route, append_out(request), limit).await;
+        self.note(&response);
+        append::result_in(response.map_err(|error| unreachable(&error))?).map_err(|error| malformed(&error))
     }
 }
 
@@ -113,18 +113,18 @@ impl<Rt: Runtime> NetStreamAppend<Types<Rt>> for PeerClient {
     {
         match self.purpose {
             Purpose::Replication => {
-                let tidings = (Arc::clone(self.peers.urgency()), self.peers.appended());
-                Box::pin(append::stream(Arc::clone(&self.peer), self.route(), input, tidings))
+                let commit_signals = (Arc::clone(self.peers.urgency()), self.peers.appended());
+                Box::pin(append::stream(Arc::clone(&self.peer), self.route(), input, commit_signals))
             }
-            // One request at a time on a link without a queue: what a heartbeat is for.
+            // One request at a time, on a link without a queue.
             Purpose::Heartbeat | Purpose::Snapshot => Box::pin(async move {
                 let limit = option.hard_ttl();
                 let until_refused = stream::unfold(Some((self, input)), move |state| async move {
                     let (this, mut input) = state?;
                     let request = input.next().await?;
                     let result = this.beat(&request, limit).await;
-                    let goes_on = matches!(result, Ok(Ok(_)));
-                    Some((result, goes_on.then_some((this, input))))
+                    let continues = matches!(result, Ok(Ok(_)));
+                    Some((result, continues.then_some((this, input))))
                 });
                 Ok(Box::pin(until_refused) as BoxStream<'s, _>)
             }),
@@ -145,10 +145,10 @@ impl<Rt: Runtime> NetVote<Types<Rt>> for PeerClient {
             is_transfer: rpc.leadership_transfer,
         };
         let call = |mut client: super::link::Client| async move { client.vote(message).await };
-        let answer = self.peer.control.call(option.soft_ttl(), call).await;
-        self.note(&answer);
-        let answer = answer.map_err(|error| unreachable(&error))?;
-        vote_response_in(answer.ballot, answer.last, answer.is_granted)
+        let response = self.peer.control.call(option.soft_ttl(), call).await;
+        self.note(&response);
+        let response = response.map_err(|error| unreachable(&error))?;
+        vote_response_in(response.ballot, response.last, response.is_granted)
     }
 
     async fn pre_vote(
@@ -162,10 +162,10 @@ impl<Rt: Runtime> NetVote<Types<Rt>> for PeerClient {
             last: rpc.last_log_id.as_ref().map(log_id_out),
         };
         let call = |mut client: super::link::Client| async move { client.pre_vote(message).await };
-        let answer = self.peer.control.call(option.soft_ttl(), call).await;
-        self.note(&answer);
-        let answer = answer.map_err(|error| unreachable(&error))?;
-        vote_response_in(answer.ballot, answer.last, answer.is_granted)
+        let response = self.peer.control.call(option.soft_ttl(), call).await;
+        self.note(&response);
+        let response = response.map_err(|error| unreachable(&error))?;
+        vote_response_in(response.ballot, response.last, response.is_granted)
     }
 }
 
@@ -183,9 +183,9 @@ impl<Rt: Runtime> NetTransferLeader<Types<Rt>> for PeerClient {
             last: req.last_log_id().map(log_id_out),
         };
         let call = |mut client: super::link::Client| async move { client.transfer_leader(message).await };
-        let answer = self.peer.control.call(option.soft_ttl(), call).await.map_err(|error| unreachable(&error))?;
+        let response = self.peer.control.call(option.soft_ttl(), call).await.map_err(|error| unreachable(&error))?;
         let ballot = |ballot| vote_in(ballot).map_err(|error| malformed(&error));
-        match answer.result {
+        match response.result {
             Some(Outcome::Success(wire::Success {})) => Ok(Ok(())),
             Some(Outcome::BallotChanged(changed)) => {
                 Ok(Err(TransferLeaderError::VoteChanged { expected: ballot(changed.expected)?, actual: ballot(changed.actual)? }))
@@ -220,8 +220,8 @@ impl<Rt: Runtime> NetSnapshot<Types<Rt>> for PeerClient {
 
 impl<Rt: Runtime> NetBackoff<Types<Rt>> for PeerClient {
     fn backoff(&self) -> Option<Backoff> {
-        // Doubling from 50 ms to half a second: a peer that came back is found before an election would be due.
-        let growing = [50u64, 100, 200, 400].into_iter().map(Duration::from_millis);
-        Some(Backoff::new(growing.chain(std::iter::repeat(Duration::from_millis(500)))))
+        // The cap lets a restarted peer be reached before its election timeout.
+let mut backoff = tidegate_platform::Backoff::new(Duration::from_millis(50), Duration::from_millis(500));
+Some(Backoff::new(std::iter::repeat_with(move || backoff.next_delay())))
     }
 }

@@ -1,4 +1,4 @@
-//! The other nodes: how each is reached, and how openraft is told that one is not.
+//! The links to other nodes.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -25,11 +25,11 @@ pub(crate) struct Peer {
     pub(crate) control: Link,
     /// Snapshots.
     pub(crate) snapshot: Link,
-    /// Read indexes and asks.
+    /// Read indexes and application RPCs.
     pub(crate) calls: Link,
 }
 
-/// All peers, made when first asked for. Cheap to clone.
+/// All peers, created on demand. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Peers {
     inner: Arc<PeersInner>,
@@ -68,7 +68,6 @@ impl Peers {
         &self.inner.spawner
     }
 
-    /// What decides how soon peers are told of commits.
     pub(crate) fn urgency(&self) -> &Arc<Urgency> {
         &self.inner.urgency
     }
@@ -78,7 +77,6 @@ impl Peers {
         self.inner.appended.clone()
     }
 
-    /// Which of them answer.
     pub(crate) fn contacts(&self) -> &Arc<Contacts> {
         &self.inner.contacts
     }
@@ -102,7 +100,7 @@ impl Peers {
     }
 }
 
-/// How openraft is told about a failed call: nothing that it could mend at once is worth retrying at once.
+/// Maps every failure to `Unreachable`, so that openraft backs off.
 pub(crate) fn unreachable<Rt: Runtime>(error: &CallError) -> RPCError<Types<Rt>> {
     RPCError::Unreachable(Unreachable::new(error))
 }

@@ -1,4 +1,4 @@
-//! Who calls whom: every peer call names cluster, epoch, group, sender and target, and is refused on a mismatch.
+//! Peer authentication: every call names cluster, epoch, group, sender and target, and is rejected on a mismatch.
 //!
 //! The store's uuid is part of both ends. A voter whose disk was wiped comes back with a new one: its calls do not match
 //! the membership, and calls meant for its old store do not match it. That keeps it from voting with an empty log.
@@ -7,13 +7,14 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tidegate_platform::PeerIdentity;
+use tidegate_platform::tls::host_of;
 use tidegate_proto::peer::v1 as wire;
 
 use crate::cluster_members::ClusterMembers;
 use crate::codec::{CodecError, uuid, uuid_bytes};
 use crate::status::Member;
 
-/// What this node is.
+/// This node's identity.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
     pub(crate) cluster_id: u128,
@@ -42,17 +43,16 @@ pub(crate) enum RouteError {
     TargetStore { node: u64, theirs: u128, ours: u128 },
     #[error("node {node} calls from store {theirs:032x}, the membership has {recorded:032x}")]
     SenderStore { node: u64, theirs: u128, recorded: u128 },
-    #[error("node {node} is no member")]
-    Stranger { node: u64 },
+    #[error("node {node} is not a member")]
+    NotMember { node: u64 },
     #[error("the certificate of node {node} names {names:?}, must name {wanted}")]
     Certificate { node: u64, names: Vec<String>, wanted: String },
 }
 
-/// How much a call presumes about its sender.
+/// Which senders a call accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Trust {
-    /// Replication and elections: a node that lags may not have heard of its new leader, so strangers are let in; the
-    /// ballot decides.
+    /// Replication and elections accept non-members, because a lagging node may not know its new leader. The ballot decides.
     Consensus,
     /// Everything else needs a member.
     Members,
@@ -128,17 +128,17 @@ impl Gate {
         self.refused.load(Ordering::Relaxed)
     }
 
-    /// Lets a call in and returns its sender, or says why not.
+    /// Authenticates a call and returns its sender.
     pub(crate) fn admit(
         &self,
         route: Option<&wire::Route>,
         certificate: Option<&PeerIdentity>,
         trust: Trust,
     ) -> Result<u64, RouteError> {
-        self.judge(route, certificate, trust).inspect_err(|refused| self.count(refused))
+        self.authenticate(route, certificate, trust).inspect_err(|refused| self.count(refused))
     }
 
-    /// Lets an Identify call in: it names no target, and a node that is to join is no member yet.
+    /// Authenticates an `Identify` call, which has no target and may involve a node that has not joined yet.
     pub(crate) fn admit_identify(&self, route: Option<&wire::Route>) -> Result<(), RouteError> {
         let check = || self.identity.check_cluster(route.ok_or(RouteError::NoRoute)?);
         check().inspect_err(|refused| self.count(refused))
@@ -149,7 +149,7 @@ impl Gate {
         tracing::debug!(%refused, "peer call refused");
     }
 
-    fn judge(&self, route: Option<&wire::Route>, certificate: Option<&PeerIdentity>, trust: Trust) -> Result<u64, RouteError> {
+    fn authenticate(&self, route: Option<&wire::Route>, certificate: Option<&PeerIdentity>, trust: Trust) -> Result<u64, RouteError> {
         let route = route.ok_or(RouteError::NoRoute)?;
         self.identity.check_cluster(route)?;
         self.identity.check_target(route)?;
@@ -164,7 +164,7 @@ impl Gate {
                 check_certificate(&entry.member, certificate)?;
             }
             None if trust == Trust::Members && !members.is_empty() => {
-                return Err(RouteError::Stranger { node: route.sender });
+                return Err(RouteError::NotMember { node: route.sender });
             }
             None => {}
         }
@@ -191,12 +191,6 @@ fn matches_host(name: &str, host: &str) -> bool {
     let is_child =
         relative.split_once('.').is_some_and(|(label, parent)| !label.is_empty() && parent.eq_ignore_ascii_case(domain));
     is_child && domain.contains('.') && relative.parse::<IpAddr>().is_err()
-}
-
-/// `host` of `host:port`, without the brackets of an IPv6 address.
-fn host_of(authority: &str) -> &str {
-    let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
-    host.trim_start_matches('[').trim_end_matches(']')
 }
 
 #[cfg(test)]
@@ -275,7 +269,7 @@ mod tests {
         let gate = gate(&[member(1, 11), member(2, 22)]);
         let stranger = identity(4, 44).route_to(&member(1, 11));
         assert_eq!(gate.admit(Some(&stranger), None, Trust::Consensus), Ok(4));
-        assert_eq!(gate.admit(Some(&stranger), None, Trust::Members), Err(RouteError::Stranger { node: 4 }));
+        assert_eq!(gate.admit(Some(&stranger), None, Trust::Members), Err(RouteError::NotMember { node: 4 }));
     }
 
     #[test]

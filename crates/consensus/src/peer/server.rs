@@ -18,7 +18,7 @@ use crate::limits::{
     LINK_PING, LINK_PING_TIMEOUT, PEER_CONNECTIONS_MAX, PEER_MESSAGE_BYTES_MAX, PEER_STREAMS_MAX, PEER_WINDOW_BYTES,
 };
 
-/// What a connection proved about its other end; attached to every request on it.
+/// The verified client identity, attached to every request of a connection.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Certificate(pub(crate) Option<PeerIdentity>);
 
@@ -59,26 +59,26 @@ async fn serve_connection<S: PeerService>(
     mut stop: watch::Receiver<bool>,
 ) {
     let certificate = Certificate(accepted.identity);
-    let answer = service_fn(move |mut request: Request<Incoming>| {
+    let handler = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(certificate.clone());
         let mut service = service.clone();
         async move { Ok::<_, Infallible>(service.call(request).await.unwrap_or_else(|never| match never {})) }
     });
     let connection = http2::Builder::new(tasks)
         .timer(TokioTimer::new())
-        // A date would put the wall clock into every answer; nobody reads it, and the simulation could not repeat it.
+        // The date is unused, and would make the simulation nondeterministic.
         .auto_date_header(false)
         .keep_alive_interval(LINK_PING)
         .keep_alive_timeout(LINK_PING_TIMEOUT)
         .max_concurrent_streams(PEER_STREAMS_MAX)
         .initial_stream_window_size(PEER_WINDOW_BYTES)
         .initial_connection_window_size(PEER_WINDOW_BYTES)
-        .serve_connection(TokioIo::new(accepted.io), answer);
+        .serve_connection(TokioIo::new(accepted.io), handler);
     let mut connection = std::pin::pin!(connection);
     let result = tokio::select! {
         biased;
         _ = stop.wait_for(|stop| *stop) => {
-            // Streams of this protocol may last for ever, so they are cut rather than drained.
+            // Streams may never end, so they are not drained.
             return;
         }
         result = connection.as_mut() => result,

@@ -28,12 +28,12 @@ impl Gate {
 }
 
 impl Disk {
-    /// From now on no sync ends, until [`go_on`](Self::go_on).
+    /// From now on no sync ends, until [`resume`](Self::resume).
     pub fn stall(&self) {
         *self.gate.is_stalled.lock().unwrap() = true;
     }
 
-    pub fn go_on(&self) {
+    pub fn resume(&self) {
         *self.gate.is_stalled.lock().unwrap() = false;
         self.gate.moved.notify_all();
     }

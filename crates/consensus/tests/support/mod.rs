@@ -30,8 +30,8 @@ pub struct Echo(pub u64);
 
 impl AskHandler for Echo {
     fn handle(&self, from: u64, request: Bytes) -> BoxFuture<'static, Result<Bytes, AskRefused>> {
-        let answer = format!("{} heard {from}: {}", self.0, String::from_utf8_lossy(&request));
-        async move { Ok(Bytes::from(answer)) }.boxed()
+        let response = format!("{} heard {from}: {}", self.0, String::from_utf8_lossy(&request));
+        async move { Ok(Bytes::from(response)) }.boxed()
     }
 }
 
@@ -75,10 +75,10 @@ pub fn in_secs(secs: u64) -> Instant {
 /// Polls until `condition` gives a value; panics with `what` after `secs`.
 pub async fn eventually<T>(what: &str, secs: u64, mut condition: impl AsyncFnMut() -> Option<T>) -> T {
     let deadline = in_secs(secs);
-    let mut looks = tokio::time::interval(Duration::from_millis(10));
-    looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut ticks = tokio::time::interval(Duration::from_millis(10));
+    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
-        looks.tick().await;
+        ticks.tick().await;
         if let Some(value) = condition().await {
             return value;
         }
@@ -137,7 +137,7 @@ impl Cluster {
         for id in 1..=3 {
             cluster.add(id).await;
         }
-        cluster.unite().await;
+        cluster.bootstrap().await;
         cluster
     }
 
@@ -149,11 +149,11 @@ impl Cluster {
     /// The same on disks of the test's own.
     pub async fn led_on(retention: Retention, disks: BTreeMap<u64, Disk>) -> Self {
         let cluster = Self::started(retention, disks).await;
-        cluster.unite().await;
+        cluster.bootstrap().await;
         cluster
     }
 
-    async fn unite(&self) {
+    async fn bootstrap(&self) {
         let mut members = Vec::new();
         for node in self.nodes.values() {
             members.push(self.discover(node.port).await);

@@ -1,20 +1,20 @@
-//! Asking another node: opaque request bytes to the leader or to one node, answered by its [`AskHandler`].
+//! Application RPCs between nodes: opaque bytes, served by an [`AskHandler`].
 //!
-//! The server uses it to forward writes and reads to the leader and for peer queries. Consensus neither reads the bytes
-//! nor repeats them: a request is delivered at most once per call of [`Handle::ask`](crate::Handle::ask).
+//! Used for forwarding to the leader and for peer queries. Delivery is at most once.
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
-/// Answers bytes that another node sent through [`Handle::ask`](crate::Handle::ask).
+/// Serves requests sent with [`Handle::ask`](crate::Handle::ask).
+// RENAME: RpcHandler
 pub trait AskHandler: Send + Sync + 'static {
-    /// Answers `request` of the node `from`, a member of this cluster. Dropping the future cancels the work: that
-    /// happens when the asking side gives up.
+    /// Handles a request from member `from`. The future is dropped if the caller cancels.
     fn handle(&self, from: u64, request: Bytes) -> BoxFuture<'static, Result<Bytes, AskRefused>>;
 }
 
-/// The handler did not execute the request, and says so for certain.
+/// The handler definitely did not execute the request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+// RENAME: RpcRejection
 pub enum AskRefused {
     /// This node is not (or no longer) the leader and nothing was done.
     #[error("not the leader")]
@@ -25,71 +25,72 @@ pub enum AskRefused {
     /// Too much work is waiting; nothing was done.
     #[error("too busy")]
     Busy,
-    /// The bytes mean nothing to this build; nothing was done.
-    #[error("request not understood: {reason}")]
+    /// This build cannot decode the request.
+    #[error("invalid request: {reason}")]
     Invalid {
         /// What is wrong with it.
         reason: String,
     },
 }
 
-/// Whom to ask.
+/// The recipient of an RPC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// Whoever leads now as far as this node knows; the own node when it leads (the handler is then called in place).
+    /// The leader known to this node. If that is this node, the handler is called locally.
     Leader,
     /// The member with this node id.
     Node(u64),
 }
 
-/// Why no answer came back.
+/// Why an RPC has no response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+// RENAME: RpcError
 pub enum AskError {
-    /// The request was not delivered, for certain: no leader is known, no connection, or refused on sight.
+    /// The request was definitely not delivered.
     #[error("the request was not delivered: {reason}")]
     NotDelivered {
-        /// What stood in the way.
+        /// The cause.
         reason: NotDelivered,
     },
     /// The request was delivered and refused unexecuted.
     #[error("node {node} refused the request: {refused}")]
     Refused {
-        /// Who refused.
+        /// The recipient.
         node: u64,
         /// Why.
         #[source]
         refused: AskRefused,
     },
     /// The connection broke or the deadline passed after the request had left: it may have been executed.
-    #[error("no answer from node {node}: the request may or may not have been executed")]
+    #[error("no response from node {node}: the request may or may not have been executed")]
     Unknown {
-        /// Who was asked.
+        /// The recipient.
         node: u64,
     },
 }
 
-/// What stood in the way of a delivery.
+/// Why a request was not delivered.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotDelivered {
     /// No leader is known at the moment.
     #[error("no leader is known")]
     NoLeader,
     /// The node is not in the membership.
-    #[error("node {node} is no member")]
+    #[error("node {node} is not a member")]
     NoMember {
-        /// The node asked for.
+        /// The recipient.
         node: u64,
     },
     /// No connection could be made.
     #[error("node {node} cannot be reached")]
     Unreachable {
-        /// The node asked for.
+        /// The recipient.
         node: u64,
     },
     /// The other side belongs to another cluster, epoch or store, or does not know this node.
     #[error("node {node} does not accept this node's identity")]
     Identity {
-        /// The node asked for.
+        /// The recipient.
         node: u64,
     },
     /// The request is larger than the peer protocol carries.
@@ -100,13 +101,13 @@ pub enum NotDelivered {
         /// Largest request.
         max: usize,
     },
-    /// Too many requests of this node are under way.
-    #[error("too many requests are under way")]
+    /// Too many requests are in flight.
+    #[error("too many requests are in flight")]
     Busy,
     /// This node is shutting down.
     #[error("this node is shutting down")]
     Stopped,
-    /// The deadline passed before the request left.
-    #[error("the deadline passed before the request left")]
+    /// The deadline passed before the request was sent.
+    #[error("the deadline passed before the request was sent")]
     Deadline,
 }

@@ -15,18 +15,18 @@ use tidegate_platform::freshness::offset_ms;
 use tidegate_platform::{Platform, TlsError, VfsFile};
 use tokio::sync::{mpsc, watch};
 
-use crate::messages::{CheckResponse, CheckRequest, Target};
-use crate::download::Downloads;
 use crate::data_dir::{DataDir, DataDirError};
+use crate::download::Downloads;
 use crate::health::wait_healthy;
-use crate::limits::{RESPONSE_TIMEOUT, CLOCK_STEP_MS, SLEEP_MAX};
-use crate::machine::{CheckContext, Batch, ExitStatus, Exit, FetchFailure, Machine, Probe, Wanted};
-use crate::process::{Running, ChildSpec, stop_orphans};
+use crate::limits::{CLOCK_STEP_MS, RESPONSE_TIMEOUT, SLEEP_MAX};
+use crate::machine::{Batch, CheckContext, Exit, ExitStatus, FetchFailure, Machine, Probe, Wanted};
+use crate::messages::{CheckRequest, CheckResponse, Target};
+use crate::process::{ChildSpec, Running, stop_orphans};
 use crate::settings::{Job, Payload, Settings};
 use crate::share;
 use crate::state::State;
-use crate::upstreams::{UpstreamResult, Receipt, Upstreams};
 use crate::token::{self, TokenError};
+use crate::upstreams::{Receipt, UpstreamResult, Upstreams};
 
 /// Delay before a failed state write is retried.
 const SAVE_RETRY_DELAY: Duration = Duration::from_secs(30);
@@ -119,7 +119,7 @@ impl Agent {
         let lock = dir.lock()?;
         let token = settings.device_token_file.as_deref().map(|path| token::read(&*platform.vfs, path)).transpose()?;
         let user_agent = concat!("tidegate-agent/", env!("CARGO_PKG_VERSION"));
-let client = Client::new(Config { user_agent, ca: settings.ca.clone(), ..Config::new(RESPONSE_TIMEOUT) }, &platform)?;
+        let client = Client::new(Config { user_agent, ca: settings.ca.clone(), ..Config::new(RESPONSE_TIMEOUT) }, &platform)?;
         let saved = dir.load(&*platform.random)?;
         let orphans = stop_orphans(&saved.id, matches!(settings.job, Job::Hook { .. }), settings.grace).await;
         if orphans > 0 {
@@ -194,7 +194,7 @@ let client = Client::new(Config { user_agent, ca: settings.ca.clone(), ..Config:
     }
 
     fn is_changed(&self) -> bool {
-*self.machine.state() != self.saved
+        *self.machine.state() != self.saved
     }
 
     /// Saves the state if it has changed. Returns `false` if the write fails.
@@ -460,7 +460,9 @@ let client = Client::new(Config { user_agent, ca: settings.ca.clone(), ..Config:
                     self.machine.record_error("EVENT_DISCARDED", reason, now);
                 }
             }
-            Exchange::Report(batch, Err(error)) if error.is_rejection => self.machine.report_rejected(&batch, &error.message, now),
+            Exchange::Report(batch, Err(error)) if error.is_rejection => {
+                self.machine.report_rejected(&batch, &error.message, now)
+            }
             Exchange::Report(_, Err(error)) => self.machine.report_failed(error.retry_after_ms, now, random),
         }
     }

@@ -15,12 +15,12 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
 use crate::agent::{self, Nudge};
-use crate::messages::Target;
 use crate::commands::UserCommand;
-use crate::error::Error;
 use crate::data_dir::DataDir;
+use crate::error::Error;
 use crate::limits::SHARED_BYTES_MIN;
 use crate::machine::{Mode, Rules};
+use crate::messages::Target;
 use crate::settings::{Health, Job, Settings, Sharing};
 use crate::status::Status;
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::error::Error;
 use crate::data_dir::DataDir;
+use crate::error::Error;
 use crate::state::{Phase, UserChoices};
 
 /// A command of the device's user.

@@ -194,10 +194,10 @@ impl DataDir {
     }
 
     fn read(&self, path: &Path) -> io::Result<Option<Vec<u8>>> {
-match self.vfs.read_bounded(path, STATE_BYTES_MAX) {
-Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-content => content.map(Some),
-}
+        match self.vfs.read_bounded(path, STATE_BYTES_MAX) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            content => content.map(Some),
+        }
     }
 
     /// Replaces a small JSON file atomically and durably.

@@ -9,15 +9,15 @@ use std::sync::Arc;
 
 use http::header::{CONTENT_LENGTH, CONTENT_RANGE, ETAG, IF_RANGE, LAST_MODIFIED, RANGE};
 use http::{HeaderMap, Method, StatusCode};
-use tidegate_http::{Client, ErrorKind, Request, Response, Timeouts, Url};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
+use tidegate_http::{Client, ErrorKind, Request, Response, Timeouts, Url};
 use tidegate_platform::{OpenMode, Spawner, VfsFile, causes};
 
-use crate::messages::Artifact;
 use crate::data_dir::DataDir;
-use crate::limits::{RESPONSE_TIMEOUT, DOWNLOAD_SYNC_BYTES, REDIRECTS_MAX, STALL_TIMEOUT};
-use crate::machine::{FetchFailure, FailureKind};
+use crate::limits::{DOWNLOAD_SYNC_BYTES, REDIRECTS_MAX, RESPONSE_TIMEOUT, STALL_TIMEOUT};
+use crate::machine::{FailureKind, FetchFailure};
+use crate::messages::Artifact;
 use crate::peers::{self, Peers};
 use crate::settings::{Payload, Sharing};
 use crate::{patch, unpack};
@@ -222,13 +222,7 @@ impl Downloads {
     }
 
     /// Downloads as much as the site's peers can provide.
-    async fn fill_from_peers(
-        &self,
-        part: &mut Part,
-        artifact: &Artifact,
-        upstream: &Url,
-        sharing: &Sharing,
-    ) -> io::Result<()> {
+    async fn fill_from_peers(&self, part: &mut Part, artifact: &Artifact, upstream: &Url, sharing: &Sharing) -> io::Result<()> {
         let Some(mut peers) = Peers::find(&self.client, artifact, upstream, sharing).await else { return Ok(()) };
         while part.written < artifact.size
             && let Some(bytes) = peers.read(part.written).await
@@ -282,7 +276,11 @@ impl Downloads {
     /// Requests the remaining range, or the entire file if the server rejects the range.
     async fn request_remainder(&self, part: &mut Part, artifact: &Artifact, upstream: &Url) -> Result<Response, FetchFailure> {
         let failed = |error: tidegate_http::Error| {
-            let (code, kind) = if error.kind == ErrorKind::Url { ("BAD_URL", FailureKind::Retryable) } else { ("DOWNLOAD_FAILED", FailureKind::Transient) };
+            let (code, kind) = if error.kind == ErrorKind::Url {
+                ("BAD_URL", FailureKind::Retryable)
+            } else {
+                ("DOWNLOAD_FAILED", FailureKind::Transient)
+            };
             failure(code, kind, error.to_string())
         };
         let url = upstream.join(artifact.url.as_deref().unwrap_or_default()).map_err(failed)?;

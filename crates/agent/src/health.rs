@@ -8,7 +8,7 @@ use tidegate_platform::{Backoff, Network};
 
 use crate::limits::PROBE_TIMEOUT;
 use crate::machine::ExitStatus;
-use crate::process::{Running, ChildSpec};
+use crate::process::{ChildSpec, Running};
 use crate::settings::Health;
 
 /// Delay between failed probes. It grows slowly, so that a slow starter is noticed before its deadline.

@@ -4,26 +4,26 @@
 //! executes it. `machine` is the pure state machine; `agent` performs its I/O.
 
 pub mod agent;
-pub mod messages;
 mod cli;
 pub mod commands;
+pub mod data_dir;
 pub mod download;
 mod error;
-pub mod data_dir;
 mod health;
 pub mod limits;
 pub mod machine;
-mod peers;
+pub mod messages;
 mod patch;
+mod peers;
 mod process;
 pub mod settings;
 mod share;
 pub mod state;
 pub mod status;
-mod upstreams;
 mod text;
 pub mod token;
 mod unpack;
+mod upstreams;
 
 pub use cli::{Arguments, Command, RunArguments, run};
 pub use error::Error;

@@ -18,12 +18,12 @@ use tidegate_platform::Backoff;
 use tidegate_platform::freshness::whole_ms;
 
 pub use events::Batch;
-pub use install::{ExitStatus, Exit, Probe, Wanted};
-pub use offer::{CheckContext, FetchFailure, FailureKind, is_digest};
+pub use install::{Exit, ExitStatus, Probe, Wanted};
+pub use offer::{CheckContext, FailureKind, FetchFailure, is_digest};
 
-use crate::messages::Target;
 use crate::limits::{APPROVAL_MS, UNOFFERED_RETENTION_MS};
-use crate::state::{Phase, State, ErrorRecord, UserChoices};
+use crate::messages::Target;
+use crate::state::{ErrorRecord, Phase, State, UserChoices};
 
 /// How this device installs updates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

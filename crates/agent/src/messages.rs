@@ -186,10 +186,7 @@ mod tests {
         };
         let read = tidegate_check::request_from_json(&serde_json::to_vec(&request).unwrap()).unwrap();
         assert_eq!((read.product, read.device, read.tags), (request.product, Some(request.device), request.tags));
-        assert_eq!(
-            (read.release, read.bundle, read.version),
-            (request.runs.release, request.runs.bundle, request.runs.version)
-        );
+        assert_eq!((read.release, read.bundle, read.version), (request.runs.release, request.runs.bundle, request.runs.version));
         assert_eq!((read.mode, read.pending), (tidegate_check::Mode::Interactive, request.pending));
         assert_eq!(read.attributes, request.attributes.into_iter().collect::<Vec<_>>());
     }

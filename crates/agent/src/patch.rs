@@ -7,7 +7,6 @@ use std::path::Path;
 
 use sha2::{Digest as _, Sha256};
 
-
 /// Why a delta could not be applied.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

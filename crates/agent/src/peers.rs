@@ -6,12 +6,12 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 use http::header::RANGE;
 use http::{HeaderName, Method, StatusCode};
-use tidegate_http::{Client, Request, Response, Timeouts, Url};
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
+use tidegate_http::{Client, Request, Response, Timeouts, Url};
 
+use crate::limits::{PEER_PIECE_BYTES_MAX, PEER_TIMEOUT, RESPONSE_BYTES_MAX};
 use crate::messages::Artifact;
-use crate::limits::{RESPONSE_BYTES_MAX, PEER_PIECE_BYTES_MAX, PEER_TIMEOUT};
 use crate::settings::Sharing;
 
 const SHARES: HeaderName = HeaderName::from_static("tidegate-shares");
@@ -62,7 +62,7 @@ impl<'a> Peers<'a> {
         let mut response = query(client, Method::GET, url, sharing).await?;
         let named = response.header(PEERS)?;
         let devices: Vec<SocketAddr> = named.split(',').filter_map(|address| address.trim().parse().ok()).collect();
-let body = response.bytes(RESPONSE_BYTES_MAX).await.ok()?;
+        let body = response.bytes(RESPONSE_BYTES_MAX).await.ok()?;
         let list: PieceList = serde_json::from_slice(&body).ok()?;
         let is_valid = list.size == artifact.size
             && (1..=PEER_PIECE_BYTES_MAX).contains(&list.piece_bytes)
@@ -102,6 +102,6 @@ let body = response.bytes(RESPONSE_BYTES_MAX).await.ok()?;
         if response.status() != StatusCode::PARTIAL_CONTENT {
             return None;
         }
-response.bytes(usize::try_from(length).ok()?).await.ok()
+        response.bytes(usize::try_from(length).ok()?).await.ok()
     }
 }

@@ -19,7 +19,7 @@ use tokio::process::{Child, Command};
 use tokio::task::JoinHandle;
 
 use crate::limits::OUTPUT_TAIL_BYTES;
-use crate::machine::{ExitStatus, Exit};
+use crate::machine::{Exit, ExitStatus};
 
 /// The variable that marks the children of one agent.
 const MARKER: &str = "TIDEGATE_AGENT";

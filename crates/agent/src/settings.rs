@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use tidegate_http::Url;
 
-use crate::messages::Target;
 use crate::machine::Rules;
+use crate::messages::Target;
 
 /// Validated settings of one agent.
 #[derive(Clone, Debug)]

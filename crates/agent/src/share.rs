@@ -28,7 +28,9 @@ type Body = BoxBody<Bytes, io::Error>;
 pub async fn serve(platform: Platform, dir: DataDir, sharing: Sharing, mut running: watch::Receiver<()>) {
     let mut listener = match platform.network.listen(sharing.address).await {
         Ok(listener) => listener,
-        Err(error) => return tracing::error!(address = %sharing.address, %error, "cannot listen for peers: file sharing is disabled"),
+        Err(error) => {
+            return tracing::error!(address = %sharing.address, %error, "cannot listen for peers: file sharing is disabled");
+        }
     };
     tracing::info!(address = %sharing.address, site = sharing.site, "sharing files with peers");
     let permits = Arc::new(Semaphore::new(SHARED_AT_ONCE_MAX));

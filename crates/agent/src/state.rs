@@ -52,7 +52,7 @@ impl State {
     /// The state of a new device.
     #[must_use]
     pub fn new(id: String) -> Self {
-Self { format: FORMAT, id, ..Self::default() }
+        Self { format: FORMAT, id, ..Self::default() }
     }
 }
 

@@ -5,10 +5,10 @@ use std::fmt;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::messages::Target;
-use crate::download::Progress;
 use crate::data_dir::{DataDir, DataDirError};
-use crate::state::{Phase, State, ErrorRecord, Update};
+use crate::download::Progress;
+use crate::messages::Target;
+use crate::state::{ErrorRecord, Phase, State, Update};
 use crate::text::sanitize;
 
 /// What runs, what is pending, and why.
@@ -237,7 +237,11 @@ mod tests {
             installed: Some(Installed { target: target("os-1", "1"), sha256: None, run: Run::default() }),
             update: Some(update),
             checks,
-            last_error: Some(ErrorRecord { code: "DOWNLOAD_FAILED".to_owned(), message: "cut".to_owned(), at_ms: now - 9_000_000 }),
+            last_error: Some(ErrorRecord {
+                code: "DOWNLOAD_FAILED".to_owned(),
+                message: "cut".to_owned(),
+                at_ms: now - 9_000_000,
+            }),
             ..State::new("id".to_owned())
         };
         dir.save(&state).unwrap();

@@ -24,7 +24,8 @@ pub enum TokenError {
 /// See [`TokenError`].
 pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<HeaderValue, TokenError> {
     // Enough for the longest token in any encoding.
-    let content = vfs.read_bounded(path, 4 * TOKEN_BYTES_MAX as u64).map_err(|error| TokenError::Unreadable(path.to_owned(), error))?;
+    let content =
+        vfs.read_bounded(path, 4 * TOKEN_BYTES_MAX as u64).map_err(|error| TokenError::Unreadable(path.to_owned(), error))?;
     parse(&content).ok_or_else(|| TokenError::Malformed(path.to_owned()))
 }
 

@@ -158,7 +158,9 @@ impl Unpacker<'_> {
                 self.links.push(Link { at: inside, target, is_hard });
                 Ok(())
             }
-            Kind::Other => Err(Error::Refused { name: name.display().to_string(), rule: "must be a file, a directory or a link" }),
+            Kind::Other => {
+                Err(Error::Refused { name: name.display().to_string(), rule: "must be a file, a directory or a link" })
+            }
         }
     }
 

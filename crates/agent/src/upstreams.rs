@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 use tidegate_http::{Client, Request, Timeouts, Url};
 use tidegate_platform::freshness::whole_ms;
 
-use crate::messages::{CheckResponse, Event, CheckRequest};
-use crate::limits::{RESPONSE_BYTES_MAX, RESPONSE_TIMEOUT, REDIRECTS_MAX};
+use crate::limits::{REDIRECTS_MAX, RESPONSE_BYTES_MAX, RESPONSE_TIMEOUT};
 use crate::machine::Batch;
+use crate::messages::{CheckRequest, CheckResponse, Event};
 use crate::text::for_event;
 
 /// The reason code of an upstream that is cut off from the cluster. Another one may be up to date.
@@ -86,7 +86,8 @@ impl Upstreams {
         let mut last = Err(UpstreamError::new("no upstream is configured"));
         for (index, url) in self.rotation(first) {
             let response = self.post(url.append("/v1/check"), request).await.and_then(|body| {
-                serde_json::from_slice::<CheckResponse>(&body).map_err(|error| UpstreamError::new(format!("{url}: invalid check response: {error}")))
+                serde_json::from_slice::<CheckResponse>(&body)
+                    .map_err(|error| UpstreamError::new(format!("{url}: invalid check response: {error}")))
             });
             match response {
                 Ok(response) if response.reason != STALE => return Ok((response, index)),

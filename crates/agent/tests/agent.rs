@@ -12,11 +12,11 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tempfile::TempDir;
 use tidegate_agent::agent::{self, AgentError, Nudge};
-use tidegate_agent::messages::{CheckResponse, Target};
 use tidegate_agent::commands::{UserCommand, write};
-use tidegate_agent::download::Downloads;
 use tidegate_agent::data_dir::{DataDir, DataDirError};
+use tidegate_agent::download::Downloads;
 use tidegate_agent::machine::{Mode, Rules};
+use tidegate_agent::messages::{CheckResponse, Target};
 use tidegate_agent::settings::{Health, Job, Payload, Settings, Sharing};
 use tidegate_agent::status::Status;
 use tidegate_http::{Client, Config};
@@ -367,14 +367,7 @@ async fn what_a_killed_agent_leaves_behind_does_not_run_twice() {
     device.upstream.offers("1", device.payload().as_bytes());
     let start = || {
         let mut agent = tokio::process::Command::new(env!("CARGO_BIN_EXE_tidegate-agent"));
-        agent.arg("--dir").arg(&device.settings.dir).args([
-            "--product",
-            "os",
-            "--run",
-            "--health-within",
-            "200ms",
-            "--upstream",
-        ]);
+        agent.arg("--dir").arg(&device.settings.dir).args(["--product", "os", "--run", "--health-within", "200ms", "--upstream"]);
         agent.arg(device.settings.upstreams[1].to_string()).kill_on_drop(true).spawn().unwrap()
     };
     let mut agent = start();

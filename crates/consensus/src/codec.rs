@@ -211,7 +211,7 @@ mod tests {
     }
 
     fn bytes(hex: &str) -> Bytes {
-hex::decode(hex).unwrap().into()
+        hex::decode(hex).unwrap().into()
     }
 
     /// Bytes as the first release wrote them. They have to be understood for ever; never change them.

@@ -105,8 +105,9 @@ impl Contacts {
             return (Presence::Up, unready.clone());
         }
         // A failure must persist: the first call after this process was suspended fails spuriously.
-        let is_persistent =
-            |failure: &&Failure| now.since(failure.since.boot) >= AWAY_AFTER / 2 && now.since(failure.last_seen) <= CONTACT_AGE_MAX;
+        let is_persistent = |failure: &&Failure| {
+            now.since(failure.since.boot) >= AWAY_AFTER / 2 && now.since(failure.last_seen) <= CONTACT_AGE_MAX
+        };
         match failure.as_ref().filter(is_persistent) {
             Some(Failure { since, why, .. }) => {
                 let since_ms = last_response.unwrap_or(*since).wall_ms;

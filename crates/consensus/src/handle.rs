@@ -10,8 +10,8 @@ use tidegate_platform::Freshness;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::rpc::{AskError, Target};
 use crate::recovery::{Recovering, Recovery};
+use crate::rpc::{AskError, Target};
 use crate::status::{Counters, Leadership, Member, Status};
 
 /// How a proposal is treated when the disk is nearly full, and how soon the others learn that it is committed.

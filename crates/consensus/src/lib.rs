@@ -4,7 +4,6 @@
 //! [`Handle`] and [`Service::start`]; then `node` (openraft adapters), `peer` (transport) and [`freshness`].
 
 pub mod application;
-pub mod rpc;
 mod cluster_members;
 mod codec;
 mod contacts;
@@ -16,16 +15,17 @@ mod node;
 pub mod offline;
 mod peer;
 mod recovery;
+pub mod rpc;
 mod runtime;
 pub mod service;
 pub mod settings;
 pub mod status;
 
 pub use application::{Application, Frozen, InstallError};
-pub use rpc::{AskError, AskHandler, AskRefused, NotDelivered, Target};
 pub use fault::Fault;
 pub use handle::{ChangeError, DiscoverError, Handle, Priority, ProposeError, Proposed, ReadError};
 pub use recovery::Recovering;
+pub use rpc::{AskError, AskHandler, AskRefused, NotDelivered, Target};
 pub use service::{Service, StartError, Starting};
 pub use settings::{Retention, Settings, SettingsError, Timing};
 pub use status::{ClockAlarm, Counters, Leadership, Member, MemberKind, MemberStatus, Presence, Role, Status};

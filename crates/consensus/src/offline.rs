@@ -214,7 +214,8 @@ pub fn found(settings: &Settings, platform: &Platform, index: u64, state: &dyn F
     let header = store::SnapshotHeader { epoch: settings.epoch, last: Some(last), membership: single_voter(&me, index) };
     let mut data_dir = store::DataDir::open(Arc::clone(&platform.vfs), &settings.data_dir)?;
     data_dir.initialize_with(identity, settings.epoch, u64::from(settings.group), &options, |snapshots, log, writer| {
-        snapshot::write(snapshots, &header, state).map_err(|error| error.downcast().map_or_else(OfflineError::Write, OfflineError::Store))?;
+        snapshot::write(snapshots, &header, state)
+            .map_err(|error| error.downcast().map_or_else(OfflineError::Write, OfflineError::Store))?;
         begin_log(log, writer, last, me.id)
     })?;
     Ok(me)

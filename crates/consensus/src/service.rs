@@ -13,7 +13,6 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use crate::application::Application;
-use crate::rpc::AskHandler;
 use crate::cluster_members::{ClusterMembers, Members};
 use crate::contacts::Contacts;
 use crate::fault::Fault;
@@ -39,7 +38,8 @@ use crate::peer::network::Factory;
 use crate::peer::peers::Peers;
 use crate::peer::route::{Gate, Identity};
 use crate::peer::server;
-use crate::recovery::{StartupLog, Recovery};
+use crate::recovery::{Recovery, StartupLog};
+use crate::rpc::AskHandler;
 use crate::runtime::{Production, Runtime};
 use crate::settings::{Settings, SettingsError};
 use crate::status::Member;
@@ -301,7 +301,8 @@ impl Startup {
         let (machine, published) = opening.map_err(|error| self.store_error(&error))?;
         let retired = machine.retired();
         let pending = Pending::new(Arc::clone(&self.platform.clock));
-        let found = StartupLog::new(&opened.log.state(), opened.snapshots.latest().and_then(|meta| meta.last).map(|last| last.index));
+        let found =
+            StartupLog::new(&opened.log.state(), opened.snapshots.latest().and_then(|meta| meta.last).map(|last| last.index));
         let log = RaftLog::new(opened.log, pending.clone());
         let identity = self.identity(opened.store_uuid, local_addr);
         let contacts = Arc::new(Contacts::new(Arc::clone(&self.platform.clock)));

@@ -80,7 +80,8 @@ impl Client {
         env: impl Fn(&str) -> Option<String>,
         lookup: Lookup,
     ) -> Result<Self, TlsError> {
-        let system = || env("SSL_CERT_FILE").filter(|path| !path.is_empty()).map(PathBuf::from).or_else(|| system_ca_file(&*platform.vfs));
+        let system =
+            || env("SSL_CERT_FILE").filter(|path| !path.is_empty()).map(PathBuf::from).or_else(|| system_ca_file(&*platform.vfs));
         let loaded = config.ca.clone().or_else(system).map(|authority| {
             let settings = ConnectTls { authority, identity: None, protocols: vec!["http/1.1".to_owned()] };
             ClientTls::load(settings, Arc::clone(&platform.vfs), Arc::clone(&platform.clock))
@@ -125,7 +126,14 @@ impl Client {
             headers.entry(AUTHORIZATION).or_insert(credentials);
         }
         let failed = |error| Error::transport(&peer, error);
-        self.pool(route, proxy).map_err(failed)?.request(method, url.target).headers(headers).body(body).send().await.map_err(failed)
+        self.pool(route, proxy)
+            .map_err(failed)?
+            .request(method, url.target)
+            .headers(headers)
+            .body(body)
+            .send()
+            .await
+            .map_err(failed)
     }
 
     /// Requires CAs for HTTPS, and guards the hosts that never pass the [`Resolver`]: addresses, and names sent to a proxy.
@@ -137,9 +145,10 @@ impl Client {
         match url.ip() {
             Some(ip) => guard.check(ip, route.is_https),
             // The proxy may pick any of the addresses.
-            None if route.is_proxied => {
-                (self.lookup)(url.host().to_owned()).await?.iter().try_for_each(|address| guard.check(address.ip(), route.is_https))
-            }
+            None if route.is_proxied => (self.lookup)(url.host().to_owned())
+                .await?
+                .iter()
+                .try_for_each(|address| guard.check(address.ip(), route.is_https)),
             None => Ok(()),
         }
     }

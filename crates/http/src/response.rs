@@ -60,7 +60,10 @@ impl Response {
         let mut body = Vec::new();
         while let Some(chunk) = self.chunk().await? {
             if chunk.len() > bytes_max - body.len() {
-                return Err(Error::new(ErrorKind::TooLarge, format!("{}: response exceeds {bytes_max} bytes", self.url.host_port())));
+                return Err(Error::new(
+                    ErrorKind::TooLarge,
+                    format!("{}: response exceeds {bytes_max} bytes", self.url.host_port()),
+                ));
             }
             body.extend_from_slice(&chunk);
         }
@@ -69,7 +72,12 @@ impl Response {
 }
 
 /// Awaits `work` for at most `timeout`, and not past `deadline`.
-pub(crate) async fn within<F: Future>(url: &Url, timeout: Duration, deadline: Option<Instant>, work: F) -> Result<F::Output, Error> {
+pub(crate) async fn within<F: Future>(
+    url: &Url,
+    timeout: Duration,
+    deadline: Option<Instant>,
+    work: F,
+) -> Result<F::Output, Error> {
     let end = Instant::now() + timeout;
     let result = tokio::time::timeout_at(deadline.map_or(end, |deadline| deadline.min(end)), work).await;
     result.map_err(|_| Error::new(ErrorKind::Timeout, format!("{}: request timed out", url.host_port())))

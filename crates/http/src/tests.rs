@@ -9,7 +9,9 @@ use std::time::Duration;
 use http::header::{AUTHORIZATION, LOCATION, RANGE};
 use http::{HeaderMap, Method, StatusCode};
 use tidegate_platform::net::NetFuture;
-use tidegate_platform::{BootTime, ClientCertificates, Clock, KeyPair, ListenTls, Network, Platform, SystemClock, TcpNetwork, TlsNetwork};
+use tidegate_platform::{
+    BootTime, ClientCertificates, Clock, KeyPair, ListenTls, Network, Platform, SystemClock, TcpNetwork, TlsNetwork,
+};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::proxy::Proxies;
@@ -43,7 +45,9 @@ impl Server {
             let mut open = Vec::new();
             while let Ok(mut accepted) = listener.accept().await {
                 let mut head = String::new();
-                while !head.ends_with("\r\n\r\n") && let Ok(byte) = accepted.io.read_u8().await {
+                while !head.ends_with("\r\n\r\n")
+                    && let Ok(byte) = accepted.io.read_u8().await
+                {
                     head.push(byte.into());
                 }
                 requests.lock().unwrap().push(head);
@@ -127,7 +131,11 @@ fn a_post_is_redirected_only_with_its_method_token_and_tls() {
         request.headers.extend(has_token.then(|| (AUTHORIZATION, "Bearer t".parse().unwrap())));
         let headers = HeaderMap::from_iter([(LOCATION, location.parse().unwrap())]);
         let next = request.redirect(StatusCode::from_u16(status).unwrap(), &headers).unwrap();
-        assert_eq!(next.map(|next| next.headers.contains_key(AUTHORIZATION)), is_followed.then_some(has_token), "{status} {location}");
+        assert_eq!(
+            next.map(|next| next.headers.contains_key(AUTHORIZATION)),
+            is_followed.then_some(has_token),
+            "{status} {location}"
+        );
     }
 }
 
@@ -195,7 +203,8 @@ async fn limits_end_a_request_and_errors_name_only_the_host() {
         let error = tokio::time::timeout(LONG / 2, fetch(&client(Config::new(LONG), ""), request)).await.unwrap().unwrap_err();
         assert!(error.kind == kind && !format!("{error:?}").contains("secret"), "{error:?}");
     }
-    let stalled = Client::with_environment(Config::new(short), &Platform::system(), env(""), |_| Box::pin(std::future::pending()));
+    let stalled =
+        Client::with_environment(Config::new(short), &Platform::system(), env(""), |_| Box::pin(std::future::pending()));
     assert_eq!(fetch(&stalled.unwrap(), get("http://a.test")).await.unwrap_err().to_string(), "a.test:80: connection timed out");
 }
 
@@ -277,7 +286,8 @@ async fn certificates_are_verified_against_the_current_ca_file() {
     let Platform { network, vfs, clock, .. } = Platform::system();
     let server = Server::start_on(&TlsNetwork::new(network, vfs, clock, Some(listen), None).unwrap(), OK).await;
     let platform = Platform { clock: Arc::new(FastClock(0.into())), ..Platform::system() };
-    let client = Client::with_environment(Config { ca: Some(ca.clone()), ..Config::new(LONG) }, &platform, env(""), loopback).unwrap();
+    let client =
+        Client::with_environment(Config { ca: Some(ca.clone()), ..Config::new(LONG) }, &platform, env(""), loopback).unwrap();
     let fetch = async |prefix| fetch(&client, get(&server.url(prefix))).await.map_err(|error| error.to_string());
     assert!(fetch("https://a.test").await.unwrap_err().contains("invalid peer certificate"));
     std::fs::copy(identity.certificate, ca).unwrap();

@@ -19,9 +19,9 @@ impl AsyncRead for Rewind {
         if self.prefix.is_empty() {
             return Pin::new(&mut self.io).poll_read(context, buffer);
         }
-let count = self.prefix.len().min(buffer.remaining());
-buffer.put_slice(&self.prefix[..count]);
-self.prefix = self.prefix.split_off(count);
+        let count = self.prefix.len().min(buffer.remaining());
+        buffer.put_slice(&self.prefix[..count]);
+        self.prefix = self.prefix.split_off(count);
         Poll::Ready(Ok(()))
     }
 }

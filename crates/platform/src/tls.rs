@@ -10,9 +10,9 @@ mod client;
 mod config;
 mod error;
 mod files;
+mod pem;
 mod plaintext;
 mod validity;
-mod pem;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -23,9 +23,9 @@ pub use client::ClientTls;
 pub use error::TlsError;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, future::BoxFuture};
-pub use validity::ValidityError;
 use rustls_pki_types::{CertificateDer, ServerName};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
+pub use validity::ValidityError;
 
 use self::certificate::Certificate;
 use self::config::{ClientSide, Reloaded, ServerSide};
@@ -142,7 +142,8 @@ impl TlsNetwork {
     #[must_use]
     pub fn validity_errors(&self) -> Vec<ValidityError> {
         let listen = self.listen.iter().flat_map(|side| side.validity_errors());
-        let mut validity_errors: Vec<ValidityError> = listen.chain(self.connect.iter().flat_map(|side| side.validity_errors())).collect();
+        let mut validity_errors: Vec<ValidityError> =
+            listen.chain(self.connect.iter().flat_map(|side| side.validity_errors())).collect();
         validity_errors.sort_by(|a, b| (&a.path, a.line).cmp(&(&b.path, b.line)));
         validity_errors.dedup();
         validity_errors
@@ -210,17 +211,16 @@ impl TlsListener {
         let Accepted { io, peer, worker, .. } = accepted;
         let (clock, warnings) = (Arc::clone(&self.clock), Arc::clone(&self.warnings));
         Box::pin(async move {
-let warn = || {
-if let Some(left_out) = warnings.admit(clock.boot()) {
-tracing::warn!(%peer, left_out, "plain HTTP request on a TLS listener: use https://");
-}
-};
-let handshake = async { acceptor.accept(plaintext::reject(io, warn).await?).await };
+            let warn = || {
+                if let Some(left_out) = warnings.admit(clock.boot()) {
+                    tracing::warn!(%peer, left_out, "plain HTTP request on a TLS listener: use https://");
+                }
+            };
+            let handshake = async { acceptor.accept(plaintext::reject(io, warn).await?).await };
             match tokio::time::timeout(TLS_HANDSHAKE_TIMEOUT, handshake).await {
                 Ok(Ok(stream)) => {
                     let leaf = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
-                    let names =
-                        |leaf: &CertificateDer<'_>| Certificate::read(leaf).map(|read| read.names()).unwrap_or_default();
+                    let names = |leaf: &CertificateDer<'_>| Certificate::read(leaf).map(|read| read.names()).unwrap_or_default();
                     let identity = leaf.map(|leaf| PeerIdentity { names: names(leaf) });
                     Some(Accepted { io: Box::new(stream), peer, identity, worker })
                 }

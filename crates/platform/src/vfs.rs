@@ -48,7 +48,10 @@ pub trait Vfs: Send + Sync + Debug + 'static {
         let file = self.open(path, OpenMode::Read)?;
         let len = file.len()?;
         if len > bytes_max {
-            return Err(io::Error::new(io::ErrorKind::FileTooLarge, format!("the file has {len} bytes, must have <= {bytes_max}")));
+            return Err(io::Error::new(
+                io::ErrorKind::FileTooLarge,
+                format!("the file has {len} bytes, must have <= {bytes_max}"),
+            ));
         }
         let mut content = vec![0; usize::try_from(len).map_err(io::Error::other)?];
         file.read_at(0, &mut content)?;

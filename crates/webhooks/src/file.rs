@@ -102,7 +102,7 @@ impl Webhooks {
     pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<Self, FileError> {
         let name = path.display().to_string();
         let failed = |rule: String| FileError { place: name.clone(), rule };
-let bytes = vfs.read_bounded(path, BYTES_MAX).map_err(|error| failed(format!("cannot be read: {error}")))?;
+        let bytes = vfs.read_bounded(path, BYTES_MAX).map_err(|error| failed(format!("cannot be read: {error}")))?;
         let text = String::from_utf8(bytes).map_err(|_| failed("must be UTF-8".to_owned()))?;
         Self::parse(&name, &text)
     }

@@ -1,8 +1,8 @@
 //! The queue of install events.
 
 use super::{Machine, backoff_ms};
-use crate::messages::{Event, Kind, Target};
 use crate::limits::{EVENTS_BATCH_MAX, EVENTS_WAITING_MAX};
+use crate::messages::{Event, Kind, Target};
 use crate::text::for_event;
 
 /// Events that are sent together.

@@ -1,8 +1,8 @@
 //! Installation, health checks and rollback.
 
 use super::{Machine, Mode, backoff_ms};
-use crate::messages::{Kind, Target};
 use crate::limits::INSTALL_STARTS_MAX;
+use crate::messages::{Kind, Target};
 use crate::state::{Fallback, Installed, Phase, Run, Update};
 
 /// The exit code with which an install command requests a retry (`EX_TEMPFAIL`).
@@ -304,7 +304,9 @@ impl Machine {
                 self.report_once(Kind::Deferred, "INSTALLER_BUSY", &exit.output, now);
             }
             ExitStatus::NotStarted => self.abort_update(exit.code(), &exit.message(), now),
-            ExitStatus::Code(_) | ExitStatus::Signal(_) | ExitStatus::Unknown => self.abort_update("INSTALL_FAILED", &exit.message(), now),
+            ExitStatus::Code(_) | ExitStatus::Signal(_) | ExitStatus::Unknown => {
+                self.abort_update("INSTALL_FAILED", &exit.message(), now)
+            }
         }
     }
 

@@ -1,8 +1,8 @@
 //! Checks, offers and downloads.
 
 use super::{Machine, backoff_ms};
-use crate::messages::{CheckResponse, Artifact, Kind, Target};
 use crate::limits::FETCH_FAILURES_QUIET_MAX;
+use crate::messages::{Artifact, CheckResponse, Kind, Target};
 use crate::state::{CheckSchedule, Phase, Update};
 
 /// Reason codes that decide nothing: a download continues, and nothing is installed.

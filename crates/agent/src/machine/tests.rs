@@ -7,8 +7,8 @@ use tidegate_platform::{SeededRandom, Vfs};
 use tidegate_store::testing::FaultVfs;
 
 use super::*;
-use crate::messages::{CheckResponse, Artifact, Event, Kind};
 use crate::data_dir::DataDir;
+use crate::messages::{Artifact, CheckResponse, Event, Kind};
 
 const SERVICE: Mode = Mode::Service { is_beside: false };
 const HOOK: Mode = Mode::Hook { awaits_reboot: false };
@@ -426,7 +426,9 @@ fn a_release_has_one_file_to_install() {
         let state = &device.machine.state;
         let found = match (&state.update, &state.last_error) {
             (Some(update), _) => update.artifact.name.clone(),
-            (None, last_error) => last_error.as_ref().map(|last_error| format!("{} {}", last_error.code, last_error.message)).unwrap(),
+            (None, last_error) => {
+                last_error.as_ref().map(|last_error| format!("{} {}", last_error.code, last_error.message)).unwrap()
+            }
         };
         assert_eq!(found, expected);
     }

@@ -70,7 +70,8 @@ impl Upstream {
             response,
             files: BTreeMap::new(),
             cut_after: None,
-            authorizations: vec![], checks: vec![],
+            authorizations: vec![],
+            checks: vec![],
             events: vec![],
             ranges: vec![],
             sent: vec![],
@@ -141,7 +142,7 @@ impl Upstream {
         let (head, body) = request.into_parts();
         let body = body.collect().await.map(|body| body.to_bytes()).unwrap_or_default();
         let mut recorded = self.recorded.lock().unwrap();
-recorded.authorizations.push(head.headers.get("authorization").cloned());
+        recorded.authorizations.push(head.headers.get("authorization").cloned());
         let json = |status: u16, value: &Value| {
             let body = Full::new(Bytes::from(value.to_string())).map_err(|never| match never {}).boxed();
             Response::builder().status(status).body(body).unwrap()

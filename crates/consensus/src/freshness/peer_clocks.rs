@@ -212,7 +212,12 @@ mod tests {
             }
             let boot_ms = peer_clocks.boot_ms();
             pass(210);
-            peer_clocks.record_sample(2, clock.wall_ms() - 5_000, 1, Some(peer_clocks.round_trip(&wire::Echo { boot_ms, held_ms: 200 })));
+            peer_clocks.record_sample(
+                2,
+                clock.wall_ms() - 5_000,
+                1,
+                Some(peer_clocks.round_trip(&wire::Echo { boot_ms, held_ms: 200 })),
+            );
             assert_eq!(
                 peer_clocks.offset_ms(&peer_clocks.report(2).unwrap()),
                 Some(-5_000),

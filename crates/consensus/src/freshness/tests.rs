@@ -13,7 +13,7 @@ use tidegate_platform::{BootTime, Clock, Freshness, SeededRandom};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use super::probe::{ReadIndex, Probe, ReadIndexSource};
+use super::probe::{Probe, ReadIndex, ReadIndexSource};
 use super::sabotage::{Faults, Sabotage};
 use crate::node::live_counters::LiveCounters;
 

@@ -24,7 +24,6 @@ use super::machine::{Machine, Retired};
 use super::record::MemberRecords;
 use super::rounds::{Confirmation, Rounds};
 use super::types::{Payload, Raft, RaftMetrics};
-use crate::rpc::{AskError, AskHandler, AskRefused, NotDelivered, Target};
 use crate::cluster_members::ClusterMembers;
 use crate::codec;
 use crate::freshness::peer_clocks::PeerClocks;
@@ -34,6 +33,7 @@ use crate::limits::{ASK_BYTES_MAX, PAYLOAD_BYTES_MAX, PROBE_TIMEOUT, PROPOSALS_I
 use crate::peer::link::{CallError, Client};
 use crate::peer::peers::Peers;
 use crate::peer::route::Gate;
+use crate::rpc::{AskError, AskHandler, AskRefused, NotDelivered, Target};
 use crate::runtime::Runtime;
 use crate::status::{ClockAlarm, Counters, Leadership, Member, Role, Status};
 

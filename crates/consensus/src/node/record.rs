@@ -60,8 +60,9 @@ impl<Rt: Runtime> MemberRecords<Rt> {
         let leads = metrics.current_leader == Some(self.me);
         let received = self.received.load();
         let now = self.peer_clocks.now();
-        let is_current =
-            |received: &&LeaderRecord| !leads && metrics.current_leader == Some(received.leader) && now.since(received.at) <= RECORD_AGE_MAX;
+        let is_current = |received: &&LeaderRecord| {
+            !leads && metrics.current_leader == Some(received.leader) && now.since(received.at) <= RECORD_AGE_MAX
+        };
         let known = received.as_deref().filter(is_current).map(|received| KnownRecord {
             received,
             age: now.since(received.at),

@@ -12,7 +12,7 @@ use super::blocking;
 use super::types::{CommittedLeaderId, Record, SnapshotMeta, log_id, term_of};
 use crate::application::Frozen;
 use crate::codec::{retired_from_disk, stored_membership_from_disk, stored_membership_to_disk};
-use crate::limits::{SNAPSHOT_CHUNK_BYTES, SNAPSHOT_BACKOFF_MAX, SNAPSHOT_BACKOFF_MIN, SNAPSHOT_RECORD_BYTES_MAX};
+use crate::limits::{SNAPSHOT_BACKOFF_MAX, SNAPSHOT_BACKOFF_MIN, SNAPSHOT_CHUNK_BYTES, SNAPSHOT_RECORD_BYTES_MAX};
 
 /// A snapshot with its description.
 pub(crate) type Snapshot = openraft::Snapshot<CommittedLeaderId, u64, Record, SnapshotData>;
@@ -101,7 +101,7 @@ impl SnapshotFiles {
         let header = Arc::new(header_of(&meta, &retired, self.epoch));
         let mut backoff = Backoff::new(SNAPSHOT_BACKOFF_MIN, SNAPSHOT_BACKOFF_MAX);
         loop {
-let delay = backoff.next_delay();
+            let delay = backoff.next_delay();
             let (snapshots, header) = (self.snapshots.clone(), Arc::clone(&header));
             let work = move || {
                 let written = write(&snapshots, &header, &*frozen);

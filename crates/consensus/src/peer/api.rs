@@ -17,7 +17,6 @@ use super::append;
 use super::install::Receiver;
 use super::route::{Gate, Trust};
 use super::server::Certificate;
-use crate::rpc::{AskHandler, AskRefused};
 use crate::codec::{CodecError, entry_in, log_id_in, log_id_out, member_out, uuid_bytes, vote_in, vote_out};
 use crate::freshness::peer_clocks::PeerClocks;
 use crate::limits::ASK_BYTES_MAX;
@@ -26,6 +25,7 @@ use crate::node::machine::Machine;
 use crate::node::record::MemberRecords;
 use crate::node::rounds::{Confirmation, Rounds};
 use crate::node::types::{Raft, Types};
+use crate::rpc::{AskHandler, AskRefused};
 use crate::runtime::Runtime;
 
 /// The peer service of one node.

@@ -23,7 +23,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::limits::{
-    LINK_RESET_STREAM_DURATION, LINK_MISSES_MAX, LINK_PING, LINK_PING_TIMEOUT, LINK_RECONNECT_INTERVAL, PEER_CONNECT_TIMEOUT,
+    LINK_MISSES_MAX, LINK_PING, LINK_PING_TIMEOUT, LINK_RECONNECT_INTERVAL, LINK_RESET_STREAM_DURATION, PEER_CONNECT_TIMEOUT,
     PEER_MESSAGE_BYTES_MAX, PEER_STREAMS_MAX, PEER_WINDOW_BYTES,
 };
 
@@ -34,16 +34,16 @@ pub(crate) type Client = PeerServiceClient<Pipe>;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CallError {
     /// No connection: the request was not sent.
-#[error("cannot connect: {0}")]
+    #[error("cannot connect: {0}")]
     NotConnected(std::io::Error),
     /// The peer returned an error.
-#[error("refused: {}", .0.message())]
+    #[error("refused: {}", .0.message())]
     Remote(tonic::Status),
     /// The connection broke during the call.
-#[error("connection broke: {}", .0.message())]
+    #[error("connection broke: {}", .0.message())]
     Broken(tonic::Status),
     /// No response within the timeout.
-#[error("no response within {0:?}")]
+    #[error("no response within {0:?}")]
     TimedOut(Duration),
 }
 

@@ -221,7 +221,7 @@ impl<Rt: Runtime> NetSnapshot<Types<Rt>> for PeerClient {
 impl<Rt: Runtime> NetBackoff<Types<Rt>> for PeerClient {
     fn backoff(&self) -> Option<Backoff> {
         // The cap lets a restarted peer be reached before its election timeout.
-let mut backoff = tidegate_platform::Backoff::new(Duration::from_millis(50), Duration::from_millis(500));
-Some(Backoff::new(std::iter::repeat_with(move || backoff.next_delay())))
+        let mut backoff = tidegate_platform::Backoff::new(Duration::from_millis(50), Duration::from_millis(500));
+        Some(Backoff::new(std::iter::repeat_with(move || backoff.next_delay())))
     }
 }

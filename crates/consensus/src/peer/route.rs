@@ -149,7 +149,12 @@ impl Gate {
         tracing::debug!(%refused, "peer call refused");
     }
 
-    fn authenticate(&self, route: Option<&wire::Route>, certificate: Option<&PeerIdentity>, trust: Trust) -> Result<u64, RouteError> {
+    fn authenticate(
+        &self,
+        route: Option<&wire::Route>,
+        certificate: Option<&PeerIdentity>,
+        trust: Trust,
+    ) -> Result<u64, RouteError> {
         let route = route.ok_or(RouteError::NoRoute)?;
         self.identity.check_cluster(route)?;
         self.identity.check_target(route)?;

@@ -7,7 +7,9 @@ use async_trait::async_trait;
 use futures_util::stream;
 use http_body::Frame;
 use http_body_util::{BodyExt as _, StreamBody};
-use object_store::client::{HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody, HttpService};
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody, HttpService,
+};
 use object_store::{ClientConfigKey, ClientOptions};
 use tidegate_http::{Client, Config, ErrorKind, Request, Timeouts};
 use tidegate_platform::Platform;
@@ -27,7 +29,8 @@ impl HttpConnector for Connector {
         let connect_timeout = timeout(options, ClientConfigKey::ConnectTimeout)?.unwrap_or(BUCKET_READ_TIMEOUT);
         let config = Config { idle_connections_max: BUCKET_CONNECTIONS_IDLE_MAX, ..Config::new(connect_timeout) };
         Ok(HttpClient::new(Service {
-            client: Client::new(config, &self.0).map_err(|error| object_store::Error::Generic { store: "S3", source: error.into() })?,
+            client: Client::new(config, &self.0)
+                .map_err(|error| object_store::Error::Generic { store: "S3", source: error.into() })?,
             connect_timeout,
             read_timeout: timeout(options, ClientConfigKey::ReadTimeout)?.unwrap_or(BUCKET_READ_TIMEOUT),
             request_timeout: timeout(options, ClientConfigKey::Timeout)?.unwrap_or(BUCKET_REQUEST_TIMEOUT),

@@ -57,7 +57,10 @@ impl ListenTls {
             Ok(network) => {
                 let part = |path: &Path| if Some(path) == authority { Part::Authority } else { Part::Certificate };
                 let validity_errors = network.validity_errors();
-                validity_errors.iter().map(|validity_errors| Defect { part: part(&validity_errors.path), rule: validity_errors.to_string() }).collect()
+                validity_errors
+                    .iter()
+                    .map(|validity_errors| Defect { part: part(&validity_errors.path), rule: validity_errors.to_string() })
+                    .collect()
             }
             Err(error) => {
                 let is_ca = error.path().is_some_and(|path| Some(path) == authority);

@@ -212,7 +212,7 @@ fn read_all(vfs: &dyn Vfs, paths: &[&Path]) -> Result<Contents, TlsError> {
 }
 
 pub(super) fn read(vfs: &dyn Vfs, path: &Path) -> Result<Vec<u8>, TlsError> {
-vfs.read_bounded(path, TLS_FILE_BYTES_MAX).map_err(|source| TlsError::Read { path: path.to_owned(), source })
+    vfs.read_bounded(path, TLS_FILE_BYTES_MAX).map_err(|source| TlsError::Read { path: path.to_owned(), source })
 }
 
 fn root_store(path: &Path, content: &[u8]) -> Result<RootCertStore, TlsError> {

@@ -6,7 +6,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::certificate;
 use super::error::TlsError;
-use super::pem::{self, SyntaxError, Section};
+use super::pem::{self, Section, SyntaxError};
 
 /// A certificate and its line number.
 pub(super) struct Certificate {

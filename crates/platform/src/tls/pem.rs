@@ -42,7 +42,9 @@ impl Section {
         let text = format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", self.body);
         match <(SectionKind, Vec<u8>)>::from_pem_slice(text.as_bytes()) {
             Ok((_, der)) => Ok(der),
-            Err(_) => Err(SyntaxError { line: self.line, rule: format!("what follows BEGIN {} must be valid base64", self.label) }),
+            Err(_) => {
+                Err(SyntaxError { line: self.line, rule: format!("what follows BEGIN {} must be valid base64", self.label) })
+            }
         }
     }
 }
@@ -104,7 +106,9 @@ impl Reader {
                 Ok(())
             }
             Some(open) => Err(unterminated(&open)),
-            None => Err(SyntaxError { line, rule: format!("-----END {label}----- must have a -----BEGIN {label}----- before it") }),
+            None => {
+                Err(SyntaxError { line, rule: format!("-----END {label}----- must have a -----BEGIN {label}----- before it") })
+            }
         }
     }
 

@@ -264,7 +264,10 @@ fn expired_certificates_are_reported_but_used() {
     assert_eq!(validity_errors(&dir.issue("new", "node-1")), [""; 0]);
     let messages = validity_errors(&old);
     assert_eq!(messages.len(), 1);
-    assert!(messages[0].starts_with(&format!("{}, line 1: the certificate expired on ", old.certificate.display())), "{messages:?}");
+    assert!(
+        messages[0].starts_with(&format!("{}, line 1: the certificate expired on ", old.certificate.display())),
+        "{messages:?}"
+    );
 }
 
 #[test]

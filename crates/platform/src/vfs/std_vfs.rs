@@ -9,7 +9,7 @@ use std::sync::Arc;
 use rustix::fs::{FallocateFlags, fallocate};
 use rustix::io::Errno;
 
-use super::private::{FILE_MODE, DIR_MODE, make_private};
+use super::private::{DIR_MODE, FILE_MODE, make_private};
 use super::{OpenMode, Vfs, VfsFile};
 
 /// The machine's file system.

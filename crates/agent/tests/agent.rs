@@ -494,3 +494,10 @@ fn help_version_and_usage_errors_are_printed() {
         assert!(output.status.code() == Some(code) && text.contains(expected) && !text.contains("hunter2"), "{line}: {text}");
     }
 }
+
+#[test]
+fn the_frozen_state_file_is_read_and_written() {
+    let frozen = include_str!("state-v1.json");
+    let state: tidegate_agent::state::State = serde_json::from_str(frozen).unwrap();
+    assert_eq!(serde_json::to_string(&state).unwrap(), frozen);
+}

@@ -257,7 +257,7 @@ impl Backends {
 /// Describes a failed read-only request, for which an unknown outcome is just a missing response.
 fn describe_failure(error: &AskError) -> String {
     match error {
-        AskError::Unknown { .. } => "does not answer".to_owned(),
+        AskError::Unknown { .. } => "does not respond".to_owned(),
         AskError::NotDelivered { reason: NotDelivered::Unreachable { .. } } => "cannot be reached".to_owned(),
         AskError::NotDelivered { .. } | AskError::Refused { .. } => error.to_string(),
     }

@@ -101,12 +101,12 @@ fn snapshots_round_trip() {
 #[test]
 fn foreign_or_incomplete_snapshots_are_rejected() {
     let complete = records(&evidence(90));
-    assert_eq!(read(complete.clone(), 8).unwrap_err(), "snapshot record 0 cannot be understood: state of another cluster");
+    assert_eq!(read(complete.clone(), 8).unwrap_err(), "snapshot record 0 cannot be decoded: state of another cluster");
     let headless = complete[1..].to_vec();
-    assert_eq!(read(headless, CLUSTER).unwrap_err(), "snapshot record 0 cannot be understood: no meta record came before it");
-    assert_eq!(read(Vec::new(), CLUSTER).unwrap_err(), "snapshot does not form a state: there is no meta record");
+    assert_eq!(read(headless, CLUSTER).unwrap_err(), "snapshot record 0 cannot be decoded: no meta record came before it");
+    assert_eq!(read(Vec::new(), CLUSTER).unwrap_err(), "inconsistent snapshot: there is no meta record");
     let unknown = vec![complete[0].clone(), Vec::new()];
-    let refused = "snapshot record 1 cannot be understood: record of a kind that this build does not know";
+    let refused = "snapshot record 1 cannot be decoded: record of a kind that this build does not know";
     assert_eq!(read(unknown, CLUSTER).unwrap_err(), refused);
 }
 

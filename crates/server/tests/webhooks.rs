@@ -145,7 +145,7 @@ async fn addresses_that_no_file_allows_are_not_reached() {
     status(&node, |_| true).await;
     calls.publish("r1").await;
     let (_, WebhookState { error, .. }) = status(&node, |state| !state.error.is_empty()).await;
-    assert!(error.ends_with("127.0.0.1 is no allowed address"), "{error}");
+    assert!(error.ends_with("127.0.0.1 is not an allowed address"), "{error}");
     assert!(receiver.told.lock().unwrap().is_empty());
     node.shutdown().await;
 }

@@ -4,8 +4,8 @@ use tidegate_check::json_writer as json;
 use tidegate_model::{Release, Timestamp};
 use tidegate_platform::escape;
 
+use crate::event::RolloutEvent;
 use crate::file::{DEVICE_EVENTS, Format, Webhook};
-use crate::news::RolloutNews;
 
 /// The sender of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,22 +44,22 @@ impl Message {
     pub fn of_rollout(
         webhook: &Webhook,
         source: &Source,
-        news: RolloutNews,
+        event: RolloutEvent,
         (release, stage): (&Release, &str),
         (config_version, at): (u64, Timestamp),
         last_failure: Option<&LastFailure>,
     ) -> Self {
         let id = format!("{}-{config_version}-{}", source.epoch, release.id);
-        let summary = escape::chat_line(&summary(news, release, stage, last_failure));
+        let summary = escape::chat_line(&summary(event, release, stage, last_failure));
         let body = match webhook.format {
             Format::Text => text(&summary),
-            Format::CloudEvent => event(source, &id, news.as_str(), release.id.as_str(), at, |out| {
+            Format::CloudEvent => cloud_event(source, &id, event.as_str(), release.id.as_str(), at, |out| {
                 rollout(out, release, stage, config_version, last_failure);
                 json::field(out, "text");
                 json::text(out, &summary);
             }),
         };
-        Self { id, kind: news.as_str(), subject: release.id.to_string(), at, body }
+        Self { id, kind: event.as_str(), subject: release.id.to_string(), at, body }
     }
 
     /// The message for the install events at positions `first` to `last`, each a JSON object.
@@ -68,7 +68,7 @@ impl Message {
         let id = format!("{}-events-{first}-{last}", source.epoch);
         let body = match webhook.format {
             Format::Text => text(&format!("devices sent {} reports", events.len())),
-            Format::CloudEvent => event(source, &id, DEVICE_EVENTS, "devices", at, |out| {
+            Format::CloudEvent => cloud_event(source, &id, DEVICE_EVENTS, "devices", at, |out| {
                 json::open(out, "events");
                 json::list(out, events, |out, event| out.push_str(event));
             }),
@@ -86,7 +86,7 @@ fn text(summary: &str) -> String {
 }
 
 /// A CloudEvent; `data` writes an object without its closing brace.
-fn event(source: &Source, id: &str, kind: &str, subject: &str, at: Timestamp, data: impl FnOnce(&mut String)) -> String {
+fn cloud_event(source: &Source, id: &str, kind: &str, subject: &str, at: Timestamp, data: impl FnOnce(&mut String)) -> String {
     let mut out = String::new();
     json::open(&mut out, "specversion");
     json::text(&mut out, "1.0");
@@ -144,9 +144,9 @@ fn rollout(out: &mut String, release: &Release, stage: &str, config_version: u64
 }
 
 /// One human-readable line.
-fn summary(news: RolloutNews, release: &Release, stage: &str, last_failure: Option<&LastFailure>) -> String {
-    let mut summary = format!("{} {}: {} {}", release.product, release.cohort, release.id, news.summary());
-    if !stage.is_empty() && news != RolloutNews::Completed {
+fn summary(event: RolloutEvent, release: &Release, stage: &str, last_failure: Option<&LastFailure>) -> String {
+    let mut summary = format!("{} {}: {} {}", release.product, release.cohort, release.id, event.summary());
+    if !stage.is_empty() && event != RolloutEvent::Completed {
         summary.push_str(&format!(", stage {stage}"));
     }
     let reason = &release.rollout.reason;

@@ -7,8 +7,8 @@ use tidegate_proto::admin::v1 as admin;
 use tidegate_replica::Replica;
 use tokio::sync::watch;
 
+use crate::event::RolloutEvent;
 use crate::file::{Webhook, Webhooks};
-use crate::news::RolloutNews;
 
 /// Delivers webhooks while this node leads the event log.
 pub struct Dispatcher {
@@ -30,12 +30,12 @@ impl Dispatcher {
     }
 
     fn status(&self, webhook: &Webhook) -> admin::WebhookStatus {
-        let (scheme, host) = (webhook.url.scheme_str().unwrap_or_default(), webhook.url.host().unwrap_or_default());
-        let news = webhook.news.iter().copied().map(RolloutNews::as_str);
+        let (scheme, host) = (webhook.origin.scheme_str().unwrap_or_default(), webhook.origin.host().unwrap_or_default());
+        let events = webhook.events.iter().copied().map(RolloutEvent::as_str);
         admin::WebhookStatus {
             id: webhook.id.clone(),
             receiver: format!("{scheme}://{host}"),
-            events: news.chain(webhook.has_device_events.then_some("device.events")).map(str::to_owned).collect(),
+            events: events.chain(webhook.has_device_events.then_some("device.events")).map(str::to_owned).collect(),
             product: webhook.product.clone(),
             state: self.events.records.webhook_state(&webhook.id),
         }

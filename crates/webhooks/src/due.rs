@@ -12,8 +12,8 @@ use tidegate_replica::{RequestError, Result};
 
 use crate::body::{LastFailure, Message, Source};
 use crate::dispatcher::Dispatcher;
+use crate::event::{RolloutEvent, changes};
 use crate::file::Webhook;
-use crate::news::{RolloutNews, changes};
 
 /// Pending messages, and the position after them.
 #[derive(Debug, Default)]
@@ -75,13 +75,14 @@ impl Dispatcher {
                     continue;
                 }
                 let Version { at, former } = self.version(release, batch.config_version).await?;
-                let Some(news) = changes(former.as_ref(), &release.rollout).filter(|news| webhook.news.contains(news)) else {
+                let Some(event) = changes(former.as_ref(), &release.rollout).filter(|event| webhook.events.contains(event))
+                else {
                     continue;
                 };
-                let last_failure = if news == RolloutNews::Failed { self.last_failure(release).await } else { None };
+                let last_failure = if event == RolloutEvent::Failed { self.last_failure(release).await } else { None };
                 let stage = self.stage_of(release);
                 let (about, when) = ((release, stage.as_str()), (batch.config_version, at));
-                due.messages.push(Message::of_rollout(webhook, source, news, about, when, last_failure.as_ref()));
+                due.messages.push(Message::of_rollout(webhook, source, event, about, when, last_failure.as_ref()));
             }
             due.config_version = batch.config_version;
         }

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use tidegate_http::Url;
 use tidegate_platform::Vfs;
 
-use crate::news::RolloutNews;
+use crate::event::RolloutEvent;
 use crate::signature::Secret;
 
 /// Maximum file size.
@@ -36,11 +36,9 @@ pub struct Webhook {
     /// Its name; the key of its stored delivery position.
     pub id: String,
     /// Scheme, host and port of the receiver. The rest of its URL may be secret.
-    // RENAME: origin
-    pub url: Uri,
+    pub origin: Uri,
     /// Subscribed rollout events.
-    // RENAME: rollout_events
-    pub news: Vec<RolloutNews>,
+    pub events: Vec<RolloutEvent>,
     /// Whether it subscribes to install events.
     pub has_device_events: bool,
     /// Restricts events to this product.
@@ -152,31 +150,31 @@ fn webhook(raw: RawWebhook) -> Result<Webhook, String> {
     let origin = endpoint.origin().parse().map_err(|_| invalid)?;
     let secret = Secret::parse(&secret)
         .ok_or("secret: must be whsec_ and 24 to 64 bytes in base64, as in: echo whsec_$(openssl rand -base64 32)")?;
-    let (news, has_device_events) = subscriptions(events.as_deref())?;
-    Ok(Webhook { id, url: origin, endpoint, news, has_device_events, product, format, secret })
+    let (events, has_device_events) = subscriptions(events.as_deref())?;
+    Ok(Webhook { id, origin, endpoint, events, has_device_events, product, format, secret })
 }
 
 /// The subscribed events; by default all rollout events.
-fn subscriptions(events: Option<&[String]>) -> Result<(Vec<RolloutNews>, bool), String> {
-    let Some(events) = events else { return Ok((RolloutNews::ALL.into(), false)) };
-    let (mut news, mut has_device_events) = (Vec::new(), false);
-    for event in events {
-        match event.as_str() {
-            "rollout.*" => news.extend(RolloutNews::ALL),
+fn subscriptions(names: Option<&[String]>) -> Result<(Vec<RolloutEvent>, bool), String> {
+    let Some(names) = names else { return Ok((RolloutEvent::ALL.into(), false)) };
+    let (mut events, mut has_device_events) = (Vec::new(), false);
+    for name in names {
+        match name.as_str() {
+            "rollout.*" => events.extend(RolloutEvent::ALL),
             DEVICE_EVENTS => has_device_events = true,
-            name => match RolloutNews::ALL.into_iter().find(|news| news.as_str() == name) {
-                Some(found) => news.push(found),
+            name => match RolloutEvent::ALL.into_iter().find(|event| event.as_str() == name) {
+                Some(found) => events.push(found),
                 None => {
-                    let known: Vec<&str> = RolloutNews::ALL.into_iter().map(RolloutNews::as_str).collect();
+                    let known: Vec<&str> = RolloutEvent::ALL.into_iter().map(RolloutEvent::as_str).collect();
                     return Err(format!("events: {name:?} must be one of rollout.*, {}, {DEVICE_EVENTS}", known.join(", ")));
                 }
             },
         }
     }
-    if news.is_empty() && !has_device_events {
+    if events.is_empty() && !has_device_events {
         return Err("events: must name at least one".to_owned());
     }
-    Ok((news, has_device_events))
+    Ok((events, has_device_events))
 }
 
 impl fmt::Display for Webhook {
@@ -205,8 +203,8 @@ mod tests {
         assert!(!format!("{read:?}").contains("hunter2"));
         assert_eq!(read.allow.len(), 2);
         let [ops, chat] = &read.webhooks[..] else { panic!("two webhooks") };
-        assert_eq!((ops.url.host(), ops.news.len(), ops.has_device_events), (Some("hooks.example.com"), 9, false));
-        assert_eq!((&chat.news[..], chat.has_device_events, chat.format), (&[RolloutNews::Failed][..], true, Format::Text));
+        assert_eq!((ops.origin.host(), ops.events.len(), ops.has_device_events), (Some("hooks.example.com"), 9, false));
+        assert_eq!((&chat.events[..], chat.has_device_events, chat.format), (&[RolloutEvent::Failed][..], true, Format::Text));
         assert!(Webhooks::parse("hooks.toml", "").unwrap().webhooks.is_empty());
     }
 

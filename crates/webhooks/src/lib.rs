@@ -8,9 +8,9 @@ mod body;
 mod deliver;
 mod dispatcher;
 mod due;
+mod event;
 mod file;
 mod limits;
-mod news;
 mod send;
 mod signature;
 

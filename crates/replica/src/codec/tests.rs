@@ -124,7 +124,7 @@ fn incomplete_and_foreign_snapshots_are_refused_by_name() {
     let without: Vec<_> = [&whole[..object], &whole[object + 1..]].concat();
     check(without, "the objects have digest");
     check([&whole[..=object], &whole[object..]].concat(), "an object that came before");
-    check(vec![vec![0xff; 9]], "record 0 cannot be understood");
+    check(vec![vec![0xff; 9]], "record 0 cannot be decoded");
     let foreign = read_state(&mut whole.into_iter().map(Ok), CLUSTER + 1).unwrap_err();
     assert!(foreign.to_string().contains("another cluster"), "{foreign}");
 }

@@ -4,7 +4,7 @@ use tidegate_model::{Rollout, RolloutState, StageState};
 
 /// An event that receivers can subscribe to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RolloutNews {
+pub enum RolloutEvent {
     Published,
     /// The next stage opened.
     Advanced,
@@ -20,7 +20,7 @@ pub enum RolloutNews {
     Withdrawn,
 }
 
-impl RolloutNews {
+impl RolloutEvent {
     pub const ALL: [Self; 9] = [
         Self::Published,
         Self::Advanced,
@@ -67,33 +67,33 @@ impl RolloutNews {
 
 /// The event between two revisions. A rollout that was imported as completed has none.
 #[must_use]
-pub fn changes(was: Option<&Rollout>, now: &Rollout) -> Option<RolloutNews> {
+pub fn changes(was: Option<&Rollout>, now: &Rollout) -> Option<RolloutEvent> {
     let former = was.map_or(RolloutState::Draft, |rollout| rollout.state);
     if was.is_none() && now.state == RolloutState::Completed {
         return None;
     }
     if now.gate_failed && !was.is_some_and(|rollout| rollout.gate_failed) {
-        return Some(RolloutNews::Failed);
+        return Some(RolloutEvent::Failed);
     }
     match (former, now.state) {
-        (RolloutState::Draft, RolloutState::Active) => return Some(RolloutNews::Published),
-        (RolloutState::Paused, RolloutState::Active) => return Some(RolloutNews::Resumed),
+        (RolloutState::Draft, RolloutState::Active) => return Some(RolloutEvent::Published),
+        (RolloutState::Paused, RolloutState::Active) => return Some(RolloutEvent::Resumed),
         (former, now) if former == now => {}
-        (_, RolloutState::Paused) => return Some(RolloutNews::Paused),
-        (_, RolloutState::Completed) => return Some(RolloutNews::Completed),
-        (_, RolloutState::RolledBack) => return Some(RolloutNews::Withdrawn),
+        (_, RolloutState::Paused) => return Some(RolloutEvent::Paused),
+        (_, RolloutState::Completed) => return Some(RolloutEvent::Completed),
+        (_, RolloutState::RolledBack) => return Some(RolloutEvent::Withdrawn),
         (_, RolloutState::Draft | RolloutState::Active) => {}
     }
     if now.state != RolloutState::Active {
         return None;
     }
     if was.is_some_and(|rollout| rollout.stage_index < now.stage_index) {
-        return Some(RolloutNews::Advanced);
+        return Some(RolloutEvent::Advanced);
     }
     let is_new = was.is_none_or(|rollout| rollout.stage_state != now.stage_state);
     match now.stage_state {
-        StageState::AwaitingApproval if is_new => Some(RolloutNews::ApprovalWanted),
-        StageState::Inconclusive if is_new => Some(RolloutNews::Held),
+        StageState::AwaitingApproval if is_new => Some(RolloutEvent::ApprovalWanted),
+        StageState::Inconclusive if is_new => Some(RolloutEvent::Held),
         _ => None, // Nobody has to know of the rest.
     }
 }
@@ -113,26 +113,26 @@ mod tests {
         let failed = Rollout { gate_failed: true, ..rollout(RolloutState::Paused, StageState::Failed, 1) };
         let course = [
             (Rollout::draft(), None),
-            (open.clone(), Some(RolloutNews::Published)),
+            (open.clone(), Some(RolloutEvent::Published)),
             (active(StageState::Baking, 0), None),
-            (active(StageState::Inconclusive, 0), Some(RolloutNews::Held)),
-            (active(StageState::AwaitingApproval, 0), Some(RolloutNews::ApprovalWanted)),
+            (active(StageState::Inconclusive, 0), Some(RolloutEvent::Held)),
+            (active(StageState::AwaitingApproval, 0), Some(RolloutEvent::ApprovalWanted)),
             (active(StageState::AwaitingApproval, 0), None),
-            (active(StageState::Open, 1), Some(RolloutNews::Advanced)),
-            (rollout(RolloutState::Paused, StageState::Open, 1), Some(RolloutNews::Paused)),
-            (active(StageState::Open, 1), Some(RolloutNews::Resumed)),
-            (failed.clone(), Some(RolloutNews::Failed)),
+            (active(StageState::Open, 1), Some(RolloutEvent::Advanced)),
+            (rollout(RolloutState::Paused, StageState::Open, 1), Some(RolloutEvent::Paused)),
+            (active(StageState::Open, 1), Some(RolloutEvent::Resumed)),
+            (failed.clone(), Some(RolloutEvent::Failed)),
             (failed, None),
-            (active(StageState::Open, 1), Some(RolloutNews::Resumed)),
-            (rollout(RolloutState::Completed, StageState::Passed, 1), Some(RolloutNews::Completed)),
-            (rollout(RolloutState::RolledBack, StageState::Passed, 1), Some(RolloutNews::Withdrawn)),
+            (active(StageState::Open, 1), Some(RolloutEvent::Resumed)),
+            (rollout(RolloutState::Completed, StageState::Passed, 1), Some(RolloutEvent::Completed)),
+            (rollout(RolloutState::RolledBack, StageState::Passed, 1), Some(RolloutEvent::Withdrawn)),
         ];
         let mut was = None;
-        for (now, news) in &course {
-            assert_eq!(changes(was, now), *news, "{:?} {:?}", now.state, now.stage_state);
+        for (now, event) in &course {
+            assert_eq!(changes(was, now), *event, "{:?} {:?}", now.state, now.stage_state);
             was = Some(now);
         }
-        assert_eq!(changes(None, &open), Some(RolloutNews::Published));
+        assert_eq!(changes(None, &open), Some(RolloutEvent::Published));
         assert_eq!(changes(None, &rollout(RolloutState::Completed, StageState::Passed, 0)), None, "it was taken over");
     }
 }

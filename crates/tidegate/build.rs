@@ -1,22 +1,22 @@
-//! Puts the reference pages into the binary, for `tidegate explain`: whoever has only the program can read them.
+//! Embeds the reference pages in the binary for `tidegate explain`.
 #![allow(clippy::print_stdout, reason = "how a build script talks to cargo")]
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-/// Folders of pages, one page a topic, and the name of the list made from each.
-const FOLDERS: [(&str, &str); 2] = [("reference/errors", "ERRORS"), ("runbook", "RUNBOOK")];
+/// Directories with one page per topic, and the name of the generated list.
+const DIRECTORIES: [(&str, &str); 2] = [("reference/errors", "ERRORS"), ("runbook", "RUNBOOK")];
 
 fn main() -> std::io::Result<()> {
-    // Asked for when it runs: a build folder may be shared by several copies of the sources.
+    // Read at run time, because several checkouts may share a target directory.
     let here = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from).unwrap_or_default();
     let docs = here.join("../../docs").canonicalize()?;
     let mut lists = String::new();
-    for (folder, name) in FOLDERS {
-        let folder = docs.join(folder);
-        println!("cargo::rerun-if-changed={}", folder.display());
+    for (directory, name) in DIRECTORIES {
+        let directory = docs.join(directory);
+        println!("cargo::rerun-if-changed={}", directory.display());
         let mut pages = Vec::new();
-        for entry in std::fs::read_dir(folder)? {
+        for entry in std::fs::read_dir(directory)? {
             pages.push(entry?.path());
         }
         pages.sort();
@@ -32,7 +32,7 @@ fn list(name: &str, pages: &[PathBuf]) -> String {
     for page in pages {
         let topic = page.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
         if topic != "README" && page.extension().is_some_and(|extension| extension == "md") {
-            writeln!(list, "    ({topic:?}, include_str!({page:?})),").expect("a text takes everything");
+            writeln!(list, "    ({topic:?}, include_str!({page:?})),").expect("writing to a string cannot fail");
         }
     }
     list + "];\n"

@@ -1,24 +1,37 @@
-//! The command line: every command, flag and environment variable. Nothing here acts.
+//! Definitions of all commands, flags and environment variables. Doc comments here are the `--help` texts.
+
+pub mod backup;
+pub mod bundle;
+pub mod device;
+pub mod edge;
+pub mod events;
+pub mod import;
+pub mod reboot;
+pub mod release;
+pub mod rollout;
+mod shared;
+pub mod simulate;
 
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
-use crate::cli_backup::{Backup, Recover, Restore};
-use crate::cli_bundle::{Bucket, Bundle, Deploy};
-use crate::cli_device::Device;
-use crate::cli_edge::Edge;
-use crate::cli_events::Events;
-use crate::cli_import::Import;
-use crate::cli_reboot::Reboot;
-pub use crate::cli_release::Release;
-pub use crate::cli_rollout::{On, RequestId, Rollout};
+use self::backup::{Backup, Recover, Restore};
+use self::bundle::{Bucket, Bundle, Deploy};
+use self::device::Device;
+use self::edge::Edge;
+use self::events::Events;
+use self::import::Import;
+use self::reboot::Reboot;
+pub use self::release::Release;
+pub use self::rollout::{Rollout, TransitionArgs};
+pub use self::shared::{Global, Output, RequestId, Yes};
 use crate::complete;
 use crate::settings::NodeSettings;
 
-/// Decides which device may take which software release, now.
+/// Staged over-the-air updates: server, device agent and command-line client
 #[derive(Debug, Parser)]
-#[command(name = "tidegate", version, about, max_term_width = 100, disable_help_subcommand = true, after_help = crate::exit::CODES)]
+#[command(name = "tidegate", version, about, max_term_width = 100, after_help = crate::exit::CODES)]
 pub struct Cli {
     #[command(flatten)]
     pub global: Global,
@@ -26,149 +39,107 @@ pub struct Cli {
     pub command: Command,
 }
 
-/// How to reach the cluster and how to print.
-#[derive(Debug, Clone, Args)]
-pub struct Global {
-    /// Admin endpoints of the cluster; any node takes any call
-    #[arg(
-        long,
-        global = true,
-        value_delimiter = ',',
-        env = "TIDEGATE_ENDPOINT",
-        default_value = "http://127.0.0.1:7501,http://127.0.0.1:7502,http://127.0.0.1:7503",
-        value_name = "URL[,URL...]"
-    )]
-    pub endpoint: Vec<String>,
-    /// How data is printed
-    #[arg(short, long, global = true, value_enum, ignore_case = true, default_value_t = Output::Table, env = "TIDEGATE_OUTPUT")]
-    pub output: Output,
-    /// File with the bearer token
-    #[arg(long, global = true, env = "TIDEGATE_TOKEN_FILE", value_name = "FILE")]
-    pub token_file: Option<PathBuf>,
-    /// Client certificate (PEM)
-    #[arg(long, global = true, env = "TIDEGATE_CERT", value_name = "FILE", requires = "key")]
-    pub cert: Option<PathBuf>,
-    /// Key of the client certificate (PEM)
-    #[arg(long, global = true, env = "TIDEGATE_KEY", value_name = "FILE", requires = "cert")]
-    pub key: Option<PathBuf>,
-    /// Certificates that servers are trusted by (PEM)
-    #[arg(long, global = true, env = "TIDEGATE_CA", value_name = "FILE")]
-    pub ca: Option<PathBuf>,
-    /// Longest wait for one call
-    #[arg(long, global = true, env = "TIDEGATE_TIMEOUT", value_name = "SECONDS", default_value_t = 10)]
-    pub timeout: u64,
-}
-
-/// Output formats.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Output {
-    /// For people
-    Table,
-    /// For programs
-    Json,
-    /// In the form of manifests
-    Yaml,
-}
-
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Bring up a cluster on this machine with sample data, and show what to try
+    /// Run a local development cluster with sample data
     Dev(Dev),
-    /// Run one node
+    /// Run a cluster node
     Serve(Serve),
-    /// Follow the catalog from outside the cluster, and answer devices from it
+    /// Run an edge: a read-only replica that serves devices from outside the cluster
     Edge(Box<Edge>),
-    /// Keep this device up to date: ask, fetch, verify, install, report, and fall back
+    /// Run the device agent: download, verify and install updates, and roll back on failure
     Agent(Box<tidegate_agent::Arguments>),
-    /// Check or print the merged configuration of a node
+    /// Validate or print a node's configuration
     #[command(subcommand)]
     Config(Config),
-    /// Create and change objects: all documents of one call commit as one log entry, or none
+    /// Create or update objects from manifests, atomically
     Apply(Apply),
-    /// Print objects
+    /// Show one object, or list all of a kind
     Get(Get),
-    /// Show what an apply would change, in the objects and for the fleet
+    /// Preview the effect of an apply on objects and devices
     Diff(Diff),
-    /// Remove an object
+    /// Delete an object
     Delete(Delete),
-    /// Print the versions of an object
+    /// Show the revisions of an object
     History(ObjectName),
-    /// Print all objects as manifests, or a cohort as a Sparkle feed
+    /// Export all objects as manifests, or a cohort as a Sparkle appcast
     Export(Export),
-    /// Move rollouts and watch them
+    /// Control and monitor rollouts
     #[command(subcommand)]
     Rollout(Rollout),
-    /// Upload a new version, let it out in stages, and follow it until the devices run it
+    /// Upload a new version, roll it out in stages, and wait for the result
     Deploy(Box<Deploy>),
-    /// Files that devices install, kept by the cluster
+    /// Upload and manage the files that devices install
     #[command(subcommand)]
     Bundle(Bundle),
-    /// Ownership of the S3 bucket that stores the files
+    /// Manage ownership of the S3 bucket that stores the files
     #[command(subcommand)]
     Bucket(Bucket),
-    /// Releases of a new version, in one line
+    /// Create releases without writing a manifest
     #[command(subcommand)]
     Release(Release),
-    /// Ask what a device would hear
+    /// Show which update a device would be offered, and why
     Check(Check),
     /// Run rollout tests on a virtual clock, without a cluster
     Test(Test),
-    /// Play a policy against a simulated fleet, without a cluster, and draw whom it reaches and harms
-    Simulate(crate::cli_simulate::Simulate),
-    /// Import release data of other systems
+    /// Simulate a rollout policy offline, and chart how many devices it updates and breaks
+    Simulate(simulate::Simulate),
+    /// Import releases and devices from other update systems
     #[command(subcommand)]
     Import(Import),
-    /// Devices: records, what they run, and what became of them
+    /// Inspect devices, their installed versions and their history
     #[command(subcommand)]
     Device(Device),
-    /// Machines that ask before they reboot, so that only so many do at once
+    /// Limit how many machines reboot at once (FleetLock)
     #[command(subcommand)]
     Reboot(Reboot),
-    /// Read the audit trail
+    /// Read the audit log
     #[command(subcommand)]
     Audit(Audit),
-    /// Read what devices reported
+    /// Read and export install events
     #[command(subcommand)]
     Events(Events),
-    /// Manage the cluster
+    /// Manage cluster membership, backups and API tokens
     #[command(subcommand)]
     Cluster(Cluster),
-    /// Look for what is wrong with the cluster, or soon will be, and say what to do
+    /// Diagnose the cluster and suggest fixes
     Doctor {
-        /// Also look at this machine: the configuration of its node, its disk and its ports
+        /// Also check the local node with this configuration file: settings, disk space and ports
         #[arg(long, value_name = "FILE")]
         config: Option<PathBuf>,
     },
-    /// Explain a kind of object, a field, an error or reason code, and what to do about it
+    /// Explain an object kind, manifest field, error code, reason code or runbook topic
     Explain(Explain),
-    /// Print a completion script
+    /// Print a shell completion script
     Completions {
-        /// Which shell
+        /// Target shell
         shell: clap_complete::Shell,
     },
-    /// Print the manual page
+    /// Print the man page
     Man {
-        /// Write the pages of all commands into this folder instead
+        /// Write the man pages of all commands to this directory instead
         #[arg(long, value_name = "DIR")]
         to: Option<PathBuf>,
     },
+    /// Print the version of this binary
+    Version,
 }
 
 #[derive(Debug, Args)]
 pub struct Dev {
-    /// How many nodes
+    /// Number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub nodes: u16,
-    /// Where the nodes keep their data
+    /// Data directory of the nodes
     #[arg(long, default_value = ".tidegate-dev", value_name = "DIR")]
     pub data_dir: PathBuf,
-    /// Leave the store empty
+    /// Do not load the sample data
     #[arg(long)]
     pub no_sample: bool,
-    /// Also run so many devices, whose agents keep a small service up to date
+    /// Also run N device agents that keep a sample service up to date
     #[arg(long, value_name = "N", default_value_t = 0, conflicts_with = "no_sample", value_parser = clap::value_parser!(u16).range(..=100))]
     pub agents: u16,
-    /// Offset added to every port, to run a second cluster beside the first
+    /// Offset added to every port, for running a second cluster
     #[arg(long, default_value_t = 0, value_name = "N", value_parser = clap::value_parser!(u16).range(0..=50_000))]
     pub port_offset: u16,
 }
@@ -177,27 +148,27 @@ pub struct Dev {
 pub struct Serve {
     #[command(flatten)]
     pub settings: NodeSettings,
-    /// Stop when standard input ends: set by `dev`, so that no node outlives it
+    /// Exit when standard input closes; `dev` sets it so that no node outlives it
     #[arg(long, hide = true)]
     pub stop_with_stdin: bool,
-    /// Print a line on standard output once it listens: set by `dev`, to tell its own nodes from others at the same address
+    /// Print a line once listening; `dev` uses it to distinguish its nodes from other listeners
     #[arg(long, hide = true)]
     pub tell_start: bool,
 }
 
 #[derive(Debug, Subcommand)]
 pub enum Config {
-    /// Check the configuration
+    /// Validate the configuration and the files that it refers to
     Check(NodeSettings),
     /// Print the merged, validated configuration
     Print(NodeSettings),
-    /// Print a configuration to begin with: all settings as comments, with what they mean
+    /// Print a commented example configuration with all settings
     Example,
 }
 
 #[derive(Debug, Args)]
 pub struct Files {
-    /// Manifest file, folder of them, or - for standard input
+    /// Manifest file, directory (not recursive), or - for standard input
     #[arg(short = 'f', long = "file", required = true, value_name = "FILE|DIR|-")]
     pub files: Vec<PathBuf>,
 }
@@ -206,12 +177,12 @@ pub struct Files {
 pub struct Apply {
     #[command(flatten)]
     pub files: Files,
-    /// Validate, and show what would change, without changing anything
+    /// Validate and show the changes without applying them
     #[arg(long)]
     pub dry_run: bool,
     #[command(flatten)]
     pub fleet: Fleet,
-    /// Version that the single object must have (compare-and-set); 0: it must not exist
+    /// Require this revision of the single object (compare-and-set); 0 requires that it does not exist
     #[arg(long, value_name = "N")]
     pub expected_version: Option<u64>,
     #[command(flatten)]
@@ -226,59 +197,59 @@ pub struct Diff {
     pub fleet: Fleet,
 }
 
-/// Whom to ask before and after a change.
+/// Flags of the fleet comparison.
 #[derive(Debug, Args)]
 pub struct Fleet {
-    /// Count what these devices would be offered before and after: a CSV with a header (device, product, release, bundle,
-    /// version, tags, attr.NAME, ...), or a check request in JSON on each line; without FILE: all device records
+    /// Compare the offers to these devices before and after the change. FILE is CSV with a header (device, product, release, bundle,
+    /// version, tags, attr.NAME, ...) or one JSON check request per line. Without FILE, all registered devices are used
     #[arg(long, value_name = "FILE", num_args = 0..=1)]
-    #[expect(clippy::option_option, reason = "a flag that is left out, given, or given a file")]
+    #[expect(clippy::option_option, reason = "the flag is optional, and so is its value")]
     pub devices: Option<Option<PathBuf>>,
-    /// Encoding of that file if it is neither UTF-8 nor UTF-16, such as windows-1252
+    /// Encoding of the device list unless it is UTF-8 or UTF-16, e.g. windows-1252
     #[arg(long, value_name = "NAME")]
     pub encoding: Option<String>,
-    /// Product of devices that do not name one; may be left out if there is only one
+    /// Product of devices that specify none; optional if there is only one
     #[arg(long, value_name = "PRODUCT")]
     pub product: Option<String>,
-    /// Release that devices run which do not say what they run
+    /// Installed release of devices that specify none
     #[arg(long, value_name = "RELEASE")]
     pub on: Option<String>,
-    /// Also publish this draft, in the comparison alone
+    /// Treat this draft as published in the comparison (repeatable)
     #[arg(long, value_name = "RELEASE")]
     pub publish: Vec<String>,
-    /// As of another instant (RFC 3339): a ramp grows with time
+    /// Compare at this time (RFC 3339), e.g. to preview a ramp
     #[arg(long, value_name = "INSTANT")]
     pub at: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub struct Export {
-    /// As a feed that Sparkle reads: what the cohort offers and such a feed can say
+    /// Export the cohort's releases as a Sparkle appcast, as far as that format can express them
     #[arg(long, requires_all = ["product", "cohort"])]
     pub appcast: bool,
-    /// The product
+    /// Product to export
     #[arg(long, requires = "appcast")]
     pub product: Option<String>,
-    /// The cohort, as the default channel
+    /// Cohort to export as the default channel
     #[arg(long, requires = "appcast")]
     pub cohort: Option<String>,
-    /// Also the cohorts that follow it, each as the channel of its name
+    /// Also export the cohorts that follow it, as channels named after them
     #[arg(long, requires = "appcast")]
     pub channels: bool,
 }
 
 #[derive(Debug, Args)]
 pub struct Get {
-    /// product, cohort, bundle, release, policy, device, hold, override, exclusion, attestation
+    /// Object kind: product, cohort, bundle, release, policy, device, hold, override, exclusion or attestation
     #[arg(add = complete::kinds())]
     pub kind: String,
-    /// One object; left out: all of the kind. Cohorts and devices may be written PRODUCT/ID
+    /// Object ID; omit it to list all. Cohorts and devices also accept PRODUCT/ID
     #[arg(add = complete::ids_of_typed_kind())]
     pub id: Option<String>,
-    /// Only of this product; the ID is then taken as it is
+    /// Filter by product; ID is then taken literally
     #[arg(long, value_name = "PRODUCT")]
     pub product: Option<String>,
-    /// How fresh the answer must be
+    /// Read consistency
     #[arg(long, value_enum, default_value_t = Consistency::Linearizable)]
     pub consistency: Consistency,
 }
@@ -287,19 +258,19 @@ pub struct Get {
 pub enum Consistency {
     /// Includes every write that was acknowledged before the read
     Linearizable,
-    /// Whatever this node has, which may be older
+    /// Reads one node's local state, which may be stale
     Local,
 }
 
 #[derive(Debug, Args)]
 pub struct ObjectName {
-    /// Kind of the object
+    /// Object kind
     #[arg(add = complete::kinds())]
     pub kind: String,
-    /// Its id; cohorts and devices may be written PRODUCT/ID
+    /// Object ID; cohorts and devices also accept PRODUCT/ID
     #[arg(add = complete::ids_of_typed_kind())]
     pub id: String,
-    /// Product of the cohort or device; the ID is then taken as it is
+    /// Product of the cohort or device; ID is then taken literally
     #[arg(long, value_name = "PRODUCT")]
     pub product: Option<String>,
 }
@@ -308,7 +279,7 @@ pub struct ObjectName {
 pub struct Delete {
     #[command(flatten)]
     pub object: ObjectName,
-    /// Version that it must have (compare-and-set)
+    /// Require this revision of the object (compare-and-set)
     #[arg(long, value_name = "N")]
     pub expected_version: Option<u64>,
     #[command(flatten)]
@@ -317,66 +288,66 @@ pub struct Delete {
 
 #[derive(Debug, Args)]
 pub struct Check {
-    /// The product; may be left out if there is only one
+    /// Product ID; optional if there is only one
     #[arg(long, add = complete::products())]
     pub product: Option<String>,
-    /// Key of the device. If nothing else is said of it, what it last reported counts
+    /// Device key. Without other device flags, its last reported state is used
     #[arg(long)]
     pub device: Option<String>,
-    /// Release that it reports
+    /// Installed release
     #[arg(long)]
     pub release: Option<String>,
-    /// Bundle that it reports
+    /// Installed bundle
     #[arg(long)]
     pub bundle: Option<String>,
-    /// Version that it reports (--version is spelled the same here)
+    /// Installed version
     #[arg(long)]
     pub version: Option<String>,
-    /// An attribute, as KEY=VALUE
+    /// Device attribute (repeatable)
     #[arg(long = "attr", value_name = "KEY=VALUE")]
     pub attributes: Vec<String>,
-    /// A tag
+    /// Device tag (repeatable)
     #[arg(long = "tag", value_name = "TAG")]
     pub tags: Vec<String>,
-    /// Security epoch that it reports
+    /// Security epoch of the device
     #[arg(long)]
     pub security_epoch: Option<u64>,
-    /// The user asked for the update
+    /// Check as if the user had requested the update
     #[arg(long)]
     pub interactive: bool,
-    /// Name every candidate and why not
+    /// Show each candidate release and why it was rejected
     #[arg(long)]
     pub explain: bool,
-    /// At another instant (RFC 3339): hypothetical
+    /// Evaluate at this time (RFC 3339) instead of now
     #[arg(long, value_name = "INSTANT")]
     pub at: Option<String>,
 }
 
 #[derive(Debug, Args)]
 pub struct Test {
-    /// Test file, or a folder of them
+    /// Test file, or a directory to search recursively
     #[arg(required = true, value_name = "FILE|DIR")]
     pub files: Vec<PathBuf>,
-    /// Also write a report in JUnit's format
+    /// Also write a JUnit XML report
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,
-    /// Print every step, and what the controller did
+    /// Print every step and controller action
     #[arg(short, long)]
     pub verbose: bool,
 }
 
 #[derive(Debug, Args)]
 pub struct Explain {
-    /// Kind of object, a field of it such as policy.stages.gate, a code as it was printed, or a page of the runbook; left out: list them
+    /// Object kind, field (e.g. policy.stages.gate), code or runbook page; omit it to list all topics
     #[arg(add = complete::topics())]
     pub topic: Option<String>,
 }
 
 #[derive(Debug, Subcommand)]
 pub enum Audit {
-    /// The newest records
+    /// Show the latest audit records
     Tail {
-        /// How many
+        /// Number of records
         #[arg(long, default_value_t = 20)]
         lines: u32,
     },
@@ -384,88 +355,88 @@ pub enum Audit {
 
 #[derive(Debug, Subcommand)]
 pub enum Cluster {
-    /// Form a cluster from running nodes that belong to none yet; once
+    /// Bootstrap a cluster from running, uninitialized nodes
     Init {
-        /// Peer addresses of the first voters
+        /// Peer addresses of the initial voters
         #[arg(required = true, value_name = "HOST:PORT")]
         peers: Vec<String>,
     },
-    /// Add a running node: as learner, then as voter once it has caught up
+    /// Add a running node as a learner, and promote it to voter once it has caught up
     Join {
-        /// Its peer address
+        /// Peer address of the node
         #[arg(value_name = "HOST:PORT")]
         peer: String,
     },
-    /// Add a running node as a read replica
+    /// Add a running node as a non-voting read replica
     AddLearner {
-        /// Its peer address
+        /// Peer address of the node
         #[arg(value_name = "HOST:PORT")]
         peer: String,
     },
     /// Promote a learner that has caught up to voter
     Promote {
-        /// Id of the node
+        /// Node ID
         node: u64,
     },
-    /// Remove a node for good; its id is never used again
+    /// Remove a node permanently; its ID cannot be reused
     Remove {
-        /// Id of the node
+        /// Node ID
         node: u64,
     },
     /// Show the state of every node
     Status,
     /// Transfer leadership to another node
     TransferLeader {
-        /// To this node; left out: to the best follower
+        /// ID of the new leader; defaults to the most up-to-date follower
         #[arg(long)]
         to: Option<u64>,
     },
-    /// Print or change cluster-wide settings
+    /// Show or change cluster-wide settings
     Settings {
-        /// Changes, as KEY=VALUE
+        /// Settings to change
         #[arg(value_name = "KEY=VALUE")]
         changes: Vec<String>,
     },
-    /// Show whom webhooks tell what, and how far they were told
+    /// Show webhook receivers and delivery status
     Webhooks,
-    /// Compare the digests of all nodes
+    /// Check that all nodes have the same catalog digest
     Verify,
-    /// Back up the cluster state, and with --files the uploaded files, while writes go on
+    /// Take an online backup of the cluster state, and with --files of the uploaded files
     Backup(Backup),
-    /// Make the data folder of a stopped node from a backup: the only voter of a new epoch
+    /// Restore a backup into a stopped node, which becomes the only voter of a new epoch
     Restore(Restore),
     /// Upload files that a running cluster has lost, from a backup
     RestoreFiles {
-        /// A backup taken with --files, its folder, or the data folder of a former node
+        /// A backup taken with --files, its directory, or the data directory of a former node
         #[arg(value_name = "FILE|DIR")]
         from: PathBuf,
     },
-    /// After a majority was lost for good: make a data folder from what one node has left
+    /// Recover from permanent quorum loss, using the data of one surviving node
     Recover(Recover),
-    /// API tokens
+    /// Manage API tokens
     #[command(subcommand)]
     Token(Token),
 }
 
 #[derive(Debug, Subcommand)]
 pub enum Token {
-    /// Create a token and print its secret, once
+    /// Create a token and print its secret, which is shown only once
     Create {
-        /// Its name: the principal of whoever uses it
+        /// Token name, which identifies the caller in the audit log
         name: String,
-        /// read, operate, admin, or backup: it takes backups, and may do nothing else
+        /// Role: read, operate, admin, or backup (may only take backups)
         #[arg(long)]
         role: String,
-        /// Replace a token of that name without asking; its old secret stops working
+        /// Replace an existing token without confirmation; its old secret stops working
         #[arg(long)]
         replace: bool,
     },
     /// Revoke a token
     Revoke {
-        /// Its name
+        /// Token name
         name: String,
     },
-    /// All tokens, without their secrets
+    /// List tokens, without their secrets
     List,
 }
 
@@ -476,21 +447,35 @@ mod tests {
     use super::Cli;
 
     #[test]
-    fn no_two_arguments_of_a_command_have_one_name() {
+    fn no_argument_shadows_a_global_flag() {
         Cli::command().debug_assert();
         for_each(&mut Cli::command(), &|command| {
             let ids: Vec<&str> = command.get_arguments().map(|argument| argument.get_id().as_str()).collect();
             for id in ["endpoint", "output", "token_file", "cert", "key", "ca", "timeout"] {
-                // Those of all commands are added when one is built. The agent has its own word for the authorities, which counts where
-                // either is given.
+                // clap adds the global flags later. The agent defines its own `--ca`, which accepts either position.
                 let is_own = command.get_name() == "tidegate" || id == "ca" && ["agent", "run"].contains(&command.get_name());
                 assert!(is_own || !ids.contains(&id), "{}: {id}", command.get_name());
             }
         });
     }
 
-    fn for_each(command: &mut clap::Command, look: &dyn Fn(&clap::Command)) {
-        look(command);
-        command.get_subcommands_mut().for_each(|command| for_each(command, look));
+    #[test]
+    fn every_command_lists_connection_flags_under_their_own_heading() {
+        let mut cli = Cli::command().disable_help_subcommand(true);
+        cli.build();
+        for_each(&mut cli, &|command| {
+            let help = command.clone().render_help().to_string();
+            let (_, rest) = help.split_once("\nConnection options:\n").expect(&help);
+            let section = rest.lines().take_while(|line| line.is_empty() || line.starts_with(' '));
+            let flags = section.filter_map(|line| line.split_whitespace().next()).filter(|word| word.starts_with('-'));
+            let mut expected = vec!["--endpoint", "--token-file", "--cert", "--key", "--ca", "--timeout"];
+            expected.retain(|flag| *flag != "--ca" || !["agent", "run"].contains(&command.get_name()));
+            assert_eq!(flags.collect::<Vec<_>>(), expected, "{help}");
+        });
+    }
+
+    fn for_each(command: &mut clap::Command, check: &dyn Fn(&clap::Command)) {
+        check(command);
+        command.get_subcommands_mut().for_each(|command| for_each(command, check));
     }
 }

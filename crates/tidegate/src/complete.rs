@@ -1,6 +1,4 @@
-//! Completion of ids in a shell: the words typed so far say which cluster to ask.
-//!
-//! Whoever waits for a completion waits for it at every key: a cluster that does not answer soon completes nothing, and says nothing.
+//! Dynamic shell completion of object IDs. It blocks the prompt, so a slow or unreachable cluster silently yields no candidates.
 
 use std::io;
 use std::time::Duration;
@@ -15,9 +13,7 @@ use tidegate_model::{Object, ObjectKind};
 use crate::cli::Global;
 use crate::connect;
 
-/// Longest wait for the cluster.
-const PATIENCE: Duration = Duration::from_millis(800);
-/// Most ids that are offered.
+const TIMEOUT: Duration = Duration::from_millis(800);
 const IDS_MAX: usize = 1_000;
 
 /// Releases, each with its state.
@@ -45,7 +41,7 @@ pub fn kinds() -> ArgValueCandidates {
     ArgValueCandidates::new(|| ObjectKind::ALL.into_iter().map(|kind| CompletionCandidate::new(kind.as_str())).collect())
 }
 
-/// Ids of the kind that was typed before.
+/// IDs of the kind given earlier on the command line.
 pub fn ids_of_typed_kind() -> ArgValueCandidates {
     ArgValueCandidates::new(|| {
         let typed = std::env::args().find_map(|word| crate::names::kind(&word).ok());
@@ -53,21 +49,21 @@ pub fn ids_of_typed_kind() -> ArgValueCandidates {
     })
 }
 
-/// What `explain` can explain.
+/// Topics of `explain`.
 pub fn topics() -> ArgValueCandidates {
     ArgValueCandidates::new(|| crate::commands::explain::names().into_iter().map(CompletionCandidate::new).collect())
 }
 
-/// The lines that a shell reads at its start; it then asks this program at each completion.
+/// Writes the registration script, which makes the shell call this binary for each completion.
 pub fn script(shell: Shell, to: &mut Vec<u8>) -> io::Result<()> {
     let name = shell.to_string();
     let shells = Shells::builtins();
-    let completer = shells.completer(&name).ok_or_else(|| io::Error::other(format!("{name} is not known")))?;
+    let completer = shells.completer(&name).ok_or_else(|| io::Error::other(format!("unsupported shell {name}")))?;
     completer.write_registration("COMPLETE", "tidegate", "tidegate", "tidegate", to)
 }
 
 fn ids(kind: ObjectKind) -> Vec<CompletionCandidate> {
-    listed(kind).unwrap_or_default().iter().take(IDS_MAX).map(candidate).collect()
+    list_objects(kind).unwrap_or_default().iter().take(IDS_MAX).map(candidate).collect()
 }
 
 fn candidate(object: &Object) -> CompletionCandidate {
@@ -75,21 +71,21 @@ fn candidate(object: &Object) -> CompletionCandidate {
     match object {
         Object::Release(release) => CompletionCandidate::new(id).help(Some(release.body.rollout.state.as_str().into())),
         Object::Cohort(cohort) => CompletionCandidate::new(cohort.body.id.to_string()),
-        _ => CompletionCandidate::new(id), // Of the others there is nothing more to say.
+        _ => CompletionCandidate::new(id), // Other kinds need no description.
     }
 }
 
-/// All objects of a kind; nothing if the cluster does not answer in time.
-fn listed(kind: ObjectKind) -> Option<Vec<Object>> {
+/// All objects of a kind; `None` on any error or timeout.
+fn list_objects(kind: ObjectKind) -> Option<Vec<Object>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
     runtime.block_on(async {
         let client = connect::client(&typed_global()?).ok()?;
         let list = client.list(kind, None, Consistency::Local);
-        Some(tokio::time::timeout(PATIENCE, list).await.ok()?.ok()?.value)
+        Some(tokio::time::timeout(TIMEOUT, list).await.ok()?.ok()?.value)
     })
 }
 
-/// How to reach the cluster, by what is typed so far and by the environment.
+/// The connection flags from the partial command line and the environment.
 fn typed_global() -> Option<Global> {
     let command = Global::augment_args(Command::new("tidegate").ignore_errors(true).disable_help_flag(true));
     let words = std::env::args().skip_while(|word| word != "--").skip(1);

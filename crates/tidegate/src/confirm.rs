@@ -1,22 +1,18 @@
-//! Questions to the person at the terminal, before something that cannot be taken back. Where there is no terminal nobody is asked:
-//! scripts go on.
+//! Confirmation prompts for irreversible actions. Without a terminal they are skipped, so that scripts do not block.
 
 use std::io::{IsTerminal as _, stderr, stdin};
 
 use crate::exit::{Failure, Outcome};
 use crate::stdio;
 
-/// True if somebody can be asked. Standard output may go elsewhere: a secret goes into a file.
-pub fn is_attended() -> bool {
+/// Whether a user can be prompted. Standard output may be redirected, e.g. to store a secret.
+pub fn is_interactive() -> bool {
     stdin().is_terminal() && stderr().is_terminal()
 }
 
-/// Asks, if somebody is there.
-///
-/// # Errors
-/// The answer is anything but yes.
+/// Prompts if interactive, and fails unless the user confirms.
 pub fn ask(question: &str) -> Outcome {
-    if !is_attended() {
+    if !is_interactive() {
         return Ok(());
     }
     stdio::err(format_args!("{question} [y/N] "));

@@ -1,4 +1,4 @@
-//! From the flags to a client of the cluster.
+//! Builds a cluster client from the connection flags.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,16 +6,17 @@ use std::time::Duration;
 use tidegate_client::{Client, Options, Token};
 use tidegate_manifest::text;
 use tidegate_model::RequestId;
+use tidegate_platform::tls::{ConnectTls, KeyPair, TlsNetwork};
 use tidegate_platform::{Network, Platform, TcpNetwork};
 
 use crate::cli::{self, Global};
 use crate::exit::{Failure, Outcome};
 use crate::files;
 
-/// Longest token file; a longer one is another file.
+/// A larger file is assumed not to be a token.
 const TOKEN_FILE_BYTES_MAX: usize = 64 * 1024;
 
-/// A client for the endpoints and credentials of the flags. Nothing is connected yet.
+/// Creates a client, which connects lazily.
 pub fn client(global: &Global) -> Outcome<Client> {
     let mut options = Options::new(&global.endpoint).map_err(Failure::usage)?;
     options.deadline = Duration::from_secs(global.timeout.max(1));
@@ -24,7 +25,7 @@ pub fn client(global: &Global) -> Outcome<Client> {
     Ok(Client::new(options, &Platform::system(), network))
 }
 
-/// The bearer token of the flags.
+/// Reads `--token-file`.
 pub fn token(global: &Global) -> Outcome<Option<Token>> {
     let Some(path) = &global.token_file else { return Ok(None) };
     let name = path.display().to_string();
@@ -32,32 +33,28 @@ pub fn token(global: &Global) -> Outcome<Option<Token>> {
     Token::new(&text).map(Some).map_err(|error| Failure::usage(format!("{name}: {error}")))
 }
 
-/// The network of the flags; `is_tls` says what the endpoints ask for.
+/// Plain TCP, or TLS with the configured CA and client certificate.
 pub fn network(global: &Global, is_tls: bool) -> Outcome<Arc<dyn Network>> {
     if !is_tls {
         if global.ca.is_some() || global.cert.is_some() {
             let endpoints = global.endpoint.join(",");
-            return Err(Failure::usage(format!(
-                "--endpoint: {endpoints:?} must begin with https://, since --ca or --cert is set"
-            )));
+            return Err(Failure::usage(format!("--endpoint: {endpoints:?} must begin with https:// when --ca or --cert is set")));
         }
         return Ok(Arc::new(TcpNetwork));
     }
     let Some(ca) = &global.ca else {
-        return Err(Failure::usage("https:// endpoints need --ca: the certificates that servers are trusted by"));
+        return Err(Failure::usage("https:// endpoints need --ca to verify the server certificates"));
     };
-    let identity = match (&global.cert, &global.key) {
-        (Some(cert), Some(key)) => Some((cert.clone(), key.clone())),
-        _ => None,
-    };
-    let tls = crate::tls::client_network(ca.clone(), identity).map_err(Failure::usage)?;
-    Ok(tls)
+    let identity = global.cert.clone().zip(global.key.clone()).map(|(certificate, key)| KeyPair { certificate, key });
+    let connect = ConnectTls { authority: ca.clone(), identity, protocols: vec!["h2".to_owned()] };
+    let Platform { network, vfs, clock, .. } = Platform::system();
+    Ok(Arc::new(TlsNetwork::new(network, vfs, clock, None, Some(connect)).map_err(Failure::usage)?))
 }
 
-/// The request id of a write: as given, or a fresh one.
+/// `--request-id`, or a new random ID.
 pub fn request_id(client: &Client, given: &cli::RequestId) -> Outcome<RequestId> {
     match &given.request_id {
-        Some(text) => RequestId::new(text).map_err(|error| Failure::usage(error.at("--request-id"))),
+        Some(text) => RequestId::new(text).map_err(Failure::flag("--request-id")),
         None => Ok(client.request_id()),
     }
 }

@@ -1,37 +1,38 @@
-//! How a command ends: the exit codes that scripts hold on to.
+//! Command failures and their exit codes, which scripts rely on.
 
 use std::fmt;
 use std::process::ExitCode;
 
 use tidegate_client::Error as ClientError;
 use tidegate_manifest::ManifestError;
+use tidegate_planning::release::Error as PlanError;
 use tidegate_platform::causes;
 
 use crate::settings::SettingsError;
 
-/// The exit codes, as the help tells them.
+/// The footer of `--help`.
 pub const CODES: &str = "Exit codes:
-  0  done
-  1  refused by the cluster, or failed here
-  2  wrong usage: a flag, a file or a manifest
-  3  the cluster could not be reached
-  4  the outcome is not known: repeat it with the --request-id that is printed
-  5  `rollout wait`: not yet";
+  0  success
+  1  rejected by the cluster, or a local error
+  2  invalid flag, file or manifest
+  3  cluster unreachable
+  4  outcome unknown: retry with the printed --request-id
+  5  `rollout wait` timed out";
 
 /// Why a command failed; decides the exit code.
 #[derive(Debug)]
 pub enum Failure {
-    /// The server refused it (1).
+    /// The cluster rejected the request (1).
     Refused(String),
-    /// Wrong usage: bad flags, files or manifests (2).
+    /// Invalid flags, files or manifests (2).
     Usage(String),
     /// The cluster could not be reached (3).
     Unreachable(String),
     /// The write may have happened (4).
     Unknown(String),
-    /// What was waited for has not come in time (5).
-    TooEarly(String),
-    /// Something here failed: a file, a port, a child process (1).
+    /// A wait timed out (5).
+    TimedOut(String),
+    /// A local error: a file, a port, a child process (1).
     Local(anyhow::Error),
 }
 
@@ -39,9 +40,14 @@ pub enum Failure {
 pub type Outcome<T = ()> = Result<T, Failure>;
 
 impl Failure {
-    /// Wrong usage, in words.
+    /// A usage error with this message.
     pub fn usage(message: impl fmt::Display) -> Self {
         Self::Usage(message.to_string())
+    }
+
+    /// For `map_err`: reports an invalid value under the name of its flag.
+    pub fn flag(name: &str) -> impl Fn(tidegate_model::Invalid) -> Self {
+        move |error| Self::usage(error.at(name))
     }
 
     /// The exit code.
@@ -51,7 +57,7 @@ impl Failure {
             Self::Usage(_) => 2,
             Self::Unreachable(_) => 3,
             Self::Unknown(_) => 4,
-            Self::TooEarly(_) => 5,
+            Self::TimedOut(_) => 5,
         })
     }
 }
@@ -59,7 +65,7 @@ impl Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Refused(text) | Self::Usage(text) | Self::Unreachable(text) | Self::Unknown(text) | Self::TooEarly(text) => {
+            Self::Refused(text) | Self::Usage(text) | Self::Unreachable(text) | Self::Unknown(text) | Self::TimedOut(text) => {
                 f.write_str(text)
             }
             Self::Local(error) => f.write_str(&causes(error.as_ref())),
@@ -73,10 +79,10 @@ impl From<ClientError> for Failure {
             ClientError::Refused(refusal) => Self::Refused(refusal.to_string()),
             ClientError::Unreachable(_) => Self::Unreachable(format!("UNREACHABLE: {error}")),
             ClientError::UnknownOutcome { request_id: Some(id), detail } => Self::Unknown(format!(
-                "UNKNOWN_OUTCOME: {detail}\n  it may have happened; repeat it with --request-id {id} to learn its outcome"
+                "UNKNOWN_OUTCOME: {detail}\n  the write may have been applied; retry with --request-id {id} to find out"
             )),
             ClientError::UnknownOutcome { request_id: None, detail } => Self::Unknown(format!(
-                "UNKNOWN_OUTCOME: {detail}\n  it may have happened; `tidegate cluster status` shows what became of it"
+                "UNKNOWN_OUTCOME: {detail}\n  the change may have been applied; check `tidegate cluster status`"
             )),
             ClientError::Answer(_) => Self::Local(anyhow::anyhow!("{error}")),
         }
@@ -93,6 +99,26 @@ impl From<Vec<ManifestError>> for Failure {
     fn from(errors: Vec<ManifestError>) -> Self {
         let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
         Self::Usage(format!("INVALID_OBJECT: nothing was applied\n{}", lines.join("\n")))
+    }
+}
+
+impl From<PlanError> for Failure {
+    /// Names the flag that supplied the invalid value.
+    fn from(error: PlanError) -> Self {
+        const FLAGS: [(&str, &str); 4] = [
+            ("artifacts[0].sha256", "--sha256"),
+            ("artifacts[0].url", "--url"),
+            ("artifacts[0].name", "--file"),
+            ("stages", "--stages"),
+        ];
+        match error {
+            PlanError::Version(error) => Self::usage(error.at("VERSION")),
+            PlanError::DerivedId(error) => Self::usage(format!("{}; set an ID with --id", error.at("VERSION"))),
+            PlanError::Object(error) => match FLAGS.iter().find(|(field, _)| error.field.starts_with(field)) {
+                Some((_, flag)) => Self::usage(error.at(*flag)),
+                None => Self::usage(error),
+            },
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Reads text files: manifests and tests, folders of them, and standard input.
+//! Reads text files: manifests and tests, directories of them, and standard input.
 
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -11,11 +11,10 @@ use tidegate_manifest::text::{self, NotText};
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
 
-/// Most names of skipped files that are listed; the rest is counted.
+/// Skipped files beyond this number are only counted.
 const SKIPPED_NAMES_MAX: usize = 5;
 
-/// All sources behind the paths of `-f`: files as they are, folders by the names of their `.yaml`, `.yml` and `.json`
-/// files (not of folders within), `-` as standard input. What a folder holds beside them is said.
+/// Reads files, standard input (`-`), and the YAML and JSON files directly inside directories. Warns about other entries.
 pub fn sources(paths: &[impl AsRef<Path>]) -> Outcome<Vec<Source>> {
     let mut sources = Vec::new();
     for path in paths {
@@ -24,11 +23,12 @@ pub fn sources(paths: &[impl AsRef<Path>]) -> Outcome<Vec<Source>> {
             sources.push(read(path)?);
             continue;
         }
-        let (files, others): (Vec<_>, Vec<_>) = entries(path)?.into_iter().partition(|entry| entry.is_file() && is_ours(entry));
+        let (files, others): (Vec<_>, Vec<_>) =
+            entries(path)?.into_iter().partition(|entry| entry.is_file() && is_yaml_or_json(entry));
         if files.is_empty() {
-            return Err(nothing_in(path, &others));
+            return Err(no_files_error(path, &others));
         }
-        note_skipped(path, &others);
+        warn_skipped(path, &others);
         for file in files {
             sources.push(read(&file)?);
         }
@@ -44,7 +44,7 @@ pub fn read(path: &Path) -> Outcome<Source> {
     Ok(Source { name, text })
 }
 
-/// The bytes of a file, or of standard input for `-`; more than `max` are refused.
+/// Reads up to `max` bytes of a file or standard input (`-`); more is an error.
 pub fn bytes(path: &Path, max: usize) -> Outcome<Vec<u8>> {
     let name = path.display();
     let limit = u64::try_from(max).unwrap_or(u64::MAX).saturating_add(1);
@@ -61,41 +61,45 @@ pub fn bytes(path: &Path, max: usize) -> Outcome<Vec<u8>> {
     Ok(bytes)
 }
 
-/// The refusal of a file that is no text, with the line where there is one.
+/// The error for a file that is not text, with the line if known.
 pub fn not_text(name: &str, error: &NotText) -> Failure {
     let line = error.line().map(|line| format!(":{line}")).unwrap_or_default();
     Failure::usage(format!("{name}{line}: {error}"))
 }
 
-/// What a folder holds, by name.
-pub fn entries(folder: &Path) -> Outcome<Vec<PathBuf>> {
-    let entries = std::fs::read_dir(folder).and_then(Iterator::collect::<std::io::Result<Vec<_>>>);
+/// The sorted entries of a directory.
+pub fn entries(directory: &Path) -> Outcome<Vec<PathBuf>> {
+    let entries = std::fs::read_dir(directory).and_then(Iterator::collect::<std::io::Result<Vec<_>>>);
     let entries = entries
-        .with_context(|| format!("cannot read {}", folder.display()))
+        .with_context(|| format!("cannot read {}", directory.display()))
         .map_err(|error| Failure::Usage(format!("{error:#}")))?;
     let mut paths: Vec<_> = entries.into_iter().map(|entry| entry.path()).collect();
     paths.sort();
     Ok(paths)
 }
 
-/// True for `.yaml`, `.yml` and `.json`, in letters of either case.
-pub fn is_ours(path: &Path) -> bool {
+/// Matches the extension case-insensitively.
+pub fn is_yaml_or_json(path: &Path) -> bool {
     let extension = path.extension().unwrap_or_default();
-    ["yaml", "yml", "json"].iter().any(|ours| extension.eq_ignore_ascii_case(ours))
+    ["yaml", "yml", "json"].iter().any(|known| extension.eq_ignore_ascii_case(known))
 }
 
-/// The refusal of a folder without a file to read.
-pub fn nothing_in(folder: &Path, others: &[PathBuf]) -> Failure {
-    let there = if others.is_empty() { String::new() } else { format!(", only {}", names(others)) };
-    Failure::usage(format!("{}: no .yaml, .yml or .json file there{there}", folder.display()))
+/// The error for a directory without YAML or JSON files.
+pub fn no_files_error(directory: &Path, others: &[PathBuf]) -> Failure {
+    let suffix = if others.is_empty() { String::new() } else { format!(", only {}", names(others)) };
+    Failure::usage(format!("{}: no .yaml, .yml or .json file found{suffix}", directory.display()))
 }
 
-/// Names what a folder holds beside the files that are read: one of them may have been meant.
-pub fn note_skipped(folder: &Path, others: &[PathBuf]) {
+/// Warns about skipped entries, except hidden ones.
+pub fn warn_skipped(directory: &Path, others: &[PathBuf]) {
     let is_hidden = |path: &&PathBuf| path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
-    let others: Vec<_> = others.iter().filter(|path| !is_hidden(path)).cloned().collect();
-    if !others.is_empty() {
-        note(format_args!("{}: not read, since only .yaml, .yml and .json files are: {}", folder.display(), names(&others)));
+    let (subdirectories, files): (Vec<_>, Vec<_>) =
+        others.iter().filter(|path| !is_hidden(path)).cloned().partition(|path| path.is_dir());
+    for path in subdirectories {
+        note(format_args!("warning: skipped subdirectory {}/", path.display()));
+    }
+    if !files.is_empty() {
+        note(format_args!("warning: skipped {} in {}: not .yaml, .yml or .json", names(&files), directory.display()));
     }
 }
 

@@ -1,10 +1,9 @@
-//! What there is to know of a file that devices are to install, by reading it once.
+//! Computes the size and digests of an artifact file in one pass.
 
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use md5::Md5;
@@ -13,11 +12,9 @@ use sha2::{Digest as _, Sha256, Sha512};
 use tidegate_client::PIECE_BYTES;
 use tidegate_model::{Artifact, Digests, PAYLOADS, Protocol};
 
-use crate::output::note;
+use crate::progress;
 
-/// Pause between two lines about a file that takes long to read.
-const PROGRESS: Duration = Duration::from_secs(1);
-/// Bytes read at a time, so that pieces end where a read ends.
+/// Read size. It divides the piece size, so that no read spans two pieces.
 const CHUNK_BYTES: usize = 1024 * 1024;
 
 const _: () = assert!((PIECE_BYTES as usize).is_multiple_of(CHUNK_BYTES));
@@ -28,27 +25,24 @@ pub struct LocalFile {
     pub size: u64,
     pub sha256: [u8; 32],
     digests: Digests,
-    /// SHA-256 of each piece that it is uploaded in.
+    /// SHA-256 of each upload piece.
     pub pieces: Vec<[u8; 32]>,
 }
 
 impl LocalFile {
-    /// Reads a file. Digests that not everybody needs are made if clients of these protocols ask for them.
-    ///
-    /// # Errors
-    /// Names the file.
+    /// Hashes a file. MD5, SHA-1 and SHA-512 are computed only if one of `protocols` needs them.
     pub fn read(path: &Path, protocols: &BTreeSet<Protocol>) -> anyhow::Result<Self> {
         let name = path.display();
         let mut file = File::open(path).with_context(|| format!("cannot open {name}"))?;
-        let whole = file.metadata().with_context(|| format!("cannot look at {name}"))?;
-        anyhow::ensure!(!whole.is_dir(), "{name} is a folder, and must be the file that devices install");
+        let metadata = file.metadata().with_context(|| format!("cannot stat {name}"))?;
+        anyhow::ensure!(!metadata.is_dir(), "{name} is a directory, not a file");
         let (mut hash, mut size, mut chunk) = (Sha256::new(), 0_u64, Vec::with_capacity(CHUNK_BYTES));
         let (mut pieces, mut piece) = (Vec::new(), Sha256::new());
         let mut md5 = protocols.contains(&Protocol::Ddi).then(Md5::new);
         let is_sha1_wanted = protocols.contains(&Protocol::Omaha) || protocols.contains(&Protocol::Ddi);
         let mut sha1 = is_sha1_wanted.then(Sha1::new);
         let mut sha512 = protocols.contains(&Protocol::Electron).then(Sha512::new);
-        let mut told = Instant::now();
+        let mut progress = progress::reporter(format!("reading {name}"));
         loop {
             chunk.clear();
             file.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut chunk).with_context(|| format!("cannot read {name}"))?;
@@ -64,31 +58,28 @@ impl LocalFile {
             if size.is_multiple_of(PIECE_BYTES.into()) {
                 pieces.push(piece.finalize_reset().into());
             }
-            if told.elapsed() >= PROGRESS {
-                told = Instant::now();
-                note(format!("reading {name}: {} of {} MiB", size >> 20, whole.len() >> 20));
-            }
+            progress(size, metadata.len());
         }
         anyhow::ensure!(size > 0, "{name} is empty");
         if !size.is_multiple_of(PIECE_BYTES.into()) {
             pieces.push(piece.finalize().into());
         }
         let digests = Digests {
-            md5: md5.map(|hash| hex(&hash.finalize())),
-            sha1: sha1.map(|hash| hex(&hash.finalize())),
-            sha512: sha512.map(|hash| hex(&hash.finalize())),
+            md5: md5.map(|hash| hex::encode(hash.finalize())),
+            sha1: sha1.map(|hash| hex::encode(hash.finalize())),
+            sha512: sha512.map(|hash| hex::encode(hash.finalize())),
         };
         Ok(Self { path: path.to_owned(), size, sha256: hash.finalize().into(), digests, pieces })
     }
 
-    /// Its name, without the folder.
+    /// The file name, without the directory.
     pub fn name(&self) -> String {
         self.path.file_name().unwrap_or_default().to_string_lossy().into_owned()
     }
 
-    /// The file as a part of a bundle. Without an address of its own the cluster keeps it.
+    /// The file as an artifact. Without `url`, the cluster hosts it.
     pub fn artifact(&self, url: Option<String>) -> Artifact {
-        let sha256 = hex(&self.sha256);
+        let sha256 = hex::encode(self.sha256);
         Artifact {
             name: self.name(),
             size: self.size,
@@ -102,20 +93,15 @@ impl LocalFile {
     }
 }
 
-/// Bytes as lower-case hexadecimal digits.
-pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_measured() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("a.bin");
+    fn size_and_digests_are_computed() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("a.bin");
         std::fs::write(&path, "abc").unwrap();
         let read = |path: &Path| LocalFile::read(path, &BTreeSet::from([Protocol::Omaha]));
         let artifact = read(&path).unwrap().artifact(None);
@@ -125,14 +111,14 @@ mod tests {
         assert_eq!(artifact.digests, Digests { sha1, ..Digests::default() });
         std::fs::write(&path, "").unwrap();
         assert!(read(&path).err().unwrap().to_string().ends_with("a.bin is empty"));
-        assert!(read(folder.path()).err().unwrap().to_string().contains("is a folder"));
-        assert!(read(&folder.path().join("b")).err().unwrap().to_string().contains("cannot open"));
+        assert!(read(directory.path()).err().unwrap().to_string().contains("is a directory"));
+        assert!(read(&directory.path().join("b")).err().unwrap().to_string().contains("cannot open"));
     }
 
     #[test]
-    fn a_file_has_as_many_pieces_as_it_takes() {
-        let folder = tempfile::tempdir().unwrap();
-        let (path, piece) = (folder.path().join("a.bin"), PIECE_BYTES as usize);
+    fn pieces_split_at_the_piece_size() {
+        let directory = tempfile::tempdir().unwrap();
+        let (path, piece) = (directory.path().join("a.bin"), PIECE_BYTES as usize);
         for (size, lengths) in [(1, vec![1]), (piece, vec![piece]), (piece + 1, vec![piece, 1]), (2 * piece, vec![piece, piece])]
         {
             let bytes: Vec<u8> = (0..size).map(|at| u8::try_from(at % 251).unwrap()).collect();

@@ -1,45 +1,33 @@
-//! The one binary: nodes, development cluster and command line. It turns words into calls of `tidegate-server` and
-//! `tidegate-client`; nothing is decided here. Start with [`cli`], the list of everything that can be said.
+//! The `tidegate` binary: node, edge, agent, development cluster and command-line client. It parses arguments, calls the other crates
+//! and prints; decisions belong in `tidegate-planning`. Start with [`cli`].
 
-// First, because its macros take the place of those of the standard library in every file after it.
+// Must come first: its macros shadow the standard print macros in all later modules.
 #[macro_use]
 mod stdio;
-mod storage_diagnosis;
 
 mod cli;
-mod cli_backup;
-mod cli_bundle;
-mod cli_device;
-mod cli_edge;
-mod cli_events;
-mod cli_import;
-mod cli_reboot;
-mod cli_release;
-mod cli_rollout;
-mod cli_simulate;
 mod commands;
 mod complete;
 mod confirm;
 mod connect;
 mod dev;
-mod diagnosis;
 mod diff;
 mod drawing;
+mod event_format;
 mod exit;
 mod export;
 mod files;
 mod flags;
 mod fleet;
 mod local_file;
+mod lookup;
 mod manifests;
 mod names;
 mod output;
-mod reach;
-mod release_plan;
+mod progress;
 mod settings;
 mod stages;
 mod time;
-mod tls;
 
 use std::process::ExitCode;
 
@@ -47,13 +35,12 @@ use clap::{CommandFactory as _, Parser as _};
 use cli::{Cli, Command};
 use exit::{Failure, Outcome};
 
-/// A fifth of what a node does under writes was finding memory with the allocator of the system. It takes no huge pages: an idle
-/// node touches little of each.
+/// The system allocator took a fifth of a node's CPU time under write load. Huge pages are off to keep idle nodes small.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    // A shell that asks what can follow gets its answer here, and nothing else is done.
+    // Exits here if the shell called the binary for completion.
     clap_complete::CompleteEnv::with_factory(Cli::command).complete();
     let cli = Cli::parse();
     let runtime = match tokio::runtime::Runtime::new() {
@@ -61,7 +48,7 @@ fn main() -> ExitCode {
         Err(error) => return fail(&Failure::Local(anyhow::Error::new(error).context("cannot start the runtime"))),
     };
     let outcome = runtime.block_on(run(&cli));
-    // A node that stopped in order has nothing left to wait for.
+    // After a graceful shutdown no remaining task matters.
     runtime.shutdown_background();
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
@@ -110,16 +97,25 @@ async fn run(cli: &Cli) -> Outcome {
         Command::Cluster(cli::Cluster::Recover(arguments)) => commands::new_epoch::recover(output, arguments),
         Command::Cluster(command) => commands::cluster::cluster(&client()?, output, command).await,
         Command::Doctor { config } => commands::doctor::doctor(&cli.global, &client()?, config.as_ref()).await,
-        Command::Explain(arguments) => commands::explain::explain(output, arguments),
+        Command::Explain(arguments) => commands::explain::explain(output, arguments.topic.as_deref()),
+        Command::Version => {
+            match output {
+                cli::Output::Table => output::print_text(&Cli::command().render_version()),
+                cli::Output::Json | cli::Output::Yaml => {
+                    output::print(output, &output::map([("version", output::text(env!("CARGO_PKG_VERSION")))]), &[])
+                }
+            }
+            Ok(())
+        }
         Command::Completions { shell } => {
             let mut script = Vec::new();
             complete::script(*shell, &mut script).map_err(anyhow::Error::new)?;
             output::print_text(&String::from_utf8_lossy(&script));
             Ok(())
         }
-        Command::Man { to: Some(folder) } => {
-            let written = std::fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(Cli::command(), folder));
-            written.map_err(|error| Failure::Local(anyhow::anyhow!("cannot write to {}: {error}", folder.display())))
+        Command::Man { to: Some(directory) } => {
+            let written = std::fs::create_dir_all(directory).and_then(|()| clap_mangen::generate_to(Cli::command(), directory));
+            written.map_err(|error| Failure::Local(anyhow::anyhow!("cannot write to {}: {error}", directory.display())))
         }
         Command::Man { to: None } => {
             let mut page = Vec::new();

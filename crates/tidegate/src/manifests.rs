@@ -1,4 +1,4 @@
-//! Manifests with the places that they came from: what a server says of a document, it says by its number.
+//! Manifests with their source locations, to turn the document indexes in server errors into file and line.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,17 +15,14 @@ use crate::{files, names};
 /// All documents of one call.
 #[derive(Debug)]
 pub struct Manifests {
-    /// In the order in which they are sent.
+    /// In request order.
     pub documents: Vec<Document>,
-    places: Vec<Located<ObjectRef>>,
+    locations: Vec<Located<ObjectRef>>,
     sources: Vec<Source>,
 }
 
 impl Manifests {
-    /// Reads what `-f` names. A file without a document is said: an export that failed leaves one.
-    ///
-    /// # Errors
-    /// All errors of all files.
+    /// Reads the `-f` paths, reporting all errors at once. Warns about empty files, which a failed export can leave behind.
     pub fn read(files: &Files) -> Outcome<Self> {
         let manifests = Self::parse(files::sources(&files.files)?)?;
         manifests.empty().for_each(|name| note(format_args!("warning: {name}: has no document")));
@@ -34,75 +31,74 @@ impl Manifests {
 
     /// Sources without a document.
     fn empty(&self) -> impl Iterator<Item = &str> {
-        let full: BTreeSet<&str> = self.places.iter().map(|place| place.source_name.as_str()).collect();
+        let full: BTreeSet<&str> = self.locations.iter().map(|location| location.source_name.as_str()).collect();
         self.sources.iter().map(|source| source.name.as_str()).filter(move |name| !full.contains(name))
     }
 
     fn parse(sources: Vec<Source>) -> Outcome<Self> {
         let located = tidegate_manifest::parse(&sources)?;
-        let place = |document: &Located<Document>| {
+        let location = |document: &Located<Document>| {
             let Located { value, source_name, line, column } = document;
             Located { value: names::of_document(value), source_name: source_name.clone(), line: *line, column: *column }
         };
-        let places = located.iter().map(place).collect();
+        let locations = located.iter().map(location).collect();
         let documents = located.into_iter().map(|document| document.value).collect();
-        Ok(Self { documents, places, sources })
+        Ok(Self { documents, locations, sources })
     }
 
-    /// A failed call, with file and line of every document that the refusal is about.
-    pub fn blame(&self, error: ClientError) -> Failure {
+    /// Adds the file and line of each rejected document to an error.
+    pub fn locate_error(&self, error: ClientError) -> Failure {
         let ClientError::Refused(refusal) = error else { return error.into() };
         let mut refusal = *refusal;
         let lines = self.lines(&mut refusal);
         Failure::Refused(format!("{refusal}{lines}"))
     }
 
-    /// One line for each rule that a document breaks, which the refusal then no longer lists; else the place of the object
-    /// that it names.
+    /// Moves the field violations out of `refusal` into lines with locations. Without any, locates the rejected object.
     fn lines(&self, refusal: &mut Refusal) -> String {
         let fields = std::mem::take(&mut refusal.fields);
-        let (ours, others): (Vec<_>, _) = fields.into_iter().partition(|field| self.place(field).is_some());
+        let (located, others): (Vec<_>, _) = fields.into_iter().partition(|field| self.location(field).is_some());
         refusal.fields = others;
         let mut read = Trees::default();
         let mut of_field = |field: &FieldViolation| {
-            let place = self.place(field)?;
-            let Mark { line, column } = read.find(&self.sources, place, &field.field);
+            let location = self.location(field)?;
+            let Mark { line, column } = read.find(&self.sources, location, &field.field);
             let FieldViolation { field, value, rule, .. } = field;
             let value = if value.is_empty() { String::new() } else { format!("{value:?} ") };
-            Some(format!("\n  {}:{line}:{column}: {}: {field}: {value}{rule}", place.source_name, place.value))
+            Some(format!("\n  {}:{line}:{column}: {}: {field}: {value}{rule}", location.source_name, location.value))
         };
-        let lines: String = ours.iter().filter_map(&mut of_field).collect();
+        let lines: String = located.iter().filter_map(&mut of_field).collect();
         if !lines.is_empty() {
             return lines;
         }
         let named = refusal.object.as_ref().and_then(|object| {
-            let is_it = |place: &&Located<ObjectRef>| place.value == *object;
-            // A refusal of a release may be about its policy.
-            let is_its = |place: &&Located<ObjectRef>| place.value.id() == object.id();
-            self.places.iter().find(is_it).or_else(|| self.places.iter().find(is_its))
+            let is_same = |location: &&Located<ObjectRef>| location.value == *object;
+            // A rejection that names a release may concern its policy.
+            let has_same_id = |location: &&Located<ObjectRef>| location.value.id() == object.id();
+            self.locations.iter().find(is_same).or_else(|| self.locations.iter().find(has_same_id))
         });
         named
-            .map(|place| format!("\n  {}:{}:{}: {}", place.source_name, place.line, place.column, place.value))
+            .map(|location| format!("\n  {}:{}:{}: {}", location.source_name, location.line, location.column, location.value))
             .unwrap_or_default()
     }
 
-    fn place(&self, field: &FieldViolation) -> Option<&Located<ObjectRef>> {
-        self.places.get(usize::try_from(field.document?).ok()?)
+    fn location(&self, field: &FieldViolation) -> Option<&Located<ObjectRef>> {
+        self.locations.get(usize::try_from(field.document?).ok()?)
     }
 }
 
-/// Sources that were read once more, to find a field in them.
+/// Cache of re-parsed sources.
 #[derive(Default)]
 struct Trees(BTreeMap<String, Vec<Node>>);
 
 impl Trees {
-    /// Where a field of a document stands, or the nearest thing above it that does.
-    fn find(&mut self, sources: &[Source], place: &Located<ObjectRef>, field: &str) -> Mark {
-        let documents = self.0.entry(place.source_name.clone()).or_insert_with(|| {
-            let source = sources.iter().find(|source| source.name == place.source_name);
+    /// The position of a field, or of its nearest existing ancestor.
+    fn find(&mut self, sources: &[Source], location: &Located<ObjectRef>, field: &str) -> Mark {
+        let documents = self.0.entry(location.source_name.clone()).or_insert_with(|| {
+            let source = sources.iter().find(|source| source.name == location.source_name);
             source.map(|source| tree::read(&source.name, &source.text, &mut tree::Budget::default()).0).unwrap_or_default()
         });
-        let here = Mark { line: place.line, column: place.column };
+        let here = Mark { line: location.line, column: location.column };
         let mut items = documents.iter().flat_map(|document| match &document.data {
             tree::Data::List(items) => items.as_slice(),
             tree::Data::Map(_) | tree::Data::Scalar(_) => std::slice::from_ref(document),
@@ -142,7 +138,7 @@ mod tests {
     }
 
     fn blamed(refusal: Refusal) -> String {
-        manifests().blame(ClientError::Refused(Box::new(refusal))).to_string()
+        manifests().locate_error(ClientError::Refused(Box::new(refusal))).to_string()
     }
 
     #[test]

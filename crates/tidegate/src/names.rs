@@ -1,13 +1,12 @@
-//! From what people type to kinds and names of objects: a kind in any case, one or many; cohorts and devices without their product
-//! where only one bears the id.
+//! Resolves user input to object kinds and references. Cohorts and devices need no product if their ID is unique.
 
 use tidegate_client::{Client, Consistency};
 use tidegate_manifest::suggestion;
-use tidegate_model::{CohortId, DeviceKey, Document, Object, ObjectKind, ObjectRef, Principal, ProductId};
+use tidegate_model::{CohortId, DeviceKey, Document, ObjectKind, ObjectRef, Principal, Product, ProductId, StoredBody as _};
 
 use crate::exit::{Failure, Outcome};
 
-/// Reads a kind: `release`, `Releases`, `policies`.
+/// Parses a kind, singular or plural, ignoring case.
 pub fn kind(text: &str) -> Outcome<ObjectKind> {
     let typed = text.to_lowercase();
     let one = match typed.strip_suffix("ies") {
@@ -21,10 +20,7 @@ pub fn kind(text: &str) -> Outcome<ObjectKind> {
     })
 }
 
-/// The name of the object that `id` means; `product` settles it where several could be meant.
-///
-/// # Errors
-/// There is none, or more than one.
+/// Resolves `id` to exactly one object; `product` disambiguates.
 pub async fn resolve(
     client: &Client,
     kind: ObjectKind,
@@ -47,35 +43,29 @@ pub async fn resolve(
     one_of(kind, id, found)
 }
 
-/// The only one that was found.
-///
-/// # Errors
-/// There is none, or more than one.
+/// Fails unless exactly one object was found.
 pub fn one_of(kind: ObjectKind, id: &str, mut found: Vec<ObjectRef>) -> Outcome<ObjectRef> {
     match found.as_slice() {
-        [] => Err(Failure::Refused(format!("NOT_FOUND: there is no {} {id}", kind.as_str()))),
+        [] => Err(Failure::Refused(format!("NOT_FOUND: {} {id} does not exist", kind.as_str()))),
         [_] => Ok(found.remove(0)),
         [first, second, ..] => {
             let (first, second) = (with_product(first), with_product(second));
-            Err(Failure::usage(format!("ID: {id:?} is ambiguous, it may be {first} or {second}: say which with --product")))
+            Err(Failure::usage(format!("ID: {id:?} is ambiguous, it may be {first} or {second}: select one with --product")))
         }
     }
 }
 
-/// The product that is named, or the only one there is.
-///
-/// # Errors
-/// There are several, or none.
+/// `--product`, or else the cluster's only product.
 pub async fn product(client: &Client, named: Option<&str>) -> Outcome<ProductId> {
     if let Some(named) = named {
-        return ProductId::new(named).map_err(|error| Failure::usage(error.at("--product")));
+        return ProductId::new(named).map_err(Failure::flag("--product"));
     }
     let products = client.list(ObjectKind::Product, None, Consistency::Linearizable).await?.value;
     let ids: Vec<String> = products.iter().map(|product| product.reference().id()).collect();
     match ids.as_slice() {
-        [only] => ProductId::new(only).map_err(|error| Failure::usage(error.at("--product"))),
-        [] => Err(Failure::Refused("NOT_FOUND: there is no product yet".to_owned())),
-        several => Err(Failure::usage(format!("--product: name one of {}", several.join(", ")))),
+        [only] => ProductId::new(only).map_err(Failure::flag("--product")),
+        [] => Err(Failure::Refused("NOT_FOUND: no product exists yet".to_owned())),
+        several => Err(Failure::usage(format!("--product: must be one of {}", several.join(", ")))),
     }
 }
 
@@ -83,11 +73,11 @@ fn with_product(reference: &ObjectRef) -> String {
     match reference {
         ObjectRef::Cohort(product, id) => format!("cohort {id} of product {product}"),
         ObjectRef::Device(product, key) => format!("device {key} of product {product}"),
-        other => other.to_string(), // No other kind is named within a product.
+        other => other.to_string(), // Other kinds have global IDs.
     }
 }
 
-/// Every name that `id` can be. Of cohorts and devices it is the id alone, or `PRODUCT/ID`; a device's key may have slashes of its own.
+/// Every reference that `id` may mean. Cohorts and devices accept `ID` or `PRODUCT/ID`, and device keys may contain slashes.
 pub async fn candidates(
     client: &Client,
     kind: ObjectKind,
@@ -99,38 +89,35 @@ pub async fn candidates(
     match product {
         Some(_) if !is_in_product => {
             return Err(Failure::usage(format!(
-                "--product goes with a cohort, a device or a list, not with one {}",
+                "--product applies to cohorts, devices and lists, not to a single {}",
                 kind.as_str()
             )));
         }
         Some(product) => {
-            let product = ProductId::new(product).map_err(|error| Failure::usage(error.at("--product")))?;
+            let product = ProductId::new(product).map_err(Failure::flag("--product"))?;
             return Ok(vec![within(kind, product, id)?]);
         }
         None if !is_in_product => return Ok(vec![parse(kind, id)?]),
         None => {}
     }
     let products = client.list(ObjectKind::Product, None, consistency).await?.value;
-    let products = products.iter().filter_map(|product| match product {
-        Object::Product(product) => Some(&product.body.id),
-        _ => None, // A list holds one kind.
-    });
+    let products = products.iter().filter_map(Product::of).map(|product| &product.body.id);
     in_products(kind, id, products)
 }
 
-/// The id in each of these products, and the rest of it in the product that it begins with.
+/// Interprets `id` literally in each product, and as `PRODUCT/ID` where the prefix matches.
 fn in_products<'p>(kind: ObjectKind, id: &str, products: impl IntoIterator<Item = &'p ProductId>) -> Outcome<Vec<ObjectRef>> {
-    // Said once, in the words of the whole id, if no product can have such a one.
+    // Reject an invalid ID even if there are no products.
     let full = id.split_once('/').filter(|(product, rest)| ProductId::is_valid(product) && !rest.is_empty());
     if full.is_none() {
-        within(kind, ProductId::new("any").expect("a plain word is an id"), id)?;
+        within(kind, ProductId::new("any").expect("a valid ID"), id)?;
     }
     let mut names = Vec::new();
     for product in products {
         if let Some((_, rest)) = full.filter(|(head, _)| *head == product.as_str()) {
             names.push(within(kind, product.clone(), rest)?);
         }
-        // A cohort's id has no slash.
+        // Fails for cohorts if `id` contains a slash.
         names.extend(within(kind, product.clone(), id).ok());
     }
     Ok(names)
@@ -142,17 +129,17 @@ fn within(kind: ObjectKind, product: ProductId, id: &str) -> Outcome<ObjectRef> 
     } else {
         DeviceKey::new(id).map(|key| ObjectRef::Device(product, key))
     };
-    name.map_err(|error| Failure::usage(error.at("ID")))
+    name.map_err(Failure::flag("ID"))
 }
 
-/// Reads a full name; cohorts and devices are `PRODUCT/ID`, attestations `BUNDLE/TYPE/BY`.
+/// Parses a full reference: `PRODUCT/ID` for cohorts and devices, `BUNDLE/TYPE/BY` for attestations.
 fn parse(kind: ObjectKind, id: &str) -> Outcome<ObjectRef> {
-    ObjectRef::parse(kind, id).map_err(|error| Failure::usage(error.at("ID")))
+    ObjectRef::parse(kind, id).map_err(Failure::flag("ID"))
 }
 
-/// The name of what a document wants. An attestation without author is named by `anonymous`.
+/// The object that a document describes. Attestations without an author use `anonymous`.
 pub fn of_document(document: &Document) -> ObjectRef {
-    document.spec.reference(&Principal::new("anonymous").expect("a plain word is an id"))
+    document.spec.reference(&Principal::new("anonymous").expect("a valid ID"))
 }
 
 #[cfg(test)]
@@ -161,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kinds_are_read_as_people_type_them() {
+    fn kinds_ignore_case_and_plural() {
         for object in ObjectKind::ALL {
             let one = object.as_str();
             let many = one.strip_suffix('y').map_or_else(|| format!("{one}s"), |stem| format!("{stem}ies"));
@@ -197,12 +184,12 @@ mod tests {
     }
 
     #[test]
-    fn more_than_one_is_named_and_not_guessed() {
+    fn an_ambiguous_id_is_an_error() {
         let of = |product: &str, key: &str| ObjectRef::Device(ProductId::new(product).unwrap(), DeviceKey::new(key).unwrap());
         let refused = one_of(ObjectKind::Device, "rack/7", vec![of("rack", "7"), of("os", "rack/7")]).unwrap_err().to_string();
         assert_eq!(
             refused,
-            "ID: \"rack/7\" is ambiguous, it may be device 7 of product rack or device rack/7 of product os: say which with --product"
+            "ID: \"rack/7\" is ambiguous, it may be device 7 of product rack or device rack/7 of product os: select one with --product"
         );
         assert!(one_of(ObjectKind::Device, "7", Vec::new()).unwrap_err().to_string().starts_with("NOT_FOUND: "));
     }

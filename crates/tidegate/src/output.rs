@@ -2,7 +2,6 @@
 //! standard error.
 //!
 //! Any value may contain device text, so this module escapes what it prints and commands do not. [`print_text`] is the only exception.
-#![allow(clippy::print_stdout, reason = "printing is what this module is for")]
 
 use comfy_table::{Attribute, Cell, Color, ContentArrangement, Table, presets};
 use tidegate_manifest::print::Value;
@@ -58,17 +57,22 @@ pub fn map<const N: usize>(entries: [(&str, Value); N]) -> Value {
     Value::Map(entries.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
 }
 
-/// A number if there is one.
-pub fn number(number: Option<u64>) -> Value {
-    number.map_or(Value::Null, Value::number)
+/// A number, or null for `None`.
+pub fn number(number: impl Into<Option<u64>>) -> Value {
+    number.into().map_or(Value::Null, Value::number)
 }
 
-/// A number that may be negative, if there is one.
+/// A signed number, or null for `None`.
 pub fn signed(number: Option<i64>) -> Value {
     number.map_or(Value::Null, |number| Value::Number(number.to_string()))
 }
 
-/// A text, or nothing if it is empty.
+/// Parts per million as a percentage, or null for `None`.
+pub fn percentage(ppm: Option<u32>) -> Value {
+    ppm.and_then(|ppm| tidegate_model::Ppm::new(ppm).ok()).map_or(Value::Null, |share| text(format!("{share} %")))
+}
+
+/// A string, or null if it is empty.
 pub fn text(text: impl AsRef<str>) -> Value {
     if text.as_ref().is_empty() { Value::Null } else { Value::text(text.as_ref()) }
 }
@@ -103,13 +107,13 @@ fn table(rows: Vec<&Value>, columns: &[(&str, &str)]) -> Table {
     table
 }
 
-/// The colour of words that say whether something is well. They reach a terminal only: a table knows where it is printed.
+/// The colour of a status word. The table library applies it only on a terminal.
 fn colour(cell: &str) -> Option<Color> {
     match cell {
         "ACTIVE" | "COMPLETED" | "up" | "created" => Some(Color::Green),
         "PAUSED" | "INCONCLUSIVE" | "AWAITING_APPROVAL" | "changed" => Some(Color::Yellow),
         "ROLLED_BACK" | "GATE_FAILED" | "away" | "deleted" => Some(Color::Red),
-        _ => None, // Most words are neither good nor bad.
+        _ => None,
     }
 }
 

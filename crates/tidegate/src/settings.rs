@@ -1,5 +1,4 @@
-//! A node's settings on the command line: one flag for every row of the server's table of settings, so that no setting
-//! can be reached by file or environment only.
+//! Node settings as flags, generated from the server's table so that every setting has one.
 
 use std::path::{Path, PathBuf};
 
@@ -8,10 +7,9 @@ use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 use tidegate_platform::text::of_utf16;
 use tidegate_server::config::{Config, Fragment, Problem, SETTINGS};
 
-/// What the command line says about a node's settings.
+/// The configuration file and setting flags of a command.
 #[derive(Clone, Debug)]
 pub struct NodeSettings {
-    /// The configuration file, if one is named.
     pub file: Option<PathBuf>,
     flags: Vec<(&'static str, String)>,
 }
@@ -25,7 +23,7 @@ impl Args for NodeSettings {
             .value_parser(clap::value_parser!(PathBuf))
             .help("Configuration file (TOML)");
         SETTINGS.iter().fold(command.arg(file), |command, setting| {
-            // Environment variables are read with the file and the flags, so that an error can name its source.
+            // Not clap's `env`: `load` reads the variables, so that errors can name their source.
             let help = match setting.default {
                 Some(default) => format!("{} [default: {default}] [env: {}]", setting.help, setting.env()),
                 None => format!("{} [env: {}]", setting.help, setting.env()),
@@ -39,7 +37,7 @@ impl Args for NodeSettings {
     }
 }
 
-/// Flags are named for as long as the process runs; there are as many as there are settings.
+/// clap needs static names. The leak is bounded by the number of settings.
 fn leak(name: String) -> &'static str {
     Box::leak(name.into_boxed_str())
 }
@@ -59,26 +57,22 @@ impl FromArgMatches for NodeSettings {
     }
 }
 
-/// Why there is no configuration.
+/// Why the configuration cannot be loaded.
 #[derive(Debug)]
 pub enum SettingsError {
     /// The file cannot be read.
     File(anyhow::Error),
-    /// Values break rules; all of them.
+    /// Every invalid setting.
     Problems(Vec<Problem>),
 }
 
 impl NodeSettings {
-    /// Those of a file, and of the environment.
+    /// Settings from a file and the environment only.
     pub fn of_file(path: &Path) -> Self {
         Self { file: Some(path.to_owned()), flags: Vec::new() }
     }
 
-    /// File, environment and flags, merged in that order over the defaults and validated; with the merged settings for
-    /// printing.
-    ///
-    /// # Errors
-    /// The file cannot be read, something in it is no setting, or rules are broken: all of them.
+    /// Merges defaults, file, environment and flags, in that order, and validates the result. Also returns the raw merged settings.
     pub fn load(&self) -> Result<(Config, Fragment), SettingsError> {
         let mut fragments = Vec::new();
         if let Some(path) = &self.file {
@@ -91,12 +85,12 @@ impl NodeSettings {
             flags.set_flag(key, text.clone()).map_err(|problem| SettingsError::Problems(vec![problem]))?;
         }
         fragments.push(flags);
-        fragments.extend(folder_called_tilde(&fragments));
+        fragments.extend(literal_tilde_override(&fragments));
         Config::load(fragments).map_err(|error| SettingsError::Problems(error.problems))
     }
 }
 
-/// A configuration file as text, whatever an editor saved it as.
+/// Reads UTF-8 or UTF-16, with or without a byte order mark.
 fn text(path: &Path) -> anyhow::Result<String> {
     let content = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
     let text = match of_utf16(&content) {
@@ -109,9 +103,8 @@ fn text(path: &Path) -> anyhow::Result<String> {
     Ok(text.trim_start_matches('\u{feff}').to_owned())
 }
 
-/// `~/` is the home folder, unless there is a folder here that is really called `~` and holds what is named: a node that has its data
-/// there goes on with it.
-fn folder_called_tilde(fragments: &[Fragment]) -> Option<Fragment> {
+/// `~/` means the home directory, unless the data directory already exists under a literal `./~`: that node must keep its data.
+fn literal_tilde_override(fragments: &[Fragment]) -> Option<Fragment> {
     const KEY: &str = "node.data_dir";
     let text = fragments.iter().rev().find_map(|fragment| fragment.get(KEY))?.raw.to_string();
     if !text.starts_with("~/") || !Path::new(&text).is_dir() {

@@ -1,4 +1,4 @@
-//! The stages of a rollout as bars: how far each has come, and what its devices say. Pure.
+//! Progress bars for the stages of a rollout.
 
 use tidegate_client::RolloutStatus;
 use tidegate_client::admin::v1::{RolloutProgress, StageProgress};
@@ -9,8 +9,8 @@ use crate::drawing::stacked;
 /// Width of a bar, in characters.
 const WIDTH: usize = 30;
 
-/// A bar for each stage; empty if nothing is known of them.
-pub fn drawn(status: &RolloutStatus) -> Vec<String> {
+/// One line per stage; empty if progress is unavailable.
+pub fn render(status: &RolloutStatus) -> Vec<String> {
     let (Object::Release(stored), Some(progress)) = (&status.release, &status.progress) else { return Vec::new() };
     let rollout = &stored.body.rollout;
     let current = match (rollout.state, rollout.stage_state) {
@@ -22,41 +22,41 @@ pub fn drawn(status: &RolloutStatus) -> Vec<String> {
     let width = progress.stages.iter().map(|stage| stage.name.chars().count()).max().unwrap_or_default();
     let mut out = Vec::new();
     for (number, stage) in progress.stages.iter().enumerate() {
-        let place = number.cmp(&current);
-        let bar = bar(stage, place.is_eq().then_some(progress));
-        let words = match place {
+        let order = number.cmp(&current);
+        let bar = bar(stage, order.is_eq().then_some(progress));
+        let summary = match order {
             std::cmp::Ordering::Less => format!("passed; {}", outcomes(stage)),
             std::cmp::Ordering::Equal if rollout.state == RolloutState::Draft => "not published".to_owned(),
             std::cmp::Ordering::Equal => outcomes(stage),
             std::cmp::Ordering::Greater => String::new(),
         };
-        let line = format!("{:>3} {:<width$} {bar:<WIDTH$} {words}", number + 1, stage.name);
+        let line = format!("{:>3} {:<width$} {bar:<WIDTH$} {summary}", number + 1, stage.name);
         out.push(line.trim_end().to_owned());
     }
     out
 }
 
-/// Healthy devices, failed ones, those under way, and those that have not tried; these are known of the current stage alone.
+/// Healthy, failed, in-progress and pending devices. Pending ones are known only for the current stage.
 fn bar(stage: &StageProgress, current: Option<&RolloutProgress>) -> String {
     let counts = stage.counts.unwrap_or_default();
-    let whole = current.map_or(0, |progress| progress.known).max(counts.attempted);
-    let rest = whole - counts.attempted;
+    let total = current.map_or(0, |progress| progress.known).max(counts.attempted);
+    let rest = total - counts.attempted;
     stacked(&[('█', counts.succeeded), ('x', counts.failed), ('░', counts.running), ('·', rest)], WIDTH)
 }
 
 fn outcomes(stage: &StageProgress) -> String {
     let counts = stage.counts.unwrap_or_default();
     if counts.attempted == 0 {
-        return "no device has tried it here".to_owned();
+        return "no install attempts".to_owned();
     }
-    let mut words = format!("{} healthy, {} failed", counts.succeeded, counts.failed);
+    let mut summary = format!("{} healthy, {} failed", counts.succeeded, counts.failed);
     if counts.running > 0 {
-        words.push_str(&format!(", {} under way", counts.running));
+        summary.push_str(&format!(", {} in progress", counts.running));
     }
-    if let Some(excluded) = stage.excluded_ppm {
-        words.push_str(&format!("; a failure rate above {:.1} % is excluded", f64::from(excluded) / 1e4));
+    if let Some(bound) = stage.excluded_ppm {
+        summary.push_str(&format!("; failure rate below {:.1}% (95% confidence)", f64::from(bound) / 1e4));
     }
-    words
+    summary
 }
 
 #[cfg(test)]
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bar_shows_who_is_healthy_who_failed_and_who_is_awaited() {
+    fn a_bar_shows_each_outcome_to_scale() {
         let progress = RolloutProgress { known: 30, ..RolloutProgress::default() };
         assert_eq!(bar(&stage("pilot", 10, 1, 4), Some(&progress)), format!("{}x░░░░{}", "█".repeat(10), "·".repeat(15)));
         assert_eq!(bar(&stage("canary", 10, 0, 0), None), "█".repeat(30));
@@ -81,8 +81,8 @@ mod tests {
     }
 
     #[test]
-    fn the_words_say_what_the_sample_excludes() {
-        assert_eq!(outcomes(&stage("canary", 10, 0, 0)), "10 healthy, 0 failed; a failure rate above 25.9 % is excluded");
-        assert_eq!(outcomes(&stage("canary", 10, 2, 1)), "10 healthy, 2 failed, 1 under way");
+    fn the_summary_bounds_the_failure_rate() {
+        assert_eq!(outcomes(&stage("canary", 10, 0, 0)), "10 healthy, 0 failed; failure rate below 25.9% (95% confidence)");
+        assert_eq!(outcomes(&stage("canary", 10, 2, 1)), "10 healthy, 2 failed, 1 in progress");
     }
 }

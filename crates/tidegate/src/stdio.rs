@@ -1,8 +1,7 @@
-//! Standard output and error, which a reader may close before everything is said: `tidegate get release | head -1`.
+//! Print macros that tolerate a closed pipe, as in `tidegate get release | head -1`, where the standard ones panic.
 //!
-//! The macros of the standard library panic then. Those of this file take their place in the whole crate: what nobody reads
-//! any more is dropped, and the command goes on to its end, so that its exit code stays true. Commands without an end ask
-//! [`is_heard`] or wait for [`closed`]. What cannot be written for another reason, such as a full disk, ends the command with an error.
+//! Further output is dropped and the command finishes, so its exit code stays accurate. Endless commands poll [`is_open`] or await
+//! [`closed`]. Any other write error, such as a full disk, exits with 1.
 
 use std::fmt::Arguments;
 use std::io::{self, ErrorKind, Write};
@@ -11,7 +10,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
-/// Set once nobody reads standard output any more.
 static IS_CLOSED: AtomicBool = AtomicBool::new(false);
 
 macro_rules! print {
@@ -27,14 +25,13 @@ macro_rules! eprintln {
     ($($text:tt)*) => { $crate::stdio::err(format_args!("{}\n", format_args!($($text)*))) };
 }
 
-/// True while somebody may read standard output, as far as the last attempt to write to it could tell.
-pub fn is_heard() -> bool {
+/// False once a write to standard output has hit a broken pipe.
+pub fn is_open() -> bool {
     !IS_CLOSED.load(Ordering::Relaxed)
 }
 
-/// Completes once nobody reads standard output any more, without a write that would show it. Never, where that cannot be told: a
-/// file is always there.
-#[expect(deprecated, reason = "it asks for care that the descriptor stays open, which that of standard output does")]
+/// Completes when the reader closes standard output, without writing to it. Never completes for a regular file.
+#[expect(deprecated, reason = "the descriptor must stay open, and standard output does")]
 pub async fn closed() {
     if let Ok(stdout) = AsyncFd::with_interest(io::stdout(), Interest::ERROR)
         && stdout.ready(Interest::ERROR).await.is_ok()
@@ -44,9 +41,9 @@ pub async fn closed() {
     std::future::pending().await
 }
 
-/// Writes data.
+/// Writes to standard output.
 pub fn out(text: Arguments<'_>) {
-    if !is_heard() {
+    if !is_open() {
         return;
     }
     match write(io::stdout().lock(), text) {
@@ -59,12 +56,12 @@ pub fn out(text: Arguments<'_>) {
     }
 }
 
-/// Writes a line for the person at the terminal. If that cannot be done there is nobody to tell.
+/// Writes to standard error. Failures have nowhere to be reported.
 pub fn err(text: Arguments<'_>) {
     write(io::stderr().lock(), text).ok();
 }
 
-/// All of it, now: what is only kept in a buffer would get lost without a word.
+/// Flushes immediately, because errors of the flush at exit are lost.
 fn write(mut to: impl Write, text: Arguments<'_>) -> io::Result<()> {
     to.write_fmt(text)?;
     to.flush()

@@ -1,22 +1,28 @@
-//! Instants as people write and read them.
+//! The clock, and parsing and formatting of times and durations.
 
 use tidegate_manifest::print::Value;
-use tidegate_model::Timestamp;
+use tidegate_model::{Span, Timestamp};
 
 use crate::exit::{Failure, Outcome};
 
-/// An instant of an answer, as RFC 3339.
+/// Formats Unix milliseconds as RFC 3339.
 pub fn instant(ms: i64) -> Value {
-    Value::text(print_instant(Timestamp::from_millis(ms)))
+    Value::text(Timestamp::from_millis(ms))
 }
 
-/// RFC 3339, UTC.
-pub fn print_instant(at: Timestamp) -> String {
-    at.to_string()
+/// The wall-clock time.
+pub fn now() -> Timestamp {
+    Timestamp::from_millis(tidegate_platform::Platform::system().clock.wall_ms())
 }
 
-/// Reads an RFC 3339 instant from a flag.
+/// Parses a positive duration from a flag.
+pub fn duration(flag: &str, text: &str) -> Outcome<Span> {
+    let span = tidegate_manifest::span(text).filter(|span| *span > Span::ZERO);
+    span.ok_or_else(|| Failure::usage(format!("{flag}: {text:?} must be a duration above 0s, e.g. 90m or 24h")))
+}
+
+/// Parses an RFC 3339 time from a flag.
 pub fn parse_instant(flag: &str, text: &str) -> Outcome<Timestamp> {
     tidegate_manifest::instant(text)
-        .ok_or_else(|| Failure::usage(format!("--{flag}: {text:?} must be an instant such as 2026-01-01T00:00:00Z")))
+        .ok_or_else(|| Failure::usage(format!("--{flag}: {text:?} must be an RFC 3339 time, e.g. 2026-01-01T00:00:00Z")))
 }

@@ -1,4 +1,4 @@
-//! What the program says to people before it reaches any cluster: refusals, explanations, closed pipes, taken ports.
+//! CLI behaviour that needs no cluster: help, usage errors, closed pipes and port conflicts.
 
 use std::io::Read as _;
 use std::net::TcpListener;
@@ -11,23 +11,45 @@ fn tidegate(arguments: &[&str]) -> Command {
 }
 
 fn run(arguments: &[&str]) -> (Option<i32>, String, String) {
-    told(&tidegate(arguments).output().expect("the binary runs"))
+    decode(&tidegate(arguments).output().expect("the binary runs"))
 }
 
-fn told(output: &Output) -> (Option<i32>, String, String) {
+fn decode(output: &Output) -> (Option<i32>, String, String) {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (output.status.code(), text(&output.stdout), text(&output.stderr))
 }
 
 #[test]
-fn a_reader_that_goes_away_is_no_error() {
+fn the_help_command_matches_the_help_flag() {
+    for (command, flag, usage) in [
+        (&["help"][..], &["--help"][..], "Usage: tidegate ["),
+        (&["help", "rollout", "pause"], &["rollout", "pause", "--help"], "Usage: tidegate rollout pause ["),
+        (&["rollout", "help"], &["rollout", "--help"], "Usage: tidegate rollout ["),
+    ] {
+        let (code, help, stderr) = run(command);
+        assert!(code == Some(0) && help.contains(usage), "{command:?}: {help}{stderr}");
+        assert_eq!(help, run(flag).1);
+    }
+    assert_eq!(run(&["help", "nonsense"]).0, Some(2));
+}
+
+#[test]
+fn the_version_command_matches_the_version_flag() {
+    let version = env!("CARGO_PKG_VERSION");
+    assert_eq!(run(&["version"]), (Some(0), format!("tidegate {version}\n"), String::new()));
+    assert_eq!(run(&["version"]), run(&["--version"]));
+    assert_eq!(run(&["version", "-o", "json"]).1, format!("{{\"version\":\"{version}\"}}\n"));
+}
+
+#[test]
+fn a_closed_pipe_is_not_an_error() {
     for arguments in [&["man"][..], &["completions", "bash"], &["explain"], &["explain", "CONFLICT", "-o", "json"]] {
         let mut child = tidegate(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the binary runs");
         drop(child.stdout.take());
-        let mut said = String::new();
-        child.stderr.take().expect("it is piped").read_to_string(&mut said).expect("it is text");
+        let mut stderr = String::new();
+        child.stderr.take().expect("it is piped").read_to_string(&mut stderr).expect("it is text");
         let status = child.wait().expect("it was started");
-        assert_eq!((status.code(), said.as_str()), (Some(0), ""), "{arguments:?}");
+        assert_eq!((status.code(), stderr.as_str()), (Some(0), ""), "{arguments:?}");
     }
 }
 
@@ -35,9 +57,9 @@ fn a_reader_that_goes_away_is_no_error() {
 #[test]
 fn output_that_cannot_be_written_is_an_error() {
     let full = std::fs::File::options().write(true).open("/dev/full").expect("the system has it");
-    let (code, _, said) = told(&tidegate(&["explain"]).stdout(full).output().expect("the binary runs"));
+    let (code, _, stderr) = decode(&tidegate(&["explain"]).stdout(full).output().expect("the binary runs"));
     assert_eq!(code, Some(1));
-    assert!(said.starts_with("error: cannot write to standard output: "), "{said}");
+    assert!(stderr.starts_with("error: cannot write to standard output: "), "{stderr}");
 }
 
 #[test]
@@ -45,13 +67,13 @@ fn codes_are_explained_as_they_are_typed() {
     let (code, page, _) = run(&["explain", "conflict"]);
     assert_eq!(code, Some(0));
     assert!(page.starts_with("# CONFLICT\n") && page.contains("What to do: "), "{page}");
-    let (code, _, said) = run(&["explain", "CONFLCT"]);
+    let (code, _, stderr) = run(&["explain", "CONFLCT"]);
     assert_eq!(code, Some(2));
-    assert!(said.contains("did you mean CONFLICT?"), "{said}");
+    assert!(stderr.contains("did you mean CONFLICT?"), "{stderr}");
 }
 
 #[test]
-fn the_form_of_output_is_taken_before_and_after_the_command() {
+fn the_output_flag_is_global() {
     let short = run(&["-o", "json", "explain", "NOT_IN_PHASE"]);
     assert_eq!(short, run(&["explain", "NOT_IN_PHASE", "-o", "json"]));
     assert_eq!(short, run(&["--output=json", "explain", "NOT_IN_PHASE"]));
@@ -59,7 +81,7 @@ fn the_form_of_output_is_taken_before_and_after_the_command() {
 }
 
 #[test]
-fn what_was_typed_wrongly_is_named_as_it_was_typed() {
+fn usage_errors_name_the_flag_and_value() {
     for (arguments, expected) in [
         (&["get", "relaeses"][..], "KIND: \"relaeses\" must be one of product, "),
         (&["rollout", "promote", "r1", "--to", "a b"], "--to: \"a b\" must be "),
@@ -67,12 +89,12 @@ fn what_was_typed_wrongly_is_named_as_it_was_typed() {
         (&["rollout", "withdraw", "r1", "--revert-percent", "101"], "--revert-percent: \"101\" must be "),
         (&["rollout", "pause", "r1", "--request-id", ""], "--request-id: \"\" must be "),
         (&["check", "--product", "os", "--attr", "model"], "--attr: \"model\" must be KEY=VALUE"),
-        (&["check", "--product", "os", "--at", "noon"], "--at: \"noon\" must be an instant"),
+        (&["check", "--product", "os", "--at", "noon"], "--at: \"noon\" must be an RFC 3339 time"),
         (&["--endpoint", "node-1", "get", "product"], "endpoint `node-1` must name a port, such as http://node-1:7501"),
     ] {
-        let (code, _, said) = run(arguments);
-        assert_eq!(code, Some(2), "{arguments:?}: {said}");
-        assert!(said.contains(expected), "{arguments:?}: {said}");
+        let (code, _, stderr) = run(arguments);
+        assert_eq!(code, Some(2), "{arguments:?}: {stderr}");
+        assert!(stderr.contains(expected), "{arguments:?}: {stderr}");
     }
 }
 
@@ -85,41 +107,40 @@ fn held() -> (TcpListener, u16) {
 
 #[test]
 fn a_development_cluster_is_not_started_where_one_port_is_taken() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let data = folder.path().join("data");
+    let directory = tempfile::tempdir().expect("a directory");
+    let data = directory.path().join("data");
     let (offset, _held) = loop {
         let (listener, port) = held();
-        // As the port of node 2 for operators.
+        // Make it the admin port of node 2.
         if let Some(offset) = port.checked_sub(7_502).filter(|offset| *offset <= 50_000) {
             break (offset, listener);
         }
     };
     let offset_text = offset.to_string();
     let arguments = ["dev", "--port-offset", &offset_text, "--data-dir", data.to_str().expect("a plain name")];
-    let (code, printed, said) = run(&arguments);
-    assert_eq!((code, printed.as_str()), (Some(1), ""), "{said}");
+    let (code, printed, stderr) = run(&arguments);
+    assert_eq!((code, printed.as_str()), (Some(1), ""), "{stderr}");
     for part in ["PORT_IN_USE: ", &format!("127.0.0.1:{}", 7_502 + offset), "--port-offset ", "tidegate explain PORT_IN_USE"] {
-        assert!(said.contains(part), "{part:?} is not in {said}");
+        assert!(stderr.contains(part), "{part:?} is not in {stderr}");
     }
     assert!(!data.exists(), "nothing was begun");
 }
 
-/// The setting of the environment stands for a port that is taken after the look: no node gets it, and whoever has it is not
-/// taken for a node.
+/// The environment variable simulates a port that is taken after the initial check. Its owner must not be mistaken for a node.
 #[test]
 fn a_development_cluster_that_cannot_listen_ends_and_says_why() {
-    let folder = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a directory");
     let (_held, port) = held();
     let address = format!("127.0.0.1:{port}");
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
     let offset = (1_000..50_000).step_by(100).find(|offset| [7_401, 7_501, 7_601].iter().all(|port| is_free(port + offset)));
     let offset = offset.expect("three ports are free").to_string();
     let output = tidegate(&["dev", "--nodes", "1", "--port-offset", &offset, "--data-dir"])
-        .arg(folder.path().join("data"))
+        .arg(directory.path().join("data"))
         .env("TIDEGATE_LISTEN_ADMIN", &address)
         .output();
-    let (code, printed, said) = told(&output.expect("the binary runs"));
-    assert_eq!(code, Some(1), "{printed}{said}");
+    let (code, printed, stderr) = decode(&output.expect("the binary runs"));
+    assert_eq!(code, Some(1), "{printed}{stderr}");
     assert!(!printed.contains("ready"), "{printed}");
-    assert!(said.contains(&format!("node 1 ended with exit status: 1: cannot listen at {address} for admin")), "{said}");
+    assert!(stderr.contains(&format!("node 1 stopped with exit status: 1: cannot listen at {address} for admin")), "{stderr}");
 }

@@ -1,4 +1,4 @@
-//! One node as an operator has it: judged before it runs, and told to read its files anew.
+//! Configuration validation and reloading of a real node.
 
 #[path = "../../../tests/harness/ports.rs"]
 mod ports;
@@ -11,8 +11,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
-/// How long anything here may take.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn tidegate() -> Command {
     Command::new(env!("CARGO_BIN_EXE_tidegate"))
@@ -23,17 +22,17 @@ fn write(path: &Path, text: &str) -> PathBuf {
     path.to_owned()
 }
 
-/// What a listener answers to a request; nothing if it cannot be reached.
+/// The raw HTTP response; `None` if the listener is unreachable.
 fn get(address: SocketAddr, path: &str) -> Option<String> {
     let mut stream = TcpStream::connect(address).ok()?;
-    stream.set_read_timeout(Some(PATIENCE)).expect("a length of time is set");
+    stream.set_read_timeout(Some(TIMEOUT)).expect("a length of time is set");
     write!(stream, "GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").ok()?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).ok()?;
-    Some(answer)
+    let mut response = String::new();
+    stream.read_to_string(&mut response).ok()?;
+    Some(response)
 }
 
-/// A node in a folder of its own.
+/// A node in a directory of its own.
 struct Node {
     child: Child,
     log: Receiver<String>,
@@ -45,7 +44,7 @@ impl Node {
         let mut child = child.expect("the binary runs");
         let lines = BufReader::new(child.stderr.take().expect("it is piped")).lines();
         let (sender, log) = mpsc::channel();
-        // It reads to the end, whether anybody listens or not: a node waits for nobody who reads its log.
+        // Drain the log even without a receiver, so that the node never blocks on the pipe.
         std::thread::spawn(move || lines.map_while(Result::ok).for_each(|line| drop(sender.send(line))));
         Self { child, log }
     }
@@ -55,22 +54,22 @@ impl Node {
         assert!(Command::new("kill").args([name, &id]).status().expect("there is a kill").success());
     }
 
-    /// Reads on in the log up to a line with this text.
+    /// Consumes the log up to a line that contains `text`.
     fn logs(&self, text: &str) {
         let mut before = Vec::new();
         while before.last().is_none_or(|line: &String| !line.contains(text)) {
-            match self.log.recv_timeout(PATIENCE) {
+            match self.log.recv_timeout(TIMEOUT) {
                 Ok(line) => before.push(line),
                 Err(error) => panic!("{text:?} is not logged ({error}):\n{}", before.join("\n")),
             }
         }
     }
 
-    /// Asks until it is ready.
+    /// Polls until the node is ready.
     fn is_ready(&self, device: SocketAddr) {
         self.logs("leadership changed");
-        let deadline = Instant::now() + PATIENCE;
-        while !get(device, "/readyz").is_some_and(|answer| answer.starts_with("HTTP/1.1 200")) {
+        let deadline = Instant::now() + TIMEOUT;
+        while !get(device, "/readyz").is_some_and(|response| response.starts_with("HTTP/1.1 200")) {
             assert!(Instant::now() < deadline, "the node is not ready in time");
         }
     }
@@ -84,25 +83,25 @@ impl Drop for Node {
 }
 
 #[test]
-fn a_hang_up_reads_the_settings_anew_and_ends_nothing() {
-    let folder = tempfile::tempdir().expect("there is a temporary folder");
+fn sighup_reloads_the_settings() {
+    let directory = tempfile::tempdir().expect("there is a temporary directory");
     let [device, admin, peer, status] = std::array::from_fn(|_| ports::free_address());
     let text = |level: &str| {
         format!(
             "node.id = 1\nnode.data_dir = {:?}\ncluster.bootstrap = [\"{peer}\"]\nlisten.device = \"{device}\"\nlisten.admin = \"{admin}\"\n\
              listen.peer = \"{peer}\"\nlisten.status = \"{status}\"\nlog.level = \"{level}\"\n",
-            folder.path().join("data")
+            directory.path().join("data")
         )
     };
-    let config = write(&folder.path().join("node.toml"), &text("info"));
+    let config = write(&directory.path().join("node.toml"), &text("info"));
     let mut node = Node::start(&config);
     node.is_ready(device);
-    // Its pages are where they were put.
+    // Status pages are served only on the status listener.
     for (address, path, code) in
         [(device, "/v1/status", 404), (device, "/metrics", 404), (status, "/v1/status", 200), (status, "/", 200)]
     {
-        let answer = get(address, path).expect("it answers");
-        assert!(answer.starts_with(&format!("HTTP/1.1 {code}")), "{path}: {answer}");
+        let response = get(address, path).expect("it answers");
+        assert!(response.starts_with(&format!("HTTP/1.1 {code}")), "{path}: {response}");
     }
 
     write(&config, &text("loud"));
@@ -112,32 +111,32 @@ fn a_hang_up_reads_the_settings_anew_and_ends_nothing() {
     node.signal("-HUP");
     node.logs("settings=\"raft.heartbeat\"");
     node.logs("configuration reloaded log_level=\"debug\"");
-    assert!(get(device, "/readyz").is_some_and(|answer| answer.starts_with("HTTP/1.1 200")));
+    assert!(get(device, "/readyz").is_some_and(|response| response.starts_with("HTTP/1.1 200")));
 
     node.signal("-TERM");
     node.logs("node stopped");
     assert_eq!(node.child.wait().expect("it is ours").code(), Some(0));
 }
 
-fn check(folder: &Path, text: &str) -> Output {
-    let config = write(&folder.join("node.toml"), text);
-    tidegate().args(["config", "check", "--config"]).arg(config).current_dir(folder).output().expect("the binary runs")
+fn check(directory: &Path, text: &str) -> Output {
+    let config = write(&directory.join("node.toml"), text);
+    tidegate().args(["config", "check", "--config"]).arg(config).current_dir(directory).output().expect("the binary runs")
 }
 
 #[test]
 fn a_configuration_is_valid_only_with_the_files_that_it_names() {
-    let folder = tempfile::tempdir().expect("there is a temporary folder");
+    let directory = tempfile::tempdir().expect("there is a temporary directory");
     let minimal = "node.id = 1\nnode.data_dir = \"data\"\n";
-    let output = check(folder.path(), minimal);
+    let output = check(directory.path(), minimal);
     assert_eq!((output.status.code(), &output.stdout[..]), (Some(0), &b"valid\n"[..]));
-    assert!(!folder.path().join("data").exists(), "a check makes nothing");
+    assert!(!directory.path().join("data").exists(), "a check makes nothing");
 
-    write(&folder.path().join("file"), "no certificate");
+    write(&directory.path().join("file"), "no certificate");
     let names = "tls.device.cert = \"missing.pem\"\ntls.device.key = \"missing.key\"\n\
                  tls.admin.cert = \"file\"\ntls.admin.key = \"file\"\ntls.admin.client_ca = \"missing.pem\"\n";
-    let output = check(folder.path(), &format!("node.id = 1\nnode.data_dir = \"file/data\"\n{names}"));
-    let told = String::from_utf8(output.stderr).expect("it is text");
-    assert_eq!(output.status.code(), Some(2), "{told}");
+    let output = check(directory.path(), &format!("node.id = 1\nnode.data_dir = \"file/data\"\n{names}"));
+    let stderr = String::from_utf8(output.stderr).expect("it is text");
+    assert_eq!(output.status.code(), Some(2), "{stderr}");
     for line in [
         "node.toml:2: node.data_dir = \"file/data\": cannot be made or written to: file",
         "node.toml:3: tls.device.cert = \"missing.pem\": cannot read missing.pem: No such file",
@@ -146,6 +145,45 @@ fn a_configuration_is_valid_only_with_the_files_that_it_names() {
         "node.toml:6: tls.admin.key = \"file\": file holds no private key in PEM",
         "node.toml:7: tls.admin.client_ca = \"missing.pem\": cannot read missing.pem: No such file",
     ] {
-        assert!(told.contains(line), "{line} is not in\n{told}");
+        assert!(stderr.contains(line), "{line} is not in\n{stderr}");
     }
+}
+
+#[test]
+fn hints_match_what_the_node_accepts() {
+    let directory = tempfile::tempdir().expect("there is a temporary directory");
+    let [device, admin, peer] = std::array::from_fn(|_| ports::free_address());
+    let file = |name: &str, text: &str| write(&directory.path().join(name), text);
+    let config = format!(
+        "node.id = 1\nnode.data_dir = {:?}\ncluster.bootstrap = [\"{peer}\"]\nlisten.device = \"{device}\"\n\
+         listen.admin = \"{admin}\"\nlisten.peer = \"{peer}\"\n",
+        directory.path().join("data")
+    );
+    let node = Node::start(&file("node.toml", &config));
+    node.is_ready(device);
+    let run = |line: &str, code: i32| {
+        let mut command = tidegate();
+        command.args(line.split(' ')).arg(format!("--endpoint=http://{admin}")).current_dir(&directory);
+        let output = command.output().expect("the binary runs");
+        let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).expect("UTF-8"));
+        assert_eq!(output.status.code(), Some(code), "{line}: {stderr}");
+        (stdout, stderr)
+    };
+
+    // A dry run suggests `apply` only if that works, which it does not for a file that was never uploaded.
+    file("app.bin", "firmware");
+    for (url, apply_code) in [("", 1), (" --url https://dl.example/app.bin", 0)] {
+        let (manifest, hint) = run(&format!("release create 1.0.0 --product app --new-product --file app.bin --dry-run{url}"), 0);
+        assert_eq!(hint.contains("tidegate apply"), apply_code == 0, "{hint}");
+        file("app.yaml", &manifest);
+        run("apply -f app.yaml", apply_code);
+    }
+    assert!(run("apply -f .", 0).1.contains("warning: skipped subdirectory ./data/\n"));
+
+    file("root", &run("cluster token create root --role admin", 0).0);
+    run("--token-file root cluster token create pipeline --role read", 0);
+    let revoke = |name: &str, code| run(&format!("--token-file root cluster token revoke {name}"), code).1;
+    assert_eq!(revoke("pipeline", 0), "revoked token pipeline\n");
+    assert!(revoke("pipeline", 1).contains("token pipeline does not exist or is already revoked"));
+    assert!(revoke("root", 1).contains("role admin"), "other rejections keep their message");
 }

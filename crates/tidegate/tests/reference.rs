@@ -1,4 +1,4 @@
-//! The reference pages keep up with the codes: an error or reason that a user can meet is described.
+//! Checks that the reference pages cover every code, setting and edge flag.
 
 use std::path::{Path, PathBuf};
 
@@ -27,7 +27,7 @@ fn every_reason_has_a_line() {
 /// Codes that are written as texts in the shells: whatever looks like a code in a `code()` function there.
 #[test]
 fn every_code_of_the_shells_has_a_page() {
-    let sources = ["../replica/src/error.rs", "../gateway/src/problem.rs", "../client/src/error.rs"];
+    let sources = ["../replica/src/error.rs", "../client/src/error.rs"];
     for source in sources {
         let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(source)).expect("the source is there");
         for line in text.lines().filter(|line| line.contains("=> \"") && !line.contains("Code::")) {
@@ -38,7 +38,7 @@ fn every_code_of_the_shells_has_a_page() {
     }
 }
 
-/// `TIDEGATE_FREEZE=1 cargo test -p tidegate --test reference` writes the page anew.
+/// `TIDEGATE_FREEZE=1 cargo test -p tidegate` regenerates the page.
 #[test]
 fn the_page_of_settings_is_the_table_of_settings() {
     let wanted = format!(
@@ -61,7 +61,7 @@ fn the_page_of_settings_is_the_table_of_settings() {
 #[test]
 fn every_flag_of_an_edge_is_described() {
     let text = std::fs::read_to_string(docs("edge.md")).expect("the page of edges is there");
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/cli_edge.rs");
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/cli/edge.rs");
     let source = std::fs::read_to_string(source).expect("the source is there");
     let named = source.split("env = \"TIDEGATE_EDGE_").skip(1).filter_map(|rest| rest.split('"').next());
     let flags: Vec<String> = named.map(|name| format!("`--{}`", name.to_lowercase().replace('_', "-"))).collect();

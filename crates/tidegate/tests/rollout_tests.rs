@@ -1,4 +1,4 @@
-//! `tidegate test` from outside: what it prints, what it writes, how it exits.
+//! End-to-end tests of `tidegate test`: output, reports and exit codes.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -19,17 +19,17 @@ fn test_that(reason: &str) -> String {
     )
 }
 
-fn write(folder: &Path, name: &str, content: &str) -> PathBuf {
-    let path = folder.join(name);
-    std::fs::create_dir_all(path.parent().expect("it lies in a folder")).expect("the folder can be made");
+fn write(directory: &Path, name: &str, content: &str) -> PathBuf {
+    let path = directory.join(name);
+    std::fs::create_dir_all(path.parent().expect("it lies in a directory")).expect("the directory can be made");
     std::fs::write(&path, content).expect("the file can be written");
     path
 }
 
 #[test]
 fn the_repository_passes_quickly() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/scenarios");
-    let output = tidegate(&[folder.to_str().expect("the path is text")]);
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/scenarios");
+    let output = tidegate(&[directory.to_str().expect("the path is text")]);
     let printed = text(&output.stdout);
     assert_eq!(output.status.code(), Some(0), "{printed}{}", text(&output.stderr));
     let last = printed.lines().last().unwrap_or_default();
@@ -39,15 +39,15 @@ fn the_repository_passes_quickly() {
 }
 
 #[test]
-fn a_wrong_expectation_is_told_and_exits_with_1() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let good = write(folder.path(), "good.yaml", &test_that("NO_RELEASES"));
-    write(folder.path(), "deep/bad.yaml", &test_that("UP_TO_DATE"));
-    write(folder.path(), "manifest.yaml", "kind: product\nid: os\n");
-    let junit = folder.path().join("report.xml");
-    let output = tidegate(&[folder.path().to_str().expect("text"), "--junit", junit.to_str().expect("text")]);
-    let (printed, noted) = (text(&output.stdout), text(&output.stderr));
-    assert_eq!(output.status.code(), Some(1), "{printed}{noted}");
+fn a_failed_expectation_exits_with_1() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let good = write(directory.path(), "good.yaml", &test_that("NO_RELEASES"));
+    write(directory.path(), "deep/bad.yaml", &test_that("UP_TO_DATE"));
+    write(directory.path(), "manifest.yaml", "kind: product\nid: os\n");
+    let junit = directory.path().join("report.xml");
+    let output = tidegate(&[directory.path().to_str().expect("text"), "--junit", junit.to_str().expect("text")]);
+    let (printed, stderr) = (text(&output.stdout), text(&output.stderr));
+    assert_eq!(output.status.code(), Some(1), "{printed}{stderr}");
     for part in
         ["deep/bad.yaml", "step 1: check device d1", "expected: eligible: false, reason: UP_TO_DATE", "NO_RELEASES", "trace:"]
     {
@@ -55,7 +55,7 @@ fn a_wrong_expectation_is_told_and_exits_with_1() {
     }
     assert!(printed.contains("2 tests, 2 steps: 1 passed, 1 failed, in "), "{printed}");
     assert!(!printed.contains("good.yaml"), "what passes is only counted: {printed}");
-    assert!(noted.contains("1 files beside them are manifests"), "{noted}");
+    assert!(stderr.contains("skipped 1 manifest file\n"), "{stderr}");
     let report = std::fs::read_to_string(&junit).expect("the report is written");
     assert!(report.contains("tests=\"2\" failures=\"1\" errors=\"0\""), "{report}");
     assert!(report.contains("name=\"checks &amp; answers\""), "{report}");
@@ -66,16 +66,16 @@ fn a_wrong_expectation_is_told_and_exits_with_1() {
 }
 
 #[test]
-fn what_is_no_test_exits_with_2() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let slip = write(folder.path(), "slip.yaml", &test_that("NO_RELEASES").replace("steps:", "stesp:"));
-    let output = tidegate(&[slip.to_str().expect("text")]);
+fn an_invalid_test_exits_with_2() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let typo = write(directory.path(), "slip.yaml", &test_that("NO_RELEASES").replace("steps:", "stesp:"));
+    let output = tidegate(&[typo.to_str().expect("text")]);
     let printed = text(&output.stdout);
     assert_eq!(output.status.code(), Some(2), "{printed}");
     assert!(printed.contains("slip.yaml:6:1: stesp: \"stesp\" is not a field; did you mean steps?"), "{printed}");
     for missing in ["nothing-there.yaml", "empty"] {
-        std::fs::create_dir_all(folder.path().join("empty")).expect("a folder");
-        let output = tidegate(&[folder.path().join(missing).to_str().expect("text")]);
+        std::fs::create_dir_all(directory.path().join("empty")).expect("a directory");
+        let output = tidegate(&[directory.path().join(missing).to_str().expect("text")]);
         assert_eq!(output.status.code(), Some(2), "{}", text(&output.stderr));
     }
     assert_eq!(tidegate(&[]).status.code(), Some(2), "a test needs files");

@@ -1,4 +1,4 @@
-//! `agent`: the device agent, which is also a small program of its own.
+//! `agent`: the device agent, which also ships as a standalone binary.
 
 use tidegate_agent::{Arguments, Command, Error};
 use tidegate_process::{LogFormat, logging};
@@ -6,7 +6,7 @@ use tidegate_process::{LogFormat, logging};
 use crate::cli::{Global, Output};
 use crate::exit::{Failure, Outcome};
 
-/// Runs the agent, or tells the one that runs what the person at the device wants.
+/// Runs the agent, or sends a command to the running one.
 pub async fn agent(global: &Global, arguments: &Arguments) -> Outcome {
     let mut arguments = arguments.clone();
     arguments.run.ca = arguments.run.ca.or_else(|| global.ca.clone());
@@ -17,8 +17,8 @@ pub async fn agent(global: &Global, arguments: &Arguments) -> Outcome {
         logging::start("info", LogFormat::Text);
     }
     tidegate_agent::run(&arguments, global.output == Output::Json).await.map_err(|error| match error {
-        Error::Usage(words) => Failure::Usage(words),
-        Error::Refused(words) => Failure::Refused(words.to_owned()),
+        Error::Usage(message) => Failure::Usage(message),
+        Error::Refused(message) => Failure::Refused(message.to_owned()),
         other => Failure::Local(other.into()),
     })
 }

@@ -11,7 +11,7 @@ use crate::exit::Outcome;
 use crate::output::{map, number, print_documents, text};
 use crate::time::instant;
 
-/// Prints the newest records, oldest of them first.
+/// Prints the latest records in chronological order.
 pub async fn audit(client: &Client, output: Output, arguments: &Audit) -> Outcome {
     let Audit::Tail { lines } = arguments;
     let mut rows = client.audit(None, usize::try_from(*lines).unwrap_or(usize::MAX)).await?;
@@ -23,7 +23,7 @@ pub async fn audit(client: &Client, output: Output, arguments: &Audit) -> Outcom
             let objects: Vec<String> = objects.map(|object| object.to_string()).collect();
             let action = if output == Output::Table { with_objects(row.action, &objects) } else { row.action };
             map([
-                ("index", number(Some(row.index))),
+                ("index", number(row.index)),
                 ("at", instant(row.at_ms)),
                 ("by", text(row.principal)),
                 ("action", text(action)),

@@ -1,24 +1,22 @@
 //! `cluster backup` and `cluster restore-files`.
 
-pub mod folder;
-pub mod progress;
+pub mod directory;
 pub mod transfer;
 
 use std::fmt::Display;
 use std::path::Path;
-use std::time::Instant;
 
 use tidegate_client::Client;
 use tidegate_machine::State;
 use tidegate_platform::{Platform, causes};
 use tidegate_server::backup::{self, BackupFile, BackupHeader, PieceStore, RequiredFile};
 
-use self::folder::LockedStore;
+use self::directory::LockedStore;
 use crate::cli::Output;
-use crate::cli_backup::Backup;
+use crate::cli::backup::Backup;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, print, text};
-use crate::time;
+use crate::{progress, time};
 
 /// Items that a message names before it only counts the rest.
 const NAMED_MAX: usize = 20;
@@ -27,9 +25,9 @@ const NAMED_MAX: usize = 20;
 pub async fn backup(client: &Client, output: Output, arguments: &Backup) -> Outcome {
     let target = &arguments.file;
     if arguments.keep.is_some() && !target.is_dir() {
-        return Err(Failure::usage(format!("--keep: {} must be a folder", target.display())));
+        return Err(Failure::usage(format!("--keep: {} must be a directory", target.display())));
     }
-    let path = if target.is_dir() { folder::new_name(target).await } else { target.clone() };
+    let path = if target.is_dir() { directory::new_name(target).await } else { target.clone() };
     let store_path = backup::files_of(&path);
     let needs_store = arguments.files || arguments.keep.is_some() && store_path.exists();
     // A missing parent is reported by `fetch_state`, never created: it may be a volume that is not mounted.
@@ -44,12 +42,12 @@ pub async fn backup(client: &Client, output: Output, arguments: &Backup) -> Outc
     file.finish().map_err(|fault| unreadable(&fault.into()))?;
     // An incomplete backup ends here: older ones may hold the last copy of a file.
     report(output, &path, &header, &state, missing.as_deref())?;
-    arguments.keep.map_or(Ok(()), |keep| folder::prune(target, &path, keep.into(), locked.as_ref()))
+    arguments.keep.map_or(Ok(()), |keep| directory::prune(target, &path, keep.into(), locked.as_ref()))
 }
 
-/// Reads a backup and its files to the end.
+/// Verifies a backup and its files by reading them in full.
 pub fn verify(output: Output, arguments: &Backup) -> Outcome {
-    let path = folder::resolve(&arguments.file)?;
+    let path = directory::resolve(&arguments.file)?;
     let (header, state) = read(&path)?;
     let store_path = backup::files_of(&path);
     let store = PieceStore::for_reading(Platform::system().vfs, &store_path);
@@ -72,15 +70,14 @@ pub fn abridged(items: &[impl Display]) -> String {
 async fn fetch_state(client: &Client, path: &Path) -> Outcome<BackupFile> {
     let mut file = BackupFile::begin(Platform::system().vfs, path).map_err(local)?;
     let mut stream = client.cluster_backup().await?;
-    let mut printed = Instant::now();
+    let mut throttle = progress::Throttle::new();
     while let Some(chunk) = stream.next().await? {
         file.write(&chunk).map_err(local)?;
-        if printed.elapsed() >= progress::INTERVAL {
-            printed = Instant::now();
+        if throttle.is_due() {
             note(format!("{} KiB", file.written() / 1024));
         }
     }
-    note(format!("{} KiB, reading them back", file.written() / 1024));
+    note(format!("{} KiB received, verifying", file.written() / 1024));
     Ok(file)
 }
 
@@ -91,15 +88,15 @@ fn report(output: Output, path: &Path, header: &BackupHeader, state: &State, mis
     let value = map([
         ("file", text(path.display().to_string())),
         ("cluster_id", text(header.cluster.to_string())),
-        ("epoch", number(Some(header.epoch))),
-        ("config_version", number(Some(header.config_version))),
-        ("applied_index", number(Some(header.applied_index))),
+        ("epoch", number(header.epoch)),
+        ("config_version", number(header.config_version)),
+        ("applied_index", number(header.applied_index)),
         ("taken_at", time::instant(i64::try_from(header.taken_at_ms).unwrap_or(0))),
-        ("objects", number(Some(state.catalog().len() as u64))),
+        ("objects", number(state.catalog().len() as u64)),
         ("digest", text(state.catalog().digest().to_string())),
         ("build", text(&header.build)),
-        ("files", number(Some((required - missing_count) as u64))),
-        ("files_missing", number(Some(missing_count as u64))),
+        ("files", number((required - missing_count) as u64)),
+        ("files_missing", number(missing_count as u64)),
     ]);
     let columns = [
         ("epoch", "epoch"),
@@ -117,7 +114,7 @@ fn report(output: Output, path: &Path, header: &BackupHeader, state: &State, mis
         }
         Some([]) | None => {}
     }
-    note(format!("{} is whole", path.display()));
+    note(format!("{} is verified", path.display()));
     Ok(())
 }
 

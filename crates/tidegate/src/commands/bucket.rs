@@ -8,24 +8,24 @@ use tidegate_client::admin::v1::AdoptBucketRequest;
 use tidegate_manifest::print::Value;
 
 use crate::cli::Output;
-use crate::cli_bundle::Bucket;
+use crate::cli::bundle::Bucket;
 use crate::confirm;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, print, text};
 
 /// How long work on files may take before the bucket is tested.
 const SLOW_AFTER: Duration = Duration::from_secs(5);
-/// Longest wait for that test. After it, the original error stands.
+/// Timeout of that test. After it, the original error stands.
 const DIAGNOSIS_MAX: Duration = Duration::from_secs(15);
 
-/// Runs a command about the bucket.
+/// Runs a bucket command.
 pub async fn bucket(client: &Client, output: Output, command: &Bucket) -> Outcome {
     let client = client.for_files();
     let Bucket::Adopt { dry_run, yes } = *command else { return status(&client, output).await };
     let plan = client.adopt_bucket(&AdoptBucketRequest { dry_run: true }).await?;
     let row = map([
-        ("unused_files", number(Some(plan.unused_files))),
-        ("unused_bytes", number(Some(plan.unused_bytes))),
+        ("unused_files", number(plan.unused_files)),
+        ("unused_bytes", number(plan.unused_bytes)),
         ("other_clusters", Value::List(plan.other_clusters.iter().map(text).collect())),
     ]);
     print(output, &row, &[("unused files", "unused_files"), ("bytes", "unused_bytes"), ("other clusters", "other_clusters")]);
@@ -36,7 +36,7 @@ pub async fn bucket(client: &Client, output: Output, command: &Bucket) -> Outcom
         return Ok(());
     }
     if !yes {
-        if !confirm::is_attended() && plan.unused_files > 0 {
+        if !confirm::is_interactive() && plan.unused_files > 0 {
             return Err(Failure::usage("--yes is required without a terminal, because files will be deleted"));
         }
         confirm::ask("No other cluster may need this bucket prefix. Adopt it?")?;

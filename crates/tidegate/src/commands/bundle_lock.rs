@@ -1,13 +1,14 @@
-//! `bundle lock`: what the build of an image has to take, so that it has what the devices of a cohort get.
+//! `bundle lock`: pins the files of a cohort's latest releases for an image build.
 
 use std::collections::BTreeSet;
 
-use tidegate_client::{Client, Consistency};
+use tidegate_client::Client;
 use tidegate_manifest::print::Value;
-use tidegate_model::{Bundle, Cohort, CohortId, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, RolloutState};
+use tidegate_model::{Bundle, Cohort, CohortId, ObjectKind, ObjectRef, ProductId, Release};
 
 use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
+use crate::lookup;
 use crate::output::{map, note, number, print_documents, text};
 
 const COLUMNS: [(&str, &str); 6] = [
@@ -20,61 +21,29 @@ const COLUMNS: [(&str, &str); 6] = [
 ];
 
 /// Prints the latest published release of each product that has this cohort, with its files.
-///
-/// # Errors
-/// No product has the cohort, or one that was named does not have it.
 pub async fn lock(client: &Client, output: Output, cohort: &str, products: &[String]) -> Outcome {
-    let cohort = CohortId::new(cohort).map_err(|error| Failure::usage(error.at("--cohort")))?;
-    let ids = products.iter().map(|product| ProductId::new(product).map_err(|error| Failure::usage(error.at("--product"))));
+    let cohort = CohortId::new(cohort).map_err(Failure::flag("--cohort"))?;
+    let ids = products.iter().map(|product| ProductId::new(product).map_err(Failure::flag("--product")));
     let wanted = ids.collect::<Result<BTreeSet<_>, _>>()?;
-    let cohorts = client.list(ObjectKind::Cohort, None, Consistency::Linearizable).await?.value;
-    let of_product = |object: &Object| match object {
-        Object::Cohort(known) => {
-            Some(&known.body).filter(|known: &&Cohort| known.id == cohort).map(|known| known.product.clone())
-        }
-        _ => None, // A list holds one kind.
-    };
-    let having: BTreeSet<ProductId> = cohorts.iter().filter_map(of_product).collect();
-    if let Some(product) = wanted.iter().find(|product| !having.contains(*product)) {
+    let cohorts = lookup::list::<Cohort>(client, ObjectKind::Cohort, None).await?;
+    let with_cohort: BTreeSet<ProductId> = cohorts.into_iter().filter(|it| it.id == cohort).map(|it| it.product).collect();
+    if let Some(product) = wanted.iter().find(|product| !with_cohort.contains(*product)) {
         return Err(Failure::Refused(format!("NOT_FOUND: product {product} has no cohort {cohort}")));
     }
-    if having.is_empty() {
+    if with_cohort.is_empty() {
         return Err(Failure::Refused(format!("NOT_FOUND: no product has a cohort {cohort}")));
     }
     let mut rows = Vec::new();
-    for product in having.iter().filter(|product| wanted.is_empty() || wanted.contains(*product)) {
-        let objects = client.list(ObjectKind::Release, Some(product), Consistency::Linearizable).await?.value;
-        let releases = objects.iter().filter_map(|object| match object {
-            Object::Release(release) if release.body.cohort == cohort => Some(&release.body),
-            _ => None, // Those of other cohorts.
-        });
-        let Some(release) = latest(releases.collect()) else {
+    for product in with_cohort.iter().filter(|product| wanted.is_empty() || wanted.contains(*product)) {
+        let releases = lookup::list(client, ObjectKind::Release, Some(product)).await?;
+        let Some(release) = tidegate_planning::graph::latest_offered(&releases, &cohort) else {
             note(format!("product {product} has no published release in cohort {cohort}"));
             continue;
         };
-        let bundle = client.get(&ObjectRef::Bundle(release.bundle.clone()), Consistency::Linearizable).await?.value;
-        if let Object::Bundle(bundle) = bundle {
-            rows.extend(files(release, &bundle.body));
-        }
+        rows.extend(files(release, &lookup::get(client, &ObjectRef::Bundle(release.bundle.clone())).await?));
     }
     print_documents(output, rows, &COLUMNS);
     Ok(())
-}
-
-/// The release at the end of the graph, or the last one before it that is not paused or withdrawn.
-fn latest(releases: Vec<&Release>) -> Option<&Release> {
-    let is_out = |release: &&Release| {
-        matches!(release.rollout.state, RolloutState::Active | RolloutState::Completed) && !release.disabled && !release.dead_end
-    };
-    let mut next: Option<&ReleaseId> = None;
-    for _ in 0..releases.len() {
-        let found = releases.iter().find(|release| release.linked && release.next.as_ref() == next).copied()?;
-        if is_out(&found) {
-            return Some(found);
-        }
-        next = Some(&found.id);
-    }
-    None
 }
 
 /// A row for each file, or one for a bundle that has none.
@@ -92,7 +61,7 @@ fn files(release: &Release, bundle: &Bundle) -> Vec<Value> {
             ("url", text(url)),
         ])
     };
-    let files = super::bundle::whole(bundle);
+    let files = super::hosted::full_files(bundle);
     let rows: Vec<Value> =
         files.map(|file| row(&file.name, Some(file.size), &file.sha256, file.url.as_deref().unwrap_or_default())).collect();
     if rows.is_empty() { vec![row("", None, "", "")] } else { rows }

@@ -1,4 +1,4 @@
-//! `check`: what a device would hear.
+//! `check`: runs an update check on behalf of a device.
 
 use tidegate_client::{Client, Consistency};
 use tidegate_eligibility::Reason;
@@ -12,13 +12,13 @@ use crate::names;
 use crate::output::{map, note, number, print, print_line, text};
 use crate::time::{instant, parse_instant};
 
-/// Asks a node and prints its decision.
+/// Prints a node's decision.
 pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcome {
     let at = arguments.at.as_deref().map(|text| parse_instant("at", text)).transpose()?;
     let product = names::product(client, arguments.product.as_deref()).await?;
     let mut request = request(&product, arguments)?;
-    if is_only_named(&request) {
-        recall(client, &product, &mut request).await;
+    if has_only_key(&request) {
+        fill_last_report(client, &product, &mut request).await;
     }
     let checked = client.check(&request, at).await?;
     let decision = &checked.decision;
@@ -32,10 +32,10 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
         ("urgency", text(&decision.urgency)),
         ("install_mode", text(&decision.install_mode)),
         ("source", text(&decision.source)),
-        ("config_version", number(Some(decision.config_version))),
+        ("config_version", number(decision.config_version)),
         ("staleness_ms", number(decision.staleness_ms)),
         ("node", text(&decision.node)),
-        ("retry_after_s", number(Some(u64::from(decision.retry_after_s)))),
+        ("retry_after_s", number(u64::from(decision.retry_after_s))),
         ("next_eligible_at", decision.next_eligible_at_ms.map_or(Value::Null, instant)),
         ("decided_at", instant(checked.decided_at.as_millis())),
         ("hypothetical", Value::Bool(checked.is_hypothetical)),
@@ -55,41 +55,41 @@ pub async fn check(client: &Client, output: Output, arguments: &Check) -> Outcom
     if output == Output::Table && !decision.trace.is_empty() {
         let steps = Value::List(decision.trace.iter().map(step).collect());
         print(output, &steps, &[("step", "step"), ("subject", "subject"), ("code", "code"), ("detail", "detail")]);
-        in_words(decision).iter().for_each(print_line);
+        explanation(decision).iter().for_each(print_line);
     }
     Ok(())
 }
 
-/// Why the device hears this, and what has to happen for it to hear something else.
-fn in_words(decision: &device::CheckResponse) -> Vec<String> {
-    // A node of a newer build may give a reason that this program does not know.
+/// The reason for a decision, and what would change it.
+fn explanation(decision: &device::CheckResponse) -> Vec<String> {
+    // A newer node may return a reason that this build does not know.
     let Some(reason) = Reason::parse(&decision.reason) else { return Vec::new() };
     let when = match decision.next_eligible_at_ms {
-        Some(at) => Some(format!("when: asking again helps from {} on", Timestamp::from_millis(at))),
+        Some(at) => Some(format!("when: eligible from {}", Timestamp::from_millis(at))),
         None => reason.way_out().map(|way_out| format!("when: this changes when {way_out}")),
     };
     [Some(format!("why: {}", reason.meaning())), when].into_iter().flatten().collect()
 }
 
-/// True if nothing is said of the device but its key.
-fn is_only_named(request: &device::CheckRequest) -> bool {
-    let says = request.release.is_some() || request.bundle.is_some() || request.version.is_some();
-    request.device.is_some() && !says && request.attributes.is_empty() && request.tags.is_empty()
+/// Whether the request has a device key but no device state.
+fn has_only_key(request: &device::CheckRequest) -> bool {
+    let has_installed = request.release.is_some() || request.bundle.is_some() || request.version.is_some();
+    request.device.is_some() && !has_installed && request.attributes.is_empty() && request.tags.is_empty()
 }
 
-/// Adds what the device last reported. Of one that nobody has heard of there is nothing to add.
-async fn recall(client: &Client, product: &ProductId, request: &mut device::CheckRequest) {
+/// Fills in the device's last reported state, if any.
+async fn fill_last_report(client: &Client, product: &ProductId, request: &mut device::CheckRequest) {
     let Some(Ok(key)) = request.device.as_deref().map(DeviceKey::new) else { return };
     let Ok(known) = client.known_device(product, &key, Consistency::Linearizable).await else { return };
     if known.runs.is_empty() && known.attributes.is_empty() {
         return;
     }
     let runs =
-        if known.runs.is_empty() { "no release that is known here (--version says what it runs)" } else { known.runs.as_str() };
+        if known.runs.is_empty() { "unknown release (set the installed version with --version)" } else { known.runs.as_str() };
     let attributes: Vec<String> = known.attributes.iter().map(|(name, value)| format!("{name}={value}")).collect();
-    note(format!("as {key} last reported: {runs}{}{}", if attributes.is_empty() { "" } else { ", " }, attributes.join(", ")));
+    note(format!("last report of {key}: {runs}{}{}", if attributes.is_empty() { "" } else { ", " }, attributes.join(", ")));
     request.release = Some(known.runs).filter(|runs| !runs.is_empty());
-    // Where it belongs is for the cluster to say.
+    // The cluster assigns the cohort.
     request.attributes = known.attributes.into_iter().filter(|(name, _)| name != "cohort").collect();
     request.tags = known.tags;
 }
@@ -127,7 +127,7 @@ fn optional(value: Option<&String>) -> Value {
 fn artifact(artifact: &device::Artifact) -> Value {
     map([
         ("name", text(&artifact.name)),
-        ("size", number(Some(artifact.size))),
+        ("size", number(artifact.size)),
         ("sha256", text(&artifact.sha256)),
         ("url", optional(artifact.url.as_ref())),
     ])

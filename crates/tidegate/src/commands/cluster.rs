@@ -1,10 +1,11 @@
-//! `cluster`: membership, settings, comparison of nodes. Backups, new epochs and tokens have files of their own.
+//! `cluster`: membership, status, settings, webhooks and digest verification.
 
 use tidegate_client::admin::v1 as admin;
 use tidegate_client::admin::v1::WebhookStatus;
 use tidegate_client::{Client, Consistency};
 use tidegate_manifest::print::Value;
-use tidegate_model::{SettingsChange, Timestamp};
+use tidegate_model::SettingsChange;
+use tidegate_planning::diagnosis::{alarms, away_since, diverged_pair};
 use tidegate_proto::storage::v1::ParkedMessage;
 
 use super::{backup, new_epoch, token};
@@ -17,28 +18,28 @@ use crate::time::instant;
 pub async fn cluster(client: &Client, output: Output, command: &Cluster) -> Outcome {
     match command {
         Cluster::Init { peers } => {
-            let answer = client.cluster_init(peers).await?;
-            print_members(output, &answer.members);
+            let response = client.cluster_init(peers).await?;
+            print_members(output, &response.members);
         }
         Cluster::Join { peer } => {
-            let answer = client.cluster_join(peer).await?;
-            print_members(output, answer.member.as_slice());
+            let response = client.cluster_join(peer).await?;
+            print_members(output, response.member.as_slice());
         }
         Cluster::AddLearner { peer } => {
-            let answer = client.cluster_add_learner(peer).await?;
-            print_members(output, answer.member.as_slice());
+            let response = client.cluster_add_learner(peer).await?;
+            print_members(output, response.member.as_slice());
         }
         Cluster::Promote { node } => {
             client.cluster_promote(*node).await?;
-            note(format!("node {node} votes"));
+            note(format!("promoted node {node} to voter"));
         }
         Cluster::Remove { node } => {
             client.cluster_remove(*node).await?;
-            note(format!("node {node} is no member any more; its id is never used again"));
+            note(format!("removed node {node}; its ID cannot be reused"));
         }
         Cluster::TransferLeader { to } => {
             let leader = client.cluster_transfer_leader(*to).await?;
-            note(format!("node {leader} leads"));
+            note(format!("node {leader} is now the leader"));
         }
         Cluster::Status => status(client, output).await?,
         Cluster::Settings { changes } => settings(client, output, changes).await?,
@@ -67,23 +68,23 @@ async fn status(client: &Client, output: Output) -> Outcome {
             status.staleness_ms.map_or("unknown".to_owned(), |ms| format!("{ms} ms")),
         ));
         if !status.unready.is_empty() {
-            note(format!("node {} answers no checks now: {}", status.node, status.unready));
+            note(format!("node {} is not serving checks: {}", status.node, status.unready));
         }
         alarms(&status).iter().for_each(|alarm| note(format!("ALARM: {alarm}")));
         return Ok(());
     }
     let value = map([
-        ("node", number(Some(status.node))),
+        ("node", number(status.node)),
         ("cluster_id", text(&status.cluster_id)),
-        ("epoch", number(Some(status.epoch))),
-        ("term", number(Some(status.term))),
+        ("epoch", number(status.epoch)),
+        ("term", number(status.term)),
         ("leader", number(status.leader)),
         ("role", text(role_name(status.role()))),
-        ("last_index", number(Some(status.last_index))),
-        ("committed_index", number(Some(status.committed_index))),
-        ("applied_index", number(Some(status.applied_index))),
-        ("snapshot_index", number(Some(status.snapshot_index))),
-        ("config_version", number(Some(status.config_version))),
+        ("last_index", number(status.last_index)),
+        ("committed_index", number(status.committed_index)),
+        ("applied_index", number(status.applied_index)),
+        ("snapshot_index", number(status.snapshot_index)),
+        ("config_version", number(status.config_version)),
         ("digest", text(&status.digest)),
         ("staleness_ms", number(status.staleness_ms)),
         ("ready", Value::Bool(status.ready)),
@@ -96,41 +97,6 @@ async fn status(client: &Client, output: Output) -> Outcome {
     ]);
     print(output, &value, &[]);
     Ok(())
-}
-
-/// What somebody must look at, in words; the pages of the runbook say what to do.
-fn alarms(status: &admin::GetStatusResponse) -> Vec<String> {
-    let node = status.node;
-    let diverged =
-        status.has_diverged.then(|| format!("node {node} has diverged and serves nothing: docs/runbook/divergence-alarm.md"));
-    let poison = Some(&status.poison).filter(|reason| !reason.is_empty()).map(|reason| format!("node {node} stops: {reason}"));
-    let disk = status
-        .is_disk_low
-        .then(|| format!("node {node} is nearly out of disk, only emergency writes are taken: docs/runbook/disk-full.md"));
-    let clock = status
-        .clock_ahead_ms
-        .map(|ms| format!("the clock of node {node} is {ms} ms ahead of the others: docs/runbook/clock-wrong.md"));
-    let own = [diverged, poison, disk, clock].into_iter().flatten();
-    own.chain(status.members.iter().filter(|member| member.id != node).filter_map(trouble)).collect()
-}
-
-/// What is wrong with another member.
-fn trouble(member: &admin::Member) -> Option<String> {
-    let (id, why) = (member.id, &member.why);
-    match member.state() {
-        admin::MemberState::Away => {
-            let since = away_since(member).map_or_else(String::new, |since| format!(" since {since}"));
-            let why = if why.is_empty() { String::new() } else { format!(": it {why}") };
-            Some(format!("node {id} is away{since}{why}; docs/runbook/nodes-down.md"))
-        }
-        admin::MemberState::Up if !why.is_empty() => Some(format!("node {id} answers no checks: {why}")),
-        admin::MemberState::Up | admin::MemberState::Unspecified => None,
-    }
-}
-
-/// To the second, RFC 3339.
-fn away_since(member: &admin::Member) -> Option<String> {
-    member.away_since_ms.map(|ms| Timestamp::from_secs(ms.div_euclid(1_000)).to_string())
 }
 
 fn role_name(role: admin::NodeRole) -> &'static str {
@@ -156,7 +122,7 @@ fn member(member: &admin::Member) -> Value {
         admin::MemberState::Away => "away",
     };
     map([
-        ("id", number(Some(member.id))),
+        ("id", number(member.id)),
         ("kind", text(kind)),
         ("state", text(state)),
         ("away_since", text(away_since(member).unwrap_or_default())),
@@ -189,15 +155,15 @@ fn print_members(output: Output, members: &[admin::Member]) {
 
 async fn settings(client: &Client, output: Output, changes: &[String]) -> Outcome {
     if !changes.is_empty() {
-        let answer = client.cluster_update_settings(&settings_change(changes)?, &client.request_id()).await?;
-        note(format!("settings are at version {} from config version {} on", answer.version, answer.config_version));
+        let response = client.cluster_update_settings(&settings_change(changes)?, &client.request_id()).await?;
+        note(format!("updated settings to revision {} at config version {}", response.version, response.config_version));
     }
     let settings = client.cluster_settings(Consistency::Linearizable).await?.settings.unwrap_or_default();
     let value = map([
-        ("history_versions_max", number(Some(u64::from(settings.history_versions_max)))),
-        ("audit_records_max", number(Some(settings.audit_records_max))),
-        ("cluster_version", number(Some(u64::from(settings.cluster_version)))),
-        ("version", number(Some(settings.version))),
+        ("history_versions_max", number(u64::from(settings.history_versions_max))),
+        ("audit_records_max", number(settings.audit_records_max)),
+        ("cluster_version", number(u64::from(settings.cluster_version))),
+        ("version", number(settings.version)),
     ]);
     let columns = [
         ("history versions", "history_versions_max"),
@@ -214,20 +180,19 @@ fn settings_change(pairs: &[String]) -> Outcome<SettingsChange> {
     for pair in pairs {
         let bad = |rule: &str| Failure::usage(format!("settings: {pair:?} {rule}"));
         let (key, value) = pair.split_once('=').ok_or_else(|| bad("must be KEY=VALUE"))?;
-        let value: u64 = value.parse().map_err(|_| bad("must have a whole number"))?;
+        let value: u64 = value.parse().map_err(|_| bad("must have a non-negative integer value"))?;
         let small = || u32::try_from(value).map_err(|_| bad("must be below 2^32"));
         match key {
             "history_versions_max" => change.history_versions_max = Some(small()?),
             "audit_records_max" => change.audit_records_max = Some(value),
             "cluster_version" => change.cluster_version = Some(small()?),
             "expected_version" => change.expected_version = Some(value),
-            _ => return Err(bad("must name history_versions_max, audit_records_max, cluster_version or expected_version")),
+            _ => return Err(bad("must set history_versions_max, audit_records_max, cluster_version or expected_version")),
         }
     }
     Ok(change)
 }
 
-/// Whom webhooks tell what, and how far they were told.
 async fn webhooks(client: &Client, output: Output) -> Outcome {
     let parked = |parked: &ParkedMessage| {
         map([
@@ -238,22 +203,22 @@ async fn webhooks(client: &Client, output: Output) -> Outcome {
             ("error", text(&parked.error)),
         ])
     };
-    let shown = |webhook: WebhookStatus| {
+    let row = |webhook: WebhookStatus| {
         let state = webhook.state.unwrap_or_default();
         map([
             ("id", text(webhook.id)),
             ("receiver", text(webhook.receiver)),
             ("events", Value::List(webhook.events.iter().map(text).collect())),
             ("product", text(webhook.product.unwrap_or_default())),
-            ("config_version", number(Some(state.config_version))),
-            ("event_position", number(Some(state.event_position))),
+            ("config_version", number(state.config_version)),
+            ("event_position", number(state.event_position)),
             ("failing_since", state.failing_since_ms.map_or(Value::Null, instant)),
             ("error", text(state.error)),
-            ("given_up_count", number(Some(state.parked.len() as u64))),
+            ("given_up_count", number(state.parked.len() as u64)),
             ("given_up", Value::List(state.parked.iter().map(parked).collect())),
         ])
     };
-    let webhooks = client.webhooks().await?.into_iter().map(shown).collect();
+    let webhooks = client.webhooks().await?.into_iter().map(row).collect();
     let columns = [
         ("id", "id"),
         ("receiver", "receiver"),
@@ -268,14 +233,14 @@ async fn webhooks(client: &Client, output: Output) -> Outcome {
 }
 
 async fn verify(client: &Client, output: Output) -> Outcome {
-    let answer = client.cluster_verify().await?;
-    let nodes = answer
+    let response = client.cluster_verify().await?;
+    let nodes = response
         .nodes
         .iter()
         .map(|node| {
             map([
-                ("node", number(Some(node.node))),
-                ("config_version", number(Some(node.config_version))),
+                ("node", number(node.node)),
+                ("config_version", number(node.config_version)),
                 ("digest", text(&node.digest)),
                 ("error", text(&node.error)),
             ])
@@ -283,21 +248,13 @@ async fn verify(client: &Client, output: Output) -> Outcome {
         .collect();
     let columns = [("node", "node"), ("config version", "config_version"), ("digest", "digest"), ("error", "error")];
     print_documents(output, nodes, &columns);
-    if answer.agree { Ok(()) } else { Err(disagreement(&answer.nodes)) }
+    if response.agree { Ok(()) } else { Err(disagreement(&response.nodes)) }
 }
 
-/// What `verify` found instead of agreement. Only two digests of one config version that differ are divergence; a node that could not
-/// be compared may be as good as the others, and nothing of it must be thrown away for that.
+/// Distinguishes divergence from an incomplete comparison, which is no reason to discard a node's data.
 fn disagreement(nodes: &[admin::NodeDigest]) -> Failure {
     let (compared, missing): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| !node.digest.is_empty());
-    let version = |node: &admin::NodeDigest| (node.epoch, node.config_version);
-    let differs = |one: &&admin::NodeDigest| {
-        compared
-            .iter()
-            .find(|other| version(one) == version(other) && one.digest != other.digest)
-            .map(|other| (one.node, other.node))
-    };
-    if let Some((one, other)) = compared.iter().find_map(differs) {
+    if let Some((one, other)) = diverged_pair(nodes) {
         return Failure::Refused(format!(
             "DIVERGED: nodes {one} and {other} have different digests at the same config version\n  see \
              docs/runbook/divergence-alarm.md"
@@ -307,8 +264,8 @@ fn disagreement(nodes: &[admin::NodeDigest]) -> Failure {
     let missing = if missing.is_empty() { "nodes are at different config versions".to_owned() } else { missing.join(", ") };
     let agreed = match compared.len() {
         0 => "nothing was compared",
-        1 => "one node answered",
-        _ => "the nodes that answered agree",
+        1 => "one node responded",
+        _ => "the nodes that responded agree",
     };
     Failure::Unreachable(format!("NOT_COMPARED: {missing}; {agreed}"))
 }
@@ -322,19 +279,19 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_cannot_be_asked_has_not_diverged() {
+    fn an_unreachable_node_has_not_diverged() {
         let away = node(3, 0, "", "cannot be reached");
         let failure = disagreement(&[node(1, 7, "aa", ""), node(2, 7, "aa", ""), away.clone()]);
         assert!(matches!(failure, Failure::Unreachable(_)), "{failure}");
         let text = failure.to_string();
-        assert!(text.starts_with("NOT_COMPARED: node 3 cannot be reached; the nodes that answered agree"), "{text}");
+        assert!(text.starts_with("NOT_COMPARED: node 3 cannot be reached; the nodes that responded agree"), "{text}");
         let failure = disagreement(&[node(1, 7, "aa", ""), node(2, 7, "bb", ""), away]);
         assert!(matches!(failure, Failure::Refused(_)), "{failure}");
         assert!(failure.to_string().starts_with("DIVERGED: nodes 1 and 2 "), "{failure}");
     }
 
     #[test]
-    fn other_config_versions_say_nothing_of_each_other() {
+    fn different_config_versions_are_not_comparable() {
         let failure = disagreement(&[node(1, 7, "aa", ""), node(2, 6, "bb", "")]);
         assert!(failure.to_string().starts_with("NOT_COMPARED: nodes are at different config versions"), "{failure}");
     }

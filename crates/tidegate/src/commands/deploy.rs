@@ -1,23 +1,28 @@
-//! `deploy`: from a file to devices that run it, in one line.
+//! `deploy`: `release create --publish`, followed by `rollout wait`.
 
-use tidegate_client::{Client, Consistency};
+use tidegate_client::Client;
 use tidegate_model::ProductId;
 
 use super::release::{NewProduct, create};
-use super::rollout_wait;
+use super::rollout::wait::wait;
 use crate::cli::Output;
-use crate::cli_bundle::Deploy;
-use crate::cli_release::ReleaseCreate;
+use crate::cli::bundle::Deploy;
+use crate::cli::release::ReleaseCreate;
 use crate::exit::{Failure, Outcome};
+use crate::lookup;
 use crate::output::note;
 
-/// Uploads the file, publishes a release of it, and follows that until everybody has it who is meant.
+/// Uploads the file, publishes a release and waits until it is offered to all targeted devices.
 pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outcome {
     let last_stage = arguments.stages.rsplit(',').next().unwrap_or_default();
     let last_stage = last_stage.split('=').next().unwrap_or_default().trim().to_owned();
     let min_sample = match arguments.min_sample {
         Some(count) => count,
-        None => sample(client, &arguments.product).await?,
+        None => {
+            let product = ProductId::new(&arguments.product).map_err(Failure::flag("--product"))?;
+            let counts = lookup::installed_versions(client, &product).await?;
+            tidegate_planning::staging::default_min_sample(counts.iter().map(|count| count.devices).sum())
+        }
     };
     let release = ReleaseCreate {
         number: arguments.number.clone(),
@@ -45,24 +50,13 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
     if arguments.dry_run || arguments.no_wait {
         return Ok(());
     }
-    // A rollout that is for some devices only never completes: that would be for everybody.
+    // A targeted rollout never completes, because completion would admit all devices.
     let until = if arguments.to.is_empty() { "completed".to_owned() } else { format!("stage={last_stage}") };
     tokio::select! {
-        outcome = rollout_wait::wait(client, output, &release, &until, None) => outcome,
+        outcome = wait(client, output, &release, &until, None) => outcome,
         _ = tokio::signal::ctrl_c() => {
-            note(format!("{release} goes on without this command; stop it with: tidegate rollout pause {release}"));
+            note(format!("the rollout of {release} continues; to pause it: tidegate rollout pause {release}"));
             Ok(())
         }
     }
-}
-
-/// As many devices as have to report in a fleet of this size; fewer would stop the rollout of a small one for ever.
-async fn sample(client: &Client, product: &str) -> Outcome<u32> {
-    let product = ProductId::new(product).map_err(|error| Failure::usage(error.at("--product")))?;
-    let known = match client.versions(&product, None, None, Consistency::Linearizable).await {
-        Ok(counts) => counts.now.iter().map(|count| count.devices).sum(),
-        Err(error) if error.code() == "NOT_FOUND" => 0,
-        Err(error) => return Err(error.into()),
-    };
-    Ok(u32::try_from(known / 20).unwrap_or(u32::MAX).clamp(1, 20))
 }

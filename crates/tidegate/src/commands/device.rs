@@ -1,4 +1,4 @@
-//! `device`: records, known devices, what they run and what became of them.
+//! `device`: registered and known devices, their versions and their history.
 
 use std::collections::BTreeMap;
 
@@ -6,20 +6,18 @@ use tidegate_client::admin::v1::{CountVersionsResponse, EventFilter, KnownDevice
 use tidegate_client::{Client, Consistency, DeviceFilter};
 use tidegate_manifest::print::Value;
 use tidegate_model::{DeviceKey, ReleaseId, Timestamp};
-use tidegate_platform::Platform;
 
-use super::{events, objects, simulated_devices};
+use super::{objects, simulated_devices};
+use crate::cli::device::{Condition, Device};
 use crate::cli::{self, Get, Global, Output};
-use crate::cli_device::{Condition, Device};
-use crate::drawing::{bar, curve};
+use crate::drawing::{bar, sparkline};
 use crate::exit::{Failure, Outcome};
-use crate::names;
 use crate::output::{map, note, number, print, print_documents, print_line, text};
 use crate::time::instant;
+use crate::{names, time};
 
-/// Most devices that are printed at once.
 const DEVICES_MAX: usize = 1_000_000;
-/// Widest bar and curve, in characters.
+/// Width of charts, in characters.
 const WIDTH: usize = 40;
 
 /// Runs a device command.
@@ -42,20 +40,20 @@ async fn records(client: &Client, output: Output, id: Option<String>, product: O
     objects::get(client, output, &get).await
 }
 
-/// What the flags ask for; nothing if there are none.
+/// `None` if no filter flag is set.
 fn filter(condition: &Condition) -> Outcome<Option<DeviceFilter>> {
     let Condition { attributes, tags, runs, known } = condition;
     if attributes.is_empty() && tags.is_empty() && runs.is_none() && !known {
         return Ok(None);
     }
-    let runs = runs.as_deref().map(ReleaseId::new).transpose().map_err(|error| Failure::usage(error.at("--runs")))?;
+    let runs = runs.as_deref().map(ReleaseId::new).transpose().map_err(Failure::flag("--runs"))?;
     Ok(Some(DeviceFilter { attributes: pairs(attributes)?, tags: tags.clone(), runs }))
 }
 
-/// Reads `env=prod,mf=web`. A comma that no further name follows belongs to the value.
-fn pairs(written: &[String]) -> Outcome<BTreeMap<String, String>> {
+/// Parses `env=prod,mf=web`. A comma that is not followed by `NAME=` is part of the value.
+fn pairs(input: &[String]) -> Outcome<BTreeMap<String, String>> {
     let mut pairs: Vec<(String, String)> = Vec::new();
-    for one in written {
+    for one in input {
         for (number, part) in one.split(',').enumerate() {
             match (part.split_once('='), pairs.last_mut()) {
                 (Some((name, value)), _) if !name.is_empty() => pairs.push((name.to_owned(), value.to_owned())),
@@ -63,7 +61,7 @@ fn pairs(written: &[String]) -> Outcome<BTreeMap<String, String>> {
                     value.push(',');
                     value.push_str(part);
                 }
-                _ => return Err(Failure::usage(format!("--where: {one:?} must be like env=prod,mf=web"))),
+                _ => return Err(Failure::usage(format!("--where: {one:?} must be NAME=VALUE pairs, e.g. env=prod,mf=web"))),
             }
         }
     }
@@ -89,14 +87,14 @@ async fn known(client: &Client, output: Output, product: Option<&str>, filter: &
         ("tags", "tags"),
     ];
     let count = devices.len();
-    print_documents(output, devices.into_iter().map(|device| shown(device, output)).collect(), &columns);
+    print_documents(output, devices.into_iter().map(|device| row(device, output)).collect(), &columns);
     if output == Output::Table {
         note(format!("{count} devices"));
     }
     Ok(())
 }
 
-fn shown(device: KnownDevice, output: Output) -> Value {
+fn row(device: KnownDevice, output: Output) -> Value {
     let attributes = match output {
         Output::Table => Value::List(device.attributes.iter().map(|(name, value)| text(format!("{name}={value}"))).collect()),
         Output::Json | Output::Yaml => {
@@ -116,45 +114,45 @@ fn shown(device: KnownDevice, output: Output) -> Value {
 
 async fn versions(client: &Client, output: Output, product: Option<&str>, by: Option<&str>, days: Option<u16>) -> Outcome {
     let product = names::product(client, product).await?;
-    let now = Timestamp::from_millis(Platform::system().clock.wall_ms());
+    let now = time::now();
     let since = days.map(|days| Timestamp::from_millis(now.as_millis() - i64::from(days) * 86_400_000));
-    let counted = client.versions(&product, by, since, Consistency::Linearizable).await?;
+    let counts = client.versions(&product, by, since, Consistency::Linearizable).await?;
     if output != Output::Table {
-        print(output, &as_data(&counted), &[]);
+        print(output, &as_data(&counts), &[]);
         return Ok(());
     }
-    drawn(&counted, by, since).iter().for_each(print_line);
+    chart(&counts, by, since).iter().for_each(print_line);
     Ok(())
 }
 
-fn as_data(counted: &CountVersionsResponse) -> Value {
+fn as_data(counts: &CountVersionsResponse) -> Value {
     let count = |count: &VersionCount| {
-        map([("release", text(&count.release)), ("value", text(&count.value)), ("devices", number(Some(count.devices)))])
+        map([("release", text(&count.release)), ("value", text(&count.value)), ("devices", number(count.devices))])
     };
     let change = |release: &str, at_ms: i64, devices: u64| {
-        map([("release", text(release)), ("at", instant(at_ms)), ("devices", number(Some(devices)))])
+        map([("release", text(release)), ("at", instant(at_ms)), ("devices", number(devices))])
     };
     map([
-        ("as_of", instant(counted.as_of_ms)),
-        ("now", Value::List(counted.now.iter().map(count).collect())),
-        ("past", Value::List(counted.past.iter().map(|past| change(&past.release, past.at_ms, past.devices)).collect())),
+        ("as_of", instant(counts.as_of_ms)),
+        ("now", Value::List(counts.now.iter().map(count).collect())),
+        ("past", Value::List(counts.past.iter().map(|past| change(&past.release, past.at_ms, past.devices)).collect())),
     ])
 }
 
-/// A bar for each count; a curve for each release of the past.
-fn drawn(counted: &CountVersionsResponse, by: Option<&str>, since: Option<Timestamp>) -> Vec<String> {
-    let total: u64 = counted.now.iter().map(|count| count.devices).sum();
-    let name = |release: &str| if release.is_empty() { "(not told)".to_owned() } else { release.to_owned() };
+/// A bar per current count and, with `since`, a sparkline per release.
+fn chart(counts: &CountVersionsResponse, by: Option<&str>, since: Option<Timestamp>) -> Vec<String> {
+    let total: u64 = counts.now.iter().map(|count| count.devices).sum();
+    let name = |release: &str| if release.is_empty() { "(unknown)".to_owned() } else { release.to_owned() };
     let label = |count: &VersionCount| match by {
         Some(by) if count.value.is_empty() => format!("{}  no {by}", name(&count.release)),
         Some(by) => format!("{}  {by}={}", name(&count.release), count.value),
         None => name(&count.release),
     };
-    let labels: Vec<String> = counted.now.iter().map(label).collect();
-    let past_names = counted.past.iter().map(|change| name(&change.release));
+    let labels: Vec<String> = counts.now.iter().map(label).collect();
+    let past_names = counts.past.iter().map(|change| name(&change.release));
     let width = labels.iter().cloned().chain(past_names).map(|label| label.chars().count()).max().unwrap_or_default();
     let mut out = Vec::new();
-    for (label, count) in labels.iter().zip(&counted.now) {
+    for (label, count) in labels.iter().zip(&counts.now) {
         let percent = 100.0 * count.devices as f64 / total.max(1) as f64;
         let line = format!("{label:<width$} {:>10} {percent:>5.1} %  {}", count.devices, bar('█', count.devices, total, WIDTH));
         out.push(line.trim_end().to_owned());
@@ -162,24 +160,24 @@ fn drawn(counted: &CountVersionsResponse, by: Option<&str>, since: Option<Timest
     out.push(format!("{total} devices"));
     let Some(since) = since else { return out };
     out.extend([String::new(), format!("since {since}")]);
-    let most = counted.past.iter().map(|change| change.devices).max().unwrap_or_default();
-    for changes in counted.past.chunk_by(|a, b| a.release == b.release) {
+    let max = counts.past.iter().map(|change| change.devices).max().unwrap_or_default();
+    for changes in counts.past.chunk_by(|a, b| a.release == b.release) {
         let steps: Vec<(i64, u64)> = changes.iter().map(|change| (change.at_ms, change.devices)).collect();
-        let drawn = curve(&steps, (since.as_millis(), counted.as_of_ms), most, WIDTH);
+        let chart = sparkline(&steps, (since.as_millis(), counts.as_of_ms), max, WIDTH);
         let last = changes.last().map_or(0, |change| change.devices);
-        out.push(format!("{:<width$} {last:>10}          {drawn}", name(&changes[0].release)));
+        out.push(format!("{:<width$} {last:>10}          {chart}", name(&changes[0].release)));
     }
     out
 }
 
 async fn history(client: &Client, output: Output, key: &str, product: Option<&str>, lines: u32) -> Outcome {
     let product = names::product(client, product).await?;
-    let key = DeviceKey::new(key).map_err(|error| Failure::usage(error.at("KEY")))?;
+    let key = DeviceKey::new(key).map_err(Failure::flag("KEY"))?;
     let filter = EventFilter { product: Some(product.to_string()), device: Some(key.to_string()), ..EventFilter::default() };
-    let told = client.newest_events(&filter, usize::try_from(lines).unwrap_or(usize::MAX)).await?;
+    let page = client.newest_events(&filter, usize::try_from(lines).unwrap_or(usize::MAX)).await?;
     let device = client.known_device(&product, &key, Consistency::Linearizable).await?;
     let runs = Some(device.runs).filter(|runs| !runs.is_empty());
-    let values: Vec<Value> = told.events.into_iter().map(events::view).collect();
+    let values: Vec<Value> = page.events.into_iter().map(crate::event_format::view).collect();
     if output != Output::Table {
         let value =
             map([("device", text(key.as_str())), ("runs", text(runs.unwrap_or_default())), ("events", Value::List(values))]);
@@ -190,7 +188,7 @@ async fn history(client: &Client, output: Output, key: &str, product: Option<&st
     print_documents(output, values, &columns);
     note(match runs {
         Some(release) => format!("{key} runs {release}"),
-        None => format!("{key} has not said what it runs"),
+        None => format!("{key} has not reported its release"),
     });
     Ok(())
 }
@@ -202,18 +200,18 @@ mod tests {
 
     use super::*;
 
-    fn read(written: &[&str]) -> Result<Vec<(String, String)>, String> {
-        let written: Vec<String> = written.iter().map(|one| (*one).to_owned()).collect();
-        pairs(&written).map(|pairs| pairs.into_iter().collect()).map_err(|failure| failure.to_string())
+    fn read(input: &[&str]) -> Result<Vec<(String, String)>, String> {
+        let input: Vec<String> = input.iter().map(|one| (*one).to_owned()).collect();
+        pairs(&input).map(|pairs| pairs.into_iter().collect()).map_err(|failure| failure.to_string())
     }
 
     #[test]
-    fn conditions_are_read_as_people_write_them() {
+    fn filters_allow_commas_in_values() {
         let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
         assert_eq!(read(&["env=prod,mf=web"]).unwrap(), [pair("env", "prod"), pair("mf", "web")]);
         assert_eq!(read(&["site=Ulm, Nord", "env=prod"]).unwrap(), [pair("env", "prod"), pair("site", "Ulm, Nord")]);
         assert_eq!(read(&["env="]).unwrap(), [pair("env", "")]);
-        assert_eq!(read(&["env"]).unwrap_err(), "--where: \"env\" must be like env=prod,mf=web");
+        assert_eq!(read(&["env"]).unwrap_err(), "--where: \"env\" must be NAME=VALUE pairs, e.g. env=prod,mf=web");
         assert_eq!(read(&["env=a,env=b"]).unwrap_err(), "--where: env cannot be both \"a\" and \"b\"");
     }
 
@@ -222,14 +220,14 @@ mod tests {
         let count = |release: &str, devices| VersionCount { release: release.to_owned(), value: String::new(), devices };
         let change =
             |release: &str, hour: i64, devices| VersionChange { release: release.to_owned(), at_ms: hour * 3_600_000, devices };
-        let counted = CountVersionsResponse {
+        let counts = CountVersionsResponse {
             now: vec![count("", 10), count("r2", 30)],
             past: vec![change("", 0, 40), change("", 20, 10), change("r2", 20, 30)],
             as_of_ms: 40 * 3_600_000,
         };
         let since = Timestamp::from_millis(0);
         let expected = format!(
-            "(not told)         10  25.0 %  {}\nr2                 30  75.0 %  {}\n40 devices\n\nsince {since}\n(not told)         10          {}{}\nr2                 30          {}{}\n",
+            "(unknown)          10  25.0 %  {}\nr2                 30  75.0 %  {}\n40 devices\n\nsince {since}\n(unknown)          10          {}{}\nr2                 30          {}{}\n",
             "█".repeat(10),
             "█".repeat(30),
             "█".repeat(19),
@@ -237,6 +235,6 @@ mod tests {
             " ".repeat(19),
             "▆".repeat(21)
         );
-        assert_eq!(drawn(&counted, None, Some(since)), expected.lines().collect::<Vec<_>>());
+        assert_eq!(chart(&counts, None, Some(since)), expected.lines().collect::<Vec<_>>());
     }
 }

@@ -1,4 +1,4 @@
-//! `doctor`: asks every node at its own address, looks at this machine if it is one, and says what to do.
+//! `doctor`: probes every node and optionally the local machine, and prints the findings.
 
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpListener};
@@ -8,40 +8,35 @@ use std::time::Duration;
 use tidegate_client::Client;
 use tidegate_client::admin::v1::Member;
 use tidegate_manifest::print::Value;
-use tidegate_model::Timestamp;
+use tidegate_planning::diagnosis::{Finding, NodeProbe, START_NODES, Severity, of_cluster, of_discards, of_storage};
+use tidegate_planning::plural;
 use tidegate_platform::{Platform, access};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::cli::{Global, Output};
-use crate::connect;
-use crate::diagnosis::{Asked, Finding, Severity, of_cluster};
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, print_documents, text};
 use crate::settings::{NodeSettings, SettingsError};
-use crate::storage_diagnosis::of_storage;
+use crate::{connect, time};
 
-/// Longest wait for a connection.
-const CONNECT_MAX: Duration = Duration::from_secs(3);
-/// A data folder with less room is nearly full.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Warn if the data directory has less free space.
 const FREE_BYTES_MIN: u64 = 1 << 30;
 
-/// Prints everything that was looked at.
-///
-/// # Errors
-/// There is a problem, or nobody could be asked.
+/// Prints all findings, and fails if any is a problem.
 pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) -> Outcome {
     let mut findings = config.map_or_else(Vec::new, |path| of_this_machine(path));
-    let is_answered = match client.cluster_status().await {
+    let is_reachable = match client.cluster_status().await {
         Ok(status) => {
             let mut nodes = Vec::new();
             for member in status.members {
-                nodes.push(ask(global, member).await);
+                nodes.push(probe(global, member).await);
             }
-            let tokens = client.tokens().await.ok().map(|answer| answer.tokens.len());
-            findings.extend(of_cluster(&nodes, tokens, Timestamp::from_millis(Platform::system().clock.wall_ms())));
+            let tokens = client.tokens().await.ok().map(|response| response.tokens.len());
+            findings.extend(of_cluster(&nodes, tokens, time::now()));
             findings.extend(storage(global, &nodes).await);
-            findings.extend(status.discarded_reports.iter().map(super::discards::finding));
+            findings.extend(status.discarded_reports.iter().map(of_discards));
             true
         }
         Err(error) => {
@@ -52,10 +47,10 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
     let problems = findings.iter().filter(|finding| finding.severity == Severity::Problem).count();
     report(global.output, findings);
-    match (problems, is_answered) {
+    match (problems, is_reachable) {
         (0, _) => Ok(()),
-        (_, false) => Err(Failure::Unreachable("UNREACHABLE: no node could be asked".to_owned())),
-        (count, true) => Err(Failure::Refused(format!("{count} problems"))),
+        (_, false) => Err(Failure::Unreachable("UNREACHABLE: no node responded".to_owned())),
+        (count, true) => Err(Failure::Refused(plural(count, "problem"))),
     }
 }
 
@@ -78,12 +73,12 @@ fn client_of(global: &Global, member: &Member) -> Outcome<Client> {
 }
 
 /// Checks the file storage through every reachable node: each has its own bucket credentials.
-async fn storage(global: &Global, nodes: &[Asked]) -> Vec<Finding> {
+async fn storage(global: &Global, nodes: &[NodeProbe]) -> Vec<Finding> {
     let members = nodes.iter().filter(|node| node.status.is_ok()).map(|node| &node.member);
-    let ask = async |member: &Member| -> Outcome<_> { Ok(client_of(global, member)?.for_files().storage_status().await?) };
+    let probe = async |member: &Member| -> Outcome<_> { Ok(client_of(global, member)?.for_files().storage_status().await?) };
     let (mut statuses, mut findings) = (Vec::new(), Vec::new());
-    for (member, answer) in members.clone().zip(futures_util::future::join_all(members.map(&ask)).await) {
-        match answer {
+    for (member, response) in members.clone().zip(futures_util::future::join_all(members.map(&probe)).await) {
+        match response {
             Ok(status) => statuses.push((member.id, status)),
             Err(error) => {
                 let found = format!("cannot check the storage of node {}: {error}", member.id);
@@ -95,91 +90,98 @@ async fn storage(global: &Global, nodes: &[Asked]) -> Vec<Finding> {
     findings
 }
 
-/// Asks a member at the addresses that it tells others.
-async fn ask(global: &Global, member: Member) -> Asked {
+/// Probes a member at its advertised addresses.
+async fn probe(global: &Global, member: Member) -> NodeProbe {
     let status = match client_of(global, &member) {
         Ok(client) => client.cluster_status().await.map_err(|error| error.to_string()),
         Err(failure) => Err(failure.to_string()),
     };
-    let device = connects(&member.device_addr).await.err();
-    Asked { member, status, device }
+    let device_error = connects(&member.device_addr).await.err();
+    NodeProbe { member, status, device_error }
 }
 
 async fn connects(address: &str) -> Result<(), String> {
-    match timeout(CONNECT_MAX, TcpStream::connect(address)).await {
+    match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(error)) => Err(error.to_string()),
-        Err(_) => Err(format!("no answer within {} s", CONNECT_MAX.as_secs())),
+        Err(_) => Err(format!("timed out after {} s", CONNECT_TIMEOUT.as_secs())),
     }
 }
 
-/// Why no endpoint answers: nobody there, or somebody who does not want to.
+/// Distinguishes closed ports from endpoints that accept connections but fail the request.
 async fn unreachable(global: &Global, failure: &Failure) -> Vec<Finding> {
     let mut findings = Vec::new();
     for endpoint in &global.endpoint {
         let address = endpoint.split_once("://").map_or(endpoint.as_str(), |(_, rest)| rest).trim_end_matches('/');
         match connects(address).await {
-            Ok(()) => {
-                findings.push(Finding::warning(endpoint, "something listens there", "http:// or https://? is it the admin port?"))
-            }
+            Ok(()) => findings.push(Finding::warning(
+                endpoint,
+                "the port is open",
+                "check the scheme (http or https) and that this is the admin port",
+            )),
             Err(error) => {
-                let advice = format!("{}; if they run, check the address and the firewall", crate::diagnosis::START_NODES);
+                let advice = format!("{START_NODES}; if they run, check the address and the firewall");
                 findings.push(Finding::problem(endpoint, error, advice));
             }
         }
     }
-    findings.push(Finding::problem("cluster", failure.to_string(), "--endpoint and TIDEGATE_ENDPOINT name the admin listeners"));
+    findings.push(Finding::problem(
+        "cluster",
+        failure.to_string(),
+        "point --endpoint or TIDEGATE_ENDPOINT at the admin listeners",
+    ));
     findings
 }
 
-/// The node of a configuration, whether or not it runs.
+/// Checks the local node, running or not.
 fn of_this_machine(path: &Path) -> Vec<Finding> {
     let about = path.display().to_string();
-    let told =
-        |error: SettingsError| Finding::problem(&about, Failure::from(error).to_string(), "tidegate config check says more");
+    let invalid = |error: SettingsError| {
+        Finding::problem(&about, Failure::from(error).to_string(), "run `tidegate config check` for details")
+    };
     let (config, merged) = match NodeSettings::of_file(path).load() {
         Ok(loaded) => loaded,
-        Err(error) => return vec![told(error)],
+        Err(error) => return vec![invalid(error)],
     };
     let problems = tidegate_server::problems(&config, &merged, &Platform::system());
     let mut findings =
-        if problems.is_empty() { vec![Finding::fine(&about, "valid")] } else { vec![told(SettingsError::Problems(problems))] };
+        if problems.is_empty() { vec![Finding::ok(&about, "valid")] } else { vec![invalid(SettingsError::Problems(problems))] };
     findings.extend(access::room(&config.data_dir).ok().map(|room| {
         let found = format!("{} MiB free for {}", room.free >> 20, config.data_dir.display());
         if room.free < FREE_BYTES_MIN {
             Finding::warning("disk", found, "tidegate explain disk-full")
         } else {
-            Finding::fine("disk", found)
+            Finding::ok("disk", found)
         }
     }));
     findings.push(ports(&[config.listen.device, config.listen.admin, config.listen.peer]));
     findings
 }
 
-/// A node has all of its ports, or none: some mean another program.
+/// A node binds all of its ports or none, so a mix indicates another process.
 fn ports(addresses: &[SocketAddr]) -> Finding {
     let tried: Vec<(SocketAddr, Option<ErrorKind>)> =
         addresses.iter().map(|address| (*address, TcpListener::bind(address).err().map(|error| error.kind()))).collect();
-    let those = |kind: Option<ErrorKind>| {
+    let with_error = |kind: Option<ErrorKind>| {
         let found: Vec<String> =
             tried.iter().filter(|(_, error)| *error == kind).map(|(address, _)| address.to_string()).collect();
         found
     };
-    let (free, taken) = (those(None), those(Some(ErrorKind::AddrInUse)));
+    let (free, taken) = (with_error(None), with_error(Some(ErrorKind::AddrInUse)));
     if taken.len() == tried.len() {
-        Finding::fine("ports", "all are taken, as by a node that runs")
+        Finding::ok("ports", "all in use, as expected of a running node")
     } else if free.len() == tried.len() {
-        Finding::fine("ports", "all are free: no node runs here")
+        Finding::ok("ports", "all free: no node is running here")
     } else if taken.is_empty() {
         let others: Vec<String> =
             tried.iter().filter(|(_, error)| error.is_some()).map(|(address, _)| address.to_string()).collect();
+        Finding::problem("ports", format!("cannot bind {}", others.join(", ")), "use an address of this machine, or 0.0.0.0")
+    } else {
         Finding::problem(
             "ports",
-            format!("{} cannot be listened at", others.join(", ")),
-            "does this machine have the address? use 0.0.0.0",
+            format!("{} in use, {} free", taken.join(", "), free.join(", ")),
+            "tidegate explain PORT_IN_USE",
         )
-    } else {
-        Finding::problem("ports", format!("{} taken, {} free", taken.join(", "), free.join(", ")), "tidegate explain PORT_IN_USE")
     }
 }
 
@@ -189,20 +191,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn some_ports_that_are_taken_mean_another_program() {
+    fn partly_used_ports_are_a_problem() {
         let held: Vec<TcpListener> = (0..2).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
         let taken: Vec<SocketAddr> = held.iter().map(|listener| listener.local_addr().unwrap()).collect();
         let any_free = "127.0.0.1:0".parse().unwrap();
-        assert_eq!(ports(&taken).severity, Severity::Fine);
-        assert_eq!(ports(&[any_free]).severity, Severity::Fine);
+        assert_eq!(ports(&taken).severity, Severity::Ok);
+        assert_eq!(ports(&[any_free]).severity, Severity::Ok);
         let mixed = ports(&[taken[0], any_free]);
-        assert_eq!((mixed.severity, mixed.found), (Severity::Problem, format!("{} taken, {any_free} free", taken[0])));
+        assert_eq!((mixed.severity, mixed.found), (Severity::Problem, format!("{} in use, {any_free} free", taken[0])));
     }
 
     #[test]
     fn a_configuration_that_cannot_be_used_is_a_problem() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("node.toml");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("node.toml");
         std::fs::write(&path, "node.id = 1\nnode.dir = \"data\"\n").unwrap();
         let findings = of_this_machine(&path);
         assert_eq!(findings.len(), 1);

@@ -10,12 +10,11 @@ use tidegate_process::{LogFormat, Signals, logging, run};
 
 use super::serve::stop_with;
 use crate::cli::Global;
-use crate::cli_edge;
-use crate::connect;
 use crate::exit::{Failure, Outcome};
+use crate::{cli, connect};
 
-/// Runs one edge until it is told to stop or fails.
-pub async fn edge(global: &Global, arguments: &cli_edge::Edge) -> Outcome {
+/// Runs an edge until it is stopped or fails.
+pub async fn edge(global: &Global, arguments: &cli::edge::Edge) -> Outcome {
     let upstreams = Options::new(&arguments.upstream).map_err(Failure::usage)?;
     let network = connect::network(global, upstreams.is_tls())?;
     let config = config(global, arguments, &upstreams)?;
@@ -29,37 +28,34 @@ pub async fn edge(global: &Global, arguments: &cli_edge::Edge) -> Outcome {
     run(edge, signals, |edge| reload(edge, global)).await.map_err(|failure| Failure::Local(failure.into()))
 }
 
-/// Reads certificates and the token anew. What cannot be used is named in the log, and the former one stays.
+/// Reloads the certificates and the token. On an error, logs it and keeps the previous value.
 fn reload(edge: &Edge, global: &Global) {
     edge.reload_certificates();
     match authorization(global) {
         Ok(Some(authorization)) => edge.set_authorization(&authorization),
-        Ok(None) => {} // None is asked for, now as before.
+        Ok(None) => {} // No token is configured.
         Err(error) => {
             let file = global.token_file.as_ref().map(|file| tracing::field::display(file.display()));
-            tracing::error!(file, %error, "the token cannot be used, the former one stays");
+            tracing::error!(file, %error, "cannot reload the token; keeping the previous one");
         }
     }
 }
 
-/// What is shown upstream. A header of printable ASCII: the token was judged when it was read.
+/// The `Authorization` header for upstreams. `Token` guarantees printable ASCII.
 fn authorization(global: &Global) -> Outcome<Option<String>> {
     Ok(connect::token(global)?.and_then(|token| token.header().to_str().map(str::to_owned).ok()))
 }
 
-fn config(global: &Global, arguments: &cli_edge::Edge, upstreams: &Options) -> Outcome<Config> {
+fn config(global: &Global, arguments: &cli::edge::Edge, upstreams: &Options) -> Outcome<Config> {
     let products: Result<BTreeSet<ProductId>, _> = arguments.product.iter().map(|id| ProductId::new(id)).collect();
-    let files = |cert: &Option<_>, key: &Option<_>, client_ca: &Option<_>| match (cert, key) {
-        (Some(cert), Some(key)) => {
-            Some(TlsFiles { cert: Clone::clone(cert), key: Clone::clone(key), client_ca: client_ca.clone() })
-        }
-        _ => None, // One without the other is refused where flags are read.
+    let files = |cert: &Option<_>, key: &Option<_>, client_ca: &Option<_>| {
+        cert.clone().zip(key.clone()).map(|(cert, key)| TlsFiles { cert, key, client_ca: client_ca.clone() })
     };
     Ok(Config {
         name: arguments.name.clone().unwrap_or_else(|| format!("edge-{:04x}", OsRandom.u64() & 0xffff)),
         upstreams: upstreams.endpoints.iter().map(Endpoint::authority).map(str::to_owned).collect(),
         authorization: authorization(global)?,
-        products: products.map_err(|invalid| Failure::usage(invalid.at("product")))?,
+        products: products.map_err(Failure::flag("product"))?,
         data_dir: arguments.data_dir.clone(),
         listen_device: arguments.listen_device,
         listen_admin: arguments.listen_admin,

@@ -1,5 +1,4 @@
-//! `events`: what devices reported.
-#![allow(clippy::print_stdout, reason = "the data of a tail")]
+//! `events`: reads install events.
 
 use tidegate_client::admin::v1::{EventFilter, RecordedEvent};
 use tidegate_client::device::v1::InstallEventKind;
@@ -8,11 +7,11 @@ use tidegate_manifest::print::Value;
 
 use super::export_events;
 use crate::cli::Output;
-use crate::cli_events::{self, Events};
+use crate::cli::{self, events::Events};
+use crate::event_format::{KIND_PREFIX, view};
 use crate::exit::{Failure, Outcome};
-use crate::output::{map, number, print_documents, print_item, text};
+use crate::output::{print_documents, print_item};
 use crate::stdio;
-use crate::time::instant;
 
 const COLUMNS: &[(&str, &str)] = &[
     ("position", "position"),
@@ -28,9 +27,9 @@ const COLUMNS: &[(&str, &str)] = &[
 pub async fn events(client: &Client, output: Output, arguments: &Events) -> Outcome {
     let (lines, after, follow, filter) = match arguments {
         Events::Tail { lines, after, follow, filter } => (lines, after, follow, filter),
-        Events::Export(arguments) => return export_events::export(client, arguments).await,
+        Events::Export(arguments) => return export_events::export(client, arguments, parse_filter(&arguments.filter)?).await,
     };
-    let filter = read_filter(filter)?;
+    let filter = parse_filter(filter)?;
     let mut at = match after {
         Some(after) => *after,
         None => {
@@ -64,56 +63,23 @@ pub async fn events(client: &Client, output: Output, arguments: &Events) -> Outc
     }
 }
 
-/// What the flags ask for.
-pub fn read_filter(filter: &cli_events::EventFilter) -> Outcome<EventFilter> {
-    let kind = filter.kind.as_deref().map(read_kind).transpose()?.unwrap_or_default();
-    let cli_events::EventFilter { product, device, release, .. } = filter;
+fn parse_filter(filter: &cli::events::EventFilter) -> Outcome<EventFilter> {
+    let kind = filter.kind.as_deref().map(parse_kind).transpose()?.unwrap_or_default();
+    let cli::events::EventFilter { product, device, release, .. } = filter;
     Ok(EventFilter { product: product.clone(), device: device.clone(), release: release.clone(), kind: kind.into() })
 }
 
-const KIND_PREFIX: &str = "INSTALL_EVENT_KIND_";
-
-fn read_kind(name: &str) -> Outcome<InstallEventKind> {
-    let written = format!("{KIND_PREFIX}{}", name.to_ascii_uppercase().replace('-', "_"));
-    let kind = InstallEventKind::from_str_name(&written).filter(|kind| *kind != InstallEventKind::Unspecified);
+fn parse_kind(name: &str) -> Outcome<InstallEventKind> {
+    let proto_name = format!("{KIND_PREFIX}{}", name.to_ascii_uppercase().replace('-', "_"));
+    let kind = InstallEventKind::from_str_name(&proto_name).filter(|kind| *kind != InstallEventKind::Unspecified);
     let rule = "must be offered, downloading, installing, rebooting, succeeded, failed, rolled_back_locally, deferred, running, crashed or restarted";
     kind.ok_or_else(|| Failure::usage(format!("--kind: {name:?} {rule}")))
 }
 
-/// A kind as `POST /v1/events` has it.
-pub fn kind_name(kind: InstallEventKind) -> String {
-    kind.as_str_name().trim_start_matches(KIND_PREFIX).to_ascii_lowercase()
-}
-
-/// An event with the fields of `POST /v1/events`, and where it stands.
-pub fn view(recorded: RecordedEvent) -> Value {
-    let event = recorded.event.unwrap_or_default();
-    let kind = kind_name(event.kind());
-    let Value::Map(fields) = map([
-        ("position", number(Some(recorded.position))),
-        ("taken_in_at", instant(recorded.taken_in_at_ms)),
-        ("event_id", text(event.event_id)),
-        ("product", text(event.product)),
-        ("device", text(event.device)),
-        ("release", text(event.release.unwrap_or_default())),
-        ("bundle", text(event.bundle.unwrap_or_default())),
-        ("version", text(event.version.unwrap_or_default())),
-        ("kind", text(kind)),
-        ("code", text(event.code)),
-        ("message", text(event.message)),
-        ("run_minutes", number(Some(event.run_minutes.into()).filter(|minutes| *minutes > 0))),
-        ("at", event.at_ms.map_or(Value::Null, instant)),
-    ]) else {
-        return Value::Null;
-    };
-    // What was not sent is left out.
-    Value::Map(fields.into_iter().filter(|(_, value)| !matches!(value, Value::Null)).collect())
-}
-
-/// As a whole, or, while more will come, a line for each.
-fn show(output: Output, more_will_come: bool, events: Vec<RecordedEvent>) {
+/// Prints one table or list, or one item per event when following.
+fn show(output: Output, is_following: bool, events: Vec<RecordedEvent>) {
     let values: Vec<Value> = events.into_iter().map(view).collect();
-    if !more_will_come {
+    if !is_following {
         return print_documents(output, values, COLUMNS);
     }
     for value in values {
@@ -128,10 +94,10 @@ mod tests {
 
     #[test]
     fn kinds_are_read_as_devices_write_them() {
-        assert_eq!(read_kind("failed").unwrap(), InstallEventKind::Failed);
-        assert_eq!(read_kind("rolled-back-locally").unwrap(), InstallEventKind::RolledBackLocally);
+        assert_eq!(parse_kind("failed").unwrap(), InstallEventKind::Failed);
+        assert_eq!(parse_kind("rolled-back-locally").unwrap(), InstallEventKind::RolledBackLocally);
         for wrong in ["lost", "unspecified", ""] {
-            assert!(read_kind(wrong).unwrap_err().to_string().starts_with(&format!("--kind: {wrong:?} must be offered, ")));
+            assert!(parse_kind(wrong).unwrap_err().to_string().starts_with(&format!("--kind: {wrong:?} must be offered, ")));
         }
     }
 }

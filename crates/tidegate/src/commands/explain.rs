@@ -1,11 +1,10 @@
-//! `explain`: the reference pages, out of the binary. A topic is a code of an error or an answer, the name of a page of the runbook,
-//! a kind of object or a field of it, however it was printed or typed.
+//! `explain`: shows the embedded reference pages for error and reason codes, runbook topics, object kinds and fields.
 
 use tidegate_client::eligibility::Reason;
 use tidegate_manifest::print::Value;
 use tidegate_manifest::suggestion;
 
-use crate::cli::{Explain, Output};
+use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, print_documents, print_text, text};
 
@@ -21,18 +20,17 @@ const TABLES: [&str; 2] =
 /// First column of the tables whose rows explain a code.
 const CODES: [&str; 2] = ["Code", "Sub-status"];
 
-/// What can be looked up.
 struct Topic {
     name: &'static str,
-    /// What kind of thing it is.
+    /// Category in the topic list.
     kind: &'static str,
     text: String,
 }
 
-/// Prints what is known of a topic, or lists all topics.
-pub fn explain(output: Output, arguments: &Explain) -> Outcome {
+/// Prints a topic, or lists all topics.
+pub fn explain(output: Output, query: Option<&str>) -> Outcome {
     let topics = topics();
-    let Some(asked) = &arguments.topic else {
+    let Some(query) = query else {
         let kinds = tidegate_model::ObjectKind::ALL.into_iter().map(|kind| {
             let about = format!("fields, defaults and an example; also {}.FIELD", kind.as_str());
             map([("topic", text(kind.as_str())), ("kind", text("manifest")), ("about", text(about))])
@@ -41,10 +39,10 @@ pub fn explain(output: Output, arguments: &Explain) -> Outcome {
         print_documents(output, rows, &[("topic", "topic"), ("is", "kind"), ("about", "about")]);
         return Ok(());
     };
-    let wanted = key(asked);
+    let wanted = key(query);
     let found: Vec<&Topic> = topics.iter().filter(|topic| key(topic.name) == wanted).collect();
     if found.is_empty() {
-        let Some((name, page)) = fields::find(asked) else { return Err(unknown(asked, &topics)) };
+        let Some((name, page)) = fields::find(query) else { return Err(unknown(query, &topics)) };
         match output {
             Output::Table => print_text(&page),
             _ => {
@@ -63,14 +61,14 @@ pub fn explain(output: Output, arguments: &Explain) -> Outcome {
     Ok(())
 }
 
-/// The code that a failure begins with, if there is a page about it.
+/// The error code that starts a failure's message, if it has a page.
 pub fn explained(failure: &Failure) -> Option<String> {
     let text = failure.to_string();
     let code = text.split_once(':')?.0;
     has_page(code).then(|| code.to_owned())
 }
 
-/// Names of all that can be explained.
+/// Names of all topics.
 pub fn names() -> Vec<String> {
     topics().iter().map(|topic| topic.name.to_owned()).chain(fields::names()).collect()
 }
@@ -86,30 +84,30 @@ fn topics() -> Vec<Topic> {
 }
 
 fn row(topic: &Topic) -> Value {
-    // A page of the runbook says in its title what has happened, any other one in its first sentence.
+    // Runbook pages are summarized by their title, others by their first line.
     let mut lines = topic.text.lines().filter(|line| !line.is_empty());
     let title = lines.next().map_or("", |line| line.trim_start_matches("# "));
     let about = if topic.kind == "runbook" { title } else { lines.next().unwrap_or_default() };
     map([("topic", text(topic.name)), ("kind", text(topic.kind)), ("about", text(about))])
 }
 
-/// How topics are compared: people type them in any case, with the folder and the ending of the page, or as a sentence ends.
+/// Normalizes a topic name: ignores case, directories, `.md` and surrounding punctuation.
 fn key(name: &str) -> String {
     let name = name.trim_matches(|c: char| c.is_whitespace() || "`'\":,.".contains(c));
     let name = name.rsplit('/').next().unwrap_or(name);
     name.strip_suffix(".md").unwrap_or(name).to_lowercase().replace('-', "_")
 }
 
-fn unknown(asked: &str, topics: &[Topic]) -> Failure {
+fn unknown(query: &str, topics: &[Topic]) -> Failure {
     let names: Vec<String> = topics.iter().map(|topic| topic.name.to_owned()).chain(fields::names()).collect();
     let keys: Vec<String> = names.iter().map(|name| key(name)).collect();
     let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
-    let nearest = suggestion(&key(asked), &keys).and_then(|near| names.iter().find(|name| key(name) == near));
+    let nearest = suggestion(&key(query), &keys).and_then(|near| names.iter().find(|name| key(name) == near));
     let hint = match nearest {
         Some(name) => format!("did you mean {name}?"),
         None => "`tidegate explain` lists all topics".to_owned(),
     };
-    Failure::usage(format!("topic: {asked:?} is no code, no kind of object, no field and no page; {hint}"))
+    Failure::usage(format!("unknown topic {query:?}; {hint}"))
 }
 
 /// The rows of all tables of codes on a page, each as a topic.
@@ -150,7 +148,7 @@ fn cells(line: &'static str) -> Option<Vec<&'static str>> {
     (cells.len() > 1).then_some(cells)
 }
 
-/// A page as it reads in a terminal: without marks for bold, and with the topic in the place of a link's target.
+/// Converts Markdown to terminal text: drops bold markers and replaces link targets with topic names.
 fn plain(page: &str) -> String {
     let page = page.replace("**", "");
     let mut parts = page.split("](");
@@ -203,11 +201,11 @@ mod tests {
     }
 
     #[test]
-    fn a_slip_is_answered_with_the_nearest_topic() {
-        let answer = |name: &str| unknown(name, &topics()).to_string();
-        assert!(answer("CONFLCT").ends_with("did you mean CONFLICT?"), "{}", answer("CONFLCT"));
-        assert!(answer("ILEGAL_TRANSITION").ends_with("did you mean ILLEGAL_TRANSITION?"));
-        assert!(answer("a whole other thing").contains("`tidegate explain` lists all topics"));
+    fn a_typo_suggests_the_nearest_topic() {
+        let message = |name: &str| unknown(name, &topics()).to_string();
+        assert!(message("CONFLCT").ends_with("did you mean CONFLICT?"), "{}", message("CONFLCT"));
+        assert!(message("ILEGAL_TRANSITION").ends_with("did you mean ILLEGAL_TRANSITION?"));
+        assert!(message("a whole other thing").contains("`tidegate explain` lists all topics"));
     }
 
     #[test]

@@ -1,4 +1,6 @@
-//! `import`: foreign release data becomes one log entry, or several if it is large.
+//! `import`: applies release data of other systems as one log entry, or several if it is large.
+
+mod updaters;
 
 use tidegate_client::{Client, Consistency, Run, Written};
 use tidegate_manifest::appcast::{self, Target};
@@ -6,19 +8,17 @@ use tidegate_manifest::fcos::{self, Known};
 use tidegate_manifest::stream;
 use tidegate_manifest::updaters::Updater;
 use tidegate_model::{CohortId, Command, Digest, Document, Entry, Object, Principal, ProductId, RequestId, Seed, Timestamp};
-use tidegate_platform::Platform;
+use tidegate_planning::release::FIRST_COHORT;
 
 use super::apply::report;
-use super::import_updaters;
 use crate::cli::Output;
-use crate::cli_import::Import;
+use crate::cli::import::Import;
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
-use crate::files;
 use crate::output::note;
-use crate::release_plan::FIRST_COHORT;
+use crate::{files, time};
 
-/// Bytes that an entry needs beside its documents.
+/// Bytes of an entry reserved for everything but its documents.
 const ENTRY_BYTES_SPARE: usize = 16 * 1024;
 
 /// Runs an import.
@@ -28,17 +28,17 @@ pub async fn import(client: &Client, output: Output, command: &Import) -> Outcom
         | Import::Appcast { file, product, cohort, allow_empty, dry_run, request, .. } => {
             (file, product, cohort, *allow_empty, *dry_run, request)
         }
-        Import::Electron(files) => return import_updaters::import(client, output, &Updater::Electron, files).await,
-        Import::Tauri(files) => return import_updaters::import(client, output, &Updater::Tauri, files).await,
-        Import::Hawkbit(files) => return import_updaters::import(client, output, &Updater::Hawkbit, files).await,
+        Import::Electron(files) => return updaters::import(client, output, &Updater::Electron, files).await,
+        Import::Tauri(files) => return updaters::import(client, output, &Updater::Tauri, files).await,
+        Import::Hawkbit(files) => return updaters::import(client, output, &Updater::Hawkbit, files).await,
         Import::Nebraska { files, channel } => {
             let channel = channel.as_ref().or(files.cohort.as_ref()).map_or(FIRST_COHORT, String::as_str).to_owned();
-            return import_updaters::import(client, output, &Updater::Nebraska { channel }, files).await;
+            return updaters::import(client, output, &Updater::Nebraska { channel }, files).await;
         }
     };
     let source = files::read(file)?;
-    let product = ProductId::new(product).map_err(|error| Failure::usage(error.at("product")))?;
-    let cohort = CohortId::new(cohort).map_err(|error| Failure::usage(error.at("cohort")))?;
+    let product = ProductId::new(product).map_err(Failure::flag("product"))?;
+    let cohort = CohortId::new(cohort).map_err(Failure::flag("cohort"))?;
     let state = client.export(None, Consistency::Linearizable).await?;
     let plan = match command {
         Import::Fcos { .. } => {
@@ -48,10 +48,10 @@ pub async fn import(client: &Client, output: Output, command: &Import) -> Outcom
         Import::Appcast { channels, beta, feed_url, .. } => {
             let channels = cohorts(channels, beta)?;
             let target = Target { product, cohort: cohort.clone(), channels, feed_url: feed_url.clone() };
-            let now = Timestamp::from_millis(Platform::system().clock.wall_ms());
+            let now = time::now();
             appcast::import(&source, &target, &state.value, now)?
         }
-        _ => return Ok(()), // The others are done.
+        _ => return Ok(()), // The other formats returned above.
     };
     for line in &plan.summary {
         note(line);
@@ -62,8 +62,8 @@ pub async fn import(client: &Client, output: Output, command: &Import) -> Outcom
     if plan.has_no_items && !allow_empty {
         let name = &source.name;
         return Err(Failure::usage(format!(
-            "INVALID_OBJECT: nothing was applied\n{name}: must have an item for cohort {cohort}: without any, every release there is \
-             stopped (--allow-empty if that is meant)"
+            "INVALID_OBJECT: nothing was applied\n{name}: must have an item for cohort {cohort}: an empty import stops all its \
+             releases (confirm with --allow-empty)"
         )));
     }
     if plan.commands.is_empty() {
@@ -76,28 +76,28 @@ pub async fn import(client: &Client, output: Output, command: &Import) -> Outcom
         let written = client.batch(&entries[0], &id, Run::Dry).await?;
         report(output, &written, true);
         if entries.len() > 1 {
-            note(format!("the first of {} entries was judged: the others build on it", entries.len()));
+            note(format!("validated only the first of {} log entries, because the others depend on it", entries.len()));
         }
         return Ok(());
     }
-    report(output, &carry_out(client, &entries, &id).await?, false);
+    report(output, &commit_all(client, &entries, &id).await?, false);
     Ok(())
 }
 
 /// The commands of each log entry.
 fn entries(commands: Vec<Command>, objects: &[Object]) -> Outcome<Vec<Vec<Command>>> {
     let size = |documents| encoded(Command::Apply(documents)).len();
-    let of_none = size(Vec::new());
+    let overhead = size(Vec::new());
     let bounds = stream::Bounds {
         bytes: tidegate_proto::limits::ENTRY_BYTES_MAX - ENTRY_BYTES_SPARE,
         documents: tidegate_machine::limits::DOCUMENTS_MAX,
-        size_of: &|document| size(vec![document.clone()]) - of_none,
+        size_of: &|document| size(vec![document.clone()]) - overhead,
     };
     stream::entries(commands, objects, &bounds).map_err(Failure::usage)
 }
 
 /// Whether these documents can be applied in one log entry.
-pub(super) fn fits_one_entry(documents: &[Document]) -> bool {
+fn fits_one_entry(documents: &[Document]) -> bool {
     encoded(Command::Apply(documents.to_vec())).len() <= tidegate_proto::limits::ENTRY_BYTES_MAX - ENTRY_BYTES_SPARE
 }
 
@@ -114,14 +114,14 @@ fn encoded(command: Command) -> Vec<u8> {
     tidegate_proto::encode_entry(0, &entry)
 }
 
-/// Carries the entries out one after the other, and sums up what they did.
-async fn carry_out(client: &Client, entries: &[Vec<Command>], id: &RequestId) -> Outcome<Written> {
+/// Commits the entries in order and merges their results.
+async fn commit_all(client: &Client, entries: &[Vec<Command>], id: &RequestId) -> Outcome<Written> {
     let mut all = Written { config_version: 0, objects: Vec::new(), warnings: Vec::new() };
     for (i, commands) in entries.iter().enumerate() {
         let id = if entries.len() == 1 { id.clone() } else { id_of_part(id, commands)? };
         let written = client.batch(commands, &id, Run::Commit).await.inspect_err(|_| {
             if i > 0 {
-                note(format!("{i} of {} entries are in: import again to go on from there", entries.len()));
+                note(format!("{i} of {} log entries were committed; run the import again to resume", entries.len()));
             }
         })?;
         all.config_version = written.config_version;
@@ -131,15 +131,14 @@ async fn carry_out(client: &Client, entries: &[Vec<Command>], id: &RequestId) ->
     Ok(all)
 }
 
-/// The request id of one entry of several. A later try under the same id has other entries, since it goes on from what is
-/// there: each is known by what it does.
+/// Derives an entry's request ID from its content, not its index: a resumed import splits the remaining work differently.
 fn id_of_part(id: &RequestId, commands: &[Command]) -> Outcome<RequestId> {
     let content = Digest::of("import entry", &encoded(Command::Batch(commands.to_vec()))).to_string();
-    let kept: String = id.as_str().chars().take(64).collect();
-    RequestId::new(&format!("{kept}-{}", &content[..16])).map_err(Failure::usage)
+    let prefix: String = id.as_str().chars().take(64).collect();
+    RequestId::new(&format!("{prefix}-{}", &content[..16])).map_err(Failure::usage)
 }
 
-/// The cohorts of the channels that are named.
+/// Parses `--channel` and `--beta` into `(channel, cohort)` pairs.
 fn cohorts(channels: &[String], beta: &[String]) -> Outcome<Vec<(String, CohortId)>> {
     let written = channels.iter().map(|pair| match pair.split_once('=') {
         Some((channel, cohort)) if !channel.is_empty() => Ok((channel, cohort)),
@@ -149,7 +148,7 @@ fn cohorts(channels: &[String], beta: &[String]) -> Outcome<Vec<(String, CohortI
     pairs
         .map(|pair| {
             let (channel, cohort) = pair?;
-            let cohort = CohortId::new(cohort).map_err(|error| Failure::usage(error.at("channel")))?;
+            let cohort = CohortId::new(cohort).map_err(Failure::flag("channel"))?;
             Ok((channel.to_owned(), cohort))
         })
         .collect()

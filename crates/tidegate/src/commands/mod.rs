@@ -1,4 +1,4 @@
-//! What each command does: it turns flags into calls of the client, and answers into values to print.
+//! Command implementations: each turns flags into client requests and prints the responses.
 
 pub mod agent;
 pub mod apply;
@@ -13,14 +13,13 @@ pub mod compare;
 pub mod deltas;
 pub mod deploy;
 pub mod device;
-mod discards;
 pub mod doctor;
 pub mod edge;
 pub mod events;
 pub mod explain;
 pub mod export_events;
+mod hosted;
 pub mod import;
-mod import_updaters;
 pub mod new_epoch;
 pub mod objects;
 mod outcomes;
@@ -28,8 +27,6 @@ pub mod reboot;
 pub mod release;
 pub mod replay;
 pub mod rollout;
-mod rollout_list;
-mod rollout_wait;
 pub mod serve;
 pub mod simulate;
 pub mod simulated_devices;

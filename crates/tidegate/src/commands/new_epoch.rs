@@ -1,4 +1,4 @@
-//! `cluster restore` and `cluster recover`: work on the folders of nodes that do not run.
+//! `cluster restore` and `cluster recover`: offline operations on data directories.
 
 mod inventory;
 
@@ -9,67 +9,67 @@ use anyhow::Context as _;
 use tidegate_machine::{EpochError, Precautions};
 use tidegate_manifest::print::Value;
 use tidegate_model::{Digest, Principal};
+use tidegate_planning::Inventory;
 use tidegate_platform::{OpenMode, Platform, causes};
 use tidegate_server::Config;
 use tidegate_server::new_epoch::{self, NewCluster, NewEpochError, Options, StoppedNode};
 
-use self::inventory::Inventory;
-use super::backup::{self, abridged, folder, progress};
+use super::backup::{self, abridged, directory};
 use super::token;
 use crate::cli::Output;
-use crate::cli_backup::{EpochOptions, Recover, Restore};
+use crate::cli::backup::{EpochOptions, Recover, Restore};
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, print, text};
-use crate::time;
+use crate::{progress, time};
 
-/// Makes a data folder from a backup.
+/// Creates a data directory from a backup.
 pub fn restore(output: Output, arguments: &Restore) -> Outcome {
-    let path = folder::resolve(&arguments.backup)?;
+    let path = directory::resolve(&arguments.backup)?;
     if arguments.dry_run {
         return preview(output, &path);
     }
     let (config, _) = arguments.settings.load()?;
-    let founded = begin(&config, &arguments.epoch, |options| new_epoch::restore(&config, &Platform::system(), &path, options))?;
+    let cluster = begin(&config, &arguments.epoch, |options| new_epoch::restore(&config, &Platform::system(), &path, options))?;
     note(format!("restored {}", path.display()));
-    report(output, &config, &arguments.epoch, &founded);
+    report(output, &config, &arguments.epoch, &cluster);
     Ok(())
 }
 
-/// Says what a stopped node has left and, if that is accepted, makes a data folder from it.
+/// Shows a stopped node's state or, once data loss is accepted, creates a data directory from it.
 pub fn recover(output: Output, arguments: &Recover) -> Outcome {
     let platform = Platform::system();
     if !arguments.i_accept_that_acknowledged_writes_may_be_lost {
         let (remains, state) = new_epoch::remains(&platform, &arguments.from).map_err(|error| failure(&error))?;
         show(output, &remains, &Inventory::of(&state));
         return Err(Failure::Refused(
-            "LOSS_NOT_ACCEPTED: nothing was changed; look at every folder that is left, take the one with the largest last \
-             entry, and repeat with --i-accept-that-acknowledged-writes-may-be-lost\n  \
-             the whole procedure: tidegate explain quorum-lost"
+            "LOSS_NOT_ACCEPTED: nothing was changed; inspect every surviving data directory, choose the one with the highest \
+             last entry, and repeat with --i-accept-that-acknowledged-writes-may-be-lost\n  \
+             full procedure: tidegate explain quorum-lost"
                 .to_owned(),
         ));
     }
     let (config, _) = arguments.settings.load()?;
-    let founded = begin(&config, &arguments.epoch, |options| new_epoch::recover(&config, &platform, &arguments.from, options))?;
-    note("writes that were acknowledged and had not reached this node are lost; unacknowledged ones may have come back");
-    report(output, &config, &arguments.epoch, &founded);
+    let cluster = begin(&config, &arguments.epoch, |options| new_epoch::recover(&config, &platform, &arguments.from, options))?;
+    note("acknowledged writes that had not reached this node are lost; unacknowledged writes may have been applied");
+    report(output, &config, &arguments.epoch, &cluster);
     Ok(())
 }
 
-/// Turns the flags into options and runs `found` with them.
+/// Turns the flags into options and runs `create` with them.
 fn begin(
     config: &Config,
     flags: &EpochOptions,
-    found: impl FnOnce(Options<'_>) -> Result<NewCluster, NewEpochError>,
+    create: impl FnOnce(Options<'_>) -> Result<NewCluster, NewEpochError>,
 ) -> Outcome<NewCluster> {
     let revoked = flags.revoke_token.iter().map(|name| Principal::new(name)).collect::<Result<BTreeSet<_>, _>>();
-    let revoked_tokens = revoked.map_err(|error| Failure::usage(error.at("--revoke-token")))?.into_iter().collect();
-    // The secret is written first: a cluster whose only admin secret was lost would be of no use.
+    let revoked_tokens = revoked.map_err(Failure::flag("--revoke-token"))?.into_iter().collect();
+    // Write the secret first, so that a write error cannot lock the operator out.
     let admin_token = flags.new_admin_token.as_deref().map(write_secret).transpose()?.map(|hash| (admin_name(config), hash));
     let precautions = Precautions { pause_rollouts: flags.pause_rollouts, freeze: flags.freeze, admin_token, revoked_tokens };
     let mut progress = progress::reporter("copying files");
-    found(Options { precautions, skip_files: flags.no_files, progress: Some(&mut progress) }).map_err(|error| {
+    create(Options { precautions, skip_files: flags.no_files, progress: Some(&mut progress) }).map_err(|error| {
         if let Some(path) = &flags.new_admin_token {
-            // The secret opens nothing, and would be in the way of the next attempt.
+            // The secret is unused, and its file would block the next attempt.
             let _is_removed = std::fs::remove_file(path).is_ok();
         }
         failure(&error)
@@ -82,7 +82,7 @@ fn admin_name(config: &Config) -> Principal {
 
 /// Writes a new secret to a new private file, and returns its hash.
 fn write_secret(path: &Path) -> Outcome<Digest> {
-    let (secret, hash) = token::draw_secret();
+    let (secret, hash) = token::generate_secret();
     let file = Platform::system().vfs.open(path, OpenMode::CreateNew);
     file.and_then(|file| file.write_at(0, format!("{secret}\n").as_bytes()).and_then(|()| file.sync_data()))
         .with_context(|| format!("--new-admin-token: cannot create {}", path.display()))?;
@@ -94,12 +94,12 @@ fn preview(output: Output, path: &Path) -> Outcome {
     let inventory = Inventory::of(&state);
     let value = map([
         ("file", text(path.display().to_string())),
-        ("epoch_before", number(Some(header.epoch))),
+        ("epoch_before", number(header.epoch)),
         ("taken_at", time::instant(i64::try_from(header.taken_at_ms).unwrap_or(0))),
-        ("contents", inventory.value()),
+        ("contents", inventory::value(&inventory)),
     ]);
     print(output, &value, &[("backup", "file"), ("epoch", "epoch_before"), ("taken", "taken_at")]);
-    inventory.lines().iter().for_each(note);
+    inventory::lines(&inventory).iter().for_each(note);
     note("dry run: nothing was written");
     Ok(())
 }
@@ -107,15 +107,15 @@ fn preview(output: Output, path: &Path) -> Outcome {
 fn show(output: Output, remains: &StoppedNode, inventory: &Inventory) {
     let left = &remains.left;
     let value = map([
-        ("node", number(Some(remains.node))),
-        ("epoch", number(Some(remains.epoch))),
-        ("last_index", number(Some(left.last_index))),
+        ("node", number(remains.node)),
+        ("epoch", number(remains.epoch)),
+        ("last_index", number(left.last_index)),
         ("committed_index", number(left.committed_index)),
         ("snapshot_index", number(left.snapshot_index)),
-        ("config_version", number(Some(remains.config_version))),
-        ("objects", number(Some(remains.objects as u64))),
-        ("members", number(Some(left.members.len() as u64))),
-        ("contents", inventory.value()),
+        ("config_version", number(remains.config_version)),
+        ("objects", number(remains.objects as u64)),
+        ("members", number(left.members.len() as u64)),
+        ("contents", inventory::value(inventory)),
     ]);
     let columns = [
         ("node", "node"),
@@ -127,23 +127,23 @@ fn show(output: Output, remains: &StoppedNode, inventory: &Inventory) {
         ("members", "members"),
     ];
     print(output, &value, &columns);
-    inventory.lines().iter().for_each(note);
+    inventory::lines(inventory).iter().for_each(note);
 }
 
-fn report(output: Output, config: &Config, flags: &EpochOptions, founded: &NewCluster) {
-    let inventory = Inventory::of(&founded.source);
+fn report(output: Output, config: &Config, flags: &EpochOptions, cluster: &NewCluster) {
+    let inventory = Inventory::of(&cluster.source);
     let value = map([
-        ("node", number(Some(founded.node))),
-        ("epoch_before", number(Some(founded.epoch_before))),
-        ("epoch", number(Some(founded.epoch))),
-        ("config_version_before", number(Some(founded.config_version_before))),
-        ("config_version", number(Some(founded.config_version))),
-        ("objects", number(Some(founded.objects as u64))),
-        ("files", number(Some(founded.files_copied as u64))),
-        ("files_missing", number(Some(founded.files_missing.len() as u64))),
-        ("contents", inventory.value()),
+        ("node", number(cluster.node)),
+        ("epoch_before", number(cluster.epoch_before)),
+        ("epoch", number(cluster.epoch)),
+        ("config_version_before", number(cluster.config_version_before)),
+        ("config_version", number(cluster.config_version)),
+        ("objects", number(cluster.objects as u64)),
+        ("files", number(cluster.files_copied as u64)),
+        ("files_missing", number(cluster.files_missing.len() as u64)),
+        ("contents", inventory::value(&inventory)),
         ("paused", Value::List(inventory.active_rollouts.iter().filter(|_| flags.pause_rollouts).map(text).collect())),
-        ("freeze_holds", Value::List(founded.freezes.iter().map(|hold| text(hold.as_str())).collect())),
+        ("freeze_holds", Value::List(cluster.freezes.iter().map(|hold| text(hold.as_str())).collect())),
     ]);
     let columns = [
         ("node", "node"),
@@ -154,28 +154,28 @@ fn report(output: Output, config: &Config, flags: &EpochOptions, founded: &NewCl
         ("files", "files"),
     ];
     print(output, &value, &columns);
-    inventory.lines().iter().for_each(note);
-    report_precautions(config, flags, founded, &inventory);
-    if !founded.files_missing.is_empty() {
-        note(format!("warning: files not restored: {}", abridged(&founded.files_missing)));
+    inventory::lines(&inventory).iter().for_each(note);
+    report_precautions(config, flags, cluster, &inventory);
+    if !cluster.files_missing.is_empty() {
+        note(format!("warning: files not restored: {}", abridged(&cluster.files_missing)));
         let unless = config.payload_bucket.as_ref().map(|url| format!("unless {url} still has them, ")).unwrap_or_default();
         note(format!("  {unless}run `tidegate cluster restore-files` on a backup that has them, or push them again"));
     }
     note(format!(
-        "start node {} on {}; then start the others on empty folders with cluster.epoch = {}, and join them",
-        founded.node,
+        "start node {} on {}; then start the others on empty directories with cluster.epoch = {}, and join them",
+        cluster.node,
         config.data_dir.display(),
-        founded.epoch
+        cluster.epoch
     ));
 }
 
-fn report_precautions(config: &Config, flags: &EpochOptions, founded: &NewCluster, inventory: &Inventory) {
+fn report_precautions(config: &Config, flags: &EpochOptions, cluster: &NewCluster, inventory: &Inventory) {
     let has_rollouts = !inventory.active_rollouts.is_empty();
     note("warning: later pauses, withdrawals, recalls, holds and token revocations are lost; repeat them");
     if flags.pause_rollouts && has_rollouts {
         note("paused the active rollouts; after review: tidegate rollout resume RELEASE");
     }
-    for hold in &founded.freezes {
+    for hold in &cluster.freezes {
         note(format!("froze a product; after review: tidegate delete hold {hold}"));
     }
     if !flags.freeze && !flags.pause_rollouts && has_rollouts {

@@ -2,20 +2,19 @@
 
 use tidegate_client::{Client, Consistency};
 use tidegate_manifest::appcast;
-use tidegate_manifest::print::{self as manifest_print, Value};
-use tidegate_model::{CohortId, Object, ObjectKind, ObjectRef, ProductId, Timestamp};
-use tidegate_platform::Platform;
+use tidegate_manifest::print::{self as manifest_print, Value, view};
+use tidegate_model::{CohortId, Object, ObjectKind, ObjectRef, ProductId};
 use tidegate_proto::types::v1 as types;
 
 use super::apply::warn;
 use crate::cli::{self, Delete, Export, Get, ObjectName, Output};
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
-use crate::names;
 use crate::output::{map, note, number, print, print_documents, print_text, text};
 use crate::time::instant;
+use crate::{names, time};
 
-/// Most versions that `history` prints: all that the cluster keeps.
+/// Covers every revision that the cluster can retain.
 const HISTORY_ROWS_MAX: usize = 1_000;
 
 /// Prints one object, or all of a kind.
@@ -33,7 +32,7 @@ pub async fn get(client: &Client, output: Output, arguments: &Get) -> Outcome {
             show(output, kind, vec![view(&object)], true);
         }
         None => {
-            let product = product.map(ProductId::new).transpose().map_err(|error| Failure::usage(error.at("--product")))?;
+            let product = product.map(ProductId::new).transpose().map_err(Failure::flag("--product"))?;
             let objects = client.list(kind, product.as_ref(), consistency).await?.value;
             show(output, kind, objects.iter().map(view).collect(), false);
         }
@@ -53,14 +52,14 @@ pub async fn delete(client: &Client, output: Output, arguments: &Delete) -> Outc
         print(output, &gone, &[("object", "kind"), ("id", "id"), ("effect", "effect")]);
         note(format!("committed at config version {}", written.config_version));
     } else {
-        let config_version = number(Some(written.config_version));
+        let config_version = number(written.config_version);
         print(output, &map([("objects", Value::List(vec![gone])), ("config_version", config_version)]), &[]);
     }
     warn(&written);
     Ok(())
 }
 
-/// Prints the versions of an object, newest first.
+/// Prints the revisions of an object, newest first.
 pub async fn history(client: &Client, output: Output, arguments: &ObjectName) -> Outcome {
     let ObjectName { kind, id, product } = arguments;
     let (kind, product) = (names::kind(kind)?, product.as_deref());
@@ -75,13 +74,13 @@ pub async fn history(client: &Client, output: Output, arguments: &ObjectName) ->
             let change = row.change.and_then(|change| change.kind);
             let is_deleted = matches!(change, Some(types::change::Kind::Remove(_)));
             let content = match change {
-                // What a newer build wrote may not be read here.
+                // This build may be unable to decode an object from a newer one.
                 Some(types::change::Kind::Put(object)) => Object::try_from(object).map(|object| view(&object)).ok(),
                 Some(types::change::Kind::Remove(_)) | None => None,
             };
             map([
-                ("version", number(Some(row.version))),
-                ("config_version", number(Some(row.config_version))),
+                ("version", number(row.version)),
+                ("config_version", number(row.config_version)),
                 ("at", instant(row.at_ms)),
                 ("by", text(row.principal)),
                 ("deleted", Value::Bool(is_deleted)),
@@ -95,7 +94,7 @@ pub async fn history(client: &Client, output: Output, arguments: &ObjectName) ->
     Ok(())
 }
 
-/// The object of this name that there was: a deleted one still has its history.
+/// Resolves a deleted object through its history.
 async fn deleted(client: &Client, kind: ObjectKind, id: &str, product: Option<&str>) -> Outcome<ObjectRef> {
     let mut found = Vec::new();
     for candidate in names::candidates(client, kind, id, product, Consistency::Linearizable).await? {
@@ -110,9 +109,9 @@ async fn deleted(client: &Client, kind: ObjectKind, id: &str, product: Option<&s
 pub async fn export(client: &Client, output: Output, arguments: &Export) -> Outcome {
     let objects = client.export(None, Consistency::Linearizable).await?.value;
     if let (true, Some(product), Some(cohort)) = (arguments.appcast, &arguments.product, &arguments.cohort) {
-        let product = ProductId::new(product).map_err(|error| Failure::usage(error.at("--product")))?;
-        let cohort = CohortId::new(cohort).map_err(|error| Failure::usage(error.at("--cohort")))?;
-        let now = Timestamp::from_millis(Platform::system().clock.wall_ms());
+        let product = ProductId::new(product).map_err(Failure::flag("--product"))?;
+        let cohort = CohortId::new(cohort).map_err(Failure::flag("--cohort"))?;
+        let now = time::now();
         let feed = appcast::export(&objects, &product, &cohort, arguments.channels, now);
         let feed = feed.map_err(|rule| Failure::Refused(format!("NOT_FOUND: {rule}")))?;
         feed.warnings.iter().for_each(|warning| note(format!("warning: {warning}")));
@@ -124,11 +123,6 @@ pub async fn export(client: &Client, output: Output, arguments: &Export) -> Outc
     Ok(())
 }
 
-/// The manifest with its status, and the compare-and-set number beside it.
-pub fn view(object: &Object) -> Value {
-    manifest_print::view(object)
-}
-
 fn show(output: Output, kind: ObjectKind, mut values: Vec<Value>, is_one: bool) {
     let columns = columns(kind);
     if is_one && output != Output::Table {
@@ -137,7 +131,6 @@ fn show(output: Output, kind: ObjectKind, mut values: Vec<Value>, is_one: bool) 
     print_documents(output, values, columns);
 }
 
-/// What the table of a kind shows.
 fn columns(kind: ObjectKind) -> &'static [(&'static str, &'static str)] {
     match kind {
         ObjectKind::Product => {
@@ -179,7 +172,7 @@ fn columns(kind: ObjectKind) -> &'static [(&'static str, &'static str)] {
         }
         ObjectKind::Exclusion => &[("id", "id"), ("key", "key"), ("groups", "groups"), ("rev", "status.version")],
         ObjectKind::Attestation => &[("bundle", "bundle"), ("type", "type"), ("by", "by"), ("evidence", "evidence")],
-        // Cohorts, and whatever has nothing more to show at a glance.
+        // Cohorts have no further columns.
         _ => &[("id", "id"), ("product", "product"), ("rev", "status.version")],
     }
 }

@@ -1,4 +1,4 @@
-//! `rollout outcomes`: what became of the devices that were offered a release.
+//! `rollout outcomes`: installation results of a release.
 
 use tidegate_client::admin::v1::{CodeCount, CountOutcomesResponse, OutcomeCounts};
 use tidegate_client::{Client, Consistency};
@@ -19,7 +19,7 @@ pub async fn outcomes(client: &Client, output: Output, release: &ReleaseId, by: 
         return Ok(());
     }
     if outcomes.is_empty() {
-        note("no device was offered it yet");
+        note("the release has not been offered to any device yet");
         return Ok(());
     }
     let mut columns = vec![("stage", "stage")];
@@ -35,7 +35,7 @@ pub async fn outcomes(client: &Client, output: Output, release: &ReleaseId, by: 
         ("silent", "silent"),
     ]);
     print_documents(output, outcomes.iter().map(row).collect(), &columns);
-    codes.iter().map(sentence).for_each(print_line);
+    codes.iter().map(describe).for_each(print_line);
     Ok(())
 }
 
@@ -44,21 +44,21 @@ fn row(counts: &OutcomeCounts) -> Value {
         ("stage", text(&counts.stage)),
         ("value", text(&counts.value)),
         ("before", text(&counts.before)),
-        ("offered", number(Some(counts.offered))),
-        ("downloading", number(Some(counts.downloading))),
-        ("installing", number(Some(counts.installing))),
-        ("succeeded", number(Some(counts.succeeded))),
-        ("failed", number(Some(counts.failed))),
-        ("rolled_back", number(Some(counts.rolled_back))),
-        ("silent", number(Some(counts.silent))),
+        ("offered", number(counts.offered)),
+        ("downloading", number(counts.downloading)),
+        ("installing", number(counts.installing)),
+        ("succeeded", number(counts.succeeded)),
+        ("failed", number(counts.failed)),
+        ("rolled_back", number(counts.rolled_back)),
+        ("silent", number(counts.silent)),
     ])
 }
 
 fn code(counted: &CodeCount) -> Value {
-    map([("code", text(&counted.code)), ("count", number(Some(counted.count))), ("is_new", Value::Bool(counted.is_new))])
+    map([("code", text(&counted.code)), ("count", number(counted.count)), ("is_new", Value::Bool(counted.is_new))])
 }
 
-fn sentence(counted: &CodeCount) -> String {
-    let new = if counted.is_new { ", which no other release has shown before" } else { "" };
+fn describe(counted: &CodeCount) -> String {
+    let new = if counted.is_new { ", not seen in any other release" } else { "" };
     format!("failure {}: {}{new}", counted.code, counted.count)
 }

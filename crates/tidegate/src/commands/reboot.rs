@@ -1,10 +1,11 @@
-//! `reboot`: machines that ask before they reboot.
+//! `reboot`: manages FleetLock reboot slots.
 
 use tidegate_client::Client;
 use tidegate_manifest::print::Value;
+use tidegate_planning::plural;
 
 use crate::cli::Output;
-use crate::cli_reboot::Reboot;
+use crate::cli::reboot::Reboot;
 use crate::exit::Outcome;
 use crate::output::{map, note, number, print_documents, text};
 use crate::time::instant;
@@ -15,12 +16,12 @@ pub async fn reboot(client: &Client, output: Output, command: &Reboot) -> Outcom
         Reboot::List => list(client, output).await,
         Reboot::Slots { group, slots } => {
             client.set_reboot_slots(group, *slots).await?;
-            note(format!("{slots} of group {group} may reboot at once; who may now keeps that"));
+            note(format!("group {group} now has {}; machines keep the slots that they hold", plural(slots, "reboot slot")));
             Ok(())
         }
         Reboot::Release { group, id } => {
             client.release_reboot(group, id).await?;
-            note(format!("{id} has no slot in group {group} any more"));
+            note(format!("released the slot of {id} in group {group}"));
             Ok(())
         }
     }
@@ -31,12 +32,7 @@ async fn list(client: &Client, output: Output) -> Outcome {
     let columns = [("group", "group"), ("slots", "slots"), ("rebooting", "id"), ("since", "since")];
     let rows = groups.into_iter().flat_map(|group| {
         let row = |id: Value, since: Value| {
-            map([
-                ("group", text(group.name.clone())),
-                ("slots", number(Some(u64::from(group.slots)))),
-                ("id", id),
-                ("since", since),
-            ])
+            map([("group", text(group.name.clone())), ("slots", number(u64::from(group.slots))), ("id", id), ("since", since)])
         };
         if group.reboots.is_empty() {
             return vec![row(Value::Null, Value::Null)];
@@ -45,7 +41,7 @@ async fn list(client: &Client, output: Output) -> Outcome {
     });
     let rows: Vec<Value> = rows.collect();
     if rows.is_empty() {
-        note("no machine has asked yet");
+        note("no machine has requested a reboot slot yet");
     }
     print_documents(output, rows, &columns);
     Ok(())

@@ -1,25 +1,27 @@
-//! `release create`: a version in one step.
+//! `release create`: plans, uploads and creates a release.
 
 use std::collections::BTreeSet;
-use tidegate_client::{Client, Consistency, Error, Run};
+use tidegate_client::{Client, Error, Run};
 use tidegate_machine::settings::PROTOCOLS;
 use tidegate_manifest::{print as manifest_print, suggestion};
 use tidegate_model::{
-    Artifact, CohortId, Command, Digests, Document, Object, ObjectKind, ObjectRef, Policy, ProductId, Protocol, ReleaseId, Spec,
-    Transition, Verb, VersionScheme,
+    Artifact, Cohort, CohortId, Command, Digests, ObjectKind, ObjectRef, Policy, Product, ProductId, Protocol, ReleaseId, Spec,
+    Transition, Verb,
 };
+use tidegate_planning::reach;
+use tidegate_planning::release::{Plan, Target, plan};
+use tidegate_planning::staging::{self, Staging};
 
 use super::{apply, deltas, rollout, upload};
 use crate::cli::Output;
-use crate::cli_release::{Release, ReleaseCreate};
+use crate::cli::release::{Release, ReleaseCreate};
 use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::local_file::LocalFile;
 use crate::output::{note, print_text};
-use crate::release_plan::{FIRST_COHORT, Pace, Place, Plan, plan};
-use crate::{confirm, flags, names, reach};
+use crate::{confirm, flags, lookup, names, time};
 
-/// Runs a command about releases.
+/// Runs a release command.
 pub async fn release(client: &Client, output: Output, command: &Release) -> Outcome {
     match command {
         Release::Create(arguments) => {
@@ -29,48 +31,39 @@ pub async fn release(client: &Client, output: Output, command: &Release) -> Outc
     }
 }
 
-/// Makes the release; its id.
-///
-/// # Errors
-/// Names the flag, or what the cluster said; nothing is changed then. A file that was uploaded stays there for a day.
+/// Creates the release. A failure changes no object, but an uploaded file is retained for a day.
 pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, new_product: NewProduct) -> Outcome<ReleaseId> {
     let (product, cohort) = (arguments.product.as_deref(), arguments.cohort.as_deref());
-    let place = place(client, product, cohort, new_product).await?;
-    let (artifact, file) = artifact(arguments, &place.protocols)?;
-    let pace = arguments.stages.as_deref().map(|stages| Pace {
-        stages,
-        bake: arguments.bake.as_deref(),
-        max_failure_percent: &arguments.max_failure_percent,
-        min_sample: arguments.min_sample,
-        to: &arguments.to,
-    });
-    let Plan { release, mut documents } =
-        plan(&place, &arguments.number, vec![artifact], pace.as_ref(), arguments.id.as_deref())?;
-    // A release that is there is not to be changed by a command that creates.
-    let only_new = |document: &Document| {
-        let expected_version = matches!(document.spec, Spec::Release(_)).then_some(0);
-        Document { expected_version, ..document.clone() }
-    };
+    let target = target(client, product, cohort, new_product).await?;
+    let (artifact, file) = artifact(arguments, &target.protocols)?;
+    let staging = arguments.stages.as_deref().map(|stages| parse_staging(stages, arguments)).transpose()?;
+    let id = arguments.id.as_deref().map(ReleaseId::new).transpose().map_err(Failure::flag("--id"))?;
+    let mut plan = plan(&target, &arguments.number, vec![artifact], staging.as_ref(), id)?;
+    let release = plan.release.clone();
     if arguments.dry_run {
-        let create = Command::Apply(documents.iter().map(only_new).collect());
-        client.batch(&[create], &client.request_id(), Run::Dry).await.map_err(|error| refused(error, &release))?;
-        let manifests: Vec<_> = documents.iter().map(manifest_print::document).collect();
+        client.batch(&[plan.create_command()], &client.request_id(), Run::Dry).await.map_err(|error| refused(error, &release))?;
+        let manifests: Vec<_> = plan.documents.iter().map(manifest_print::document).collect();
         print_text(&manifest_print::to_yaml(&manifests));
-        note("nothing was changed; `tidegate apply -f` takes this as it is");
+        note(match file {
+            Some(_) => {
+                "nothing was changed or uploaded; run this command without --dry-run to upload the file and create the release"
+            }
+            None => "nothing was changed; `tidegate apply -f` accepts this manifest",
+        });
         return Ok(release);
     }
     if let Some(file) = file {
         upload::upload(client, &file).await?;
-        for document in &mut documents {
+        for document in &mut plan.documents {
             if let Spec::Bundle(bundle) = &mut document.spec {
                 deltas::add(client, bundle, &file, arguments.deltas.count).await?;
             }
         }
     }
-    let mut commands = vec![Command::Apply(documents.iter().map(only_new).collect())];
+    let mut commands = vec![plan.create_command()];
     if arguments.publish {
-        if !arguments.yes.yes && confirm::is_attended() {
-            confirm_everybody(client, &place, &release, &documents).await?;
+        if !arguments.yes.yes && confirm::is_interactive() {
+            confirm_full_exposure(client, &target, &plan).await?;
         }
         let verb = Verb::Publish { supersede: arguments.supersede, insert_unphased: false };
         commands.push(Command::Transition(Transition { release: release.clone(), expected_version: None, reason: None, verb }));
@@ -79,102 +72,84 @@ pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, 
     let written = client.batch(&commands, &id, Run::Commit).await.map_err(|error| refused(error, &release))?;
     apply::report(output, &written, false);
     if arguments.publish {
-        note(rollout::reach_in_words(client, &release).await);
+        note(rollout::reach_summary(client, &release).await);
         note(format!("watch it: tidegate rollout watch {release}"));
     } else {
-        note(format!("a draft, offered to nobody yet: tidegate rollout publish {release}"));
+        note(format!("created a draft; to publish it: tidegate rollout publish {release}"));
     }
     Ok(release)
 }
 
-/// Says of a release that is there where to look at it.
+fn parse_staging(stages: &str, arguments: &ReleaseCreate) -> Outcome<Staging> {
+    let gate = |bake: &str| -> Outcome<_> {
+        let max_failure_share =
+            flags::percent("--max-failure-percent", arguments.max_failure_percent.trim_end_matches(['%', ' ']))?;
+        Ok(staging::gate(time::duration("--bake", bake)?, max_failure_share, arguments.min_sample))
+    };
+    Ok(Staging {
+        gate: arguments.bake.as_deref().map(gate).transpose()?,
+        selector: staging::parse_selector(&arguments.to).map_err(Failure::flag("--to"))?,
+        stages: staging::parse_stages(stages).map_err(Failure::flag("--stages"))?,
+    })
+}
+
+/// Adds a hint if the release already exists.
 fn refused(error: Error, release: &ReleaseId) -> Failure {
-    let is_there = error.code() == "ALREADY_EXISTS";
-    let failure = Failure::from(flags::spoken(error));
-    if !is_there {
+    let exists = error.code() == "ALREADY_EXISTS";
+    let failure = Failure::from(flags::with_flag_names(error));
+    if !exists {
         return failure;
     }
-    Failure::Refused(format!("{failure}\n  nothing was changed; it is there: tidegate rollout status {release}"))
+    Failure::Refused(format!("{failure}\n  nothing was changed; see the existing release: tidegate rollout status {release}"))
 }
 
 /// Whether the product may be new.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NewProduct {
-    /// It has to be there.
+    /// It must exist.
     Never,
-    /// It is made if it is not there.
+    /// It is created if necessary.
     IfMissing,
-    /// It must not be there.
+    /// It must not exist.
     Only,
 }
 
-/// The product and the cohort that the release goes to.
-pub async fn place(client: &Client, product: Option<&str>, cohort: Option<&str>, new_product: NewProduct) -> Outcome<Place> {
-    let cohort = cohort.map(CohortId::new).transpose().map_err(|error| Failure::usage(error.at("--cohort")))?;
+/// Resolves `--product` and `--cohort`.
+pub async fn target(client: &Client, product: Option<&str>, cohort: Option<&str>, new_product: NewProduct) -> Outcome<Target> {
+    let cohort = cohort.map(CohortId::new).transpose().map_err(Failure::flag("--cohort"))?;
     let id = names::product(client, product).await?;
-    let found = client.get(&ObjectRef::Product(id.clone()), Consistency::Linearizable).await;
-    let product = match found {
-        Ok(read) => read.value,
-        Err(error) if error.code() == "NOT_FOUND" && new_product != NewProduct::Never => {
-            let cohort = cohort.unwrap_or_else(|| CohortId::new(FIRST_COHORT).expect("a plain word is an id"));
-            return Ok(Place {
-                product: id,
-                scheme: VersionScheme::SemVer,
-                cohort,
-                is_default_cohort: true,
-                is_new: true,
-                protocols: spoken(client, &BTreeSet::new()).await,
-            });
+    let mut target = match (lookup::find(client, &ObjectRef::Product(id.clone())).await?, new_product) {
+        (None, NewProduct::Never) => return Err(no_product(client, &id).await),
+        (None, _) => Target::new_product(id, cohort),
+        (Some(_), NewProduct::Only) => {
+            return Err(Failure::Refused(format!("ALREADY_EXISTS: product {id} already exists; omit --new-product")));
         }
-        Err(error) if error.code() == "NOT_FOUND" => return Err(no_product(client, &id).await),
-        Err(error) => return Err(error.into()),
+        (Some(product), _) => Target::existing(&product.body, cohort)
+            .ok_or_else(|| Failure::usage(format!("--cohort: required, because product {id} has no default cohort")))?,
     };
-    let Object::Product(product) = product else {
-        return Err(Failure::Local(anyhow::anyhow!("the server answered with another kind of object")));
-    };
-    if new_product == NewProduct::Only {
-        return Err(Failure::Refused(format!("ALREADY_EXISTS: there is a product {id} already: leave out --new-product")));
+    // A product that lists no protocols may be served over any of them.
+    if target.protocols.is_empty() && supports_protocols(client).await {
+        target.protocols = Protocol::ALL.into();
     }
-    let default = product.body.default_cohort.clone();
-    let cohort = match (cohort, &default) {
-        (Some(cohort), _) => cohort,
-        (None, Some(default)) => default.clone(),
-        (None, None) => return Err(Failure::usage(format!("--cohort: must be given, since product {id} has no default cohort"))),
-    };
-    let is_default_cohort = default.as_ref() == Some(&cohort);
-    Ok(Place {
-        product: id,
-        scheme: product.body.version_scheme,
-        cohort,
-        is_default_cohort,
-        is_new: false,
-        protocols: spoken(client, &product.body.protocols).await,
+    Ok(target)
+}
+
+async fn supports_protocols(client: &Client) -> bool {
+    client.cluster_status().await.is_ok_and(|status| {
+        // The first write raises a new cluster to the version that its nodes support.
+        let version = if status.config_version == 0 { status.supported_version } else { status.cluster_version };
+        version >= PROTOCOLS
     })
 }
 
-/// The protocols that devices of a product may speak: all, where it names none, as far as the nodes know of them.
-async fn spoken(client: &Client, named: &BTreeSet<Protocol>) -> BTreeSet<Protocol> {
-    if !named.is_empty() {
-        return named.clone();
-    }
-    let knows = client.cluster_status().await.is_ok_and(|status| {
-        // The first write raises a new cluster to what its nodes know.
-        let version = if status.config_version == 0 { status.supported_version } else { status.cluster_version };
-        version >= PROTOCOLS
-    });
-    if knows { Protocol::ALL.into() } else { BTreeSet::new() }
-}
-
 async fn no_product(client: &Client, id: &ProductId) -> Failure {
-    let products =
-        client.list(ObjectKind::Product, None, Consistency::Linearizable).await.map(|read| read.value).unwrap_or_default();
-    let ids: Vec<String> = products.iter().map(|product| product.reference().id()).collect();
-    let ids: Vec<&str> = ids.iter().map(String::as_str).collect();
+    let products = lookup::list::<Product>(client, ObjectKind::Product, None).await.unwrap_or_default();
+    let ids: Vec<&str> = products.iter().map(|product| product.id.as_str()).collect();
     let nearest = suggestion(id.as_str(), &ids).map(|near| format!("did you mean {near}? ")).unwrap_or_default();
-    Failure::Refused(format!("NOT_FOUND: --product: there is no product {id}; {nearest}--new-product creates it"))
+    Failure::Refused(format!("NOT_FOUND: --product: product {id} does not exist; {nearest}--new-product creates it"))
 }
 
-/// What devices are to install, by the file or as the flags say; and the file, if the cluster is to keep it.
+/// The artifact that the flags describe, and the file to upload if the cluster will host it.
 fn artifact(arguments: &ReleaseCreate, protocols: &BTreeSet<Protocol>) -> Outcome<(Artifact, Option<LocalFile>)> {
     let is_web = |url: &str| {
         let schemes = ["http://", "https://"];
@@ -195,11 +170,11 @@ fn artifact(arguments: &ReleaseCreate, protocols: &BTreeSet<Protocol>) -> Outcom
             let name = name_of(url.as_deref().unwrap_or_default());
             Ok((Artifact { name, size, sha256, base_sha256: None, url, digests, signature: None, platform: None }, None))
         }
-        _ => Err(Failure::usage("--file, or --url with --sha256 and --size, must be given")),
+        _ => Err(Failure::usage("specify --file, or --url with --sha256 and --size")),
     }
 }
 
-/// The last part of an address, without what follows the path.
+/// The last path segment of a URL.
 fn name_of(url: &str) -> String {
     let path = url.split(['?', '#']).next().unwrap_or_default();
     let (_, path) = path.split_once("://").unwrap_or(("", path));
@@ -207,38 +182,28 @@ fn name_of(url: &str) -> String {
     name.unwrap_or("artifact").to_owned()
 }
 
-/// Asks if the release goes to everybody at once.
-async fn confirm_everybody(client: &Client, place: &Place, release: &ReleaseId, documents: &[Document]) -> Outcome {
+/// Prompts if the first stage admits all devices.
+async fn confirm_full_exposure(client: &Client, target: &Target, Plan { release, documents }: &Plan) -> Outcome {
     let own = documents.iter().find_map(|document| match &document.spec {
         Spec::Policy(policy) => Some(policy.clone()),
-        _ => None, // The others say nothing of it.
+        _ => None, // Only the policy limits exposure.
     });
     let policy = match own {
         Some(policy) => policy,
-        None => default_policy(client, place, release).await?,
+        None => default_policy(client, target, release).await?,
     };
-    if !policy.stages.first().is_some_and(reach::is_for_everybody_at_once) {
+    if !policy.stages.first().is_some_and(reach::admits_all_at_once) {
         return Ok(());
     }
-    confirm::ask(&format!("{release} goes to everybody in cohort {} at once. Go on?", place.cohort))
+    confirm::ask(&format!("{release} will be offered to all devices in cohort {} at once. Continue?", target.cohort))
 }
 
-/// That of the cohort, or everybody at once.
-async fn default_policy(client: &Client, place: &Place, release: &ReleaseId) -> Outcome<Policy> {
-    let everybody = Policy::implicit(release.clone());
-    if place.is_new {
-        return Ok(everybody);
-    }
-    let cohort = ObjectRef::Cohort(place.product.clone(), place.cohort.clone());
-    Ok(match client.get(&cohort, Consistency::Linearizable).await {
-        Ok(read) => match read.value {
-            Object::Cohort(cohort) => cohort.body.default_policy.as_ref().map_or(everybody, |policy| policy.of(release.clone())),
-            _ => everybody, // Nothing else has the name of a cohort.
-        },
-        // That there is no such cohort is said by the write, in words about the release.
-        Err(error) if error.code() == "NOT_FOUND" => everybody,
-        Err(error) => return Err(error.into()),
-    })
+/// The cohort's default policy, or else the implicit one. A missing cohort is left for the write to create or report.
+async fn default_policy(client: &Client, target: &Target, release: &ReleaseId) -> Outcome<Policy> {
+    let cohort = ObjectRef::Cohort(target.product.clone(), target.cohort.clone());
+    let cohort = lookup::find::<Cohort>(client, &cohort).await?;
+    let policy = cohort.and_then(|cohort| Some(cohort.body.default_policy.as_ref()?.of(release.clone())));
+    Ok(policy.unwrap_or_else(|| Policy::implicit(release.clone())))
 }
 
 #[cfg(test)]
@@ -247,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_artifact_is_named_like_its_file() {
+    fn an_artifact_is_named_after_its_url() {
         for (url, name) in [
             ("https://dl.example/thermo/1.3.0/thermo.bin?x=1#y", "thermo.bin"),
             ("https://dl.example/thermo/", "thermo"),

@@ -1,4 +1,4 @@
-//! `rollout replay`: would this policy have stopped that rollout?
+//! `rollout replay`: evaluates a policy against recorded install events.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -6,25 +6,24 @@ use std::path::Path;
 use tidegate_client::admin::v1::{EventFilter, KnownDevice, RecordedEvent};
 use tidegate_client::{Client, Consistency, DeviceFilter};
 use tidegate_controller::{Event, EventKind, Sighting};
-use tidegate_model::{BundleId, DeviceKey, Object, Policy, ProductId, ReleaseId, Timestamp};
+use tidegate_model::{BundleId, DeviceKey, Object, Policy, ProductId, Release, ReleaseId, Timestamp};
 use tidegate_simulator::{Replay, Stop};
 
-use super::events::kind_name;
 use super::simulate::policy_of;
 use crate::cli::Output;
+use crate::event_format::kind_name;
 use crate::exit::{Failure, Outcome};
+use crate::lookup;
 use crate::output::{map, note, number, print, print_line, text};
 use crate::time::instant;
 
-/// Most devices whose attributes are looked at.
+/// Attributes are loaded for at most this many devices.
 const DEVICES_MAX: usize = 1_000_000;
 
-/// Judges the reports of a release by another policy, or by its own.
+/// Replays a release's events against `policy`, or against its own.
 pub async fn replay(client: &Client, output: Output, release: &ReleaseId, policy: Option<&Path>) -> Outcome {
     let status = client.rollout_status(release, Consistency::Linearizable).await?.value;
-    let Object::Release(stored) = &status.release else {
-        return Err(Failure::Local(anyhow::anyhow!("the server answered with another kind of object")));
-    };
+    let stored = lookup::downcast::<Release>(&status.release)?;
     let Some(published_at) = stored.body.rollout.activated_at else {
         return Err(Failure::usage(format!("RELEASE: {release} was never published")));
     };
@@ -43,27 +42,27 @@ pub async fn replay(client: &Client, output: Output, release: &ReleaseId, policy
     Ok(())
 }
 
-/// What devices reported of the release since it was published, as far as it is kept.
+/// The retained events of a release since its publication.
 async fn events(client: &Client, product: &ProductId, release: &ReleaseId, since: Timestamp) -> Outcome<Vec<(Timestamp, Event)>> {
     let (product, release) = (Some(product.to_string()), Some(release.to_string()));
     let filter = EventFilter { product, release, ..EventFilter::default() };
     let (mut events, mut after) = (Vec::new(), None);
     loop {
         let page = client.events(after, &filter, 0, Consistency::Linearizable).await?;
-        events.extend(page.events.into_iter().filter_map(read).filter(|(at, _)| *at >= since));
+        events.extend(page.events.into_iter().filter_map(decode).filter(|(at, _)| *at >= since));
         if after == Some(page.next) {
             break;
         }
         after = Some(page.next);
     }
     if events.is_empty() {
-        note("no report of this release is kept any more: see storage.event_archive_age");
+        note("no events of this release are retained; see storage.event_archive_age");
     }
     Ok(events)
 }
 
-/// What a newer build may have written and this one does not know is left out.
-fn read(recorded: RecordedEvent) -> Option<(Timestamp, Event)> {
+/// `None` for an event that this build cannot decode.
+fn decode(recorded: RecordedEvent) -> Option<(Timestamp, Event)> {
     let at = Timestamp::from_millis(recorded.taken_in_at_ms);
     let event = recorded.event?;
     let kind = EventKind::parse(&kind_name(event.kind()))?;
@@ -98,26 +97,22 @@ fn show(output: Output, replayed: &Replay, published_at: Timestamp) {
                 ("at", instant(stop.at.as_millis())),
                 ("stage", text(&stop.stage)),
                 ("reason", text(&stop.reason)),
-                ("attempted", number(Some(stop.attempted))),
-                ("failed", number(Some(stop.failed))),
+                ("attempted", number(stop.attempted)),
+                ("failed", number(stop.failed)),
             ])
         });
         let stop = stop.unwrap_or(tidegate_manifest::print::Value::Null);
-        return print(
-            output,
-            &map([("stop", stop), ("attempted", number(Some(*attempted))), ("failed", number(Some(*failed)))]),
-            &[],
-        );
+        return print(output, &map([("stop", stop), ("attempted", number(*attempted)), ("failed", number(*failed))]), &[]);
     }
-    let whole = format!("{attempted} devices tried it, {failed} failed");
+    let totals = format!("{attempted} devices tried it, {failed} failed");
     match stop {
-        None => print_line(format!("not stopped: {whole}")),
+        None => print_line(format!("not stopped: {totals}")),
         Some(Stop { at, stage, reason, attempted, failed }) => {
             print_line(format!(
                 "stopped {} after the publication, in stage {stage} ({reason}): {attempted} devices had tried it, {failed} had failed",
                 at.since(published_at)
             ));
-            print_line(format!("in fact, {whole}"));
+            print_line(format!("in fact, {totals}"));
         }
     }
 }

@@ -1,22 +1,21 @@
-//! `simulate`: plays a policy against a simulated fleet, and draws how far it came and whom it harmed.
-//!
-//! `tidegate-simulator` plays; this module reads what is asked, and prints.
+//! `simulate`: parses the flags for `tidegate-simulator` and prints its reports.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use tidegate_manifest::percent;
 use tidegate_manifest::print::Value;
-use tidegate_manifest::{percent, span};
-use tidegate_model::{Policy, Ppm, Span, Spec};
+use tidegate_model::{Policy, Ppm, Spec};
 use tidegate_simulator::{Ending, Failure as Symptom, Fleet, Group, Mix, Point, Report, Run, drawing, play};
 
 use crate::cli::Output;
-use crate::cli_simulate::Simulate;
+use crate::cli::simulate::Simulate;
 use crate::exit::{Failure, Outcome};
 use crate::files;
 use crate::output::{map, number, print, print_text, text};
+use crate::time::duration;
 
-/// Plays it. Exit code 0 whatever becomes of the rollout: that is the answer.
+/// Runs the simulation. A stopped rollout is a result, not a failure, so it exits with 0.
 pub fn simulate(output: Output, arguments: &Simulate) -> Outcome {
     let run = read(arguments)?;
     let mut reports = Vec::new();
@@ -27,7 +26,7 @@ pub fn simulate(output: Output, arguments: &Simulate) -> Outcome {
     let devices = run.fleet.devices();
     match output {
         Output::Table => print_text(&drawing(&reports, devices)),
-        Output::Json | Output::Yaml => print(output, &Value::List(reports.iter().map(printed).collect()), &[]),
+        Output::Json | Output::Yaml => print(output, &Value::List(reports.iter().map(report_value).collect()), &[]),
     }
     Ok(())
 }
@@ -35,22 +34,22 @@ pub fn simulate(output: Output, arguments: &Simulate) -> Outcome {
 fn read(arguments: &Simulate) -> Outcome<Run> {
     let policy = policy_of(&arguments.policy, arguments.release.as_deref())?;
     let mix = Mix { attributes: values(&arguments.values)?, tags: tags(&arguments.tags)? };
-    let failing: Vec<Failing> = arguments.failing.iter().map(|written| Failing::read(written)).collect::<Outcome<_>>()?;
+    let failing: Vec<Failing> = arguments.failing.iter().map(|input| Failing::read(input)).collect::<Outcome<_>>()?;
     let mix = mix.completed(&policy);
     for (name, value) in failing.iter().filter_map(|failing| failing.of.as_ref()) {
         let is_known = mix.attributes.get(name).is_some_and(|values| values.contains_key(value));
         if !is_known {
             return Err(Failure::usage(format!(
-                "--failing: no device has {name} {value}: say how many with --with {name}={value}:10%"
+                "--failing: no device has {name}={value}; add some, e.g. --with {name}={value}:10%"
             )));
         }
     }
     let mut groups = mix.groups(arguments.devices).map_err(|invalid| Failure::usage(format!("--with: {invalid}")))?;
     for group in &mut groups {
-        group.failing = failing.iter().filter(|failing| failing.is_about(group)).map(|failing| failing.share).max();
+        group.failing = failing.iter().filter(|failing| failing.matches(group)).map(|failing| failing.share).max();
     }
     let failure = match &arguments.shows_after {
-        Some(written) => Symptom::After(duration("--shows-after", written)?),
+        Some(input) => Symptom::After(duration("--shows-after", input)?),
         None if arguments.silent => Symptom::Silent,
         None => Symptom::Reported,
     };
@@ -60,80 +59,70 @@ fn read(arguments: &Simulate) -> Outcome<Run> {
         install_in: duration("--install-in", &arguments.install_in)?,
         failure,
     };
-    Ok(Run { policy, fleet, unlucky: share("--unlucky", &arguments.unlucky)?, seed: arguments.seed })
+    Ok(Run { policy, fleet, unlucky: crate::flags::percent("--unlucky", &arguments.unlucky)?, seed: arguments.seed })
 }
 
-/// The one policy of the manifest, or that of the release that is named.
+/// The manifest's only policy, or the policy of `release`.
 pub fn policy_of(path: &Path, release: Option<&str>) -> Outcome<Policy> {
     let documents = tidegate_manifest::parse(&[files::read(path)?])?;
     let policies = documents.into_iter().filter_map(|document| match document.value.spec {
         Spec::Policy(policy) => Some(policy),
-        _ => None, // What else the manifest has is not played.
+        _ => None, // Other kinds are ignored.
     });
-    let is_meant = |policy: &Policy| release.is_none_or(|release| policy.release.as_str() == release);
-    let mut policies: Vec<Policy> = policies.filter(is_meant).collect();
+    let is_selected = |policy: &Policy| release.is_none_or(|release| policy.release.as_str() == release);
+    let mut policies: Vec<Policy> = policies.filter(is_selected).collect();
     match (policies.pop(), policies.len()) {
         (Some(policy), 0) => Ok(policy),
-        (Some(_), _) => Err(Failure::usage("the manifest has several policies: name one with --release")),
-        (None, _) => Err(Failure::usage(format!("{}: has no such policy", path.display()))),
+        (Some(_), _) => Err(Failure::usage("the manifest has several policies; select one with --release")),
+        (None, _) => Err(Failure::usage(format!("{}: no matching policy found", path.display()))),
     }
 }
 
-/// Whom the release breaks.
+/// A `--failing` value.
 pub struct Failing {
-    /// The share of them.
+    /// Share of the matching devices that fail.
     pub share: Ppm,
     of: Option<(String, String)>,
 }
 
 impl Failing {
-    /// Reads `20%` or `20%:model=akita`.
-    pub fn read(written: &str) -> Outcome<Self> {
-        let (part, of) = written.split_once(':').map_or((written, None), |(part, of)| (part, Some(of)));
-        let rule = || Failure::usage(format!("--failing: {written:?} must be like 20% or 20%:model=akita"));
+    /// Parses `20%` or `20%:model=akita`.
+    pub fn read(input: &str) -> Outcome<Self> {
+        let (part, of) = input.split_once(':').map_or((input, None), |(part, of)| (part, Some(of)));
+        let rule = || Failure::usage(format!("--failing: {input:?} must be PERCENT[:NAME=VALUE], e.g. 20%:model=akita"));
         let of = of.map(|of| of.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned())).ok_or_else(rule));
         Ok(Self { share: percent(part).ok_or_else(rule)?, of: of.transpose()? })
     }
 
-    /// Whether it is about these devices.
-    pub fn is_about(&self, group: &Group) -> bool {
+    /// Whether the attribute filter, if any, matches the group.
+    pub fn matches(&self, group: &Group) -> bool {
         self.of.as_ref().is_none_or(|(name, value)| group.attributes.get(name) == Some(value))
     }
 }
 
-/// Reads shares of values, such as `model=akita:10%`.
-pub fn values(written: &[String]) -> Outcome<BTreeMap<String, BTreeMap<String, Ppm>>> {
+/// Parses `--with` values, e.g. `model=akita:10%`.
+pub fn values(input: &[String]) -> Outcome<BTreeMap<String, BTreeMap<String, Ppm>>> {
     let mut values: BTreeMap<String, BTreeMap<String, Ppm>> = BTreeMap::new();
-    for one in written {
+    for one in input {
         let parts = one.rsplit_once(':').and_then(|(value, share)| Some((value.split_once('=')?, percent(share)?)));
         let Some(((name, value), share)) = parts else {
-            return Err(Failure::usage(format!("--with: {one:?} must be like model=akita:10%")));
+            return Err(Failure::usage(format!("--with: {one:?} must be NAME=VALUE:PERCENT, e.g. model=akita:10%")));
         };
         values.entry(name.to_owned()).or_default().insert(value.to_owned(), share);
     }
     Ok(values)
 }
 
-/// Reads shares of tags, such as `canary:1%`.
-pub fn tags(written: &[String]) -> Outcome<BTreeMap<String, Ppm>> {
+/// Parses `--tag` values, e.g. `canary:1%`.
+pub fn tags(input: &[String]) -> Outcome<BTreeMap<String, Ppm>> {
     let tag = |one: &String| {
         let parts = one.rsplit_once(':').and_then(|(tag, share)| Some((tag.to_owned(), percent(share)?)));
-        parts.ok_or_else(|| Failure::usage(format!("--tag: {one:?} must be like canary:1%")))
+        parts.ok_or_else(|| Failure::usage(format!("--tag: {one:?} must be TAG:PERCENT, e.g. canary:1%")))
     };
-    written.iter().map(tag).collect()
+    input.iter().map(tag).collect()
 }
 
-fn share(flag: &str, written: &str) -> Outcome<Ppm> {
-    percent(written).ok_or_else(|| Failure::usage(format!("{flag}: {written:?} must be a percentage, such as 0.5%")))
-}
-
-/// Reads a length of time that is not nothing.
-pub fn duration(flag: &str, written: &str) -> Outcome<Span> {
-    let read = span(written).filter(|span| *span > Span::ZERO);
-    read.ok_or_else(|| Failure::usage(format!("{flag}: {written:?} must be a duration above 0s, such as 90m")))
-}
-
-fn printed(report: &Report) -> Value {
+fn report_value(report: &Report) -> Value {
     let (ending, reason) = match &report.ending {
         Ending::Everybody => ("everybody", String::new()),
         Ending::Stopped(reason) => ("stopped", reason.clone()),
@@ -143,9 +132,9 @@ fn printed(report: &Report) -> Value {
         map([
             ("after", text(point.after.to_string())),
             ("stage", text(&point.stage)),
-            ("let_in", number(Some(point.let_in))),
-            ("reached", number(Some(point.reached))),
-            ("harmed", number(Some(point.harmed))),
+            ("let_in", number(point.let_in)),
+            ("reached", number(point.reached)),
+            ("harmed", number(point.harmed)),
         ])
     };
     let held = report.held.iter().map(|(name, value)| text(format!("{name}={value}")));

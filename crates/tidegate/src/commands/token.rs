@@ -1,5 +1,4 @@
-//! `cluster token`: who may call the cluster.
-#![allow(clippy::print_stdout, reason = "the secret is the data of `token create`")]
+//! `cluster token`: manages API tokens.
 
 use sha2::{Digest as _, Sha256};
 use tidegate_client::Client;
@@ -13,13 +12,21 @@ use crate::confirm;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, print_documents, text};
 
-/// Runs a command about tokens.
+/// Runs a token command.
 pub async fn token(client: &Client, output: Output, command: &Token) -> Outcome {
     match command {
-        Token::Create { name, role, replace } => create(client, &principal(name)?, read_role(role)?, *replace).await,
+        Token::Create { name, role, replace } => create(client, &principal(name)?, parse_role(role)?, *replace).await,
         Token::Revoke { name } => {
-            client.revoke_token(&principal(name)?, &client.request_id()).await?;
-            note(format!("token {name} is of no use any more"));
+            let mut result = client.revoke_token(&principal(name)?, &client.request_id()).await;
+            // The state machine reports an unknown token as an invalid `name`, in replicated text that cannot change.
+            if let Err(tidegate_client::Error::Refused(refusal)) = &mut result
+                && refusal.fields.iter().any(|violation| violation.field == "name")
+            {
+                refusal.message = format!("token {name} does not exist or is already revoked; see `tidegate cluster token list`");
+                refusal.fields.clear();
+            }
+            result?;
+            note(format!("revoked token {name}"));
             Ok(())
         }
         Token::List => {
@@ -27,7 +34,7 @@ pub async fn token(client: &Client, output: Output, command: &Token) -> Outcome 
             let values = tokens
                 .iter()
                 .map(|token| {
-                    map([("name", text(&token.name)), ("role", text(role_of(token))), ("version", number(Some(token.version)))])
+                    map([("name", text(&token.name)), ("role", text(role_of(token))), ("version", number(token.version))])
                 })
                 .collect();
             print_documents(output, values, &[("name", "name"), ("role", "role"), ("rev", "version")]);
@@ -37,10 +44,10 @@ pub async fn token(client: &Client, output: Output, command: &Token) -> Outcome 
 }
 
 fn principal(name: &str) -> Outcome<Principal> {
-    Principal::new(name).map_err(|error| Failure::usage(error.at("NAME")))
+    Principal::new(name).map_err(Failure::flag("NAME"))
 }
 
-fn read_role(role: &str) -> Outcome<Role> {
+fn parse_role(role: &str) -> Outcome<Role> {
     match role {
         "backup" => Ok(Role::Backup),
         "read" => Ok(Role::Read),
@@ -59,33 +66,31 @@ fn role_of(token: &admin::TokenInfo) -> String {
     format!("{:?}", token.role()).to_lowercase()
 }
 
-/// Makes a token. One of that name shuts out whoever bears the former secret: a person is asked first. Without a terminal it goes
-/// on and warns, because scripts rely on `create` to give a token anew.
+/// Replacing a token invalidates its secret, so a terminal prompts first. Scripts rotate tokens this way and only get a warning.
 async fn create(client: &Client, name: &Principal, role: Role, replace: bool) -> Outcome {
     let tokens = client.tokens().await?.tokens;
-    let former = tokens.iter().find(|token| token.name == name.as_str()).filter(|_| !replace);
-    if let Some(former) = former {
-        let role = role_of(former);
+    let existing = tokens.iter().find(|token| token.name == name.as_str()).filter(|_| !replace);
+    if let Some(existing) = existing {
+        let role = role_of(existing);
         confirm::ask(&format!(
-            "token {name} exists, with role {role}: whoever bears its secret is shut out at once. Replace it?"
+            "token {name} already exists with role {role}; its secret will stop working immediately. Replace it?"
         ))?;
     }
-    let (secret, hash) = draw_secret();
+    let (secret, hash) = generate_secret();
     client.put_token(name, role, &hash, &client.request_id()).await?;
-    if former.is_some() {
-        note(format!("warning: token {name} existed: its former secret is of no use any more (--replace says that it is meant)"));
+    if existing.is_some() {
+        note(format!("warning: replaced token {name}; its old secret no longer works (--replace suppresses this warning)"));
     }
-    note("keep it in a file and name that with --token-file; it is not shown again");
+    note("save this secret to a file for --token-file; it is not shown again");
     println!("{secret}");
     Ok(())
 }
 
 /// 256 random bits behind a prefix that secret scanners recognize, and the hash that the cluster stores.
-pub(super) fn draw_secret() -> (String, Digest) {
+pub(super) fn generate_secret() -> (String, Digest) {
     let mut bytes = [0; 32];
     OsRandom.fill(&mut bytes);
-    let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-    let secret = format!("tidegate_{hex}");
+    let secret = format!("tidegate_{}", hex::encode(bytes));
     let hash = Digest(Sha256::digest(secret.as_bytes()).into());
     (secret, hash)
 }

@@ -1,4 +1,4 @@
-//! Sends a file to the cluster, in pieces. What is there already is not sent again: so an upload that was broken off goes on.
+//! Resumable upload: sends only the pieces of a file that the cluster lacks.
 
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
@@ -9,22 +9,22 @@ use anyhow::Context as _;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tidegate_client::admin::v1 as admin;
 use tidegate_client::{Client, Error, PIECE_BYTES};
+use tidegate_planning::plural;
 use tokio::time::Instant;
 
 use crate::exit::{Failure, Outcome};
-use crate::local_file::{LocalFile, hex};
+use crate::local_file::LocalFile;
 use crate::output::note;
+use crate::progress;
 
-/// Pieces that are on their way at once.
-const AT_ONCE: usize = 4;
-/// How often a piece is sent before the upload ends; by then every endpoint has been tried.
+/// Pieces uploaded concurrently.
+const CONCURRENCY: usize = 4;
+/// Attempts per piece, enough to try every endpoint.
 const ATTEMPTS_MAX: usize = 10;
-/// Pause before a piece is sent again, and between two looks whether the cluster has everything.
-const PAUSE: Duration = Duration::from_millis(500);
-/// Longest time without any progress, once everything is sent. Other nodes may be away.
-const STUCK_MAX: Duration = Duration::from_secs(60);
-/// Pause between two lines about how far it is.
-const PROGRESS: Duration = Duration::from_secs(1);
+/// Delay between attempts, and between polls for replication.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Fail if replication makes no progress for this long, e.g. because nodes are down.
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A file to upload, wherever its pieces come from.
 pub struct Upload<'r> {
@@ -35,10 +35,7 @@ pub struct Upload<'r> {
     pub read: &'r (dyn Fn(u32) -> anyhow::Result<Vec<u8>> + Sync),
 }
 
-/// Has the cluster keep a file: a majority has it on disk afterwards.
-///
-/// # Errors
-/// What the cluster said. What was sent stays there for a day, and is not sent again.
+/// Uploads a file and waits until it is durable. After a failure, the cluster retains the uploaded pieces for a day.
 pub async fn upload(client: &Client, file: &LocalFile) -> Outcome {
     let pieces = file.pieces.iter().flatten().copied().collect();
     let list = admin::PieceList { sha256: file.sha256.to_vec().into(), size: file.size, pieces };
@@ -53,82 +50,76 @@ pub async fn upload_pieces(client: &Client, file: &Upload<'_>) -> Outcome {
 async fn send_missing(client: &Client, file: &Upload<'_>) -> Outcome {
     let client = client.for_files();
     let missing = client.begin_upload(&file.list).await?;
-    let (count, began) = (missing.len(), Instant::now());
-    let mut told = began;
-    let mut sent = stream::iter(missing).map(|number| send(&client, file, number)).buffer_unordered(AT_ONCE);
+    let total = missing.len() as u64 * u64::from(PIECE_BYTES);
+    let mut progress = progress::reporter(format!("uploading {}", file.name));
+    let mut sent = stream::iter(missing).map(|number| send(&client, file, number)).buffer_unordered(CONCURRENCY);
     let mut done = 0;
     while sent.try_next().await?.is_some() {
-        done += 1;
-        if told.elapsed() >= PROGRESS {
-            told = Instant::now();
-            let mib = u64::from(PIECE_BYTES >> 20);
-            note(format!("uploading {}: {} of {} MiB", file.name, done * mib, count as u64 * mib));
-        }
+        done += u64::from(PIECE_BYTES);
+        progress(done, total);
     }
     drop(sent);
     finish(&client, file).await
 }
 
-/// Waits until a majority has the whole file.
+/// Waits until a majority has the verified file.
 async fn finish(client: &Client, file: &Upload<'_>) -> Outcome {
-    let (mut told, mut failures) = (Instant::now(), 0);
-    let (mut reached, mut moved) = ((0, 0), Instant::now());
+    let (mut throttle, mut failures) = (progress::Throttle::new(), 0);
+    let (mut reached, mut progressed_at) = ((0, 0), Instant::now());
     loop {
         match client.finish_upload(&file.list).await {
-            Ok(answer) if answer.ready => {
-                note(format!("{} is on {} nodes", file.name, answer.nodes.len()));
+            Ok(response) if response.ready => {
+                note(format!("{} is on {}", file.name, plural(response.nodes.len(), "node")));
                 return Ok(());
             }
-            // The node has compared a part of it.
-            Ok(answer) if answer.nodes.is_empty() && reached.0 < answer.verified_bytes => {
-                (reached, moved, failures) = ((answer.verified_bytes, 0), Instant::now(), 0);
-                if told.elapsed() >= PROGRESS {
-                    told = Instant::now();
-                    let (name, done, size) = (&file.name, answer.verified_bytes >> 20, file.list.size >> 20);
-                    note(format!("{name}: comparing: {done} of {size} MiB"));
+            // Each request verifies another part of the file, so continue without delay.
+            Ok(response) if response.nodes.is_empty() && reached.0 < response.verified_bytes => {
+                (reached, progressed_at, failures) = ((response.verified_bytes, 0), Instant::now(), 0);
+                if throttle.is_due() {
+                    let (name, done, size) = (&file.name, response.verified_bytes >> 20, file.list.size >> 20);
+                    note(format!("verifying {name}: {done} of {size} MiB"));
                 }
                 continue;
             }
-            Ok(answer) => {
+            Ok(response) => {
                 failures = 0;
-                let now = (answer.verified_bytes, answer.nodes.len());
+                let now = (response.verified_bytes, response.nodes.len());
                 if now != std::mem::replace(&mut reached, now) {
-                    moved = Instant::now();
+                    progressed_at = Instant::now();
                 }
-                if moved.elapsed() > STUCK_MAX {
-                    let words = "fewer than a majority of the nodes have the file: see `tidegate cluster status`, then repeat the command";
-                    return Err(Failure::Refused(format!("NOT_AVAILABLE: {words}")));
+                if progressed_at.elapsed() > STALL_TIMEOUT {
+                    let message = "the file has not reached a majority of the nodes; check `tidegate cluster status`, then retry";
+                    return Err(Failure::Refused(format!("NOT_AVAILABLE: {message}")));
                 }
-                if told.elapsed() >= PROGRESS {
-                    told = Instant::now();
-                    note(format!("{}: on {} node, the others fetch it", file.name, answer.nodes.len()));
+                if throttle.is_due() {
+                    note(format!("replicating {}: on {} so far", file.name, plural(response.nodes.len(), "node")));
                 }
             }
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),
             Err(error) if failures >= ATTEMPTS_MAX => return Err(error.into()),
             Err(_) => failures += 1,
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 async fn send(client: &Client, file: &Upload<'_>, number: u32) -> Outcome {
     let sha256 = file.list.pieces.as_chunks::<32>().0[number as usize];
-    let data = (file.read)(number).map_err(Failure::Local)?;
+    let data = (file.read)(number)?;
     let piece = admin::PutPieceRequest { sha256: sha256.to_vec().into(), data: data.into() };
     for attempt in 1.. {
         match client.put_piece(&piece).await {
             Ok(()) => break,
             Err(Error::Refused(refusal)) if refusal.code == "INVALID_REQUEST" => {
                 return Err(Failure::Refused(format!(
-                    "{refusal}\n  {} has changed while it was sent: piece {number} was {}",
+                    "{refusal}\n  {} changed during the upload: piece {number} had SHA-256 {}",
                     file.name,
-                    hex(&sha256)
+                    hex::encode(sha256)
                 )));
             }
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),
             Err(error) if attempt >= ATTEMPTS_MAX => return Err(error.into()),
-            Err(_) => tokio::time::sleep(PAUSE).await,
+            Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     }
     Ok(())

@@ -1,5 +1,4 @@
-//! Devices of a development cluster: agents that keep a small service up to date, and new versions of it to try.
-#![allow(clippy::print_stdout, reason = "this command talks to the person at the terminal")]
+//! In-process agents of a development cluster, and the sample service that they update.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -11,6 +10,7 @@ use tidegate_agent::agent::{self, Nudge};
 use tidegate_client::{Client, Run};
 use tidegate_manifest::Source;
 use tidegate_model::{Artifact, Document, PAYLOADS, Spec};
+use tidegate_planning::plural;
 use tidegate_platform::Platform;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -21,37 +21,34 @@ use crate::exit::Outcome;
 use crate::local_file::LocalFile;
 
 const MANIFESTS: &str = include_str!("../../sample/hello.yaml");
-/// The service: it lives for as long as the agent that started it.
+/// The sample service. It exits with its parent process.
 const SERVICE: &str = "#!/bin/sh\n# hello VERSION\nwhile kill -0 $PPID 2>/dev/null; do sleep 1; done\n";
-/// One that does not get far.
+/// A version that crashes at startup.
 const BROKEN: &str = "#!/bin/sh\n# hello VERSION\necho 'hello: cannot read /etc/hello.conf' >&2\nexit 1\n";
 
 /// Agents that run in this process.
 pub struct Agents(Vec<(mpsc::Sender<Nudge>, JoinHandle<()>)>);
 
-/// The words that an agent is started with.
+/// Parses agent flags, to get their defaults.
 #[derive(Debug, Parser)]
-struct Line {
+struct AgentCli {
     #[command(flatten)]
     arguments: tidegate_agent::Arguments,
 }
 
-/// Has devices run version 1 of the service, and says how to deploy others.
-///
-/// # Errors
-/// A file cannot be written, or the cluster refuses.
-pub async fn start(client: &Client, count: u16, folder: &Path, ports: Ports, nodes: u16) -> Outcome<Agents> {
-    let files = write_versions(folder)?;
+/// Releases version 1.0.0 of the service and starts `count` agents.
+pub async fn start(client: &Client, count: u16, directory: &Path, ports: Ports, nodes: u16) -> Outcome<Agents> {
+    let files = write_versions(directory)?;
     release(client, &files[0]).await?;
     let upstreams: Vec<String> = (1..=nodes).map(|node| format!("http://{}", ports.device(node))).collect();
     let mut agents = Vec::new();
     for number in 1..=count {
         let key = format!("agent-{number:02}");
-        let dir = folder.join("agents").join(&key);
+        let dir = directory.join("agents").join(&key);
         fs::create_dir_all(&dir).with_context(|| format!("cannot create {}", dir.display()))?;
         let dir = dir.display().to_string();
         let (upstreams, region) = (upstreams.join(","), if number % 2 == 0 { "region=eu" } else { "region=us" });
-        let words = [
+        let arguments = [
             "agent",
             "--dir",
             &dir,
@@ -67,12 +64,12 @@ pub async fn start(client: &Client, count: u16, folder: &Path, ports: Ports, nod
             "--health-within",
             "2s",
         ];
-        let line = Line::try_parse_from(words).context("the agent does not take its own words")?;
-        let settings = line.arguments.run.settings(line.arguments.dir).context("the agent does not take its own words")?;
+        let line = AgentCli::try_parse_from(arguments).context("invalid agent arguments")?;
+        let settings = line.arguments.run.settings(line.arguments.dir).context("invalid agent settings")?;
         let (nudge, nudges) = mpsc::channel(1);
         let task = tokio::spawn(async move {
             if let Err(error) = agent::run(settings, Platform::system(), nudges).await {
-                println!("{key} has ended: {error}");
+                println!("{key} exited: {error}");
             }
         });
         agents.push((nudge, task));
@@ -81,11 +78,11 @@ pub async fn start(client: &Client, count: u16, folder: &Path, ports: Ports, nod
 }
 
 impl Agents {
-    /// Ends them and what they run.
+    /// Stops the agents and their services.
     pub async fn stop(self) {
         for (nudge, _) in &self.0 {
-            // One that has ended does not hear it.
-            let _is_heard = nudge.send(Nudge::Stop).await.is_ok();
+            // Fails only if the agent has already exited.
+            nudge.send(Nudge::Stop).await.ok();
         }
         for (_, task) in self.0 {
             drop(task.await);
@@ -94,9 +91,9 @@ impl Agents {
 }
 
 /// Writes the versions of the service: two that work, and one that does not.
-fn write_versions(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
+fn write_versions(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let write = |(version, script): (&str, &str)| {
-        let path = folder.join(format!("hello-{version}"));
+        let path = directory.join(format!("hello-{version}"));
         fs::write(&path, script.replace("VERSION", version)).with_context(|| format!("cannot write {}", path.display()))?;
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755))?;
         Ok(path)
@@ -104,7 +101,7 @@ fn write_versions(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
     [("1.0.0", SERVICE), ("2.0.0", SERVICE), ("3.0.0", BROKEN)].into_iter().map(write).collect()
 }
 
-/// Makes version 1 what every device has.
+/// Uploads the initial version and releases it to all devices.
 async fn release(client: &Client, path: &Path) -> Outcome {
     let file = LocalFile::read(path, &std::collections::BTreeSet::new())?;
     upload::upload(client, &file).await?;
@@ -120,12 +117,16 @@ async fn release(client: &Client, path: &Path) -> Outcome {
     Ok(())
 }
 
-/// Prints what to try with them.
-pub fn suggest(program: &str, folder: &Path, count: u16) {
-    let folder = folder.display();
-    println!("\n{count} devices run the service hello 1.0.0. A new version for them, in two stages:");
-    println!("  {program} deploy {folder}/hello-2.0.0 --product hello --version 2.0.0 --stages some=30,all=100 --bake 5s --yes");
-    println!("One that crashes: it reaches the first stage, goes back by itself, and the rollout says why:");
-    println!("  {program} deploy {folder}/hello-3.0.0 --product hello --version 3.0.0 --stages some=30,all=100 --bake 5s --yes");
-    println!("  {program} rollout outcomes hello-3.0.0");
+/// Prints example deployments.
+pub fn suggest(binary: &str, directory: &Path, count: u16) {
+    let directory = directory.display();
+    println!("\nThe service hello 1.0.0 runs on {}. Roll out a new version in two stages:", plural(count, "device"));
+    println!(
+        "  {binary} deploy {directory}/hello-2.0.0 --product hello --version 2.0.0 --stages some=30,all=100 --bake 5s --yes"
+    );
+    println!("Then deploy one that crashes: the first devices roll back, and the rollout pauses:");
+    println!(
+        "  {binary} deploy {directory}/hello-3.0.0 --product hello --version 3.0.0 --stages some=30,all=100 --bake 5s --yes"
+    );
+    println!("  {binary} rollout outcomes hello-3.0.0");
 }

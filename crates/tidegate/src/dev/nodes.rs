@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::ports::Ports;
 
-/// How much of the end of a log is looked through for the reason why a node ended.
+/// Bytes at the end of a log that are searched for the exit reason.
 const LOG_END_BYTES: u64 = 16 * 1024;
 
 /// One node and its process.
@@ -29,14 +29,13 @@ pub struct Node {
     /// Process id.
     pub pid: u32,
     child: Child,
-    /// Says when the node has taken its addresses; taken once it has.
+    /// The node writes here once it has bound its ports; `None` after that.
     started: Option<ChildStdout>,
     is_reported: bool,
 }
 
 impl Node {
-    /// Writes the node's configuration and starts it with the program that runs now. The node stops when this process
-    /// ends, however it ends: it watches its standard input.
+    /// Writes the configuration and spawns this binary. The node watches its standard input, so it exits even if `dev` is killed.
     pub fn start(dir: &Path, id: u16, count: u16, ports: Ports) -> anyhow::Result<Self> {
         let home = dir.join(format!("node-{id}"));
         StdVfs.create_dir_all(&home).with_context(|| format!("cannot create {}", home.display()))?;
@@ -46,7 +45,7 @@ impl Node {
         let output =
             File::options().create(true).append(true).open(&log).with_context(|| format!("cannot write {}", log.display()))?;
         StdVfs.make_private(&home, &|name| matches!(name, "node.toml" | "log.txt" | "data"));
-        let mut child = Command::new(std::env::current_exe().context("cannot find this program's own file")?)
+        let mut child = Command::new(std::env::current_exe().context("cannot locate the tidegate binary")?)
             .args(["serve", "--stop-with-stdin", "--tell-start", "--config"])
             .arg(&config)
             .stdin(Stdio::piped())
@@ -56,54 +55,55 @@ impl Node {
             .kill_on_drop(true)
             .spawn()
             .context("cannot start a node")?;
-        let pid = child.id().context("the node ended at once")?;
+        let pid = child.id().context("the node exited immediately")?;
         let started = child.stdout.take();
         Ok(Self { id, config, log, pid, child, started, is_reported: false })
     }
 
-    /// Waits until this very process listens at its addresses: whoever answers there before that is somebody else.
-    async fn listens(&mut self, deadline: Instant) -> anyhow::Result<()> {
-        if let Some(mut told) = self.started.take() {
+    /// Waits until this process has bound its ports. Before that, any response on them comes from another process.
+    async fn wait_listening(&mut self, deadline: Instant) -> anyhow::Result<()> {
+        if let Some(mut stdout) = self.started.take() {
             let mut byte = [0];
-            match timeout_at(deadline, told.read(&mut byte)).await {
+            match timeout_at(deadline, stdout.read(&mut byte)).await {
                 Ok(Ok(1)) => return Ok(()),
                 Ok(_) => {
-                    // Its end closed the pipe, and is known in a moment.
-                    let status = timeout_at(deadline, self.child.wait()).await.context("a node does not end")??;
-                    bail!(self.ended_with(status));
+                    // The pipe closed because the process is exiting.
+                    let status =
+                        timeout_at(deadline, self.child.wait()).await.context("timed out waiting for a node to exit")??;
+                    bail!(self.exit_message(status));
                 }
-                Err(_) => bail!("node {} does not listen in time; its log is {}", self.id, self.log.display()),
+                Err(_) => bail!("node {} did not start listening in time; see {}", self.id, self.log.display()),
             }
         }
         Ok(())
     }
 
-    /// That it ended, and why as far as its log says it.
-    fn ended_with(&self, status: std::process::ExitStatus) -> String {
+    /// The exit status, with the last error in the log.
+    fn exit_message(&self, status: std::process::ExitStatus) -> String {
         let reason = last_error(&self.log).map_or_else(String::new, |reason| format!(": {reason}"));
-        format!("node {} ended with {status}{reason}; its log is {}", self.id, self.log.display())
+        format!("node {} stopped with {status}{reason}; see {}", self.id, self.log.display())
     }
 
-    /// The exit status, if the node has ended.
-    pub fn has_ended(&mut self) -> Option<std::process::ExitStatus> {
+    /// `None` while the node runs.
+    pub fn exit_status(&mut self) -> Option<std::process::ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
-    /// The exit status, once, if the node has ended since the last call.
-    pub fn newly_ended(&mut self) -> Option<std::process::ExitStatus> {
+    /// Like [`Self::exit_status`], but returns the status only once.
+    pub fn take_exit_status(&mut self) -> Option<std::process::ExitStatus> {
         if self.is_reported {
             return None;
         }
-        let status = self.has_ended();
+        let status = self.exit_status();
         self.is_reported = status.is_some();
         status
     }
 
-    /// Closes the node's standard input, which asks it to stop in order, and waits; kills it after ten seconds.
+    /// Requests a graceful shutdown by closing standard input, and kills the node if it overruns its drain time.
     pub async fn stop(mut self) {
         drop(self.child.stdin.take());
         if timeout(Duration::from_secs(12), self.child.wait()).await.is_err() {
-            // The node had its time; nothing acknowledged is lost by killing it.
+            // Acknowledged writes are durable, so killing is safe.
             self.child.kill().await.ok();
         }
     }
@@ -122,13 +122,12 @@ fn write_config(path: &Path, home: &Path, id: u16, count: u16, ports: Ports) -> 
         admin = ports.admin(id),
         peer = ports.peer(id),
     );
-    let mut file = File::create(path).with_context(|| format!("cannot write {}", path.display()))?;
-    file.write_all(text.as_bytes()).with_context(|| format!("cannot write {}", path.display()))
+    fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))
 }
 
-/// Status code of `GET path`, if something answers there.
+/// The status code of `GET path`; `None` on any error.
 pub async fn http_status(address: &str, path: &str) -> Option<u16> {
-    let ask = async {
+    let exchange = async {
         let mut stream = TcpStream::connect(address).await.ok()?;
         let request = format!("GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n");
         stream.write_all(request.as_bytes()).await.ok()?;
@@ -136,28 +135,23 @@ pub async fn http_status(address: &str, path: &str) -> Option<u16> {
         stream.read_exact(&mut head).await.ok()?;
         std::str::from_utf8(&head[9..12]).ok()?.parse().ok()
     };
-    timeout(Duration::from_secs(1), ask).await.ok().flatten()
+    timeout(Duration::from_secs(1), exchange).await.ok().flatten()
 }
 
-/// Waits until every node listens and its `path` answers 200; fails if a node ends or the time is over.
-pub async fn wait_for(nodes: &mut [Node], ports: Ports, path: &str, patience: Duration) -> anyhow::Result<()> {
-    let deadline = Instant::now() + patience;
+/// Waits until `path` returns 200 on every node. Fails if a node exits, or on timeout.
+pub async fn wait_for(nodes: &mut [Node], ports: Ports, path: &str, max_wait: Duration) -> anyhow::Result<()> {
+    let deadline = Instant::now() + max_wait;
     let mut rounds = tokio::time::interval(Duration::from_millis(50));
     for node in &mut *nodes {
-        node.listens(deadline).await?;
+        node.wait_listening(deadline).await?;
     }
     for node in nodes {
         while http_status(&ports.device(node.id), path).await != Some(200) {
-            if let Some(status) = node.has_ended() {
-                bail!(node.ended_with(status));
+            if let Some(status) = node.exit_status() {
+                bail!(node.exit_message(status));
             }
             if Instant::now() > deadline {
-                bail!(
-                    "node {} does not answer {path} after {} s; its log is {}",
-                    node.id,
-                    patience.as_secs(),
-                    node.log.display()
-                );
+                bail!("node {} still fails {path} after {} s; see {}", node.id, max_wait.as_secs(), node.log.display());
             }
             rounds.tick().await;
         }
@@ -165,7 +159,7 @@ pub async fn wait_for(nodes: &mut [Node], ports: Ports, path: &str, patience: Du
     Ok(())
 }
 
-/// The last line of a log with which a program says why it ends.
+/// The last `error:` line of a log.
 fn last_error(log: &Path) -> Option<String> {
     let mut file = File::open(log).ok()?;
     let length = file.metadata().ok()?.len();

@@ -1,11 +1,11 @@
-//! The addresses of a development cluster, and whether somebody else has them.
+//! Port allocation and conflict detection for a development cluster.
 
 use std::io::ErrorKind;
 use std::net::TcpListener;
 
 use crate::exit::{Failure, Outcome};
 
-/// Offsets that are proposed when ports are taken: far enough apart that whatever has one block leaves the next one free.
+/// Multiples of [`OFFSET_STEP`] to suggest after a conflict.
 const OFFSETS: std::ops::RangeInclusive<u16> = 1..=50;
 const OFFSET_STEP: u16 = 1_000;
 
@@ -36,11 +36,8 @@ impl Ports {
         format!("127.0.0.1:{}", 7_600 + self.offset + n)
     }
 
-    /// Sees that nobody listens where `nodes` nodes are to.
-    ///
-    /// # Errors
-    /// Every address that is taken, and an offset whose ports are free.
-    pub fn ask_for_free(self, nodes: u16) -> Outcome {
+    /// Fails if any port is in use, listing the conflicts and suggesting a free offset.
+    pub fn ensure_free(self, nodes: u16) -> Outcome {
         let taken = self.taken(nodes).map_err(anyhow::Error::new)?;
         if taken.is_empty() {
             return Ok(());
@@ -49,13 +46,13 @@ impl Ports {
             OFFSETS.map(|number| number * OFFSET_STEP).find(|offset| Self::new(*offset).taken(nodes).is_ok_and(|t| t.is_empty()));
         let offset = free.map_or("N".to_owned(), |offset| offset.to_string());
         Err(Failure::Local(anyhow::anyhow!(
-            "PORT_IN_USE: another program, perhaps another cluster, listens at {}; nothing was started\n  \
-             stop it, or start beside it: tidegate dev --port-offset {offset} --data-dir .tidegate-dev-{offset}",
+            "PORT_IN_USE: another process, perhaps another cluster, listens at {}; nothing was started\n  \
+             stop it, or use other ports: tidegate dev --port-offset {offset} --data-dir .tidegate-dev-{offset}",
             taken.join(", ")
         )))
     }
 
-    /// The addresses of these nodes that cannot be listened at because somebody does.
+    /// The addresses that are already in use.
     fn taken(self, nodes: u16) -> std::io::Result<Vec<String>> {
         let addresses = (1..=nodes).flat_map(|n| [self.device(n), self.admin(n), self.peer(n)]);
         let mut taken = Vec::new();
@@ -77,14 +74,14 @@ mod tests {
 
     #[test]
     fn one_taken_port_of_all_is_found() {
-        // Whoever else uses ports here uses others than these for long enough: an offset is looked for whose ports are all free.
+        // Find a block of ports that concurrent tests do not use.
         let ports = (40_000..50_000).step_by(20).map(Ports::new).find(|ports| ports.taken(3).unwrap().is_empty()).unwrap();
         for address in [ports.device(1), ports.admin(2), ports.peer(3)] {
             let held = TcpListener::bind(&address).unwrap();
-            let refused = ports.ask_for_free(3).unwrap_err().to_string();
+            let refused = ports.ensure_free(3).unwrap_err().to_string();
             assert!(refused.contains(&format!("listens at {address};")) && refused.contains("--port-offset "), "{refused}");
             drop(held);
         }
-        assert!(ports.ask_for_free(3).is_ok());
+        assert!(ports.ensure_free(3).is_ok());
     }
 }

@@ -1,6 +1,6 @@
-//! What a device says that has an updater of its own: one line for each protocol, to be tried as it stands.
+//! An example `curl` command for each updater protocol.
 
-/// Name of the protocol, path with its query, and what `curl` is told beside them.
+/// Protocol name, path and query, and extra `curl` arguments.
 const LINES: [(&str, &str, &str); 9] = [
     ("hawkBit; the second poll has the update", "/desktop-app/controller/v1/d1", ""),
     (
@@ -21,7 +21,7 @@ const LINES: [(&str, &str, &str); 9] = [
     ("OpenFeature", "/ofrep/v1/evaluate/flags/desktop-app-1.1.0", r#" -d '{"context":{"targetingKey":"d1"}}'"#),
 ];
 
-/// The lines for a node whose devices ask at `device`.
+/// The commands for the device listener at `device`.
 pub fn lines(device: &str) -> impl Iterator<Item = String> {
     LINES.iter().map(move |(name, path, more)| format!("curl -s 'http://{device}{path}'{more}  # {name}"))
 }

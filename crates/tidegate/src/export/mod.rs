@@ -1,6 +1,5 @@
-//! Install events for systems that keep and analyse more than a cluster does: [`parquet`] files by day, and a [`nats`] stream.
-//!
-//! Each finds out by itself where to go on: from the names of the files, and from the last message of the stream.
+//! Export sinks for install events. Each derives its resume position from its own content: [`parquet`] from file names, [`nats`] from
+//! the last message.
 
 pub mod nats;
 pub mod parquet;

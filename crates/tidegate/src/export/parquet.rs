@@ -1,5 +1,4 @@
-//! Parquet files, a folder for each day: `day=2026-12-24/events-FIRST-LAST.parquet`. Their names say which positions they cover, so that
-//! an export that was cut off goes on behind the last whole file.
+//! Parquet sink: `day=2026-12-24/events-FIRST-LAST.parquet`. An interrupted export resumes after the last complete file.
 
 use std::fs::{self, File};
 use std::io;
@@ -8,27 +7,15 @@ use std::sync::Arc;
 
 use parquet::basic::Compression;
 use parquet::data_type::{ByteArray, ByteArrayType, Int64Type};
-use parquet::errors::ParquetError;
 use parquet::file::properties::WriterProperties;
 use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::parser::parse_message_type;
 use tidegate_client::admin::v1::RecordedEvent;
 use tidegate_model::Timestamp;
 
-use crate::commands::events::kind_name;
+use crate::event_format::kind_name;
 
-/// Why a file could not be written.
-#[derive(Debug, thiserror::Error)]
-pub enum WriteError {
-    /// By the system.
-    #[error(transparent)]
-    Io(#[from] io::Error),
-    /// By the format.
-    #[error(transparent)]
-    Format(#[from] ParquetError),
-}
-
-/// A column of all events.
+/// The values of one column.
 enum Column {
     Number(Vec<Option<i64>>),
     /// Milliseconds since 1970, UTC.
@@ -37,7 +24,7 @@ enum Column {
 }
 
 impl Column {
-    fn is_whole(&self) -> bool {
+    fn has_no_nulls(&self) -> bool {
         match self {
             Self::Number(values) | Self::Instant(values) => values.iter().all(Option::is_some),
             Self::Text(values) => values.iter().all(Option::is_some),
@@ -53,8 +40,8 @@ impl Column {
     }
 }
 
-/// The columns in their order. Those that an event always has come first; only they are REQUIRED.
-fn columns(events: &[RecordedEvent]) -> [(&'static str, bool, Column); 14] {
+/// Name, whether REQUIRED, and values of each column. The day is not a column: readers take it from the directory name.
+fn columns(events: &[RecordedEvent]) -> [(&'static str, bool, Column); 13] {
     let of = |recorded: &RecordedEvent| recorded.event.clone().unwrap_or_default();
     let text = |get: fn(tidegate_client::device::v1::InstallEvent) -> Option<String>| {
         Column::Text(events.iter().map(|recorded| get(of(recorded)).filter(|text| !text.is_empty())).collect())
@@ -77,32 +64,26 @@ fn columns(events: &[RecordedEvent]) -> [(&'static str, bool, Column); 14] {
         ("message", false, text(|event| Some(event.message))),
         ("at", false, Column::Instant(events.iter().map(|recorded| of(recorded).at_ms).collect())),
         ("run_minutes", true, Column::Number(events.iter().map(|recorded| Some(of(recorded).run_minutes.into())).collect())),
-        ("day", true, Column::Text(events.iter().map(|recorded| Some(day(recorded))).collect())),
     ]
 }
 
-/// The day on which an event was taken in, UTC.
+/// The UTC day on which an event was ingested.
 pub fn day(recorded: &RecordedEvent) -> String {
     Timestamp::from_millis(recorded.taken_in_at_ms).to_string().chars().take(10).collect()
 }
 
-/// Writes events of one day that cover the positions up to `last`. The file appears under its name once it is whole.
-///
-/// # Errors
-/// The file cannot be written.
-pub fn write(folder: &Path, events: &[RecordedEvent], last: u64) -> Result<PathBuf, WriteError> {
-    let (Some(first), Some(day)) = (events.first(), events.first().map(day)) else { return Ok(folder.to_owned()) };
-    let own = folder.join(format!("day={day}"));
-    fs::create_dir_all(&own)?;
+/// Atomically writes a file of events from one day, covering the positions up to `last`.
+pub fn write(directory: &Path, events: &[RecordedEvent], last: u64) -> anyhow::Result<PathBuf> {
+    let (Some(first), Some(day)) = (events.first(), events.first().map(day)) else { return Ok(directory.to_owned()) };
+    let partition = directory.join(format!("day={day}"));
+    fs::create_dir_all(&partition)?;
     let name = format!("events-{:020}-{last:020}.parquet", first.position);
-    let unfinished = own.join(format!(".{name}.unfinished"));
-    let columns = columns(events);
-    // The day is in the name of the folder, where readers look for it.
-    let columns = &columns[..columns.len() - 1];
+    let unfinished = partition.join(format!(".{name}.unfinished"));
+    let columns = &columns(events);
     let fields = columns.iter().map(|(name, is_required, column)| {
-        debug_assert!(!is_required || column.is_whole(), "{name}");
-        let (kind, meaning) = column.kind();
-        format!("{} {kind} {name}{meaning};", if *is_required { "REQUIRED" } else { "OPTIONAL" })
+        debug_assert!(!is_required || column.has_no_nulls(), "{name}");
+        let (kind, logical_type) = column.kind();
+        format!("{} {kind} {name}{logical_type};", if *is_required { "REQUIRED" } else { "OPTIONAL" })
     });
     let schema = format!("message event {{ {} }}", fields.collect::<Vec<_>>().join(" "));
     let properties = WriterProperties::builder().set_compression(Compression::SNAPPY).build();
@@ -111,7 +92,7 @@ pub fn write(folder: &Path, events: &[RecordedEvent], last: u64) -> Result<PathB
     let mut rows = writer.next_row_group()?;
     for (_, is_required, column) in columns {
         let Some(mut written) = rows.next_column()? else { break };
-        let levels = |is_there: Vec<bool>| (!is_required).then(|| is_there.into_iter().map(i16::from).collect::<Vec<i16>>());
+        let levels = |is_present: Vec<bool>| (!is_required).then(|| is_present.into_iter().map(i16::from).collect::<Vec<i16>>());
         match column {
             Column::Number(values) | Column::Instant(values) => {
                 let levels = levels(values.iter().map(Option::is_some).collect());
@@ -129,19 +110,16 @@ pub fn write(folder: &Path, events: &[RecordedEvent], last: u64) -> Result<PathB
     rows.close()?;
     writer.close()?;
     file.sync_all()?;
-    let path = own.join(name);
+    let path = partition.join(name);
     fs::rename(&unfinished, &path)?;
-    File::open(&own)?.sync_all()?;
+    File::open(&partition)?.sync_all()?;
     Ok(path)
 }
 
-/// The last position that whole files in this folder cover; none if there is no file.
-///
-/// # Errors
-/// The folder cannot be read.
-pub fn covered(folder: &Path) -> io::Result<Option<u64>> {
+/// The last position covered by a complete file, if any.
+pub fn last_position(directory: &Path) -> io::Result<Option<u64>> {
     let mut last = None;
-    let days = match fs::read_dir(folder) {
+    let days = match fs::read_dir(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         days => days?,
     };
@@ -182,12 +160,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_can_be_read_and_says_where_to_go_on() {
-        let folder = tempfile::tempdir().unwrap();
-        assert_eq!(covered(&folder.path().join("none")).unwrap(), None);
-        let path = write(folder.path(), &[recorded(4, Some("r1")), recorded(7, None)], 9).unwrap();
+    fn files_round_trip_and_record_the_resume_position() {
+        let directory = tempfile::tempdir().unwrap();
+        assert_eq!(last_position(&directory.path().join("none")).unwrap(), None);
+        let path = write(directory.path(), &[recorded(4, Some("r1")), recorded(7, None)], 9).unwrap();
         assert!(path.parent().unwrap().ends_with("day=2025-12-24"), "{}", path.display());
-        assert_eq!(covered(folder.path()).unwrap(), Some(9));
+        assert_eq!(last_position(directory.path()).unwrap(), Some(9));
         let reader = SerializedFileReader::new(File::open(path).unwrap()).unwrap();
         let rows: Vec<_> = reader.get_row_iter(None).unwrap().map(Result::unwrap).collect();
         assert_eq!(rows.iter().map(|row| row.get_long(0).unwrap()).collect::<Vec<_>>(), [4, 7]);

@@ -1,5 +1,4 @@
-//! What a catalog knows by name, to hold a list of devices against: a spreadsheet changes texts, and a name that nothing
-//! bears is a sign of it.
+//! The names used in a catalog. A value in a device list that matches none may have been mangled by a spreadsheet.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,9 +8,9 @@ use tidegate_model::{Object, ObjectKind, VersionScheme};
 /// Names in a catalog.
 #[derive(Clone, Debug, Default)]
 pub struct Names {
-    /// Attributes that selectors, requirements, domains and exclusions look at.
+    /// Attributes used by selectors, requirements, domains and exclusions.
     pub attributes: BTreeSet<String>,
-    /// Values of attributes, and tags, by [`alike`]: as the catalog writes each.
+    /// The catalog's spellings of attribute values and tags, keyed by [`normalize`].
     pub values: BTreeMap<String, BTreeSet<String>>,
     /// Versions of releases and bundles.
     pub versions: BTreeSet<String>,
@@ -19,12 +18,12 @@ pub struct Names {
     pub releases: BTreeSet<String>,
     /// Bundles.
     pub bundles: BTreeSet<String>,
-    /// Products, with how they write versions.
+    /// Products and their version schemes.
     pub products: BTreeMap<String, VersionScheme>,
 }
 
 impl Names {
-    /// The names in these objects. Devices tell attributes, they ask for none.
+    /// Collects names. Devices are skipped: they have attributes but match on none.
     pub fn of(objects: impl IntoIterator<Item = Object>) -> Self {
         let mut names = Self::default();
         for object in objects {
@@ -39,31 +38,31 @@ impl Names {
                 Object::Bundle(bundle) => {
                     names.bundles.insert(bundle.body.id.to_string());
                 }
-                _ => {} // The other kinds bear no name that a list of devices could have.
+                _ => {} // Device lists do not refer to other kinds.
             }
-            names.note(&print::manifest(&object), object.reference().kind());
+            names.collect(&print::manifest(&object), object.reference().kind());
         }
         names
     }
 
-    fn note(&mut self, value: &Value, kind: ObjectKind) {
+    fn collect(&mut self, value: &Value, kind: ObjectKind) {
         match value {
-            Value::List(items) => items.iter().for_each(|item| self.note(item, kind)),
+            Value::List(items) => items.iter().for_each(|item| self.collect(item, kind)),
             Value::Map(fields) => {
                 for (name, value) in fields {
                     match (name.as_str(), value) {
                         ("attributes", Value::Map(attributes)) => {
                             self.attributes.extend(attributes.iter().map(|(name, _)| name.clone()));
-                            attributes.iter().for_each(|(_, values)| self.note_texts(values));
+                            attributes.iter().for_each(|(_, values)| self.collect_values(values));
                         }
-                        ("tags", tags) => self.note_texts(tags),
+                        ("tags", tags) => self.collect_values(tags),
                         ("key", Value::Text(key)) if matches!(kind, ObjectKind::Policy | ObjectKind::Exclusion) => {
                             self.attributes.insert(key.clone());
                         }
                         ("version", Value::Text(version)) => {
                             self.versions.insert(version.clone());
                         }
-                        _ => self.note(value, kind),
+                        _ => self.collect(value, kind),
                     }
                 }
             }
@@ -71,41 +70,40 @@ impl Names {
         }
     }
 
-    fn note_texts(&mut self, value: &Value) {
+    fn collect_values(&mut self, value: &Value) {
         match value {
             Value::Text(text) => {
-                self.values.entry(alike(text)).or_default().insert(text.clone());
+                self.values.entry(normalize(text)).or_default().insert(text.clone());
             }
-            Value::List(items) => items.iter().for_each(|item| self.note_texts(item)),
-            Value::Map(fields) => fields.iter().for_each(|(_, value)| self.note_texts(value)),
+            Value::List(items) => items.iter().for_each(|item| self.collect_values(item)),
+            Value::Map(fields) => fields.iter().for_each(|(_, value)| self.collect_values(value)),
             Value::Null | Value::Bool(_) | Value::Number(_) => {}
         }
     }
 
-    /// The value or tag that the catalog has in place of this one, if they differ only in how they are typed.
-    pub fn otherwise(&self, text: &str) -> Option<&str> {
-        let written = self.values.get(&alike(text)).filter(|written| !written.contains(text))?;
-        written.first().map(String::as_str)
+    /// The catalog's spelling of a value or tag, if it differs from `text` only before normalization.
+    pub fn other_spelling(&self, text: &str) -> Option<&str> {
+        let spelling = self.values.get(&normalize(text)).filter(|spelling| !spelling.contains(text))?;
+        spelling.first().map(String::as_str)
     }
 
-    /// The attribute that a header means: as written, or the only one that differs in nothing but capitals. Several are an
-    /// error, and one that nobody asks for stays as it is.
-    pub fn attribute(&self, written: &str) -> Result<String, String> {
-        if self.attributes.contains(written) {
-            return Ok(written.to_owned());
+    /// Resolves a header to an attribute: exactly, or else ignoring case if that is unambiguous. Unknown names pass unchanged.
+    pub fn attribute(&self, spelling: &str) -> Result<String, String> {
+        if self.attributes.contains(spelling) {
+            return Ok(spelling.to_owned());
         }
-        let lower = written.to_lowercase();
+        let lower = spelling.to_lowercase();
         let like: Vec<_> = self.attributes.iter().filter(|name| name.to_lowercase() == lower).collect();
         match like.as_slice() {
-            [] => Ok(written.to_owned()),
+            [] => Ok(spelling.to_owned()),
             [one] => Ok((*one).clone()),
-            [one, other, ..] => Err(format!("may mean the attribute {one} or {other}: write it as the catalog does")),
+            [one, other, ..] => Err(format!("may mean the attribute {one} or {other}: use the catalog's spelling")),
         }
     }
 }
 
-/// The same for texts that a reader takes for the same word: `Internal`, `internal.`, `ｉｎｔｅｒｎａｌ`.
-fn alike(text: &str) -> String {
+/// Maps look-alikes to one key: `Internal`, `internal.`, `ｉｎｔｅｒｎａｌ`.
+fn normalize(text: &str) -> String {
     if text.is_ascii() {
         return text.trim_end_matches('.').to_ascii_lowercase();
     }

@@ -1,7 +1,6 @@
-//! From the cells of a row to a check request.
+//! Converts a CSV row to a check request.
 //!
-//! A spreadsheet takes a version for a number or a date, and writes what it made of it. What certainly is not the text that
-//! was typed is refused; what may be another is read as it stands, and said.
+//! Spreadsheets turn versions into numbers or dates. Certain damage is an error; possible damage is a warning.
 
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{BuildHasher as _, RandomState};
@@ -9,23 +8,24 @@ use std::hash::{BuildHasher as _, RandomState};
 use serde_json::{Map, Value};
 use tidegate_check::CheckRequest;
 use tidegate_model::VersionScheme;
+use tidegate_planning::plural;
 
 use super::catalog::Names;
 use super::columns::Column;
 use super::rows::Row;
 
-/// Where a row is longer than its header.
+/// The column of cells beyond the header.
 static NAMELESS: Column = Column::Other(String::new());
 
-/// The fields of a check request that a row tells; an empty cell says nothing. `None` for a row without any.
+/// The request fields in a row, ignoring empty cells; `None` for a blank row.
 pub fn fields(columns: &[Column], separator: u8, row: &Row<'_>, names: &Names) -> Result<Option<Map<String, Value>>, String> {
     let (mut fields, mut attributes) = (Map::new(), Map::new());
     if row.cells().all(|cell| cell.trim().is_empty()) {
         return Ok(None);
     }
-    // Some spreadsheets leave out the separators of empty cells at the end, but never all of them.
+    // Some spreadsheets omit trailing separators, but never all of them.
     if row.len() == 1 && columns.len() > 1 {
-        return Err(format!("row of 1 cells must have {}, as the header", columns.len()));
+        return Err(format!("row has 1 cell, but the header has {}", columns.len()));
     }
     for (index, cell) in row.cells().enumerate() {
         let text = text(cell).to_owned();
@@ -37,7 +37,7 @@ pub fn fields(columns: &[Column], separator: u8, row: &Row<'_>, names: &Names) -
         match column {
             Column::Other(name) if name.is_empty() => {
                 let count = row.len();
-                return Err(format!("row of {count} cells must have {}, as the header: {text:?} has no column", columns.len()));
+                return Err(format!("row has {count} cells, but the header has {}: {text:?} has no column", columns.len()));
             }
             Column::Other(_) => {}
             Column::Attribute(name) => {
@@ -56,8 +56,7 @@ pub fn fields(columns: &[Column], separator: u8, row: &Row<'_>, names: &Names) -
     Ok(Some(fields))
 }
 
-/// The text of a cell without the white space around it, and out of `="..."`, by which programs keep a spreadsheet from
-/// reading a number.
+/// Trims a cell and unwraps `="..."`, which exporters use to force text.
 fn text(cell: &str) -> &str {
     let text = cell.trim_matches(|c: char| c.is_whitespace() || c == '\u{200b}' || c == '\u{feff}');
     let inner = text.strip_prefix("=\"").and_then(|text| text.strip_suffix('"'));
@@ -74,10 +73,12 @@ fn field(name: &str, text: &str, names: &Names) -> Result<Value, String> {
             text.split([',', ';']).flat_map(str::split_whitespace).collect()
         }
         "group" | "security_epoch" => {
-            // A table with gaps has made fractions of its whole numbers.
-            let whole =
-                text.split_once('.').filter(|(_, part)| part.bytes().all(|digit| digit == b'0')).map_or(text, |(whole, _)| whole);
-            whole.parse::<u64>().map_err(|_| "must be a whole number")?.into()
+            // Data frames write integer columns with gaps as floats.
+            let integer = text
+                .split_once('.')
+                .filter(|(_, part)| part.bytes().all(|digit| digit == b'0'))
+                .map_or(text, |(integer, _)| integer);
+            integer.parse::<u64>().map_err(|_| "must be a non-negative integer")?.into()
         }
         "mode" => text.to_lowercase().into(),
         "version" => {
@@ -88,26 +89,26 @@ fn field(name: &str, text: &str, names: &Names) -> Result<Value, String> {
     })
 }
 
-/// What no text of a device is, but what spreadsheets show for one.
+/// Rejects spreadsheet errors, scientific notation and encoding damage.
 fn refuse_damage(text: &str) -> Result<(), String> {
     const ERRORS: [&str; 8] = ["#N/A", "#NAME?", "#REF!", "#VALUE!", "#DIV/0!", "#NULL!", "#NUM!", "#ERROR!"];
     if ERRORS.contains(&text) || text.bytes().all(|byte| byte == b'#') {
-        return Err("is an error of the spreadsheet: mend the cell, or widen its column".to_owned());
+        return Err("is a spreadsheet error: fix the cell, or widen its column".to_owned());
     }
-    if is_shortened(text) {
-        return Err("is a number that the spreadsheet has shortened: make the column text, and enter it again".to_owned());
+    if is_scientific(text) {
+        return Err("was converted to scientific notation: format the column as text and re-enter it".to_owned());
     }
     if text.contains('\u{fffd}') {
-        return Err("has lost a letter: export the list again, as \"CSV UTF-8\"".to_owned());
+        return Err("contains an undecodable character: export the list again as \"CSV UTF-8\"".to_owned());
     }
     match text.chars().find(|c| c.is_control() && !c.is_whitespace()) {
-        Some(control) => Err(format!("must not have the control character U+{:04X}", u32::from(control))),
+        Some(control) => Err(format!("must not contain the control character U+{:04X}", u32::from(control))),
         None => Ok(()),
     }
 }
 
-/// `1E+05`, `3,53E+14`: always with the sign, as only spreadsheets write it.
-fn is_shortened(text: &str) -> bool {
+/// Matches `1E+05` and `3,53E+14`. Requiring the sign excludes hex strings.
+fn is_scientific(text: &str) -> bool {
     let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     let Some((mantissa, exponent)) = text.split_once(['E', 'e']) else { return false };
     exponent.strip_prefix(['+', '-']).is_some_and(digits) && mantissa.split(['.', ',']).take(3).all(digits)
@@ -118,20 +119,20 @@ fn refuse_damaged_version(text: &str, names: &Names) -> Result<(), String> {
         return Ok(());
     }
     if is_date(text) {
-        return Err("is a date that the spreadsheet has made of a version: make the column text, and enter it again".to_owned());
+        return Err("is a date, not a version: format the column as text and re-enter it".to_owned());
     }
-    if let Some((whole, part)) = text.split_once(',')
-        && [whole, part].iter().all(|digits| digits.bytes().all(|byte| byte.is_ascii_digit()))
+    if let Some((integer, part)) = text.split_once(',')
+        && [integer, part].iter().all(|digits| digits.bytes().all(|byte| byte.is_ascii_digit()))
     {
-        return Err("is a number that the spreadsheet has made of a version: make the column text, and enter it again".to_owned());
+        return Err("is a decimal number, not a version: format the column as text and re-enter it".to_owned());
     }
     match with_zeros(text, names) {
-        Some(longer) => Err(format!("is in no release, but {longer} is: make the column text, so that zeros at the end stay")),
+        Some(longer) => Err(format!("matches no release, but {longer} does: format the column as text to keep trailing zeros")),
         None => Ok(()),
     }
 }
 
-/// A version of the catalog that is this number with zeros behind it: `1.10` for `1.1`.
+/// A catalog version that equals `text` plus trailing zeros: `1.10` for `1.1`.
 fn with_zeros<'n>(text: &str, names: &'n Names) -> Option<&'n str> {
     let is_decimal = text.split('.').count() == 2 && text.split('.').all(|part| part.parse::<u64>().is_ok());
     if !is_decimal {
@@ -164,35 +165,35 @@ fn is_date(text: &str) -> bool {
     }
 }
 
-/// A stray quote makes one cell of everything up to the next one.
+/// A stray quote merges everything up to the next quote into one cell.
 fn refuse_swallowed_rows(cell: &str, separator: u8, columns: usize) -> Result<(), String> {
     let separators = |line: &str| line.bytes().filter(|byte| *byte == separator).count();
     if columns > 1 && cell.contains('\n') && cell.lines().skip(1).any(|line| separators(line) + 1 >= columns) {
-        return Err("quotes must be closed: they open in this row and take in the rows below".to_owned());
+        return Err("quotes must be closed: a quote in this row extends over the following rows".to_owned());
     }
     Ok(())
 }
 
-/// What is odd about a list without making it unreadable: each kind of thing once, with its first line and value.
+/// Warnings about a list: one per rule, with the first line, its value and a count.
 #[derive(Debug, Default)]
 pub struct ListWarnings {
     found: BTreeMap<&'static str, (u64, String, u64)>,
-    /// Hashes of the devices so far: one wrong warning in ten million is none.
+    /// Hashes of the devices seen. A rare collision only causes a spurious warning.
     devices: HashSet<u64>,
     hashes: RandomState,
 }
 
 impl ListWarnings {
-    /// Looks at what a row says before defaults are filled in.
-    pub fn look(&mut self, line: u64, device: &CheckRequest, names: &Names) {
-        let mut unless = |is_fine: bool, rule: &'static str, value: &str| {
-            if !is_fine {
+    /// Checks a row before defaults are applied.
+    pub fn check(&mut self, line: u64, device: &CheckRequest, names: &Names) {
+        let mut unless = |is_ok: bool, rule: &'static str, value: &str| {
+            if !is_ok {
                 self.found.entry(rule).or_insert_with(|| (line, value.to_owned(), 0)).2 += 1;
             }
         };
         if let Some(key) = &device.device {
             let is_new = self.devices.insert(self.hashes.hash_one((&device.product, key)));
-            unless(is_new, "device that stands in an earlier row: each row counts", key);
+            unless(is_new, "duplicate device: each row is counted", key);
         }
         unless(names.products.contains_key(&device.product), "product that is not in the catalog", &device.product);
         if let Some(release) = &device.release {
@@ -204,30 +205,30 @@ impl ListWarnings {
         let values = device.attributes.iter().map(|(_, value)| value).chain(&device.tags);
         for value in values {
             unless(
-                names.otherwise(value).is_none(),
-                "text that the catalog writes otherwise: look at capitals and full stops",
+                names.other_spelling(value).is_none(),
+                "value that the catalog spells differently: check case and trailing dots",
                 value,
             );
         }
         let Some(version) = &device.version else { return };
         let is_semantic = names.products.get(&device.product) == Some(&VersionScheme::SemVer);
         let is_short = version.split('.').count() < 3 && version.split('.').all(|part| part.parse::<u64>().is_ok());
-        let rule = "version of fewer than three numbers: a spreadsheet may have shortened it";
+        let rule = "version with fewer than three components: a spreadsheet may have shortened it";
         unless(!(is_semantic && is_short), rule, version);
         unless(
             with_zeros(version, names).is_none(),
-            "version that a spreadsheet may have shortened: the catalog has the same with a zero more",
+            "version that a spreadsheet may have shortened: the catalog has it with a trailing zero",
             version,
         );
     }
 
-    /// One sentence each.
-    pub fn sentences(&self, name: &str) -> Vec<String> {
-        let sentence = |(rule, (line, value, count)): (&&str, &(u64, String, u64))| {
-            let more = if *count > 1 { format!(" (and in {} more rows)", count - 1) } else { String::new() };
+    /// One message per violated rule.
+    pub fn messages(&self, name: &str) -> Vec<String> {
+        let message = |(rule, (line, value, count)): (&&str, &(u64, String, u64))| {
+            let more = if *count > 1 { format!(" (and in {})", plural(count - 1, "more row")) } else { String::new() };
             format!("{name}:{line}: {value:?} is a {rule}{more}")
         };
-        self.found.iter().map(sentence).collect()
+        self.found.iter().map(message).collect()
     }
 }
 

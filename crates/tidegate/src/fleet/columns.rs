@@ -1,29 +1,28 @@
-//! The header of a list of devices: where it stands, what separates cells, and what each column says.
+//! Detects the header row, delimiter and columns of a device list.
 //!
-//! Spreadsheets write semicolons where the comma is a decimal sign, tabs in "Unicode text", titles above the table and
-//! capitals into names. The header is the row that names most columns of ours.
+//! Spreadsheets vary the delimiter and case, and add title rows. The header is the row with the most recognized names.
 
 use std::collections::BTreeSet;
 
 use tidegate_manifest::read::suggestion;
 
 use super::catalog::Names;
-use super::rows::{Broken, Rows};
+use super::rows::{LineError, Rows};
 
 /// Fields of a check request that a column can fill.
 const FIELDS: [&str; 9] = ["device", "product", "release", "bundle", "version", "mode", "group", "security_epoch", "tags"];
 const SEPARATORS: [u8; 3] = [b',', b';', b'\t'];
-/// Rows in which the header is looked for. What comes after more of them is no table.
+/// The header must be within this many rows.
 const ROWS_ABOVE_MAX: usize = 30;
 
-/// What a column says of a device.
+/// The meaning of a column.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Column {
     /// A field of the check request.
     Field(&'static str),
     /// An attribute.
     Attribute(String),
-    /// Nothing: notes, owners, whatever the spreadsheet is kept for.
+    /// An ignored column, e.g. notes or owner.
     Other(String),
 }
 
@@ -32,17 +31,17 @@ pub enum Column {
 pub struct Table {
     /// Between cells.
     pub separator: u8,
-    /// Rows up to the header and with it.
+    /// Rows to skip, including the header.
     pub rows_before: usize,
     /// In the order of the cells.
     pub columns: Vec<Column>,
-    /// What its author should know.
+    /// Warnings about ignored columns.
     pub warnings: Vec<String>,
 }
 
 /// Finds the header in the beginning of a file.
-pub fn find(head: &[u8], names: &Names) -> Result<Table, Broken> {
-    let mut best: Option<(Fit, u8, usize, u64, Vec<String>)> = None;
+pub fn find(head: &[u8], names: &Names) -> Result<Table, LineError> {
+    let mut best: Option<(Score, u8, usize, u64, Vec<String>)> = None;
     let mut broken = None;
     for separator in SEPARATORS {
         let mut rows = Rows::new(head, separator);
@@ -55,48 +54,47 @@ pub fn find(head: &[u8], names: &Names) -> Result<Table, Broken> {
                     break;
                 }
             };
-            let fit = Fit::of(row.cells());
-            if fit.known > 0 && best.as_ref().is_none_or(|(best, ..)| fit > *best) {
-                best = Some((fit, separator, index + 1, row.line, row.cells().map(str::to_owned).collect()));
+            let score = Score::of(row.cells());
+            if score.known > 0 && best.as_ref().is_none_or(|(best, ..)| score > *best) {
+                best = Some((score, separator, index + 1, row.line, row.cells().map(str::to_owned).collect()));
             }
         }
     }
     let Some((_, separator, rows_before, line, cells)) = best else {
-        let rule =
-            format!("no row has the name of a column: the list needs a header with some of {}, attr.NAME", FIELDS.join(", "));
-        return Err(broken.unwrap_or(Broken { line: 1, rule }));
+        let rule = format!("no header row found: expected some of the columns {}, attr.NAME", FIELDS.join(", "));
+        return Err(broken.unwrap_or(LineError { line: 1, rule }));
     };
-    let refuse = |rule| Broken { line, rule };
+    let refuse = |rule| LineError { line, rule };
     let columns = columns(&cells, names).map_err(refuse)?;
     let warnings = warnings(&columns).into_iter().collect();
     Ok(Table { separator, rows_before, columns, warnings })
 }
 
-/// How much of a row are names of columns: the more of ours the better, then the fewer others.
+/// Score of a header candidate: more recognized cells win, then fewer unrecognized ones.
 #[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Fit {
+struct Score {
     known: usize,
     others: std::cmp::Reverse<usize>,
 }
 
-impl Fit {
+impl Score {
     fn of<'a>(cells: impl Iterator<Item = &'a str>) -> Self {
-        let mut fit = Self::default();
+        let mut score = Self::default();
         for cell in cells.filter(|cell| !cell.trim().is_empty()) {
-            if field(cell).is_some() || attribute(cell).is_some() { fit.known += 1 } else { fit.others.0 += 1 }
+            if field(cell).is_some() || attribute(cell).is_some() { score.known += 1 } else { score.others.0 += 1 }
         }
-        fit
+        score
     }
 }
 
-/// The field that a header names, whatever its capitals and spaces: `Device`, `SECURITY EPOCH`, `release_id`.
+/// Matches a header to a field, ignoring case, separators and an `_id` suffix.
 fn field(cell: &str) -> Option<&'static str> {
-    let name = plain(cell);
+    let name = normalize(cell);
     let name = name.strip_suffix("_id").unwrap_or(&name);
     FIELDS.into_iter().find(|field| *field == name)
 }
 
-fn plain(cell: &str) -> String {
+fn normalize(cell: &str) -> String {
     cell.trim().to_lowercase().replace([' ', '-', '\u{a0}'], "_")
 }
 
@@ -122,25 +120,23 @@ fn columns(cells: &[String], names: &Names) -> Result<Vec<Column>, String> {
     }
     for column in &columns {
         let Column::Other(name) = column else { continue };
-        refuse_what_may_be_meant(name, &columns, names)?;
+        reject_near_miss(name, &columns, names)?;
     }
     Ok(columns)
 }
 
-/// A column of another name is passed over; one that could be a slip for one of ours would change what devices hear.
-fn refuse_what_may_be_meant(name: &str, columns: &[Column], names: &Names) -> Result<(), String> {
-    let is_there = |field: &&str| columns.iter().any(|column| matches!(column, Column::Field(known) if known == field));
-    // A name of four letters is one slip away from too many words.
-    let missing: Vec<&str> = FIELDS.into_iter().filter(|field| *field != "mode" && !is_there(field)).collect();
-    if let Some(nearest) = suggestion(&plain(name), &missing).filter(|_| !name.is_empty()) {
-        return Err(format!("column {name:?} may mean {nearest}: call it that, or remove it"));
+/// Unknown columns are ignored, but ignoring a misspelled one would change the result, so near misses are errors.
+fn reject_near_miss(name: &str, columns: &[Column], names: &Names) -> Result<(), String> {
+    let is_present = |field: &&str| columns.iter().any(|column| matches!(column, Column::Field(known) if known == field));
+    // `mode` is one typo away from too many words.
+    let missing: Vec<&str> = FIELDS.into_iter().filter(|field| *field != "mode" && !is_present(field)).collect();
+    if let Some(nearest) = suggestion(&normalize(name), &missing).filter(|_| !name.is_empty()) {
+        return Err(format!("column {name:?} may mean {nearest}: rename or remove it"));
     }
-    let asked = names.attribute(name).map_err(|rule| format!("column {name:?} {rule}"))?;
-    let is_attribute = names.attributes.contains(&asked) && !columns.contains(&Column::Attribute(asked.clone()));
+    let attribute = names.attribute(name).map_err(|rule| format!("column {name:?} {rule}"))?;
+    let is_attribute = names.attributes.contains(&attribute) && !columns.contains(&Column::Attribute(attribute.clone()));
     if is_attribute {
-        return Err(format!(
-            "column {name:?} has the name of an attribute that the catalog asks for: call it attr.{asked}, or remove it"
-        ));
+        return Err(format!("column {name:?} matches an attribute in the catalog: rename it to attr.{attribute}, or remove it"));
     }
     Ok(())
 }
@@ -155,8 +151,8 @@ fn warnings(columns: &[Column]) -> Option<String> {
         .collect();
     let others = others.into_iter().collect::<Vec<_>>().join(", ");
     let has_device = columns.contains(&Column::Field("device"));
-    let unnamed = if has_device { "" } else { "; none is called device, so each row asks as a device without a name" };
-    (!others.is_empty()).then(|| format!("passed over, since devices do not tell it: {others}{unnamed}"))
+    let unnamed = if has_device { "" } else { "; without a device column, each row is an anonymous device" };
+    (!others.is_empty()).then(|| format!("ignored columns: {others}{unnamed}"))
 }
 
 #[cfg(test)]
@@ -195,19 +191,19 @@ mod tests {
     }
 
     #[test]
-    fn a_column_that_may_be_one_of_ours_is_refused() {
+    fn duplicate_and_misspelled_columns_are_rejected() {
         for (head, expected) in [
             ("\ndevice,Device\n", "2: column \"Device\" must not occur twice"),
             ("device,attr.model,attr.MODEL\n", "1: column \"attr.MODEL\" must not occur twice"),
-            ("device,relase\n", "1: column \"relase\" may mean release: call it that"),
+            ("device,relase\n", "1: column \"relase\" may mean release: rename"),
             ("device,tag\n", "1: column \"tag\" may mean tags"),
-            ("device,Model\n", "1: column \"Model\" has the name of an attribute that the catalog asks for: call it attr.model"),
+            ("device,Model\n", "1: column \"Model\" matches an attribute in the catalog: rename it to attr.model"),
             ("device,attr.Env\n", "1: column \"attr.Env\" may mean the attribute ENV or env"),
-            ("lab-1,os-1.0.0\n", "1: no row has the name of a column"),
+            ("lab-1,os-1.0.0\n", "1: no header row found"),
         ] {
             let error = found(head).unwrap_err();
             assert!(error.starts_with(expected), "{error}");
         }
-        assert!(found("device,attr.model,Model,mobile,owner\n").is_ok(), "what is said already may be said otherwise, too");
+        assert!(found("device,attr.model,Model,mobile,owner\n").is_ok(), "a near miss is ignored if the real column exists");
     }
 }

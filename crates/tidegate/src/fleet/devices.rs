@@ -1,4 +1,4 @@
-//! Reads lists of devices: CSV with a header, as programs and spreadsheets write it, or a check request in JSON on each line.
+//! Reads device lists: CSV with a header, or one JSON check request per line.
 
 use std::io::{BufRead, BufReader, Cursor, Read};
 use std::path::Path;
@@ -12,38 +12,35 @@ use tidegate_model::limits::ID_BYTES_MAX;
 use super::catalog::Names;
 use super::cells::{self, ListWarnings};
 use super::columns;
-use super::rows::{Broken, LineEnds, Rows};
+use super::rows::{LineEnds, LineError, Rows};
 use super::{DEVICES_MAX, HEAD_BYTES, LINE_BYTES_MAX};
 use crate::exit::{Failure, Outcome};
 use crate::files::not_text;
 use crate::output::note;
 
-/// What devices are asked as that do not say it themselves, and what a list is held against.
+/// Defaults for omitted fields, and the names to validate a list against.
 #[derive(Clone, Debug, Default)]
 pub struct Defaults {
     /// Product.
     pub product: Option<String>,
-    /// Release that they run.
+    /// Installed release.
     pub release: Option<String>,
-    /// What the catalog knows, before the change and after it.
+    /// Names in the catalog before or after the change.
     pub names: Names,
 }
 
 impl Defaults {
-    /// Completes a request.
+    /// Sets the default release if the device reports no installed software.
     pub fn complete(&self, mut device: CheckRequest) -> CheckRequest {
-        let says_nothing = device.release.is_none() && device.bundle.is_none() && device.version.is_none();
-        if says_nothing {
+        let is_unspecified = device.release.is_none() && device.bundle.is_none() && device.version.is_none();
+        if is_unspecified {
             device.release.clone_from(&self.release);
         }
         device
     }
 }
 
-/// Calls `each` for every device of the file (`-`: standard input), in order, and says what is odd about the list.
-///
-/// # Errors
-/// The first line that cannot be read, with its number; nothing after it is read.
+/// Calls `each` for every device in a file (`-`: standard input) and prints warnings. Stops at the first invalid line.
 pub fn read(path: &Path, encoding: Option<&str>, defaults: &Defaults, each: impl FnMut(CheckRequest)) -> Outcome {
     let name = path.display().to_string();
     let open = || -> std::io::Result<Box<dyn Read>> {
@@ -64,15 +61,15 @@ fn read_from(
 ) -> Outcome<Vec<String>> {
     let unreadable = |error: std::io::Error| Failure::usage(format!("cannot read {name}: {error}"));
     let (head, rest) = split(file).map_err(unreadable)?;
-    let shown = text::encoding(&head).map_err(|error| match error {
+    let detected = text::encoding(&head).map_err(|error| match error {
         text::NotText::Foreign(what) => {
-            Failure::usage(format!("{name}: is {what}: save the sheet as \"CSV UTF-8\", and name that file"))
+            Failure::usage(format!("{name}: is {what}: save the sheet as \"CSV UTF-8\" and use that file"))
         }
         other => not_text(name, &other),
     })?;
-    let encoding = match shown {
-        // What is not UTF-8 after all shall be named, not replaced.
-        Some(shown) => Some(shown).filter(|shown| *shown != UTF_8),
+    let encoding = match detected {
+        // Pass UTF-8 through undecoded, so that invalid bytes are reported instead of replaced.
+        Some(detected) => Some(detected).filter(|detected| *detected != UTF_8),
         None => encoding.map(named).transpose()?,
     };
     let decoded = DecodeReaderBytesBuilder::new()
@@ -82,22 +79,22 @@ fn read_from(
         .utf8_passthru(true)
         .build(Cursor::new(head).chain(rest));
     let (head, rest) = split(LineEnds::new(decoded)).map_err(unreadable)?;
-    let whole = Cursor::new(&head).chain(BufReader::new(rest));
-    let mut list = List { defaults, each, count: 0, doubts: ListWarnings::default(), warnings: Vec::new() };
+    let input = Cursor::new(&head).chain(BufReader::new(rest));
+    let mut list = List { defaults, each, count: 0, row_warnings: ListWarnings::default(), warnings: Vec::new() };
     let read = match head.trim_ascii_start().first() {
         None => Ok(()),
-        Some(b'{') => list.json(whole),
+        Some(b'{') => list.json(input),
         Some(b'[' | b'<') => {
-            Err(Broken { line: 1, rule: "must be CSV with a header, or a check request in JSON on each line".to_owned() })
+            Err(LineError { line: 1, rule: "must be CSV with a header, or a check request in JSON on each line".to_owned() })
         }
-        Some(_) => list.table(&head, whole),
+        Some(_) => list.table(&head, input),
     };
-    read.map_err(|Broken { line, rule }| Failure::usage(format!("{name}:{line}: {rule}")))?;
+    read.map_err(|LineError { line, rule }| Failure::usage(format!("{name}:{line}: {rule}")))?;
     if list.count == 0 {
-        list.warnings.push("names no device".to_owned());
+        list.warnings.push("contains no devices".to_owned());
     }
-    let whole = list.warnings.iter().map(|warning| format!("{name}: {warning}"));
-    Ok(whole.chain(list.doubts.sentences(name)).collect())
+    let general = list.warnings.iter().map(|warning| format!("{name}: {warning}"));
+    Ok(general.chain(list.row_warnings.messages(name)).collect())
 }
 
 /// A list that is being read.
@@ -105,29 +102,29 @@ struct List<'a, F> {
     defaults: &'a Defaults,
     each: F,
     count: u64,
-    doubts: ListWarnings,
+    row_warnings: ListWarnings,
     warnings: Vec<String>,
 }
 
 impl<F: FnMut(CheckRequest)> List<'_, F> {
-    fn add(&mut self, line: u64, device: Result<CheckRequest, String>) -> Result<(), Broken> {
-        let refuse = |rule| Broken { line, rule };
+    fn add(&mut self, line: u64, device: Result<CheckRequest, String>) -> Result<(), LineError> {
+        let refuse = |rule| LineError { line, rule };
         self.count += 1;
         if self.count > DEVICES_MAX {
             return Err(refuse(format!("list must have at most {DEVICES_MAX} devices")));
         }
         let device = device.map_err(refuse)?;
-        self.doubts.look(line, &device, &self.defaults.names);
+        self.row_warnings.check(line, &device, &self.defaults.names);
         (self.each)(self.defaults.complete(device));
         Ok(())
     }
 
-    /// A check request on each line.
-    fn json(&mut self, mut input: impl BufRead) -> Result<(), Broken> {
+    /// Reads JSON Lines.
+    fn json(&mut self, mut input: impl BufRead) -> Result<(), LineError> {
         let limit = u64::try_from(LINE_BYTES_MAX).unwrap_or(u64::MAX) + 1;
         let mut text = Vec::new();
         for line in 1.. {
-            let refuse = |rule: String| Broken { line, rule };
+            let refuse = |rule: String| LineError { line, rule };
             text.clear();
             let read = input.by_ref().take(limit).read_until(b'\n', &mut text).map_err(|error| refuse(error.to_string()))?;
             if read == 0 {
@@ -144,8 +141,8 @@ impl<F: FnMut(CheckRequest)> List<'_, F> {
         Ok(())
     }
 
-    /// A header, and a device in each row below it.
-    fn table(&mut self, head: &[u8], input: impl BufRead) -> Result<(), Broken> {
+    /// Reads CSV.
+    fn table(&mut self, head: &[u8], input: impl BufRead) -> Result<(), LineError> {
         let names = &self.defaults.names;
         let table = columns::find(head, names)?;
         self.warnings = table.warnings;
@@ -155,7 +152,7 @@ impl<F: FnMut(CheckRequest)> List<'_, F> {
         }
         while let Some(row) = rows.read()? {
             let fields = cells::fields(&table.columns, table.separator, &row, names);
-            if let Some(fields) = fields.map_err(|rule| Broken { line: row.line, rule })? {
+            if let Some(fields) = fields.map_err(|rule| LineError { line: row.line, rule })? {
                 let text = serde_json::Value::Object(fields).to_string();
                 self.add(row.line, from_json(&text, self.defaults))?;
             }
@@ -164,7 +161,7 @@ impl<F: FnMut(CheckRequest)> List<'_, F> {
     }
 }
 
-/// The first bytes, and what follows them.
+/// Reads the first [`HEAD_BYTES`], and returns them with the remaining input.
 fn split<R: Read>(mut input: R) -> std::io::Result<(Vec<u8>, R)> {
     let mut head = Vec::new();
     input.by_ref().take(HEAD_BYTES).read_to_end(&mut head)?;
@@ -176,9 +173,9 @@ fn named(label: &str) -> Outcome<&'static Encoding> {
         .ok_or_else(|| Failure::usage(format!("encoding: {label:?} must be the name of an encoding, such as windows-1252")))
 }
 
-/// A check request, but that the product may be left out.
+/// Parses a check request in which the product is optional.
 fn from_json(text: &str, defaults: &Defaults) -> Result<CheckRequest, String> {
-    // Of a field that stands twice the last one counts.
+    // For duplicate keys the last one wins, so the default goes first.
     let with_product = defaults.product.as_ref().and_then(|product| {
         let rest = text.trim_start().strip_prefix('{')?;
         let comma = if rest.trim_start().starts_with('}') { "" } else { "," };
@@ -193,7 +190,7 @@ fn from_json(text: &str, defaults: &Defaults) -> Result<CheckRequest, String> {
     }
 }
 
-/// The product that lines may leave out: the one that is named, or the only one there is.
+/// The only product, if there is exactly one.
 pub fn default_product<'p>(products: impl IntoIterator<Item = &'p str>) -> Option<String> {
     let mut products = products.into_iter();
     match (products.next(), products.next()) {
@@ -232,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn csv_and_json_lines_say_the_same() {
+    fn csv_and_json_lines_are_equivalent() {
         let csv = list("device,version,attr.model,tags\nd1,1.0.0,\"a,\"\"b\"\"\",x;y\nd2,,,\n").unwrap();
         let json = list("{\"device\":\"d1\",\"version\":\"1.0.0\",\"attributes\":{\"model\":\"a,\\\"b\\\"\"},\"tags\":[\"x\",\"y\"]}\r\n\n{\"device\":\"d2\"}").unwrap();
         assert_eq!(csv, json);
@@ -244,7 +241,7 @@ mod tests {
     const PLAIN: &str = "device,release,attr.model,tags\nd1,r0,Käpt,x;y\nd2,,kelp,\n";
 
     #[test]
-    fn a_list_says_the_same_however_a_spreadsheet_saved_it() {
+    fn spreadsheet_dialects_are_equivalent() {
         let expected = list(PLAIN).unwrap();
         assert_eq!(expected.len(), 2);
         let semicolons = "Device;Release;ATTR.MODEL;Tags\r\nd1;r0;Käpt;x,y\r\nd2;;kelp;\r\n";
@@ -283,15 +280,15 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_named_by_its_line() {
+    fn errors_name_their_line() {
         for (text, expected) in [
             ("device,relase\n", "fleet:1: column \"relase\" may mean release"),
             ("device,device\n", "fleet:1: column \"device\" must not occur twice"),
-            ("device,tags\nd1\n", "fleet:2: row of 1 cells must have 2"),
-            ("device,tags\nd1,x,y\n", "fleet:2: row of 3 cells must have 2, as the header: \"y\" has no column"),
+            ("device,tags\nd1\n", "fleet:2: row has 1 cell, but the header has 2"),
+            ("device,tags\nd1,x,y\n", "fleet:2: row has 3 cells, but the header has 2: \"y\" has no column"),
             ("device\n\"d1\n", "fleet:2: quotes must be closed"),
             ("device,notes\nd1,\"5\nd2,x\nd3,\"\n", "fleet:2: quotes must be closed"),
-            ("group\nx\n", "fleet:2: group: \"x\" must be a whole number"),
+            ("group\nx\n", "fleet:2: group: \"x\" must be a non-negative integer"),
             ("group\n9\n", "fleet:2: group"),
             ("device,version\nd1,1.0.0\nd2,01.02.2024\n", "fleet:3: version: \"01.02.2024\" is a date"),
             ("{\"device\":\"d1\"}\n{\"device\":\n", "fleet:2: body is no JSON object"),
@@ -305,27 +302,27 @@ mod tests {
     }
 
     #[test]
-    fn what_may_be_damaged_is_said_once() {
+    fn each_warning_is_reported_once() {
         let warnings = |text: &str| read(text.as_bytes(), None).unwrap().1;
         assert_eq!(
             warnings("device,release,version,owner\nd1,r0,,me\nd2,r9,,\nd3,r9,,\nd4,,1.0,\n"),
             [
-                "fleet: passed over, since devices do not tell it: owner",
-                "fleet:3: \"r9\" is a release that is not in the catalog (and in 1 more rows)",
-                "fleet:5: \"1.0\" is a version of fewer than three numbers: a spreadsheet may have shortened it",
+                "fleet: ignored columns: owner",
+                "fleet:3: \"r9\" is a release that is not in the catalog (and in 1 more row)",
+                "fleet:5: \"1.0\" is a version with fewer than three components: a spreadsheet may have shortened it",
             ]
         );
         assert!(warnings(PLAIN).is_empty());
         for value in ["KELP", "kelp.", "ｋｅｌｐ"] {
-            let expected = format!("fleet:2: {value:?} is a text that the catalog writes otherwise");
+            let expected = format!("fleet:2: {value:?} is a value that the catalog spells differently");
             assert!(warnings(&format!("device,attr.model\nd1,{value}\n"))[0].starts_with(&expected), "{value}");
         }
         assert_eq!(
             warnings("device,product\nd1,os\nd1,app\nd1,os\nd1,os\n"),
-            ["fleet:4: \"d1\" is a device that stands in an earlier row: each row counts (and in 1 more rows)"]
+            ["fleet:4: \"d1\" is a duplicate device: each row is counted (and in 1 more row)"]
         );
         for nobody in ["", "\n", "device\n"] {
-            assert_eq!(warnings(nobody), ["fleet: names no device"]);
+            assert_eq!(warnings(nobody), ["fleet: contains no devices"]);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Rows of CSV, one at a time: in quotes a cell may hold separators and line ends, and a row has a bound.
+//! Streaming CSV reader with bounded rows and line numbers.
 
 use std::io::{self, BufRead, Read};
 
@@ -6,16 +6,16 @@ use csv_core::{ReadRecordResult, Reader, ReaderBuilder};
 
 use super::{COLUMNS_MAX, LINE_BYTES_MAX};
 
-/// What is wrong, and in which line.
+/// A parse error and its line.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Broken {
+pub struct LineError {
     /// From 1.
     pub line: u64,
-    /// The rule.
+    /// The violated rule.
     pub rule: String,
 }
 
-/// Reads rows; blank lines are none.
+/// Reads rows, skipping blank lines.
 pub struct Rows<R> {
     input: R,
     reader: Reader,
@@ -40,7 +40,7 @@ impl<'a> Row<'a> {
         begins.zip(self.ends).map(move |(begin, end)| &text[begin..*end])
     }
 
-    /// How many.
+    /// Number of cells.
     pub fn len(&self) -> usize {
         self.ends.len()
     }
@@ -54,29 +54,29 @@ impl<R: BufRead> Rows<R> {
     }
 
     /// The next row; `None` after the last.
-    pub fn read(&mut self) -> Result<Option<Row<'_>>, Broken> {
+    pub fn read(&mut self) -> Result<Option<Row<'_>>, LineError> {
         let (mut bytes, mut cells) = (0, 0);
         loop {
-            let input = self.input.fill_buf().map_err(|error| Broken { line: self.reader.line(), rule: error.to_string() })?;
-            // One more line end does no harm behind the last row, unless a quote is still open: then it is content.
-            let is_over = input.is_empty();
-            let input = if is_over { &b"\n"[..] } else { input };
+            let input = self.input.fill_buf().map_err(|error| LineError { line: self.reader.line(), rule: error.to_string() })?;
+            // An extra newline at EOF terminates the last row, unless a quote is still open.
+            let is_eof = input.is_empty();
+            let input = if is_eof { &b"\n"[..] } else { input };
             let (result, read, written, ended) = self.reader.read_record(input, &mut self.text[bytes..], &mut self.ends[cells..]);
-            if !is_over {
+            if !is_eof {
                 self.input.consume(read);
             }
             (bytes, cells) = (bytes + written, cells + ended);
             match result {
                 ReadRecordResult::Record => break,
-                ReadRecordResult::InputEmpty if !is_over => {}
+                ReadRecordResult::InputEmpty if !is_eof => {}
                 ReadRecordResult::InputEmpty | ReadRecordResult::End if bytes + cells == 0 => return Ok(None),
                 ReadRecordResult::InputEmpty | ReadRecordResult::End => {
-                    return Err(self.broken(bytes, "quotes must be closed: they open in this row and never end".to_owned()));
+                    return Err(self.error(bytes, "quotes must be closed: a quote in this row is unterminated".to_owned()));
                 }
                 ReadRecordResult::OutputFull | ReadRecordResult::OutputEndsFull => {
                     let rule =
                         format!("row must be at most {LINE_BYTES_MAX} bytes in {COLUMNS_MAX} cells; is a quote left open?");
-                    return Err(self.broken(bytes, rule));
+                    return Err(self.error(bytes, rule));
                 }
             }
         }
@@ -86,32 +86,31 @@ impl<R: BufRead> Rows<R> {
             Err(error) => {
                 let byte = self.text[error.valid_up_to()];
                 let rule = format!(
-                    "byte 0x{byte:02X} is not UTF-8: save the list as \"CSV UTF-8\", or name its encoding with --encoding, such as windows-1252"
+                    "byte 0x{byte:02X} is not UTF-8: save the list as \"CSV UTF-8\", or set --encoding, e.g. windows-1252"
                 );
-                Err(Broken { line, rule })
+                Err(LineError { line, rule })
             }
         }
     }
 
-    /// The line in which what was read last began, if its end has not been read.
+    /// The first line of the current row, provided that its terminator has not been read.
     fn begin(&self, bytes: usize) -> u64 {
         let within = self.text[..bytes].iter().filter(|byte| **byte == b'\n').count();
         self.reader.line().saturating_sub(u64::try_from(within).unwrap_or(u64::MAX))
     }
 
-    fn broken(&self, bytes: usize, rule: String) -> Broken {
-        Broken { line: self.begin(bytes), rule }
+    fn error(&self, bytes: usize, rule: String) -> LineError {
+        LineError { line: self.begin(bytes), rule }
     }
 }
 
-/// Hands on what it reads with every line end as `\n`.
+/// A reader that converts CR and CRLF to LF.
 pub struct LineEnds<R> {
     input: R,
     is_after_return: bool,
 }
 
 impl<R> LineEnds<R> {
-    /// Over any reader.
     pub fn new(input: R) -> Self {
         Self { input, is_after_return: false }
     }
@@ -145,8 +144,8 @@ mod tests {
 
     use super::*;
 
-    fn rows(text: &str) -> Result<Vec<(u64, Vec<String>)>, Broken> {
-        // A small buffer, so that rows are put together from pieces.
+    fn rows(text: &str) -> Result<Vec<(u64, Vec<String>)>, LineError> {
+        // A tiny buffer makes rows span several reads.
         let mut rows = Rows::new(BufReader::with_capacity(3, LineEnds::new(text.as_bytes())), b',');
         let mut all = Vec::new();
         while let Some(row) = rows.read()? {
@@ -156,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn cells_keep_what_stands_in_quotes_and_rows_know_their_line() {
+    fn quoted_cells_and_line_numbers_survive_any_line_ending() {
         let cells = |cells: &[&str]| cells.iter().map(|cell| (*cell).to_owned()).collect::<Vec<_>>();
         for end in ["\n", "\r\n", "\r"] {
             let text = "a,b\n\n\"x,\"\"1\"\"\",\"two\nlines\"\n,\nlast,".replace('\n', end);
@@ -173,10 +172,10 @@ mod tests {
 
     #[test]
     fn an_open_quote_is_named_by_the_line_where_it_opens() {
-        let broken = rows("a\nb\n\"c\nd\ne\n").unwrap_err();
-        assert!(broken.line == 3 && broken.rule.contains("must be closed"), "{broken:?}");
+        let error = rows("a\nb\n\"c\nd\ne\n").unwrap_err();
+        assert!(error.line == 3 && error.rule.contains("must be closed"), "{error:?}");
         assert_eq!(rows("a\n\"").unwrap_err().line, 2);
-        let broken = rows(&format!("a\n{}", "x".repeat(LINE_BYTES_MAX + 1))).unwrap_err();
-        assert!(broken.line == 2 && broken.rule.contains("must be at most"), "{broken:?}");
+        let error = rows(&format!("a\n{}", "x".repeat(LINE_BYTES_MAX + 1))).unwrap_err();
+        assert!(error.line == 2 && error.rule.contains("must be at most"), "{error:?}");
     }
 }

@@ -5,18 +5,19 @@ use std::path::Path;
 
 use anyhow::{Context as _, anyhow};
 use futures_util::{StreamExt as _, stream};
+use tidegate_client::Client;
 use tidegate_client::admin::v1 as admin;
-use tidegate_client::{Client, Consistency};
-use tidegate_model::{Object, ObjectKind};
+use tidegate_model::{Bundle, ObjectKind};
 use tidegate_platform::Platform;
-use tidegate_proto::edge::v1::FetchPieceRequest;
 use tidegate_server::backup::{self, ContentId, FILES_FOLDER, PieceList, PieceStore, RequiredFile};
 use tidegate_server::new_epoch::PAYLOADS_FOLDER;
 
-use super::{incomplete, local, progress};
+use super::{incomplete, local};
+use crate::commands::hosted::fetch_piece;
 use crate::commands::upload::{Upload, upload_pieces};
 use crate::exit::{Failure, Outcome};
 use crate::output::note;
+use crate::{lookup, progress};
 
 /// Pieces downloaded concurrently.
 const DOWNLOADS_MAX: usize = 4;
@@ -46,7 +47,7 @@ pub async fn download(client: &Client, store: &PieceStore, files: &[RequiredFile
     Ok(missing)
 }
 
-/// Fails if no node answers, so that a run does not wait out the timeout once per file. A refusal is an answer.
+/// Fails if no node responds, so that a run does not wait out the timeout once per file. A rejection counts as a response.
 async fn ensure_reachable(client: &Client) -> Outcome {
     match client.cluster_status().await.map_err(Failure::from) {
         Err(failure @ Failure::Unreachable(_)) => Err(failure),
@@ -88,7 +89,7 @@ impl<P: FnMut(u64)> Download<'_, P> {
             }
         }
         let client = &self.client.for_files();
-        let fetches = stream::iter(wanted).map(|(piece, len)| async move { (piece, fetch_piece(client, piece, len).await) });
+        let fetches = stream::iter(wanted).map(|(piece, len)| async move { (piece, fetch_piece(client, piece.0, len).await) });
         let mut fetches = fetches.buffer_unordered(DOWNLOADS_MAX);
         while let Some((piece, bytes)) = fetches.next().await {
             let bytes = bytes?;
@@ -104,38 +105,19 @@ impl<P: FnMut(u64)> Download<'_, P> {
     }
 }
 
-/// The bytes of a piece, unverified.
-async fn fetch_piece(client: &Client, piece: ContentId, len: u64) -> Outcome<Vec<u8>> {
-    let piece_bytes = u32::try_from(len).expect("the length of a piece fits 32 bits");
-    let mut request = FetchPieceRequest { piece: piece.0.to_vec().into(), from: 0, piece_bytes, bytes_max: 0 };
-    let mut bytes = Vec::new();
-    while request.from < len {
-        let data = client.piece(&request).await?.data;
-        if data.is_empty() {
-            break;
-        }
-        bytes.extend_from_slice(&data);
-        request.from = bytes.len() as u64;
-    }
-    Ok(bytes)
-}
-
-/// `cluster restore-files`: uploads what the cluster lacks from a backup, a backup folder or a node's data folder.
+/// `cluster restore-files`: uploads what the cluster lacks from a backup, a backup directory or a node's data directory.
 pub async fn restore_files(client: &Client, from: &Path) -> Outcome {
     let candidates = if from.is_file() {
         vec![backup::files_of(from)]
     } else {
         vec![from.join(FILES_FOLDER), from.join(PAYLOADS_FOLDER), from.to_owned()]
     };
-    let folder = candidates.iter().find(|folder| folder.join("lists").is_dir()).ok_or_else(|| {
-        Failure::usage(format!("{} holds no readable files: name a backup taken with --files, or a data folder", from.display()))
+    let directory = candidates.iter().find(|directory| directory.join("lists").is_dir()).ok_or_else(|| {
+        Failure::usage(format!("{} contains no readable files: specify a --files backup or a data directory", from.display()))
     })?;
-    let store = PieceStore::for_reading(Platform::system().vfs, folder);
-    let objects = client.list(ObjectKind::Bundle, None, Consistency::Linearizable).await?.value;
-    let files = RequiredFile::of_bundles(objects.iter().filter_map(|object| match object {
-        Object::Bundle(bundle) => Some(&bundle.body),
-        _ => None, // A list holds one kind.
-    }));
+    let store = PieceStore::for_reading(Platform::system().vfs, directory);
+    let bundles = lookup::list::<Bundle>(client, ObjectKind::Bundle, None).await?;
+    let files = RequiredFile::of_bundles(bundles.iter());
     let (mut restored, mut missing) = (0, Vec::new());
     let mut progress = progress::counter("checking files", &files);
     for file in &files {
@@ -155,9 +137,6 @@ pub async fn restore_files(client: &Client, from: &Path) -> Outcome {
 }
 
 async fn is_in_cluster(client: &Client, file: ContentId) -> Outcome<bool> {
-    match client.for_files().payload(&file.to_string()).await {
-        Ok(found) => Ok(found.nodes.len() >= found.needed as usize),
-        Err(error) if error.code() == "NOT_FOUND" => Ok(false),
-        Err(error) => Err(error.into()),
-    }
+    let found = lookup::optional(client.for_files().payload(&file.to_string()).await)?;
+    Ok(found.is_some_and(|found| found.nodes.len() >= found.needed as usize))
 }

@@ -1,7 +1,6 @@
-//! Kinds of objects and their fields, out of the reference page that a test compares with what is read.
+//! Field documentation, parsed from the manifest reference, which a test keeps in sync with the parser.
 //!
-//! The page is followed as its readers follow it: where the value of a field links to a section with a table of fields, those are
-//! the fields within it.
+//! A link from a field's type to a section with a field table denotes nested fields.
 
 use tidegate_manifest::tree::{Budget, read};
 use tidegate_model::ObjectKind;
@@ -10,27 +9,27 @@ use super::plain;
 
 const PAGE: &str = include_str!("../../../../../docs/reference/manifests.md");
 
-/// A field as its row in a table says it.
+/// A row of a field table.
 struct Field {
     name: String,
     value: String,
     default: String,
     meaning: String,
-    /// Sections with the fields within it.
-    within: Vec<String>,
+    /// Anchors of the sections with its nested fields.
+    children: Vec<String>,
 }
 
 /// A section with a table of fields.
 struct Section {
-    /// What stands there beside tables.
+    /// The section's content other than field tables.
     text: String,
     fields: Vec<Field>,
 }
 
-/// What is known of a kind or a field, such as `policy` or `policy.stages.gate`; the name is that of the page.
-pub fn find(asked: &str) -> Option<(String, String)> {
-    let asked = asked.trim().trim_matches('.').to_lowercase().replace("[]", "");
-    let (first, rest) = asked.split_once('.').unwrap_or((&asked, ""));
+/// The canonical name and documentation of a kind or field, e.g. `policy.stages.gate`.
+pub fn find(query: &str) -> Option<(String, String)> {
+    let query = query.trim().trim_matches('.').to_lowercase().replace("[]", "");
+    let (first, rest) = query.split_once('.').unwrap_or((&query, ""));
     let kind = crate::names::kind(first).map_or(first, |kind| kind.as_str());
     let mut section = section(kind)?;
     let (mut path, mut rest) = (kind.to_owned(), rest);
@@ -41,12 +40,12 @@ pub fn find(asked: &str) -> Option<(String, String)> {
         if rest.is_empty() {
             return Some((path.clone(), of_field(&path, field, &section)));
         }
-        section = field.within.iter().find_map(|within| self::section(within))?;
+        section = field.children.iter().find_map(|children| self::section(children))?;
     }
     Some((path.clone(), of_kind(&path, &section)))
 }
 
-/// Kinds, and the fields that they have at once.
+/// All kinds and their top-level fields.
 pub fn names() -> Vec<String> {
     let of = |kind: ObjectKind| {
         let fields = section(kind.as_str()).map_or(Vec::new(), |section| section.fields);
@@ -73,16 +72,16 @@ fn of_kind(path: &str, section: &Section) -> String {
 
 fn of_field(path: &str, field: &Field, section: &Section) -> String {
     let mut out = format!("# {path}\n\n{}", line(path.rsplit('.').next().unwrap_or(path), field));
-    // Fields within it stand in the same table under its name, or in a section of their own.
+    // Nested fields are either dotted names in the same table, or in a linked section.
     let nested =
         section.fields.iter().filter(|other| other.name.len() > field.name.len() && starts_with(&other.name, &field.name));
-    let mut within: String = nested.map(|other| line(&other.name, other)).collect();
-    for section in field.within.iter().filter_map(|within| self::section(within)) {
-        within.push_str(&section.text);
-        within.extend(section.fields.iter().map(|field| line(&field.name, field)));
+    let mut children: String = nested.map(|other| line(&other.name, other)).collect();
+    for section in field.children.iter().filter_map(|children| self::section(children)) {
+        children.push_str(&section.text);
+        children.extend(section.fields.iter().map(|field| line(&field.name, field)));
     }
-    if !within.is_empty() {
-        out.push_str(&format!("\nWithin it:\n\n{within}"));
+    if !children.is_empty() {
+        out.push_str(&format!("\nFields:\n\n{children}"));
     }
     out
 }
@@ -126,20 +125,20 @@ fn section(name: &str) -> Option<Section> {
 }
 
 fn field(name: &str, value: &str, default: &str, meaning: &str) -> Field {
-    let within = value.split("](#").skip(1).filter_map(|rest| rest.split(')').next()).map(str::to_owned).collect();
+    let children = value.split("](#").skip(1).filter_map(|rest| rest.split(')').next()).map(str::to_owned).collect();
     let text = |cell: &str| plain(&cell.replace('`', ""));
-    Field { name: name.replace(['`', '*'], ""), value: text(value), default: text(default), meaning: text(meaning), within }
+    Field { name: name.replace(['`', '*'], ""), value: text(value), default: text(default), meaning: text(meaning), children }
 }
 
-/// The manifests of this kind that the page shows.
+/// The page's example manifests of this kind.
 fn example(kind: &str) -> Option<String> {
     let blocks = PAGE.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next());
     let documents = blocks.flat_map(|block| block.split("---\n"));
-    let is_it = |document: &&str| {
+    let has_kind = |document: &&str| {
         let (nodes, _) = read("example", document, &mut Budget::default());
         nodes.first().and_then(|node| node.get("kind")).is_some_and(|found| found.quote() == kind)
     };
-    let found: Vec<&str> = documents.filter(is_it).collect();
+    let found: Vec<&str> = documents.filter(has_kind).collect();
     (!found.is_empty()).then(|| found.join("---\n"))
 }
 
@@ -169,7 +168,7 @@ mod tests {
         let bake = find("policy.stages.gate.bake").unwrap();
         assert_eq!(bake.0, "policy.stages.gate.bake");
         assert!(bake.1.contains("  bake: duration; default: 0s\n"), "{}", bake.1);
-        assert!(find("Policies.stages").unwrap().1.contains("Within it:"), "a kind is taken as it is typed");
+        assert!(find("Policies.stages").unwrap().1.contains("Fields:"), "a kind is taken as it is typed");
         assert!(find("release.urgency").unwrap().1.contains("urgency.critical_below: version; required"));
         assert!(
             find("release.urgency.critical_below").is_some() && find("release.colour").is_none() && find("nothing").is_none()

@@ -1,39 +1,40 @@
-//! The report that build servers read: one suite, one case per file.
+//! JUnit XML report: one suite, with one case per file.
 
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use super::{FileResult, Verdict};
 
-/// The whole report as XML. Failing steps are failures, files that are no tests are errors.
-pub(super) fn report(played: &[FileResult], took: Duration) -> String {
-    let failures = played.iter().filter(|one| matches!(&one.verdict, Verdict::FileResult(report) if !report.passed())).count();
-    let errors = played.iter().filter(|one| matches!(one.verdict, Verdict::Unreadable(_))).count();
+/// Failed steps become failures, and invalid files become errors.
+pub(super) fn report(results: &[FileResult], elapsed: Duration) -> String {
+    let failures = results.iter().filter(|result| matches!(&result.verdict, Verdict::Ran(report) if !report.passed())).count();
+    let errors = results.iter().filter(|result| matches!(result.verdict, Verdict::Unreadable(_))).count();
     let mut out = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
     let counts = format!(
         "tests=\"{}\" failures=\"{failures}\" errors=\"{errors}\" skipped=\"0\" time=\"{:.3}\"",
-        played.len(),
-        took.as_secs_f64()
+        results.len(),
+        elapsed.as_secs_f64()
     );
     line(&mut out, format_args!("<testsuites name=\"tidegate test\" {counts}>"));
     line(&mut out, format_args!("<testsuite name=\"rollout tests\" {counts}>"));
-    for one in played {
-        case(&mut out, one);
+    for result in results {
+        case(&mut out, result);
     }
     out.push_str("</testsuite>\n</testsuites>\n");
     out
 }
 
-fn case(out: &mut String, one: &FileResult) {
-    let file = escaped(&one.source_name);
-    let name = match &one.verdict {
-        Verdict::FileResult(report) => escaped(&report.name),
+fn case(out: &mut String, result: &FileResult) {
+    let file = escaped(&result.source_name);
+    let name = match &result.verdict {
+        Verdict::Ran(report) => escaped(&report.name),
         Verdict::Unreadable(_) => file.clone(),
     };
-    let head = format!("<testcase name=\"{name}\" classname=\"{file}\" file=\"{file}\" time=\"{:.3}\"", one.took.as_secs_f64());
-    let trouble = match &one.verdict {
-        Verdict::FileResult(report) => report.failure.as_ref().map(|failure| {
-            let message = format!("step {}: expected {}, came {}", failure.step, failure.expected, failure.came);
+    let head =
+        format!("<testcase name=\"{name}\" classname=\"{file}\" file=\"{file}\" time=\"{:.3}\"", result.elapsed.as_secs_f64());
+    let problem = match &result.verdict {
+        Verdict::Ran(report) => report.failure.as_ref().map(|failure| {
+            let message = format!("step {}: expected {}, got {}", failure.step, failure.expected, failure.came);
             ("failure", message, failure.to_string())
         }),
         Verdict::Unreadable(errors) => {
@@ -41,7 +42,7 @@ fn case(out: &mut String, one: &FileResult) {
             Some(("error", all.first().cloned().unwrap_or_default(), all.join("\n")))
         }
     };
-    match trouble {
+    match problem {
         None => line(out, format_args!("{head}/>")),
         Some((kind, message, detail)) => {
             line(out, format_args!("{head}>"));
@@ -55,7 +56,7 @@ fn line(out: &mut String, text: std::fmt::Arguments<'_>) {
     writeln!(out, "{text}").expect("writing to a string cannot fail");
 }
 
-/// Text as XML; characters that XML cannot say are replaced.
+/// Escapes text, replacing characters that XML does not allow.
 fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
@@ -78,10 +79,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_that_are_no_tests_are_errors_and_texts_are_escaped() {
+    fn invalid_files_are_errors_and_text_is_escaped() {
         let source = tidegate_manifest::Source { name: "a<b>.yaml".to_owned(), text: "name: \"x & y\"\n".to_owned() };
         let verdict = Verdict::Unreadable(tidegate_scenario::load(&source).expect_err("it has no steps"));
-        let text = report(&[FileResult { source_name: source.name, verdict, took: Duration::ZERO }], Duration::from_secs(1));
+        let text = report(&[FileResult { source_name: source.name, verdict, elapsed: Duration::ZERO }], Duration::from_secs(1));
         assert!(text.contains("tests=\"1\" failures=\"0\" errors=\"1\""), "{text}");
         assert!(text.contains("classname=\"a&lt;b&gt;.yaml\""), "{text}");
         assert!(text.contains("steps: must be given"), "{text}");

@@ -1,0 +1,136 @@
+//! Counts what devices are offered before and after a change.
+
+use std::collections::BTreeMap;
+
+use tidegate_check::{BorrowedRequest, CheckRequest};
+use tidegate_eligibility::{Request, Snapshot, Stamp, compile, decide};
+use tidegate_machine::settings::CLUSTER_VERSION_MAX;
+use tidegate_machine::{Genesis, InvalidState, Rejection, State};
+use tidegate_model::{Catalog, CatalogChange, Command, Entry, Object, Principal, RequestId, Seed, Timestamp};
+
+/// The offered release (for an override, the bundle), if any, and the reason code.
+pub type Decision = (Option<String>, &'static str);
+
+/// Counts of one comparison.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct FleetComparison {
+    /// Number of devices compared.
+    pub devices: u64,
+    /// Number of devices for each pair of decisions before and after.
+    pub moves: BTreeMap<(Decision, Decision), u64>,
+}
+
+impl FleetComparison {
+    /// Evaluates one device against both snapshots.
+    pub fn add(&mut self, before: &Snapshot, after: &Snapshot, device: &CheckRequest, now: Timestamp) {
+        let borrowed = BorrowedRequest::from(device);
+        let request = borrowed.as_request();
+        self.devices += 1;
+        *self.moves.entry((decision(before, &request, now), decision(after, &request, now))).or_default() += 1;
+    }
+
+    /// Device counts before and after for each decision, offers first.
+    pub fn rows(&self) -> Vec<(&Decision, u64, u64)> {
+        let mut rows: BTreeMap<&Decision, (u64, u64)> = BTreeMap::new();
+        for ((before, after), count) in &self.moves {
+            rows.entry(before).or_default().0 += count;
+            rows.entry(after).or_default().1 += count;
+        }
+        let mut rows: Vec<_> = rows.into_iter().map(|(decision, (before, after))| (decision, before, after)).collect();
+        rows.sort_by_key(|(decision, ..)| decision.0.is_none());
+        rows
+    }
+
+    /// Number of devices whose offer changes.
+    pub fn changed(&self) -> u64 {
+        self.moves.iter().filter(|((before, after), _)| before.0 != after.0).map(|(_, count)| count).sum()
+    }
+}
+
+/// Why a change cannot be previewed.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The objects do not form a consistent catalog.
+    #[error(transparent)]
+    State(Box<InvalidState>),
+    /// The state machine rejects the command.
+    #[error(transparent)]
+    Rejected(Box<Rejection>),
+}
+
+/// The snapshots before and after applying `command` to a copy of the catalog.
+pub fn snapshots(
+    objects: &[Object],
+    config_version: u64,
+    command: Command,
+    now: Timestamp,
+) -> Result<(Snapshot, Snapshot), Error> {
+    let mut catalog = Catalog::default();
+    let changes: Vec<CatalogChange> = objects.iter().cloned().map(CatalogChange::Put).collect();
+    for change in &changes {
+        catalog.apply(change);
+    }
+    let stamp = |applied_index| Stamp { config_version: applied_index, epoch: 1, applied_index };
+    let before = compile(&Snapshot::empty(), &catalog, &changes, stamp(config_version));
+
+    let genesis = Genesis { version_base: 0, epoch: 1, bare_signatures: false };
+    let mut parts = State::new(genesis).at_cluster_version(CLUSTER_VERSION_MAX).parts();
+    parts.catalog = catalog;
+    parts.applied_index = config_version;
+    parts.config_version = config_version;
+    parts.changes_floor = config_version;
+    parts.log_time = now;
+    let mut state = State::from_parts(parts).map_err(|error| Error::State(error.into()))?;
+    let entry = Entry {
+        proposed_at: now,
+        principal: Principal::new("anonymous").expect("a valid name"),
+        auth_epoch: 0,
+        request_id: RequestId::new("comparison").expect("a valid ID"),
+        // The real salt will admit different devices, but about as many.
+        seed: Seed([0; 32]),
+        command,
+    };
+    let applied = tidegate_machine::apply(&mut state, config_version + 1, &entry);
+    applied.result.map_err(|rejection| Error::Rejected(rejection.into()))?;
+    let after = compile(&before, state.catalog(), &applied.changes, stamp(config_version + 1));
+    Ok((before, after))
+}
+
+fn decision(snapshot: &Snapshot, request: &Request<'_>, now: Timestamp) -> Decision {
+    let decision = decide(snapshot, request, now);
+    let target = decision.target.filter(|_| decision.is_offer());
+    let named = target.map(|target| target.release.map_or_else(|| target.bundle.id.to_string(), ToString::to_string));
+    (named, decision.reason.as_str())
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rows_add_up_on_both_sides() {
+        let offer = |id: &str| (Some(id.to_owned()), "OFFER_LATEST");
+        let none = (None, "UP_TO_DATE");
+        let comparison = FleetComparison {
+            devices: 10,
+            moves: BTreeMap::from([
+                ((none.clone(), offer("r1")), 7),
+                ((none.clone(), none.clone()), 2),
+                ((offer("r0"), offer("r1")), 1),
+            ]),
+        };
+        let (r0, r1) = (offer("r0"), offer("r1"));
+        assert_eq!(comparison.rows(), [(&r0, 1, 0), (&r1, 0, 8), (&none, 9, 2)]);
+        assert_eq!(comparison.changed(), 8);
+    }
+
+    #[test]
+    fn a_snapshot_compared_with_itself_changes_nobody() {
+        let mut comparison = FleetComparison::default();
+        let device = CheckRequest { product: "os".to_owned(), ..CheckRequest::default() };
+        comparison.add(&Snapshot::empty(), &Snapshot::empty(), &device, Timestamp::from_secs(0));
+        assert_eq!((comparison.devices, comparison.changed()), (1, 0));
+        assert_eq!(comparison.rows(), [(&(None, "UNKNOWN_PRODUCT"), 1, 1)]);
+    }
+}

@@ -1,0 +1,66 @@
+//! Health checks: turns the status that nodes report into findings with suggested fixes.
+
+mod alarms;
+mod cluster;
+mod discards;
+mod storage;
+
+pub use alarms::{alarms, away_since, diverged_pair};
+pub use cluster::{NodeProbe, of_cluster};
+pub use discards::{discards_summary, of_discards};
+pub use storage::of_storage;
+
+/// The first advice for any outage: replacing or recovering nodes can lose data, starting them cannot.
+pub const START_NODES: &str = "start the stopped nodes first: tidegate explain nodes-down";
+
+/// Severity of a finding, in ascending order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Severity {
+    /// The check passed.
+    Ok,
+    /// Needs attention, but the cluster works.
+    Warning,
+    /// Needs action now.
+    Problem,
+}
+
+impl Severity {
+    /// The label in reports.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Ok => "ok",
+            Self::Warning => "warning",
+            Self::Problem => "PROBLEM",
+        }
+    }
+}
+
+/// The result of one health check.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// How urgent it is.
+    pub severity: Severity,
+    /// What was checked, e.g. `node 2`.
+    pub about: String,
+    /// What was observed.
+    pub found: String,
+    /// The suggested fix; empty if the check passed.
+    pub advice: String,
+}
+
+impl Finding {
+    /// A passed check.
+    pub fn ok(about: &str, found: impl Into<String>) -> Self {
+        Self { severity: Severity::Ok, about: about.to_owned(), found: found.into(), advice: String::new() }
+    }
+
+    /// A finding of [`Severity::Warning`].
+    pub fn warning(about: &str, found: impl Into<String>, advice: impl Into<String>) -> Self {
+        Self { severity: Severity::Warning, about: about.to_owned(), found: found.into(), advice: advice.into() }
+    }
+
+    /// A finding of [`Severity::Problem`].
+    pub fn problem(about: &str, found: impl Into<String>, advice: impl Into<String>) -> Self {
+        Self { severity: Severity::Problem, ..Self::warning(about, found, advice) }
+    }
+}

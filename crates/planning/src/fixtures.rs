@@ -1,0 +1,38 @@
+//! Test fixtures.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use tidegate_model::{
+    BundleId, CohortId, InstallMode, Place, ProductId, Release, ReleaseId, Rollout, RolloutState, Timestamp, Urgency,
+};
+
+use crate::RolloutView;
+
+/// A release of cohort `stable` in its first stage.
+pub fn release(id: &str, state: RolloutState, next: Option<&str>) -> Release {
+    Release {
+        id: ReleaseId::new(id).unwrap(),
+        product: ProductId::new("os").unwrap(),
+        cohort: CohortId::new("stable").unwrap(),
+        bundle: BundleId::new("b1").unwrap(),
+        version: None,
+        version_requirement: None,
+        required: false,
+        disabled: false,
+        dead_end: false,
+        requirement: Default::default(),
+        urgency: Urgency::Normal,
+        install_mode: InstallMode::Auto,
+        published_at: None,
+        notes: String::new(),
+        consents: Default::default(),
+        place: Place::Latest,
+        linked: true,
+        next: next.map(|id| ReleaseId::new(id).unwrap()),
+        rollout: Rollout { state, stage_opened_at: Some(Timestamp::default()), ..Rollout::draft() },
+    }
+}
+
+/// A view without a policy or device counts.
+pub fn view(release: &Release) -> RolloutView<'_> {
+    RolloutView { release, policy: None, share: None, known_devices: None, next_change_at: None, as_of: Timestamp::from_secs(1) }
+}

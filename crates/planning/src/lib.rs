@@ -1,0 +1,21 @@
+//! Decisions behind operator commands: release plans, rollout reach, fleet comparison and cluster diagnosis.
+//!
+//! The crate is pure and knows no client or flags. Callers fetch the inputs, pass the time, and present the results, so every front
+//! end applies the same rules. Start with [`release::plan`].
+
+pub mod comparison;
+pub mod diagnosis;
+#[cfg(test)]
+mod fixtures;
+pub mod graph;
+mod inventory;
+mod plural;
+pub mod reach;
+pub mod release;
+pub mod staging;
+mod view;
+pub mod wait;
+
+pub use inventory::Inventory;
+pub use plural::plural;
+pub use view::RolloutView;

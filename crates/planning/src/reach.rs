@@ -1,0 +1,164 @@
+//! Which devices a rollout admits, and which transitions need confirmation because they admit all devices at once.
+
+use tidegate_model::{
+    CellState, Domains, Exposure, Ppm, Release, RolloutState, Stage, StageState, Timestamp, Transition, Trigger, Verb,
+};
+
+use crate::{RolloutView, plural};
+
+/// The devices that the current stage of a rollout admits.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Reach {
+    /// One sentence for display.
+    pub summary: String,
+    /// Name of the stage.
+    pub stage: String,
+    /// Position of the stage, from 1.
+    pub stage_number: u64,
+    /// Number of stages in the policy.
+    pub stages: u64,
+    /// The admitted share, if the exposure has one.
+    pub share: Option<Ppm>,
+    /// Known devices that the stage selects.
+    pub known: Option<u64>,
+    /// Estimate of how many of those are admitted.
+    pub admitted: Option<u64>,
+}
+
+impl Reach {
+    /// `None` if the policy lacks the rollout's current stage.
+    pub fn of(view: &RolloutView<'_>) -> Option<Self> {
+        let (release, policy, index, share) = (view.release, view.policy(), view.stage_index(), view.share);
+        let stage = policy.stages.get(index)?;
+        let mut reach = Self {
+            summary: String::new(),
+            stage: stage.name.clone(),
+            stage_number: index as u64 + 1,
+            stages: policy.stages.len() as u64,
+            share,
+            known: view.known_devices,
+            admitted: None,
+        };
+        if let Some(next) = release.next.as_ref().filter(|_| release.linked) {
+            // Only the latest release can be limited, and devices are not counted for earlier ones.
+            let summary = format!("offered at once to all devices on the path to {next}, regardless of its policy");
+            return Some(Self { summary, share: Some(Ppm::EVERYBODY), known: None, ..reach });
+        }
+        // No estimate with domains: the total does not show how many devices are in the open ones.
+        let known = reach.known.filter(|known| *known > 0 && stage.domains.is_none());
+        reach.admitted = known.and_then(|known| admitted(&stage.exposure, share, known));
+        let when = match view.next_change_at.filter(|_| release.rollout.waits_for_trigger(view.as_of)) {
+            Some(at) => format!("offered from {at}"),
+            None => "offered".to_owned(),
+        };
+        let audience = audience(release, stage, index, share);
+        reach.summary = match release.rollout.state {
+            _ if release.disabled => "not offered: the release is disabled".to_owned(),
+            RolloutState::Active if release.rollout.stage_state == StageState::Passed => {
+                format!("{when} to {audience}; the last stage has passed, waiting for `rollout complete`")
+            }
+            RolloutState::Active => format!("{when} to {audience}; {}", reach.count()),
+            // Possible right after a transition, through a concurrent write, a gate or auto-completion.
+            RolloutState::Completed => format!("offered to all devices in cohort {}: the rollout is completed", release.cohort),
+            RolloutState::Paused => "not offered: the rollout is paused".to_owned(),
+            RolloutState::Draft | RolloutState::RolledBack => "not offered".to_owned(),
+        };
+        Some(reach)
+    }
+
+    fn count(&self) -> String {
+        match (self.known, self.admitted) {
+            (None, _) => "device count unknown".to_owned(),
+            (Some(0), _) => "no devices seen yet".to_owned(),
+            (Some(known), None) => format!("up to {}", plural(known, "known device")),
+            (Some(known), Some(admitted)) if known == admitted => plural(known, "known device"),
+            (Some(known), Some(admitted)) => format!("about {admitted} of {}", plural(known, "known device")),
+        }
+    }
+}
+
+/// The confirmation prompt for a transition that newly admits the entire cohort at once; `None` for any other.
+pub fn confirmation(view: &RolloutView<'_>, transition: &Transition) -> Option<String> {
+    let (release, policy, current) = (view.release, view.policy(), view.stage_index());
+    let admits_all = |index: usize| policy.stages.get(index).is_some_and(admits_all_at_once);
+    let is_needed = match (&transition.verb, release.rollout.state) {
+        (Verb::Publish { .. }, RolloutState::Draft) => admits_all(0),
+        (Verb::Resume { .. }, RolloutState::Paused) => admits_all(current),
+        (Verb::Advance { domain: None }, RolloutState::Active) => !admits_all(current) && admits_all(current + 1),
+        // Without a reason, early completion is rejected anyway.
+        (Verb::Complete, RolloutState::Active) => transition.reason.is_some() && !admits_all(current),
+        _ => false, // Other verbs admit no devices, or are illegal in this state.
+    };
+    let when = match &policy.trigger {
+        Trigger::At(at) if *at > view.as_of => format!("from {at}"),
+        Trigger::Now | Trigger::At(_) | Trigger::After(_) => "at once".to_owned(),
+    };
+    let selects_all = policy.stages.get(current).is_some_and(|stage| stage.selector.is_everybody());
+    let known = view.known_devices.filter(|_| selects_all);
+    let count = known.filter(|known| *known > 0).map_or(String::new(), |known| format!(" ({})", plural(known, "known device")));
+    is_needed
+        .then(|| format!("{} will be offered to all devices in cohort {}{count} {when}. Continue?", release.id, release.cohort))
+}
+
+/// Whether a stage admits all devices as soon as it opens.
+pub fn admits_all_at_once(stage: &Stage) -> bool {
+    let any = Timestamp::default();
+    stage.selector.is_everybody() && stage.domains.is_none() && stage.exposure.is_everybody(Some(any), any)
+}
+
+/// Estimates how many known devices an exposure admits; `share` is a ramp's current value.
+fn admitted(exposure: &Exposure, share: Option<Ppm>, known: u64) -> Option<u64> {
+    let part = |share: Ppm| (u128::from(known) * u128::from(share.get()) + 500_000) / 1_000_000;
+    match exposure {
+        Exposure::All => Some(known),
+        Exposure::Percent { share, .. } => u64::try_from(part(*share)).ok(),
+        Exposure::Count(count) => Some(known.min(u64::from(*count))),
+        Exposure::Tags(_) | Exposure::Proven(_) => None,
+        Exposure::Ramp(_) => share.and_then(|share| u64::try_from(part(share)).ok()),
+    }
+}
+
+fn audience(release: &Release, stage: &Stage, index: usize, share: Option<Ppm>) -> String {
+    let is_all = match &stage.exposure {
+        Exposure::All => true,
+        Exposure::Percent { share, .. } => *share == Ppm::EVERYBODY,
+        Exposure::Ramp(_) => share == Some(Ppm::EVERYBODY),
+        Exposure::Count(_) | Exposure::Tags(_) | Exposure::Proven(_) => false,
+    };
+    let is_everybody = is_all && stage.selector.is_everybody();
+    let selected = if stage.selector.is_everybody() { String::new() } else { format!(" that stage {} selects", stage.name) };
+    let devices = format!("the devices of cohort {}{selected}", release.cohort);
+    let audience = match &stage.exposure {
+        _ if is_everybody => format!("all devices in cohort {}", release.cohort),
+        _ if is_all => devices,
+        Exposure::Percent { share, .. } => format!("{share} % of {devices}"),
+        Exposure::Count(count) => format!("{count} of {devices}"),
+        Exposure::Proven(proven) => {
+            format!(
+                "{} of {devices}, and {} more for each that has been healthy for {}",
+                proven.first, proven.factor, proven.soak
+            )
+        }
+        Exposure::Tags(tags) => format!("{devices} with tag {}", tags.iter().cloned().collect::<Vec<_>>().join(" or ")),
+        Exposure::All | Exposure::Ramp(_) => match share {
+            Some(share) => format!("{share} % of {devices} now, increasing over time"),
+            None => format!("a share of {devices} that grows with time"),
+        },
+    };
+    let suffix = match &stage.domains {
+        Some(domains) => format!(", domain by domain, now {}", open_domains(release, domains)),
+        None if admits_all_at_once(stage) => " at once".to_owned(),
+        None if index > 0 && !is_everybody => ", plus those admitted by earlier stages".to_owned(),
+        None => String::new(),
+    };
+    audience + &suffix
+}
+
+fn open_domains(release: &Release, domains: &Domains) -> String {
+    let is_open = |domain: &&String| release.rollout.cells.get(*domain).is_some_and(|cell| cell.state != CellState::Closed);
+    let open: Vec<&str> = domains.values.iter().filter(is_open).map(String::as_str).collect();
+    if open.is_empty() { "none".to_owned() } else { open.join(" and ") }
+}
+
+#[cfg(test)]
+mod tests;

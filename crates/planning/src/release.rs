@@ -1,0 +1,291 @@
+//! Builds the documents of a new version: bundle, release, policy and, if needed, product and cohort.
+
+use std::collections::BTreeSet;
+
+use tidegate_model::{
+    Artifact, Bundle, BundleId, BundleState, Cohort, CohortId, Command, Document, InstallMode, Invalid, Product, ProductId,
+    Protocol, ReleaseId, ReleaseSpec, Requirement, Spec, Urgency, Version, VersionScheme, VersionText,
+};
+
+use crate::staging::Staging;
+
+/// The default cohort of a new product.
+pub const FIRST_COHORT: &str = "stable";
+
+/// The product and cohort that receive a release.
+pub struct Target {
+    /// Product ID.
+    pub product: ProductId,
+    /// The product's version scheme.
+    pub scheme: VersionScheme,
+    /// Cohort ID.
+    pub cohort: CohortId,
+    /// Release IDs omit the name of the default cohort.
+    pub is_default_cohort: bool,
+    /// Whether the product and cohort must be created.
+    pub is_new: bool,
+    /// Protocols that its devices may use; some need extra digests.
+    pub protocols: BTreeSet<Protocol>,
+}
+
+impl Target {
+    /// A product to create, with semantic versions and `cohort` (or [`FIRST_COHORT`]) as its default cohort.
+    pub fn new_product(product: ProductId, cohort: Option<CohortId>) -> Self {
+        let cohort = cohort.unwrap_or_else(|| CohortId::new(FIRST_COHORT).expect("a valid ID"));
+        Self { product, scheme: VersionScheme::SemVer, cohort, is_default_cohort: true, is_new: true, protocols: BTreeSet::new() }
+    }
+
+    /// `cohort`, or else the default cohort, of an existing product; `None` if there is neither.
+    pub fn existing(product: &Product, cohort: Option<CohortId>) -> Option<Self> {
+        let cohort = cohort.or_else(|| product.default_cohort.clone())?;
+        Some(Self {
+            product: product.id.clone(),
+            scheme: product.version_scheme,
+            is_default_cohort: product.default_cohort.as_ref() == Some(&cohort),
+            cohort,
+            is_new: false,
+            protocols: product.protocols.clone(),
+        })
+    }
+}
+
+/// Why a release cannot be planned.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Error {
+    /// The version does not match the product's scheme.
+    #[error(transparent)]
+    Version(Invalid),
+    /// Product and version do not form a valid ID.
+    #[error(transparent)]
+    DerivedId(Invalid),
+    /// The first invalid field of the bundle or policy.
+    #[error(transparent)]
+    Object(Invalid),
+}
+
+/// The objects of a new release.
+pub struct Plan {
+    /// ID of the release.
+    pub release: ReleaseId,
+    /// In dependency order.
+    pub documents: Vec<Document>,
+}
+
+impl Plan {
+    /// The command that applies the plan. It fails if the release exists, instead of changing it.
+    pub fn create_command(&self) -> Command {
+        let guarded = self.documents.iter().map(|document| {
+            let expected_version = matches!(document.spec, Spec::Release(_)).then_some(0);
+            Document { expected_version, ..document.clone() }
+        });
+        Command::Apply(guarded.collect())
+    }
+}
+
+/// Plans a release of version `number`. Without `staging`, the cohort's default policy applies.
+pub fn plan(
+    target: &Target,
+    number: &str,
+    artifacts: Vec<Artifact>,
+    staging: Option<&Staging>,
+    id: Option<ReleaseId>,
+) -> Result<Plan, Error> {
+    let version = version(target.scheme, number)?;
+    let Target { product, cohort, .. } = target;
+    let release = match id {
+        Some(id) => id,
+        None if target.is_default_cohort => ReleaseId::new(&format!("{product}-{version}")).map_err(Error::DerivedId)?,
+        None => ReleaseId::new(&format!("{product}-{cohort}-{version}")).map_err(Error::DerivedId)?,
+    };
+    let bundle = bundle(target, number, artifacts, None)?;
+    let policy = staging.map(|staging| staging.policy(release.clone())).transpose().map_err(Error::Object)?;
+    let release_spec = release_spec(target, release.clone(), bundle.id.clone(), &version);
+    let specs = containers(target).into_iter().chain([Spec::Bundle(bundle), Spec::Release(Box::new(release_spec))]);
+    let documents = specs.chain(policy.map(Spec::Policy)).map(|spec| Document { spec, expected_version: None }).collect();
+    Ok(Plan { release, documents })
+}
+
+/// The product and its cohort, if they do not exist yet.
+pub fn containers(target: &Target) -> Vec<Spec> {
+    if target.is_new { vec![Spec::Product(new_product(target)), Spec::Cohort(new_cohort(target))] } else { Vec::new() }
+}
+
+/// Builds the bundle of version `number`. Its ID defaults to `PRODUCT-VERSION`.
+pub fn bundle(target: &Target, number: &str, artifacts: Vec<Artifact>, id: Option<BundleId>) -> Result<Bundle, Error> {
+    let (product, version) = (&target.product, version(target.scheme, number)?);
+    let id = match id {
+        Some(id) => id,
+        None => BundleId::new(&format!("{product}-{version}")).map_err(Error::DerivedId)?,
+    };
+    let bundle = Bundle {
+        id,
+        product: product.clone(),
+        version: Some(version),
+        artifacts,
+        requires: Requirement::default(),
+        provides: Vec::new(),
+        security_epoch: 0,
+        state: BundleState::Ready,
+        signatures: Vec::new(),
+    };
+    bundle.validate().into_iter().next().map_or(Ok(bundle), |error| Err(Error::Object(error)))
+}
+
+fn version(scheme: VersionScheme, number: &str) -> Result<VersionText, Error> {
+    let text = VersionText::new(number.trim()).map_err(Error::Version)?;
+    text.in_form_of(scheme).ok_or_else(|| {
+        let rule = Version::parse(scheme, text.as_str()).err();
+        Error::Version(rule.unwrap_or_else(|| Invalid::new("version", text.as_str(), "is not a valid version")))
+    })
+}
+
+/// The version requirement admits devices on any older version, even one that was never released here.
+fn release_spec(target: &Target, id: ReleaseId, bundle: BundleId, version: &VersionText) -> ReleaseSpec {
+    ReleaseSpec {
+        id,
+        product: target.product.clone(),
+        cohort: target.cohort.clone(),
+        bundle,
+        version: Some(version.clone()),
+        version_requirement: Some(format!("<{version}")),
+        required: false,
+        disabled: None,
+        dead_end: false,
+        requirement: Requirement::default(),
+        urgency: Urgency::Normal,
+        install_mode: InstallMode::Auto,
+        published_at: None,
+        notes: String::new(),
+        previous: BTreeSet::new(),
+        next: None,
+        adopt: false,
+        replace: false,
+    }
+}
+
+fn new_product(target: &Target) -> Product {
+    Product {
+        id: target.product.clone(),
+        version_scheme: target.scheme,
+        allow_unregistered: true,
+        default_cohort: Some(target.cohort.clone()),
+        max_staleness: None,
+        required_attestations: BTreeSet::new(),
+        poll_interval: None,
+        trusted_keys: BTreeSet::new(),
+        client_phased: false,
+        active_window: Product::ACTIVE_WINDOW_DEFAULT,
+        retry: None,
+        flatten_reasons: false,
+        version_identifies_release: None,
+        protocols: Default::default(),
+        gateway_token_sha256: None,
+    }
+}
+
+fn new_cohort(target: &Target) -> Cohort {
+    Cohort {
+        id: target.cohort.clone(),
+        product: target.product.clone(),
+        rules: Vec::new(),
+        entry_release: None,
+        follows: None,
+        fixed_salt: None,
+        default_policy: None,
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use tidegate_manifest::print;
+    use tidegate_model::{Digests, Ppm};
+
+    use super::*;
+    use crate::staging::{gate, parse_selector, parse_stages};
+
+    fn target(is_new: bool) -> Target {
+        let (product, cohort) = (ProductId::new("thermo").unwrap(), CohortId::new("stable").unwrap());
+        Target { product, scheme: VersionScheme::SemVer, cohort, is_default_cohort: true, is_new, protocols: BTreeSet::new() }
+    }
+
+    fn artifact(url: &str) -> Artifact {
+        Artifact {
+            name: "a.bin".to_owned(),
+            size: 7,
+            sha256: "0a".repeat(32),
+            base_sha256: None,
+            url: Some(url.to_owned()),
+            digests: Digests::default(),
+            signature: None,
+            platform: None,
+        }
+    }
+
+    fn staging(stages: &str) -> Staging {
+        let gate = gate(tidegate_manifest::span("24h").unwrap(), Ppm::new(50_000).unwrap(), 20);
+        Staging { stages: parse_stages(stages).unwrap(), gate: Some(gate), selector: Default::default() }
+    }
+
+    #[test]
+    fn a_plan_prints_as_an_equivalent_manifest() {
+        let plan =
+            plan(&target(false), "v1.3", vec![artifact("https://dl.example/a.bin")], Some(&staging("canary=1,broad=100")), None)
+                .unwrap();
+        let written = print::to_yaml(&plan.documents.iter().map(print::document).collect::<Vec<_>>());
+        let expected = format!(
+            "kind: bundle\nid: thermo-1.3.0\nproduct: thermo\nversion: 1.3.0\nartifacts:\n  - name: a.bin\n    size: 7\n    sha256: {}\n    \
+             url: https://dl.example/a.bin\n---\nkind: release\nid: thermo-1.3.0\nproduct: thermo\ncohort: stable\nbundle: thermo-1.3.0\nversion: 1.3.0\n\
+             version_requirement: <1.3.0\n---\nkind: policy\nrelease: thermo-1.3.0\nstages:\n",
+            "0a".repeat(32)
+        );
+        assert!(written.replace(['"', '\''], "").starts_with(&expected), "{written}");
+        let read = tidegate_manifest::parse(&[tidegate_manifest::Source { name: "plan".to_owned(), text: written }]).unwrap();
+        assert_eq!(
+            read.into_iter().map(|located| located.value).collect::<Vec<_>>(),
+            plan.documents,
+            "the printed manifest round-trips"
+        );
+    }
+
+    #[test]
+    fn the_selector_applies_to_every_stage() {
+        let to = ["env=prod", "mf=web", "mf = api"].map(str::to_owned);
+        let staging = Staging { selector: parse_selector(&to).unwrap(), ..staging("canary=1,broad=100") };
+        let plan = plan(&target(false), "1.0.0", vec![artifact("https://x/a")], Some(&staging), None).unwrap();
+        let Spec::Policy(policy) = &plan.documents[2].spec else { panic!("the last one is the policy") };
+        for stage in &policy.stages {
+            let attributes: Vec<_> = stage.selector.attributes.iter().map(|(key, values)| (key.as_str(), values.len())).collect();
+            assert_eq!(attributes, [("env", 1), ("mf", 2)]);
+        }
+        for wrong in ["prod", "=prod", "env="] {
+            let error = parse_selector(&[wrong.to_owned()]).map(drop).unwrap_err().to_string();
+            assert_eq!(error, format!("selector: {wrong:?} must be KEY=VALUE, e.g. env=prod"));
+        }
+    }
+
+    #[test]
+    fn a_new_product_has_a_cohort_for_everybody() {
+        let plan = plan(&target(true), "1.3.0", vec![artifact("https://dl.example/a.bin")], None, None).unwrap();
+        let kinds: Vec<_> = plan.documents.iter().map(|document| document.spec.kind().as_str()).collect();
+        assert_eq!(kinds, ["product", "cohort", "bundle", "release"]);
+    }
+
+    #[test]
+    fn errors_identify_the_invalid_input() {
+        let made =
+            |number: &str, url: &str, stages| plan(&target(false), number, vec![artifact(url)], Some(&staging(stages)), None);
+        assert!(matches!(made("one", "https://x/a", "a=1"), Err(Error::Version(error)) if error.value == "one"));
+        assert!(matches!(made("1.0.0", "", "a=1"), Err(Error::Object(error)) if error.field == "artifacts[0].url"));
+        assert!(matches!(made("1.0.0", "x", "a=1,a=100"), Err(Error::Object(error)) if error.field.starts_with("stages")));
+        let error = |stages| parse_stages(stages).unwrap_err().to_string();
+        assert_eq!(error("a=10,b=10"), "stages: \"b=10\" must exceed the previous stage's 10%");
+        assert_eq!(error("a"), "stages: \"a\" must be NAME=PERCENT with 0 to 100 percent, e.g. canary=1");
+        assert_eq!(error("a=0"), "stages: \"a=0\" must exceed 0%");
+        let plan =
+            plan(&target(false), "1.0.0", vec![artifact("x")], Some(&staging("1 %, 10%,100")), ReleaseId::new("x").ok()).unwrap();
+        let Spec::Policy(policy) = &plan.documents[2].spec else { panic!("the last one is the policy") };
+        assert_eq!(policy.stages.iter().map(|stage| stage.name.as_str()).collect::<Vec<_>>(), ["1 %", "10%", "100"]);
+        assert_eq!(plan.release.as_str(), "x");
+    }
+}

@@ -1,0 +1,145 @@
+//! Arguments of `bundle`, `bucket` and `deploy`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+use super::{RequestId, Yes};
+use crate::complete;
+
+#[derive(Debug, Subcommand)]
+pub enum Bundle {
+    /// Upload a file as a bundle that nodes and edges serve; run it again to resume an upload
+    Push(Box<Push>),
+    /// List bundles and the nodes that store their files
+    List {
+        /// Filter by product
+        #[arg(long, value_name = "PRODUCT", add = complete::products())]
+        product: Option<String>,
+    },
+    /// Show a bundle and the nodes that store its files
+    Get {
+        /// Bundle ID
+        #[arg(add = complete::bundles())]
+        bundle: String,
+    },
+    /// Download a file of a bundle and verify its SHA-256
+    Pull {
+        /// Bundle ID
+        #[arg(add = complete::bundles())]
+        bundle: String,
+        /// File to download, if the bundle has several
+        #[arg(long, value_name = "NAME")]
+        artifact: Option<String>,
+        /// Output path; defaults to the file's name in the current directory
+        #[arg(long, value_name = "FILE")]
+        to: Option<PathBuf>,
+    },
+    /// Print the versions, files and digests of a cohort's latest releases, to pin an image build
+    Lock {
+        /// Cohort to look up in every product
+        #[arg(long, value_name = "COHORT", add = complete::cohorts())]
+        cohort: String,
+        /// Filter by products
+        #[arg(long, value_name = "PRODUCT,...", value_delimiter = ',', add = complete::products())]
+        product: Vec<String>,
+    },
+    /// Stop offering a bundle and serving its files; cannot be undone
+    Recall {
+        /// Bundle ID
+        #[arg(add = complete::bundles())]
+        bundle: String,
+        #[command(flatten)]
+        request: RequestId,
+    },
+    /// Check that every piece of a bundle's files is in the bucket, or on a majority of the nodes
+    Verify {
+        /// Bundle ID
+        #[arg(add = complete::bundles())]
+        bundle: String,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub enum Bucket {
+    /// Show whether this cluster owns the bucket, and which other clusters claim it
+    Status,
+    /// Make this cluster the only owner of the bucket, so that it deletes unused files there
+    Adopt {
+        /// Only show the unused files and the other clusters
+        #[arg(long)]
+        dry_run: bool,
+        /// Do not ask for confirmation
+        #[arg(short = 'y', long)]
+        yes: bool,
+    },
+}
+
+/// Delta generation.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct Deltas {
+    /// Generate deltas from the N most common installed versions
+    #[arg(long = "deltas", value_name = "N", default_value_t = 2)]
+    pub count: usize,
+}
+
+#[derive(Debug, Args)]
+pub struct Push {
+    /// File that devices install
+    pub file: PathBuf,
+    /// Product ID; optional if there is only one
+    #[arg(long, value_name = "PRODUCT", add = complete::products())]
+    pub product: Option<String>,
+    /// Version of the bundle, e.g. 1.3.0
+    #[arg(long = "version", value_name = "VERSION")]
+    pub number: String,
+    /// Bundle ID; defaults to PRODUCT-VERSION
+    #[arg(long, value_name = "ID")]
+    pub id: Option<String>,
+    #[command(flatten)]
+    pub deltas: Deltas,
+    #[command(flatten)]
+    pub request: RequestId,
+}
+
+#[derive(Debug, Args)]
+pub struct Deploy {
+    /// File that devices install
+    pub file: PathBuf,
+    /// Product ID; created if it does not exist
+    #[arg(long, value_name = "PRODUCT", add = complete::products())]
+    pub product: String,
+    /// Version of the release, e.g. 1.3.0
+    #[arg(long = "version", value_name = "VERSION")]
+    pub number: String,
+    /// Target only devices with all these attributes, e.g. env=prod,mf=web; repeat a key to allow several values
+    #[arg(long, value_name = "KEY=VALUE,...", value_delimiter = ',')]
+    pub to: Vec<String>,
+    /// Target cohort; defaults to the product's default cohort
+    #[arg(long, value_name = "COHORT", add = complete::cohorts())]
+    pub cohort: Option<String>,
+    /// Rollout stages, each with its cumulative percentage of devices
+    #[arg(long, value_name = "NAME=PERCENT,...", default_value = "canary=1,pilot=10,broad=100")]
+    pub stages: String,
+    /// Time to observe each stage before the next opens automatically
+    #[arg(long, value_name = "DURATION", default_value = "15m")]
+    pub bake: String,
+    /// Pause the rollout if the failure rate exceeds this percentage
+    #[arg(long, value_name = "PERCENT", default_value = "5")]
+    pub max_failure_percent: String,
+    /// Device reports required to evaluate the failure rate; defaults to 5% of known devices, between 1 and 20
+    #[arg(long, value_name = "N")]
+    pub min_sample: Option<u32>,
+    /// Exit after publishing, without waiting for the rollout
+    #[arg(long)]
+    pub no_wait: bool,
+    #[command(flatten)]
+    pub deltas: Deltas,
+    #[command(flatten)]
+    pub yes: Yes,
+    /// Print the equivalent manifest without uploading or changing anything
+    #[arg(long)]
+    pub dry_run: bool,
+    #[command(flatten)]
+    pub request: RequestId,
+}

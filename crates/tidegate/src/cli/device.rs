@@ -1,0 +1,107 @@
+//! Arguments of `device`.
+
+use clap::{Args, Subcommand};
+
+#[derive(Debug, Subcommand)]
+pub enum Device {
+    /// List registered devices, or with a filter all known devices that match, registered or not
+    List {
+        /// Filter by product
+        #[arg(long, value_name = "PRODUCT")]
+        product: Option<String>,
+        #[command(flatten)]
+        condition: Condition,
+    },
+    /// Show a registered device
+    Get {
+        /// Device key, or PRODUCT/KEY if the key is ambiguous
+        id: String,
+        /// Product of the device; the key is then taken literally
+        #[arg(long, value_name = "PRODUCT")]
+        product: Option<String>,
+    },
+    /// Show how many devices run each release
+    Versions {
+        /// Product ID; optional if there is only one
+        #[arg(long, value_name = "PRODUCT")]
+        product: Option<String>,
+        /// Group by this attribute, or by `cohort`
+        #[arg(long, value_name = "ATTRIBUTE")]
+        by: Option<String>,
+        /// Also chart the last N days
+        #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=90))]
+        days: Option<u16>,
+    },
+    /// Run simulated devices that check for updates, install them and report to the cluster
+    Simulate(SimulatedDevices),
+    /// Show a device's installed release and install events, oldest first
+    History {
+        /// Device key
+        #[arg(value_name = "KEY")]
+        device: String,
+        /// Product ID; optional if there is only one
+        #[arg(long, value_name = "PRODUCT")]
+        product: Option<String>,
+        /// Number of recent events
+        #[arg(long, value_name = "N", default_value_t = 50)]
+        lines: u32,
+    },
+}
+
+/// Device filters; all must match.
+#[derive(Debug, Args)]
+pub struct Condition {
+    /// Filter by attribute values, or by `cohort`
+    #[arg(long = "where", value_name = "NAME=VALUE[,NAME=VALUE...]")]
+    pub attributes: Vec<String>,
+    /// Filter by tag (repeatable)
+    #[arg(long = "tag", value_name = "TAG")]
+    pub tags: Vec<String>,
+    /// Filter by installed release
+    #[arg(long, value_name = "RELEASE")]
+    pub runs: Option<String>,
+    /// Include unregistered devices, even without a filter
+    #[arg(long)]
+    pub known: bool,
+}
+
+/// The simulated devices and their behaviour.
+#[derive(Debug, Args)]
+pub struct SimulatedDevices {
+    /// Product ID; optional if there is only one
+    #[arg(long, value_name = "PRODUCT")]
+    pub product: Option<String>,
+    /// Simulate N unregistered devices instead of the registered ones
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    pub devices: Option<u64>,
+    /// Initially installed release
+    #[arg(long, value_name = "RELEASE")]
+    pub on: Option<String>,
+    /// Percentage of devices whose installation fails, optionally among those with an attribute value
+    #[arg(long, value_name = "PERCENT[:NAME=VALUE]")]
+    pub failing: Vec<String>,
+    /// Percentage of devices that report this attribute value
+    #[arg(long = "with", value_name = "NAME=VALUE:PERCENT", requires = "devices")]
+    pub values: Vec<String>,
+    /// Percentage of devices with this tag
+    #[arg(long = "tag", value_name = "TAG:PERCENT", requires = "devices")]
+    pub tags: Vec<String>,
+    /// Interval between a device's update checks
+    #[arg(long, value_name = "DURATION", default_value = "2s")]
+    pub ask_every: String,
+    /// Duration of an installation
+    #[arg(long, value_name = "DURATION", default_value = "1s")]
+    pub install_in: String,
+    /// Stop once the rollout of this release is completed, paused or withdrawn
+    #[arg(long, value_name = "RELEASE")]
+    pub until: Option<String>,
+    /// Stop after this time
+    #[arg(long = "for", value_name = "DURATION", default_value = "10m")]
+    pub duration: String,
+    /// Random seed that selects the failing devices
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    pub seed: u64,
+    /// Device endpoints; defaults to the addresses that the nodes advertise
+    #[arg(long, value_delimiter = ',', value_name = "URL[,URL...]")]
+    pub device_endpoint: Option<Vec<String>>,
+}

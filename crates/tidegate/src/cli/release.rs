@@ -1,0 +1,77 @@
+//! Arguments of `release`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+use super::{RequestId, Yes};
+use crate::cli::bundle::Deltas;
+use crate::complete;
+
+#[derive(Debug, Subcommand)]
+pub enum Release {
+    /// Create the bundle, release and policy of a new version atomically
+    Create(Box<ReleaseCreate>),
+}
+
+#[derive(Debug, Args)]
+pub struct ReleaseCreate {
+    /// Version of the release, e.g. 1.3.0
+    #[arg(value_name = "VERSION")]
+    pub number: String,
+    /// Product ID; optional if there is only one
+    #[arg(long, value_name = "PRODUCT", add = complete::products())]
+    pub product: Option<String>,
+    /// Also create the product, with the default cohort `stable`
+    #[arg(long, requires = "product")]
+    pub new_product: bool,
+    /// Target cohort; defaults to the product's default cohort
+    #[arg(long, value_name = "COHORT", add = complete::cohorts())]
+    pub cohort: Option<String>,
+    /// File that devices install; uploaded to the cluster unless --url is set
+    #[arg(long, value_name = "PATH", required_unless_present = "sha256", conflicts_with_all = ["sha256", "size"])]
+    pub file: Option<PathBuf>,
+    /// External download URL; --file then only supplies the size and digests
+    #[arg(long, value_name = "URL", required_unless_present = "file")]
+    pub url: Option<String>,
+    /// SHA-256 of the file at --url, instead of --file
+    #[arg(long, value_name = "HEX", requires = "size")]
+    pub sha256: Option<String>,
+    /// Size of the file at --url
+    #[arg(long, value_name = "BYTES", requires = "sha256")]
+    pub size: Option<u64>,
+    /// Rollout stages with cumulative percentages, e.g. canary=1,pilot=10,broad=100; defaults to the cohort's default policy, or else
+    /// all devices at once
+    #[arg(long, value_name = "NAME=PERCENT,...")]
+    pub stages: Option<String>,
+    /// Time to observe each stage before the next opens automatically, e.g. 24h; without it, use `rollout advance`
+    #[arg(long, value_name = "DURATION", requires = "stages")]
+    pub bake: Option<String>,
+    /// Pause the rollout if the failure rate exceeds this percentage; requires --bake
+    #[arg(long, value_name = "PERCENT", default_value = "5", requires = "bake")]
+    pub max_failure_percent: String,
+    /// Device reports required to evaluate the failure rate; a smaller stage requires all its devices
+    #[arg(long, value_name = "N", default_value_t = 20, requires = "bake")]
+    pub min_sample: u32,
+    /// Target only devices with all these attributes, e.g. env=prod,mf=web; repeat a key to allow several values
+    #[arg(long, value_name = "KEY=VALUE,...", value_delimiter = ',', requires = "stages")]
+    pub to: Vec<String>,
+    /// Release ID; defaults to PRODUCT-VERSION
+    #[arg(long, value_name = "ID")]
+    pub id: Option<String>,
+    #[command(flatten)]
+    pub deltas: Deltas,
+    /// Also publish the release
+    #[arg(long)]
+    pub publish: bool,
+    /// Also withdraw the latest release if it is only partly rolled out
+    #[arg(long, requires = "publish")]
+    pub supersede: bool,
+    #[command(flatten)]
+    pub yes: Yes,
+    /// Print the equivalent manifest without uploading or changing anything
+    #[arg(long, conflicts_with = "publish")]
+    pub dry_run: bool,
+    #[command(flatten)]
+    pub request: RequestId,
+}

@@ -1,0 +1,182 @@
+//! Arguments of `rollout`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+use super::{RequestId, Yes};
+use crate::complete;
+
+#[derive(Debug, Subcommand)]
+pub enum Rollout {
+    /// Publish a draft release and open its first stage
+    Publish {
+        #[command(flatten)]
+        on: TransitionArgs,
+        #[command(flatten)]
+        yes: Yes,
+        /// Also withdraw the latest release if it is only partly rolled out
+        #[arg(long)]
+        supersede: bool,
+        /// Confirm that a release inserted before others is offered to every device on that path at once
+        #[arg(long)]
+        insert_unphased: bool,
+    },
+    /// Pause a rollout: stop offering the release until it is resumed
+    Pause(TransitionArgs),
+    /// Resume a paused rollout
+    Resume {
+        #[command(flatten)]
+        on: TransitionArgs,
+        #[command(flatten)]
+        yes: Yes,
+        /// Acknowledge a failed gate
+        #[arg(long)]
+        acknowledge: bool,
+    },
+    /// Withdraw a release permanently
+    Withdraw {
+        #[command(flatten)]
+        on: TransitionArgs,
+        /// Revert devices that installed it to this release
+        #[arg(long, value_name = "RELEASE")]
+        revert_to: Option<String>,
+        /// Percentage of those devices to revert
+        #[arg(long, value_name = "PERCENT", default_value = "100")]
+        revert_percent: String,
+        /// Stop treating it as a required release
+        #[arg(long)]
+        open_barrier: bool,
+    },
+    /// Withdraw a release, and optionally revert its devices to the previous one
+    Undo {
+        #[command(flatten)]
+        on: TransitionArgs,
+        /// Revert devices that installed it to the previous release
+        #[arg(long)]
+        revert: bool,
+    },
+    /// Complete a rollout: offer the release to the entire cohort
+    Complete {
+        #[command(flatten)]
+        on: TransitionArgs,
+        #[command(flatten)]
+        yes: Yes,
+    },
+    /// Pass the current stage, or one of its domains, manually
+    Advance {
+        #[command(flatten)]
+        on: TransitionArgs,
+        #[command(flatten)]
+        yes: Yes,
+        /// Advance only this domain
+        #[arg(long)]
+        domain: Option<String>,
+    },
+    /// Approve the current stage, or record one device's consent
+    Approve {
+        #[command(flatten)]
+        on: TransitionArgs,
+        /// Name of the approver. With tokens it is only a note in the audit log: each token counts once
+        #[arg(long)]
+        by: Option<String>,
+        /// Record consent for this device instead
+        #[arg(long)]
+        device: Option<String>,
+    },
+    /// Disable a release: stop offering it, whatever its rollout state
+    Disable(TransitionArgs),
+    /// Enable a disabled release
+    Enable(TransitionArgs),
+    /// Delete a draft release
+    Discard(TransitionArgs),
+    /// Reset a device's failed attempts to install a release
+    Clear {
+        #[command(flatten)]
+        on: TransitionArgs,
+        /// Device key
+        #[arg(long)]
+        device: String,
+    },
+    /// Create a release of the same bundle in another cohort
+    Promote {
+        #[command(flatten)]
+        on: TransitionArgs,
+        /// Target cohort
+        #[arg(long)]
+        to: String,
+        /// ID of the new release
+        #[arg(long = "as")]
+        new_id: Option<String>,
+        /// Keep the version number
+        #[arg(long)]
+        keep_version: bool,
+    },
+    /// List active and paused rollouts
+    List {
+        /// Filter by product
+        #[arg(long, value_name = "PRODUCT", add = complete::products())]
+        product: Option<String>,
+        /// Include drafts and finished rollouts
+        #[arg(long)]
+        all: bool,
+    },
+    /// Wait until a rollout reaches a state or stage; exits with 1 if it is paused or withdrawn
+    Wait {
+        /// Release ID
+        #[arg(add = complete::releases())]
+        release: String,
+        /// Condition to wait for: `completed`, `stage=NAME` or `stage=NUMBER`
+        #[arg(long, value_name = "CONDITION", default_value = "completed")]
+        until: String,
+        /// Exit with 5 after this time, e.g. 2h; by default there is no timeout
+        #[arg(long = "for", value_name = "DURATION")]
+        max_wait: Option<String>,
+    },
+    /// Show the state and progress of a rollout
+    Status {
+        /// Release ID
+        #[arg(add = complete::releases())]
+        release: String,
+    },
+    /// Show installation results by stage and previously installed release
+    Outcomes {
+        /// Release ID
+        #[arg(add = complete::releases())]
+        release: String,
+        /// Group by this attribute, or by `cohort`
+        #[arg(long, value_name = "ATTRIBUTE")]
+        by: Option<String>,
+    },
+    /// Replay a release's install events against a policy, to see if it would have stopped the rollout
+    Replay {
+        /// Release ID
+        #[arg(add = complete::releases())]
+        release: String,
+        /// Manifest containing the policy; defaults to the release's own policy
+        #[arg(long, value_name = "FILE")]
+        policy: Option<PathBuf>,
+    },
+    /// Watch a rollout: live progress bars on a terminal, otherwise one line per change
+    Watch {
+        /// Release ID
+        #[arg(add = complete::releases())]
+        release: String,
+    },
+}
+
+/// Arguments of every rollout transition.
+#[derive(Debug, Args)]
+pub struct TransitionArgs {
+    /// Release ID
+    #[arg(add = complete::releases())]
+    pub release: String,
+    /// Require this revision of the release (compare-and-set)
+    #[arg(long, value_name = "N")]
+    pub expected_version: Option<u64>,
+    /// Reason to record in the audit log
+    #[arg(long, value_name = "TEXT")]
+    pub reason: Option<String>,
+    #[command(flatten)]
+    pub request: RequestId,
+}

@@ -1,0 +1,237 @@
+//! `rollout status` and `rollout watch`.
+
+use std::io::IsTerminal as _;
+use std::time::Duration;
+
+use tidegate_client::{Client, Consistency, Error, Filter, Place, RolloutStatus, WatchError};
+use tidegate_manifest::print::{Value, view};
+use tidegate_model::{CatalogChange, Object, ObjectKind, ObjectRef, Release, ReleaseId, RolloutState};
+use tidegate_planning::plural;
+use tidegate_planning::reach::Reach;
+use tidegate_proto::admin::v1::{CellProgress, RolloutCounts, RolloutProgress, StageProgress};
+use tokio::time::MissedTickBehavior;
+
+use crate::cli::Output;
+use crate::exit::{Failure, Outcome};
+use crate::output::{map, note, number, percentage, print, print_line, print_text, text};
+use crate::time::instant;
+use crate::{lookup, stages, stdio};
+
+/// Prints the state and progress of a rollout.
+pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Outcome {
+    let read = client.rollout_status(release, Consistency::Linearizable).await?;
+    let status = read.value;
+    let stored = lookup::downcast::<Release>(&status.release)?;
+    let rollout = &stored.body.rollout;
+    let value = map([
+        ("release", text(release.as_str())),
+        ("state", text(rollout.state.as_str())),
+        ("sub_status", text(status.sub_status.clone().unwrap_or_default())),
+        ("stage", text(&status.stage)),
+        ("stage_number", number(u64::from(rollout.stage_index) + 1)),
+        ("stages", number(u64::from(status.stage_count))),
+        ("share", percentage(status.share_ppm)),
+        ("next_change_at", status.next_change_at.map_or(Value::Null, |at| instant(at.as_millis()))),
+        ("latest", Value::Bool(status.is_latest)),
+        ("disabled", Value::Bool(stored.body.disabled)),
+        ("reason", text(&rollout.reason)),
+        ("version", number(stored.version)),
+        ("config_version", number(read.config_version)),
+        ("as_of", instant(status.as_of.as_millis())),
+        ("progress", status.progress.as_ref().map_or(Value::Null, progress)),
+    ]);
+    let columns = [
+        ("release", "release"),
+        ("state", "state"),
+        ("sub-status", "sub_status"),
+        ("stage", "stage"),
+        ("share", "share"),
+        ("next change", "next_change_at"),
+        ("reason", "reason"),
+        ("rev", "version"),
+    ];
+    print(output, &value, &columns);
+    if output == Output::Table {
+        print_details(&status);
+    }
+    Ok(())
+}
+
+/// Progress for JSON and YAML output.
+fn progress(progress: &RolloutProgress) -> Value {
+    let texts = |texts: &[String]| Value::List(texts.iter().map(text).collect());
+    let cell = |cell: &CellProgress| {
+        map([
+            ("domain", text(&cell.domain)),
+            ("state", text(&cell.state)),
+            ("counts", cell.counts.as_ref().map_or(Value::Null, counts)),
+            ("verdict", text(&cell.verdict)),
+        ])
+    };
+    let codes = progress.new_codes.iter().map(|(code, count)| (code.clone(), number(*count)));
+    map([
+        ("counts", progress.counts.as_ref().map_or(Value::Null, counts)),
+        ("verdict", text(&progress.verdict)),
+        ("cells", Value::List(progress.cells.iter().map(cell).collect())),
+        ("known", number(progress.known)),
+        ("admitted", number(progress.admitted)),
+        ("new_codes", Value::Map(codes.collect())),
+        ("waits", texts(&progress.waits)),
+        ("next_at", progress.next_at_ms.map_or(Value::Null, instant)),
+        ("node", text(&progress.node)),
+        ("stages", Value::List(progress.stages.iter().map(stage).collect())),
+        ("crashes", number(progress.crashes)),
+        ("restarts", number(progress.restarts)),
+        ("run_hours", number(progress.run_minutes / 60)),
+        (
+            "discarded",
+            map([
+                ("unauthenticated", number(progress.discarded_unauthenticated)),
+                ("decommissioned", number(progress.discarded_decommissioned)),
+            ]),
+        ),
+    ])
+}
+
+fn stage(stage: &StageProgress) -> Value {
+    map([
+        ("name", text(&stage.name)),
+        ("counts", stage.counts.as_ref().map_or(Value::Null, counts)),
+        ("excluded_failure_rate", percentage(stage.excluded_ppm)),
+    ])
+}
+
+fn counts(counts: &RolloutCounts) -> Value {
+    map([
+        ("attempted", number(counts.attempted)),
+        ("succeeded", number(counts.succeeded)),
+        ("failed", number(counts.failed)),
+        ("rolled_back", number(counts.rolled_back)),
+        ("running", number(counts.running)),
+        ("silent", number(counts.silent)),
+    ])
+}
+
+/// Prints the reach, stage bars and device counts below the table.
+fn print_details(status: &RolloutStatus) {
+    let active = super::view(status).ok().filter(|view| view.release.rollout.state == RolloutState::Active);
+    if let Some(reach) = active.as_ref().and_then(Reach::of) {
+        print_line(reach.summary);
+    }
+    stages::render(status).iter().for_each(print_line);
+    match &status.progress {
+        Some(progress) => progress_lines(progress).iter().for_each(print_line),
+        None => print_line("device progress is unavailable: cannot reach the leader"),
+    }
+}
+
+/// Redraws the rollout every second until it is completed or withdrawn.
+async fn draw(client: &Client, release: &ReleaseId) -> Outcome {
+    const CLEAR: &str = "\u{1b}[H\u{1b}[J";
+    let mut ticks = tokio::time::interval(Duration::from_secs(1));
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            _ = ticks.tick() => {}
+            () = stdio::closed() => return Ok(()),
+        }
+        let status = match client.rollout_status(release, Consistency::Linearizable).await {
+            Ok(read) => read.value,
+            Err(refused @ Error::Refused(_)) => return Err(refused.into()),
+            // Keep the last frame while the cluster is unreachable.
+            Err(error) => {
+                note(error);
+                continue;
+            }
+        };
+        let Object::Release(stored) = &status.release else { return Ok(()) };
+        let rollout = &stored.body.rollout;
+        let summary = [rollout.state.as_str(), status.sub_status.as_deref().unwrap_or_default(), rollout.reason.as_str()];
+        let summary: Vec<&str> = summary.into_iter().filter(|word| !word.is_empty()).collect();
+        print_text(CLEAR);
+        print_line(format!("{release}  {}  {}", summary.join("  "), status.as_of));
+        print_details(&status);
+        if matches!(rollout.state, RolloutState::Completed | RolloutState::RolledBack) {
+            return Ok(());
+        }
+    }
+}
+
+/// Progress for table output.
+fn progress_lines(progress: &RolloutProgress) -> Vec<String> {
+    let line = |name: &str, counts: &Option<RolloutCounts>, verdict: &str| {
+        let counts = counts.unwrap_or_default();
+        let verdict = if verdict.is_empty() { String::new() } else { format!("; gate: {verdict}") };
+        format!(
+            "{name}: {} tried, {} succeeded, {} failed ({} rolled back), {} under way, {} silent{verdict}",
+            counts.attempted, counts.succeeded, counts.failed, counts.rolled_back, counts.running, counts.silent
+        )
+    };
+    let mut out = vec![line("devices", &progress.counts, &progress.verdict)];
+    for cell in &progress.cells {
+        out.push(line(&format!("cell {} {}", cell.domain, cell.state), &cell.counts, &cell.verdict));
+    }
+    for (code, count) in &progress.new_codes {
+        out.push(format!("new failure {code}: {count}"));
+    }
+    let RolloutProgress { crashes, restarts, run_minutes, .. } = progress;
+    if crashes + restarts + run_minutes > 0 {
+        let (restarts, hours) = (plural(restarts, "unplanned restart"), plural(run_minutes / 60, "hour"));
+        out.push(format!("{} and {restarts} in {hours}", plural(crashes, "crash")));
+    }
+    out.extend(tidegate_planning::diagnosis::discards_summary(progress));
+    out.extend(progress.waits.iter().cloned());
+    out
+}
+
+/// Prints the rollout's state after each change until interrupted, or draws it live on a terminal.
+pub async fn watch(client: &Client, output: Output, release: &ReleaseId) -> Outcome {
+    if output == Output::Table && std::io::stdout().is_terminal() {
+        return draw(client, release).await;
+    }
+    let reference = ObjectRef::Release(release.clone());
+    let now = client.get(&reference, Consistency::Linearizable).await?;
+    print_change(output, now.config_version, Some(&now.value));
+    let from = Place { epoch: 0, config_version: now.config_version };
+    let mut watch = client.watch(from, Filter { kinds: vec![ObjectKind::Release], product: None });
+    loop {
+        let next = tokio::select! {
+            next = watch.next() => next,
+            () = stdio::closed() => return Ok(()),
+        };
+        let batch = next.map_err(|error| match error {
+            WatchError::Call(error) => Failure::from(error),
+            compacted @ WatchError::Compacted { .. } => Failure::Refused(format!("COMPACTED: {compacted}")),
+        })?;
+        for change in batch.changes.iter().filter(|change| change.reference() == reference) {
+            let object = match change {
+                CatalogChange::Put(object) => Some(object),
+                CatalogChange::Remove(_) => None,
+            };
+            print_change(output, batch.place.config_version, object);
+        }
+    }
+}
+
+fn print_change(output: Output, config_version: u64, object: Option<&Object>) {
+    if output != Output::Table {
+        let value = object.map_or(Value::Null, view);
+        return print(output, &map([("config_version", number(config_version)), ("object", value)]), &[]);
+    }
+    match object {
+        Some(Object::Release(stored)) => {
+            let rollout = &stored.body.rollout;
+            let since = rollout.stage_opened_at.map_or(String::new(), |at| format!(", stage open since {at}"));
+            print_line(format!(
+                "{config_version}  {} rev {}  {}{}  stage {}{since}  {}",
+                stored.body.id,
+                stored.version,
+                rollout.state.as_str(),
+                if stored.body.disabled { " (disabled)" } else { "" },
+                rollout.stage_index + 1,
+                rollout.reason
+            ));
+        }
+        _ => print_line(format!("{config_version}  gone")),
+    }
+}

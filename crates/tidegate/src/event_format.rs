@@ -1,0 +1,41 @@
+//! The representation of install events in command output and exports.
+
+use tidegate_client::admin::v1::RecordedEvent;
+use tidegate_client::device::v1::InstallEventKind;
+use tidegate_manifest::print::Value;
+
+use crate::output::{map, number, text};
+use crate::time::instant;
+
+/// Prefix of the protobuf names of event kinds.
+pub const KIND_PREFIX: &str = "INSTALL_EVENT_KIND_";
+
+/// The name of a kind in `POST /v1/events`.
+pub fn kind_name(kind: InstallEventKind) -> String {
+    kind.as_str_name().trim_start_matches(KIND_PREFIX).to_ascii_lowercase()
+}
+
+/// An event in the format of `POST /v1/events`, plus its log position and ingestion time.
+pub fn view(recorded: RecordedEvent) -> Value {
+    let event = recorded.event.unwrap_or_default();
+    let kind = kind_name(event.kind());
+    let Value::Map(fields) = map([
+        ("position", number(recorded.position)),
+        ("taken_in_at", instant(recorded.taken_in_at_ms)),
+        ("event_id", text(event.event_id)),
+        ("product", text(event.product)),
+        ("device", text(event.device)),
+        ("release", text(event.release.unwrap_or_default())),
+        ("bundle", text(event.bundle.unwrap_or_default())),
+        ("version", text(event.version.unwrap_or_default())),
+        ("kind", text(kind)),
+        ("code", text(event.code)),
+        ("message", text(event.message)),
+        ("run_minutes", number(Some(event.run_minutes.into()).filter(|minutes| *minutes > 0))),
+        ("at", event.at_ms.map_or(Value::Null, instant)),
+    ]) else {
+        return Value::Null;
+    };
+    // Omit fields that the device did not send.
+    Value::Map(fields.into_iter().filter(|(_, value)| !matches!(value, Value::Null)).collect())
+}

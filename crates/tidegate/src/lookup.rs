@@ -1,0 +1,43 @@
+//! Typed, linearizable reads.
+
+use std::sync::Arc;
+
+use tidegate_client::admin::v1::VersionCount;
+use tidegate_client::{Client, Consistency, Error};
+use tidegate_model::{Object, ObjectKind, ObjectRef, ProductId, Stored, StoredBody};
+
+use crate::exit::Outcome;
+
+/// Reads an object that must exist.
+pub async fn get<T: StoredBody>(client: &Client, reference: &ObjectRef) -> Outcome<T> {
+    Ok(downcast::<T>(&client.get(reference, Consistency::Linearizable).await?.value)?.body.clone())
+}
+
+/// Reads an object and its revision, if it exists.
+pub async fn find<T: StoredBody>(client: &Client, reference: &ObjectRef) -> Outcome<Option<Arc<Stored<T>>>> {
+    optional(client.get(reference, Consistency::Linearizable).await)?.map(|read| downcast(&read.value).cloned()).transpose()
+}
+
+/// Lists the objects of `kind`, which must be the kind of `T`.
+pub async fn list<T: StoredBody>(client: &Client, kind: ObjectKind, product: Option<&ProductId>) -> Outcome<Vec<T>> {
+    let objects = client.list(kind, product, Consistency::Linearizable).await?.value;
+    objects.into_iter().map(|object| Ok(downcast::<T>(&object)?.body.clone())).collect()
+}
+
+/// Device counts per installed release; empty if the product does not exist.
+pub async fn installed_versions(client: &Client, product: &ProductId) -> Outcome<Vec<VersionCount>> {
+    Ok(optional(client.versions(product, None, None, Consistency::Linearizable).await)?.unwrap_or_default().now)
+}
+
+/// Turns `NOT_FOUND` into `None`.
+pub fn optional<T>(result: Result<T, Error>) -> Outcome<Option<T>> {
+    match result {
+        Err(error) if error.code() == "NOT_FOUND" => Ok(None),
+        result => Ok(Some(result?)),
+    }
+}
+
+/// Fails unless the object is a `T`.
+pub fn downcast<T: StoredBody>(object: &Object) -> Outcome<&Arc<Stored<T>>> {
+    T::of(object).ok_or_else(|| anyhow::anyhow!("the server returned an unexpected kind of object").into())
+}

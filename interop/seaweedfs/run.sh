@@ -83,4 +83,4 @@ expect "the grace period starts at the adoption" '^200$' stored 2.0.0
 for file in 2.0.0 3.0.0; do wait_for "the unused file $file is deleted" prints '^404$' stored $file; done
 expect "deletions are logged" "deleted an unused file.*$(sha < 2.0.0)" cat node-{1,2,3}.log
 quietly s3 GET /unrelated
-expect "files in use stay" 'whole' tidegate bundle verify pump-1.0.0
+expect "files in use stay" 'is verified' tidegate bundle verify pump-1.0.0

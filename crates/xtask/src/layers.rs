@@ -14,7 +14,7 @@ use toml::{Table, Value};
 use crate::workspace::{manifest, manifests};
 
 /// Crates without I/O, clock, randomness, tasks, logs and metrics.
-pub const PURE: [&str; 8] = [
+pub const PURE: [&str; 9] = [
     "tidegate-model",
     "tidegate-machine",
     "tidegate-eligibility",
@@ -22,6 +22,7 @@ pub const PURE: [&str; 8] = [
     "tidegate-check",
     "tidegate-proto",
     "tidegate-manifest",
+    "tidegate-planning",
     "tidegate-scenario",
 ];
 

@@ -133,7 +133,7 @@ pub fn bundle(target: &Target, number: &str, artifacts: Vec<Artifact>, id: Optio
 
 fn version(scheme: VersionScheme, number: &str) -> Result<VersionText, Error> {
     let text = VersionText::new(number.trim()).map_err(Error::Version)?;
-    text.in_form_of(scheme).ok_or_else(|| {
+    text.normalized(scheme).ok_or_else(|| {
         let rule = Version::parse(scheme, text.as_str()).err();
         Error::Version(rule.unwrap_or_else(|| Invalid::new("version", text.as_str(), "is not a valid version")))
     })

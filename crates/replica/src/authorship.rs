@@ -33,7 +33,8 @@ fn bind_attestations(documents: &mut Vec<Document>, caller: &Principal, catalog:
         let Some(name) = attestation.by.clone().filter(|name| name != caller) else { continue };
         let reference = ObjectRef::Attestation(attestation.bundle.clone(), attestation.kind.clone(), name.clone());
         if let Some(stored) = catalog.get(&reference).filter(|_| *expected_version != Some(0)) {
-            // Applying an export again stays a no-op. The version ensures that the document cannot recreate a deleted attestation.
+            // Applying an export again stays a no-op. The revision ensures that the document cannot recreate a deleted
+            // attestation.
             expected_version.get_or_insert(stored.version());
         } else {
             attestation.by = Some(caller.clone());

@@ -1,4 +1,4 @@
-//! Fetches missing rows from other nodes, a bounded page at a time.
+//! Fetches missing journal rows from peers, one page at a time.
 
 use std::sync::Arc;
 

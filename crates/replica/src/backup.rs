@@ -1,8 +1,7 @@
-//! Backups: sent while writes go on, and read back.
+//! Encodes and reads backup files.
 //!
-//! A backup is the published state, which never changes, so it is consistent whatever is written meanwhile. It begins
-//! behind a read barrier and so holds everything acknowledged before the call. Sending needs a thread, for the state is
-//! encoded as it goes; the reader's pace bounds how far ahead that thread is.
+//! A backup is one immutable published state, so concurrent writes do not affect it. It is encoded while it is sent, with
+//! backpressure from the client.
 
 mod files;
 
@@ -56,32 +55,31 @@ fn encode(header: &BackupHeader, state: &FrozenState, made: &mpsc::Sender<Result
     };
     if let Err(error) = work() {
         tracing::warn!(%error, "a backup was not sent to its end");
-        // If the reader is gone, nobody wants to know.
         let _is_wanted = made.blocking_send(Err(RequestError::NotReady)).is_ok();
     }
 }
 
-/// Why a file is no backup that can be used.
+/// Why a backup file cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    /// It cannot be read, is damaged, is cut short, or a newer build wrote it; names the place.
+    /// The file is unreadable, corrupt, truncated, or from a newer build.
     #[error(transparent)]
     Unreadable(#[from] Fault),
-    /// The file is whole, and its records do not make a state.
+    /// The checksums match, but the records do not form a valid state.
     #[error("{path} does not hold a state")]
     NoState {
         /// The file.
         path: String,
-        /// What is wrong with it.
+        /// The cause.
         #[source]
         source: InstallError,
     },
-    /// The header says something else than the records.
+    /// The header does not match the records.
     #[error("{path} names {field} {header} in its header, its records have {found}")]
     Contradiction {
         /// The file.
         path: String,
-        /// What differs.
+        /// The field that differs.
         field: &'static str,
         /// According to the header.
         header: u64,
@@ -90,10 +88,7 @@ pub enum BackupError {
     },
 }
 
-/// Reads a whole backup: every checksum, every record, and that they make a state with the digest that it had.
-///
-/// # Errors
-/// The first thing that is wrong.
+/// Reads a backup, verifying every checksum and the catalog digest.
 pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<(BackupHeader, State), BackupError> {
     let mut reader = BackupReader::open(vfs, path)?;
     let header = reader.header().clone();

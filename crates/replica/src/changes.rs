@@ -27,10 +27,7 @@ pub struct ChangeFeed {
 }
 
 impl ChangeFeed {
-    /// Changes after `from`, oldest first: all of them if they are in memory, else the next ones out of the history.
-    ///
-    /// # Errors
-    /// They are no longer kept, or cannot be read.
+    /// Changes after `from`, oldest first: all of them if they are in memory, otherwise the next page from the history.
     pub async fn since(&self, from: u64) -> Result<Vec<Batch>> {
         match self.snapshots.recent_since(from) {
             Some(batches) => Ok(batches),
@@ -38,12 +35,12 @@ impl ChangeFeed {
         }
     }
 
-    /// The next changes that are older than what lies in memory, with their content from the history.
+    /// Reads changes that are no longer in memory from the history.
     async fn older_changes(&self, from: u64) -> Result<Vec<Batch>> {
         let published = self.snapshots.load();
         let floor = self.snapshots.recent_floor();
         let journal = self.journal.clone();
-        // Rows are written a little later than entries are applied. Where they are missing for longer, the answer says so.
+        // The journal lags slightly behind. Rows still missing after this wait yield `COMPACTED`.
         let _is_written = journal.wait_for(published.state.applied_index(), JOURNAL_LINGER * 4).await.is_ok();
         let read = move || {
             let compacted = || RequestError::Compacted { from, floor };
@@ -60,7 +57,7 @@ impl ChangeFeed {
                 }
                 batches.push(Batch::bare(config_version, changes.into()));
             }
-            // Nothing named between here and the floor: nothing changed, and memory has the rest.
+            // Nothing changed up to the floor; the rest is in memory.
             if batches.is_empty() {
                 batches.push(Batch::bare(floor, Arc::new([])));
             }

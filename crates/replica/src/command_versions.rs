@@ -1,9 +1,7 @@
-//! Which cluster version each kind of command needs, and what this build understands.
+//! The cluster version that each command requires, and the version that this build supports.
 //!
-//! A cluster of mixed builds must not log what one of them cannot carry out: that node would have to stop. So a kind that
-//! came later is refused until the replicated `cluster_version` was raised to it, and that is refused until every member,
-//! learners too, is known to understand it. A node that meets more than it understands all the same (an older build was
-//! started on a newer cluster) stops and says so; it never skips anything.
+//! A node stops at an entry that it cannot apply; it never skips one. So a newer kind of command is rejected until the replicated
+//! `cluster_version` is raised, which in turn requires every member, including learners, to support it.
 
 use tidegate_consensus::Status;
 use tidegate_machine::settings::{
@@ -14,7 +12,7 @@ use tidegate_model::{Artifact, Command, ControllerStep, Document, Exposure, Role
 use crate::error::{RequestError, Result};
 use crate::published::Published;
 
-/// What a build knows of commands.
+/// The commands that a build supports.
 #[derive(Clone, Copy, Debug)]
 pub struct CommandVersions {
     supported: u32,
@@ -22,26 +20,26 @@ pub struct CommandVersions {
 }
 
 impl CommandVersions {
-    /// What this build knows.
+    /// The commands of this build.
     #[must_use]
     pub const fn of_this_build() -> Self {
         Self { supported: CLUSTER_VERSION_MAX, needs: version_needed }
     }
 
-    /// What another build knows: tests let two builds that differ in a kind meet in one cluster.
+    /// Simulates another build, for tests of mixed clusters.
     #[cfg(any(test, feature = "testing"))]
     #[must_use]
     pub const fn of_another_build(supported: u32, needs: fn(&Command) -> u32) -> Self {
         Self { supported, needs }
     }
 
-    /// Newest cluster version that the build understands.
+    /// The newest supported cluster version.
     #[must_use]
     pub fn supported(&self) -> u32 {
         self.supported
     }
 
-    /// Whether the build can carry the command out.
+    /// Whether the build can apply `command`.
     #[must_use]
     pub fn understands(&self, command: &Command) -> bool {
         self.needed(command) <= self.supported
@@ -54,11 +52,8 @@ impl CommandVersions {
         }
     }
 
-    /// Whether the leader may propose the command, as cluster and members are now. The members are asked for only when the
-    /// version is to be raised: every write comes this way.
-    ///
-    /// # Errors
-    /// The kind came with a later version than the cluster's, or the cluster is to be raised above a member.
+    /// Fails if `command` needs a newer cluster version, or raises the version above what a member supports. Every write passes
+    /// here, so `status` is called only for a raise.
     pub fn gate(&self, command: &Command, published: &Published, status: impl FnOnce() -> Status) -> Result<()> {
         let current = published.state.settings().cluster_version;
         let needed = self.needed(command);
@@ -83,7 +78,7 @@ impl CommandVersions {
     }
 }
 
-/// The cluster version that a command wants to set.
+/// The cluster version that `command` sets.
 fn raise(command: &Command) -> Option<u32> {
     match command {
         Command::Settings(change) => change.cluster_version,
@@ -92,8 +87,8 @@ fn raise(command: &Command) -> Option<u32> {
     }
 }
 
-/// The version in which a kind came. Whoever adds a kind, or a field that older builds would overlook, gives it
-/// [`CLUSTER_VERSION_MAX`] + 1 here and raises that, in `tidegate_machine::settings`.
+/// The cluster version that introduced `command`. A new kind, or a new field that older builds would ignore, requires
+/// incrementing [`CLUSTER_VERSION_MAX`] and returning it here.
 fn version_needed(command: &Command) -> u32 {
     let identifies =
         |document: &Document| matches!(&document.spec, Spec::Product(product) if product.version_identifies_release.is_some());
@@ -124,7 +119,7 @@ fn version_needed(command: &Command) -> u32 {
     }
 }
 
-/// True for a policy that older builds would take for another one.
+/// Whether the document is a policy with evidence-based stages, which older builds would misread.
 fn is_proven(document: &Document) -> bool {
     let asks = |stage: &Stage| {
         matches!(stage.exposure, Exposure::Proven(_)) || stage.gate.as_ref().is_some_and(tidegate_model::Gate::asks_for_a_judge)
@@ -144,7 +139,7 @@ mod tests {
 
     use super::*;
 
-    /// A build of version 2, which brought deletion.
+    /// A hypothetical build whose version 2 introduces deletion.
     const LATER: CommandVersions =
         CommandVersions::of_another_build(2, |command| if matches!(command, Command::Delete(_)) { 2 } else { 1 });
 
@@ -184,7 +179,7 @@ mod tests {
         }
     }
 
-    /// Looking at the members costs every write that does it.
+    /// Reading the member status would slow down every write.
     fn unasked() -> Status {
         panic!("nothing is raised, and the members were asked for")
     }
@@ -206,7 +201,7 @@ mod tests {
         }
     }
 
-    /// Older builds would overlook both, and come to another state.
+    /// Older builds would ignore both fields and diverge.
     #[test]
     fn what_a_product_says_of_versions_and_the_evidence_of_verdicts_wait_for_version_2() {
         let manifest = |version_identifies_release| {

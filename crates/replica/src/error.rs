@@ -14,7 +14,7 @@ pub enum RequestError {
     /// The state machine rejected the command. A retry with the same request id gets the same rejection.
     #[error("{}", .0.message)]
     Rejected(Box<Rejection>),
-    /// No credentials, or none that are known.
+    /// The credentials are missing or invalid.
     #[error("{0}")]
     Unauthenticated(Unauthenticated),
     /// The caller's role is too low.
@@ -22,9 +22,9 @@ pub enum RequestError {
     Forbidden {
         /// The caller.
         principal: String,
-        /// What it may do.
+        /// The caller's role.
         has: Role,
-        /// What the call needs.
+        /// The required role.
         needs: Role,
     },
     /// The request itself is malformed.
@@ -36,30 +36,30 @@ pub enum RequestError {
     /// There is no such product to check for.
     #[error("product {0:?} does not exist")]
     UnknownProduct(String),
-    /// Nobody leads at the moment, or the leader cannot be reached; nothing was done.
+    /// No leader is reachable. The request was not executed.
     #[error("no leader can be reached, nothing was done")]
     NoLeader,
-    /// It may have taken effect, now or later, or not.
+    /// The write may have taken effect, or may still do so.
     #[error("the outcome is unknown: repeat the call with request id {request_id} to learn it")]
     UnknownOutcome {
-        /// The request id to repeat the call with.
+        /// The request id to retry with.
         request_id: String,
     },
     /// It may have taken effect; a membership change has no request id.
     #[error("the outcome is unknown: look at the cluster's status")]
     UnknownChange,
-    /// Too much is under way; nothing was done.
+    /// The node is overloaded. The request was not executed.
     #[error("too many calls are under way, nothing was done")]
     Busy,
     /// The disk is nearly full.
     #[error("the disk is nearly full: only pause, withdraw, disable and delete are taken")]
     DiskLow,
-    /// The leader's clock is off.
+    /// The leader's clock is skewed.
     #[error("the leader's clock is {ahead_ms} ms ahead of a majority, must be within {max_ms} ms")]
     ClockSkewed {
-        /// How far ahead.
+        /// Offset from the majority.
         ahead_ms: i64,
-        /// The bound.
+        /// The limit.
         max_ms: u64,
     },
     /// The command does not fit an entry.
@@ -67,77 +67,77 @@ pub enum RequestError {
     TooLarge {
         /// Its size.
         bytes: usize,
-        /// The bound.
+        /// The limit.
         max: usize,
     },
-    /// The command is of a kind that came with a later version of the cluster.
+    /// The command needs a newer cluster version.
     #[error("this command needs cluster version {needed}, the cluster is at {current}")]
     ClusterTooOld {
-        /// The version that brought the kind.
+        /// The required version.
         needed: u32,
         /// The cluster's version.
         current: u32,
     },
-    /// The cluster is to be raised to a version that a member does not understand, as far as is known.
+    /// A member is not known to support the requested cluster version.
     #[error("cluster version {wanted} must be <= what every member supports, which of node {node} {}", known(.supported.as_ref()))]
     MemberTooOld {
         /// The member.
         node: u64,
-        /// The version asked for.
+        /// The requested version.
         wanted: u32,
-        /// What the member supports, if it was heard.
+        /// The member's newest supported version, if it has reported one.
         supported: Option<u32>,
     },
-    /// A bundle is to be ready whose files the cluster is to have, and does not.
+    /// A bundle cannot become ready because too few nodes store one of its hosted files.
     #[error("file {file} of bundle {bundle} is on {} of the {needed} nodes that must have it", .nodes.len())]
     NotAvailable {
         /// The bundle.
         bundle: String,
         /// SHA-256 of the file.
         file: String,
-        /// Nodes that have all of it.
+        /// Nodes with a complete copy.
         nodes: Vec<u64>,
-        /// As many make a majority.
+        /// The size of a majority.
         needed: usize,
     },
     /// A linearizable read was not confirmed in time.
     #[error("no majority confirmed the read in time")]
     NotConfirmed,
-    /// Changes from there on are no longer kept, or the watcher fell behind.
+    /// The requested changes were compacted, or the watcher fell behind.
     #[error("changes from {from} on are no longer kept, must be >= {floor}")]
     Compacted {
-        /// What was asked for.
+        /// The requested config version.
         from: u64,
         /// The oldest config version to resume from.
         floor: u64,
     },
-    /// Events after a position are no longer kept.
+    /// The requested events are no longer retained.
     #[error("events after position {after} are no longer kept, the oldest that is kept has position {oldest}")]
     EventsCompacted {
-        /// What was asked for.
+        /// The requested position.
         after: u64,
         /// Position of the oldest event.
         oldest: u64,
     },
-    /// This node lacks the next events, and those that may have them do not answer.
+    /// This node lacks the next events, and the peers that may have them are unreachable.
     #[error("this node does not have the events after position {after}, and no other node answers")]
     EventsElsewhere {
-        /// What was asked for.
+        /// The requested position.
         after: u64,
     },
-    /// The rows asked for are being rebuilt.
+    /// The requested journal rows are being rebuilt.
     #[error("history and audit of this node are being rebuilt")]
     Rebuilding,
-    /// The rows cannot be read.
+    /// The journal cannot be read.
     #[error("history and audit of this node cannot be read")]
     Journal,
-    /// The node cannot serve now: it starts, drains or has failed.
+    /// The node is starting, draining or has failed.
     #[error("this node does not serve now")]
     NotReady,
-    /// The same, with the reason.
+    /// Like [`NotReady`](Self::NotReady), with a reason.
     #[error("this node does not serve now: {why}")]
     NotServing {
-        /// What it lacks.
+        /// Why it is not ready.
         why: String,
     },
     /// A membership change is not possible.
@@ -145,18 +145,18 @@ pub enum RequestError {
     Membership {
         /// Stable code.
         code: &'static str,
-        /// What is in the way.
+        /// The cause.
         sentence: String,
     },
-    /// Another node cannot be reached or is another cluster's.
+    /// A node is unreachable or belongs to another cluster.
     #[error("{0}")]
     Discover(DiscoverError),
-    /// Another node refused a forwarded call, and said why in its own words.
+    /// An error that a peer returned for a forwarded request.
     #[error("{message}")]
     Relayed {
-        /// The code it gave.
+        /// Its code.
         code: String,
-        /// What it said.
+        /// Its message.
         message: String,
         /// Its class.
         class: ErrorClass,
@@ -220,7 +220,7 @@ impl RequestError {
                 "INVALID_OBJECT" => ErrorClass::InvalidArgument,
                 "FORBIDDEN" => ErrorClass::PermissionDenied,
                 "REQUEST_TABLE_FULL" => ErrorClass::ResourceExhausted,
-                // Every other code says that the state does not allow it now: lifecycle, guards, graph, request ids.
+                // All other codes mean that the current state forbids the command.
                 _ => ErrorClass::FailedPrecondition,
             },
             Self::Unauthenticated(_) => ErrorClass::Unauthenticated,
@@ -286,7 +286,7 @@ impl From<Invalid> for RequestError {
 }
 
 impl RequestError {
-    /// What became of a proposal that has no result.
+    /// The error of a failed proposal.
     #[must_use]
     pub fn of_proposal(error: &ProposeError, request_id: &str) -> Self {
         match error {
@@ -300,7 +300,7 @@ impl RequestError {
         }
     }
 
-    /// What became of a forwarded write that has no answer.
+    /// The error of a failed attempt to forward a write.
     #[must_use]
     pub fn of_ask(error: &AskError, request_id: &str) -> Self {
         match error {

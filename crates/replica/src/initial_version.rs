@@ -1,7 +1,7 @@
-//! The beginning of a cluster: before anything else is written, it is raised to the newest version that all its members know.
+//! Raises a new cluster to the newest version that all members support, before its first write.
 //!
-//! The log of every cluster starts at version 1, so that any build reads any log alike. A cluster that was written to before
-//! is raised by its operators alone: until then an older build can come back.
+//! Every log starts at version 1, so that all builds replay it alike. After the first write only an operator raises the version,
+//! because that rules out a downgrade.
 
 use tidegate_consensus::{Handle, Status};
 use tidegate_machine::settings::CONTROLLER;
@@ -13,15 +13,14 @@ use crate::replica::Replica;
 use crate::write::Write;
 
 impl Replica {
-    /// Raises a cluster to which nobody has written. On the leader, ahead of each write; costs one look at the state once
-    /// there was any.
+    /// Runs on the leader before each write. After the first write it costs one load of the state.
     pub(crate) async fn begin(&self, handle: &Handle, deadline: Instant) {
         let is_new = || self.published().is_ok_and(|published| published.state.audit().count == 0);
         if !is_new() {
             return;
         }
         let _one_at_a_time = self.beginning.lock().await;
-        // A node that has just begun to lead may have more in its log than it shows.
+        // A newly elected leader may not have applied all of its log yet.
         if !is_new() || self.read_linearizable().await.is_err() || !is_new() {
             return;
         }
@@ -46,14 +45,14 @@ impl Replica {
             };
             match self.propose_now(handle, &write, deadline).await {
                 Ok(_) => tracing::info!(version, "the cluster begins"),
-                // Whoever leads now begins it.
+                // The next leader tries again.
                 Err(_) => tracing::warn!(version, "the cluster could not be raised at its beginning"),
             }
         }
     }
 }
 
-/// The newest version that all members know; `None` while one of them has not told.
+/// The newest version that all members support; `None` until all have reported theirs.
 fn common_version(status: &Status, own: u32) -> Option<u32> {
     let others = status.members.iter().filter(|line| line.member.id != status.node);
     others.map(|line| line.supported_version).try_fold(own, |common, told| told.map(|told| common.min(told)))

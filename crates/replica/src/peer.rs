@@ -96,7 +96,7 @@ pub fn invalid(reason: impl ToString) -> AskRefused {
     AskRefused::Invalid { reason: reason.to_string() }
 }
 
-/// Sends a request whose failures need not be told apart; `None` if no readable response arrives in time.
+/// Sends a request; `None` on any failure, including a timeout.
 pub async fn request(group: &Handle, target: Target, request: question::Kind, deadline: Instant) -> Option<answer::Kind> {
     let response = group.ask(target, codec::encode_question(request), deadline).await;
     codec::decode_answer(&response.inspect_err(|error| tracing::debug!(?target, %error, "peer request failed")).ok()?)

@@ -1,11 +1,9 @@
-//! What readers see: the state and its compiled snapshot, swapped in whole after each batch of entries.
+//! The state and compiled snapshot that readers see, swapped atomically after each batch of entries.
 //!
-//! One writer (the application, in log order), any number of readers that never block it nor each other. Everything
-//! that serves a read starts from [`SnapshotStore::load`].
+//! There is one writer, which readers never block. Every read starts with [`SnapshotStore::load`].
 //!
-//! The answers that were given to requests are read by hardly anybody and written with every entry. They lie here only
-//! between two batches of entries, lent by the application: if readers held them all the time, each entry would copy its
-//! way through a table of a million. Whoever needs the state with them waits for it with [`SnapshotStore::whole`].
+//! The request table changes with every entry but is rarely read. If readers always shared it, each entry would pay for
+//! copy-on-write in a table of a million rows. So it is shared only between batches: see [`SnapshotStore::whole`].
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -21,18 +19,18 @@ use tokio::sync::{Notify, watch};
 
 use crate::limits::RECENT_DIGESTS_MAX;
 
-/// The state at one log index. Never changes once it is stored.
+/// The immutable state at one log index.
 #[derive(Clone)]
 pub struct Published {
-    /// The replicated state, without the answers that it remembers; see [`SnapshotStore::whole`].
+    /// The replicated state, without its request table; see [`SnapshotStore::whole`].
     pub state: State,
     /// Its catalog, compiled.
     pub snapshot: Snapshot,
-    /// What its catalog hashes to.
+    /// The hashes of its catalog.
     pub roots: Roots,
 }
 
-/// Somebody waits for the answers.
+/// Counts one reader that waits for the request table.
 struct Waiting<'a>(&'a AtomicUsize);
 
 impl<'a> Waiting<'a> {
@@ -48,30 +46,29 @@ impl Drop for Waiting<'_> {
     }
 }
 
-/// Where the newest [`Published`] lies.
+/// Holds the newest [`Published`].
 pub struct SnapshotStore {
     /// Set once this node's digest differed from the leader's at the same config version. Never cleared.
     has_diverged: AtomicBool,
     current: ArcSwap<Published>,
     recent: Mutex<Recent>,
     digests: Mutex<VecDeque<(u64, Digest)>>,
-    /// The answers that belong to `current`, if they are here, and the log index that they are of.
+    /// The request table and its log index, while it is shared.
     answers: Mutex<Option<(u64, RequestTable)>>,
-    /// Wakes those who wait for the answers.
+    /// Wakes readers that wait for the request table.
     lent: Notify,
-    /// How many wait for them: as long as anybody does, the application leaves them here.
+    /// The number of those readers. While there are any, the table stays shared.
     wanted: AtomicUsize,
     /// Epoch and config version of `current`; wakes watchers.
     version: watch::Sender<(u64, u64)>,
     /// Generation of the tokens of `current`. Token changes do not move the config version.
     auth_epoch: watch::Sender<u64>,
-    /// Set when an entry could not be understood: from then on nothing here may be served.
+    /// Set when an entry cannot be applied. Nothing may be served afterwards.
     poison: OnceLock<String>,
     poisoned: Notify,
 }
 
 impl SnapshotStore {
-    /// A store that shows `state`.
     #[must_use]
     pub fn new(state: State, snapshot: Snapshot) -> Self {
         let recent = Recent::from(state.config_version());
@@ -91,19 +88,19 @@ impl SnapshotStore {
         }
     }
 
-    /// The newest state. Later calls never give an older one.
+    /// The newest state. Later calls never return an older one.
     #[must_use]
     pub fn load(&self) -> Arc<Published> {
         self.current.load_full()
     }
 
-    /// The same for the length of one check, without touching a reference count.
+    /// Like [`load`](Self::load) without touching a reference count. Hold it no longer than one check.
     #[must_use]
     pub fn peek(&self) -> arc_swap::Guard<Arc<Published>> {
         self.current.load()
     }
 
-    /// Replaces the state after a batch of entries. Called by the application alone, in log order.
+    /// Replaces the state after a batch of entries. Must be called in log order.
     pub fn publish(&self, published: Published, batches: Vec<Batch>) {
         let version = (published.state.epoch(), published.state.config_version());
         {
@@ -114,7 +111,7 @@ impl SnapshotStore {
         self.version.send_if_modified(|current| std::mem::replace(current, version) != version);
     }
 
-    /// Replaces the state by an installed one: what led to it is not known, so watchers must start anew.
+    /// Replaces the state after a snapshot install. The changes that led to it are unknown, so the recent ones are discarded.
     pub fn replace(&self, published: Published) {
         let version = (published.state.epoch(), published.state.config_version());
         {
@@ -138,7 +135,7 @@ impl SnapshotStore {
         self.auth_epoch.subscribe()
     }
 
-    /// Puts the answers beside the state that was published, until [`take_back`](Self::take_back).
+    /// Shares the request table until [`unshare_requests`](Self::unshare_requests).
     pub fn lend(&self, applied_index: u64, answers: RequestTable) {
         {
             *self.answers.lock().expect("no panic happens under this lock") = Some((applied_index, answers));
@@ -146,7 +143,7 @@ impl SnapshotStore {
         self.lent.notify_waiters();
     }
 
-    /// Takes the answers away, unless somebody waits for them.
+    /// Drops the shared request table, unless a reader waits for it.
     pub fn take_back(&self) {
         if self.wanted.load(Ordering::Acquire) == 0 {
             let taken = self.answers.lock().expect("no panic happens under this lock").take();
@@ -154,8 +151,7 @@ impl SnapshotStore {
         }
     }
 
-    /// The newest state with its answers; nothing once the store is poisoned. Waits for the end of the batch that is being
-    /// applied, if one is.
+    /// The newest state with its request table. Waits for the current batch to end; `None` if the store is poisoned first.
     pub async fn whole(&self) -> Option<Published> {
         let _waiting = Waiting::begin(&self.wanted);
         loop {
@@ -169,7 +165,7 @@ impl SnapshotStore {
         }
     }
 
-    /// The state with its answers, if both are of the same entry.
+    /// The state with its request table, if both are at the same index.
     fn joined(&self) -> Option<Published> {
         let published = self.load();
         let answers = self.answers.lock().expect("no panic happens under this lock");
@@ -196,7 +192,7 @@ impl SnapshotStore {
         digests.iter().find(|(version, _)| *version == config_version).map(|(_, digest)| *digest)
     }
 
-    /// Changes after `config_version` with their content, oldest first, if all of them are still here.
+    /// Changes after `config_version`, oldest first, if all are still in memory.
     #[must_use]
     pub fn recent_since(&self, config_version: u64) -> Option<Vec<Batch>> {
         self.recent.lock().expect("no panic happens under this lock").since(config_version)
@@ -208,13 +204,13 @@ impl SnapshotStore {
         self.recent.lock().expect("no panic happens under this lock").floor()
     }
 
-    /// Follows (epoch, config version).
+    /// Subscribes to (epoch, config version).
     #[must_use]
     pub fn versions(&self) -> watch::Receiver<(u64, u64)> {
         self.version.subscribe()
     }
 
-    /// Says that the log holds something this build cannot carry out. Nothing is served from then on.
+    /// Stops all serving because the log contains an entry that this build cannot apply.
     pub fn poison(&self, reason: String) {
         if self.poison.set(reason).is_ok() {
             self.poisoned.notify_waiters();
@@ -222,7 +218,7 @@ impl SnapshotStore {
         }
     }
 
-    /// Why nothing may be served, if so.
+    /// Why the store is poisoned, if it is.
     #[must_use]
     pub fn poison_reason(&self) -> Option<&str> {
         self.poison.get().map(String::as_str)

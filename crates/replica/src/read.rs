@@ -1,4 +1,4 @@
-//! The two ways of a read: linearizable behind a barrier, or whatever this node has.
+//! Linearizable and local reads.
 
 use std::sync::Arc;
 
@@ -10,27 +10,21 @@ use crate::published::Published;
 use crate::replica::Replica;
 
 impl Replica {
-    /// The state to read from, as the caller asked for it (the number of a [`Consistency`]).
-    ///
-    /// # Errors
-    /// The barrier failed, or the number means nothing.
+    /// The state at the requested [`Consistency`], given as its protobuf number.
     pub async fn read(&self, consistency: i32) -> Result<Arc<Published>> {
         if is_linearizable(consistency)? { self.read_linearizable().await } else { self.read_local() }
     }
 
-    /// A state that contains everything acknowledged before the call.
-    ///
-    /// # Errors
-    /// No majority confirmed it in time.
+    /// A state that contains every write acknowledged before the call. Fails if no majority confirms it in time.
     pub async fn read_linearizable(&self) -> Result<Arc<Published>> {
         let deadline = Instant::now() + self.config.read_timeout;
         self.consensus.read_index(deadline).await?;
-        // Published covers the index once the barrier has answered.
+        // The barrier returns only once its index is published.
         self.published()
     }
 }
 
-/// Whether the number of a [`Consistency`] asks for a read barrier.
+/// Whether the number of a [`Consistency`] requires a read barrier.
 pub fn is_linearizable(consistency: i32) -> Result<bool> {
     match Consistency::try_from(consistency) {
         Ok(Consistency::Unspecified | Consistency::Linearizable) => Ok(true),

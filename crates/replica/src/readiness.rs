@@ -1,5 +1,4 @@
-//! Whether this node answers update checks, and if not, why: one sentence for `/readyz`, `cluster status`, refusals and the
-//! other nodes.
+//! Why this node does not serve checks: one message for `/readyz`, `cluster status`, errors and peers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,17 +10,14 @@ use crate::published::Published;
 use crate::replica::Replica;
 
 impl Replica {
-    /// The newest state for whoever asks without a barrier. It is never older than what anybody was shown here before, in an
-    /// earlier life of the node neither.
-    ///
-    /// # Errors
-    /// The node does not know that yet, or nothing that it has may be shown.
+    /// The newest state, without a read barrier. It is never older than one that this node served before, even across a restart;
+    /// the read fails until the node can guarantee that.
     pub fn read_local(&self) -> Result<Arc<Published>> {
-        // Before the state is loaded: a later one is no older.
+        // Check before loading, because the state only moves forward.
         if self.consensus.recovering().is_some() { Err(self.not_ready_error()) } else { self.published() }
     }
 
-    /// Why this node answers no checks now; nothing if it does.
+    /// Why this node serves no checks; `None` if it is ready.
     #[must_use]
     pub fn unready(&self) -> Option<String> {
         if self.snapshots.has_diverged() {
@@ -41,7 +37,7 @@ impl Replica {
         Some(reason(&handle.status(), handle.recovering(), proof))
     }
 
-    /// The refusal of a node that does not serve, with its reason.
+    /// The `NOT_READY` error, with the reason.
     pub fn not_ready_error(&self) -> RequestError {
         self.unready().map_or(RequestError::NotReady, |why| RequestError::NotServing { why })
     }
@@ -60,9 +56,9 @@ impl Proof {
     }
 }
 
-/// What a node that runs lacks.
+/// Why a running node is not ready. `age` is that of its newest freshness proof.
 fn reason(status: &Status, recovering: Option<Recovering>, proof: Proof) -> String {
-    // A node that has just been started knows its log before it knows the members.
+    // After a start, the log is loaded before the membership.
     if !status.is_member() && recovering.is_none() {
         return "in no cluster yet".to_owned();
     }
@@ -78,7 +74,7 @@ fn reason(status: &Status, recovering: Option<Recovering>, proof: Proof) -> Stri
     }
 }
 
-/// What stands in the way of a proof of freshness.
+/// What prevents a freshness proof.
 fn obstacle(status: &Status) -> String {
     match status.leader {
         None => "no leader".to_owned(),
@@ -88,7 +84,7 @@ fn obstacle(status: &Status) -> String {
         }
         Some(leader) => {
             let line = status.members.iter().find(|line| line.member.id == leader);
-            // Until there is another, the last leader counts as the leader.
+            // The status names the last leader until another is elected.
             match line.filter(|line| matches!(line.presence, Presence::Away { .. })).and_then(|line| line.why.as_deref()) {
                 Some(why) => format!("no leader, node {leader} {why}"),
                 None => format!("waits for node {leader}, the leader"),

@@ -28,7 +28,7 @@ pub struct ReplicaConfig {
     pub cluster_id: u128,
     /// The cluster's name.
     pub cluster_name: String,
-    /// The oldest state that may answer a check.
+    /// The maximum age of the state behind a check.
     pub max_staleness: Duration,
     /// Timeout of a linearizable read.
     pub read_timeout: Duration,
@@ -101,7 +101,7 @@ impl Replica {
         if self.snapshots.is_sound() { Ok(self.snapshots.load()) } else { Err(self.not_ready_error()) }
     }
 
-    /// The newest state, including the results that it remembers for request ids.
+    /// The newest state, including its request table.
     pub async fn whole(&self) -> Result<Published> {
         self.published()?;
         self.snapshots.whole().await.ok_or(RequestError::NotReady)
@@ -159,7 +159,7 @@ impl Replica {
         self.staleness().is_some_and(|age| age <= self.config.max_staleness)
     }
 
-    /// Whether the node would answer a check now.
+    /// Whether the node would serve a check now.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.is_open() && self.is_fresh()

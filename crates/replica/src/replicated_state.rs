@@ -1,7 +1,7 @@
-//! The replicated application: the state machine and the compiled snapshot behind consensus' `Application`.
+//! The Raft application of the configuration: the state machine and its compiled snapshot.
 //!
-//! Entries come in log order on one task. What they do is decided by `tidegate-machine`; this file carries their results
-//! to the proposer, to readers ([`SnapshotStore`]) and to the journal ([`JournalWriter`]), and nothing else.
+//! `tidegate-machine` applies the entries, in log order. This file passes the results to the proposer, to readers
+//! ([`SnapshotStore`]) and to the journal ([`JournalWriter`]).
 
 use std::collections::BTreeSet;
 use std::io;
@@ -26,16 +26,16 @@ use crate::sabotage::Breakage;
 #[cfg(any(test, feature = "testing"))]
 use {crate::sabotage::Sabotage, tidegate_platform::Clock};
 
-/// Follows the log on the thread of consensus, so it must be quick.
+/// Observes applied commands. It runs on the Raft thread, so it must be quick.
 pub trait ApplyObserver: Send + Sync {
     /// Called after each successful command, with the state that it led to.
     fn applied(&self, state: &State, command: &Command, changes: &[CatalogChange]);
 }
 
-/// State machine, compiler and what follows from them.
+/// Applies log entries and publishes the resulting state.
 pub struct ReplicatedState {
     state: State,
-    /// What the catalog hashed to when it was published last.
+    /// The catalog's hashes at the last publication.
     roots: Roots,
     snapshot: Snapshot,
     snapshots: Arc<SnapshotStore>,
@@ -44,13 +44,13 @@ pub struct ReplicatedState {
     cluster_id: u128,
     command_versions: CommandVersions,
     breakage: Breakage,
-    /// Whether the answers lie in the snapshot store, where they would have to be copied to be written to.
+    /// Whether the snapshot store shares the request table, which makes writes to it copy.
     has_lent: bool,
     /// Changes since the last publication, in order.
     changes: Vec<CatalogChange>,
     /// The same, by config version.
     batches: Vec<Batch>,
-    /// The products that they were in.
+    /// The products that they affect.
     touched: BTreeSet<Option<ProductId>>,
 }
 
@@ -82,14 +82,14 @@ impl ReplicatedState {
         }
     }
 
-    /// The same with the knowledge of another build.
+    /// Simulates another build.
     #[cfg(any(test, feature = "testing"))]
     #[must_use]
     pub fn knowing(self, command_versions: CommandVersions) -> Self {
         Self { command_versions, ..self }
     }
 
-    /// The same, broken on purpose; `clock` is this node's own.
+    /// Injects a defect. `clock` is this node's clock.
     #[cfg(any(test, feature = "testing"))]
     #[must_use]
     pub fn broken(self, sabotage: Option<Sabotage>, clock: Arc<dyn Clock>) -> Self {
@@ -108,12 +108,12 @@ impl ReplicatedState {
         &self.state
     }
 
-    /// The way to the journal, for what is no entry of this log.
+    /// The journal, for rows that come from no log entry.
     pub fn journal(&mut self) -> &mut JournalWriter {
         &mut self.journal
     }
 
-    /// Nothing here may hold the state of before meanwhile: what is held has to be copied where it changes.
+    /// Must not hold a clone of the previous state, which would force copy-on-write.
     fn carry_out(&mut self, index: u64, entry: &tidegate_model::Entry) -> types::Result {
         if std::mem::take(&mut self.has_lent) {
             self.snapshots.take_back();
@@ -138,13 +138,13 @@ impl ReplicatedState {
 }
 
 impl ReplicatedState {
-    /// Shows the answers until the next entry; a table that is shared is not copied.
+    /// Shares the request table with readers until the next entry.
     fn lend(&mut self) {
         self.snapshots.lend(self.state.applied_index(), self.state.requests().clone());
         self.has_lent = true;
     }
 
-    /// Why this build must not go on with such a state: what it holds may have a meaning that only later builds know.
+    /// Fails if the cluster version is newer than this build, which might then misread the state.
     fn reason_beyond(&self, state: &State) -> Option<String> {
         let (version, supported) = (state.settings().cluster_version, self.command_versions.supported());
         (version > supported)
@@ -188,7 +188,7 @@ impl Application for ReplicatedState {
     }
 
     fn is_publishing_long(&self) -> bool {
-        // What everything in a product is judged by may have changed.
+        // A product change may recompile everything in the product.
         let is_of_product = |change: &CatalogChange| {
             matches!(change, CatalogChange::Put(Object::Product(_)) | CatalogChange::Remove(ObjectRef::Product(_)))
         };
@@ -287,7 +287,7 @@ mod tests {
         Command::Apply(vec![document.try_into().unwrap()])
     }
 
-    /// What a snapshot of this state holds.
+    /// The snapshot records of `source`.
     fn records(source: &ReplicatedState) -> impl Iterator<Item = io::Result<Vec<u8>>> {
         let mut records = Vec::new();
         let mut keep = |record: &[u8]| {
@@ -338,14 +338,14 @@ mod tests {
         let (mut application, snapshots) = application();
         let (who, first) = (Principal::new("anonymous").unwrap(), RequestId::new("a").unwrap());
         application.apply(1, &payload("a", product("os")));
-        // Within a batch they are not there; who waits for them has them at its end.
+        // A reader gets the request table only at the end of the batch.
         let mut waiting = Box::pin(snapshots.whole());
         assert!((&mut waiting).now_or_never().is_none());
         application.publish(1);
         let whole = waiting.await.unwrap();
         assert!(whole.state.requests().get(&who, &first).is_some());
         assert_eq!(whole.state.digest(), application.state().digest());
-        // Others see how many there are, and hold none of them.
+        // Ordinary readers see the size of the table, but hold none of its rows.
         let shown = snapshots.load();
         assert_eq!((shown.state.requests().len(), shown.state.requests().iter().count()), (1, 0));
         assert_eq!(shown.state.digest(), application.state().digest());
@@ -367,7 +367,7 @@ mod tests {
         let (mut application, snapshots) = application();
         application.apply(1, &payload("a", product("os")));
         application.publish(1);
-        // A command that this build does not know is an empty one to it.
+        // An unknown command decodes as an empty one.
         let mut envelope =
             <tidegate_proto::storage::v1::EntryEnvelope as Message>::decode(&payload("b", product("b"))[..]).unwrap();
         envelope.command = Some(types::Command { op: None });
@@ -407,7 +407,6 @@ mod tests {
         assert_eq!(reason, "log entry 7 cannot be carried out by this build: its command came after cluster version 1");
     }
 
-    /// A clock that stands still.
     struct Stopped(i64);
 
     impl Clock for Stopped {
@@ -420,7 +419,7 @@ mod tests {
         }
     }
 
-    /// What a node comes to that is asked for a product and, under the same id, asked again; and its two answers.
+    /// Applies the same request twice. Returns the state digest and both responses.
     fn asked_twice(sabotage: Option<Sabotage>, wall_ms: i64) -> (Digest, [Bytes; 2]) {
         let (application, _shelf) = application();
         let mut application = application.broken(sabotage, Arc::new(Stopped(wall_ms)));

@@ -1,5 +1,4 @@
-//! Entries deliberately carried out wrongly, so that tests can prove they would notice. Compiled in with the feature
-//! `testing` only; without it every entry is carried out as it stands in the log.
+//! Deliberate defects, with which tests prove that they can fail. They exist only with the feature `testing`.
 
 #[cfg(any(test, feature = "testing"))]
 use std::sync::Arc;
@@ -13,11 +12,11 @@ use {tidegate_machine::RequestTable, tidegate_model::Timestamp, tidegate_platfor
 #[cfg(any(test, feature = "testing"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sabotage {
-    /// An entry is carried out at this node's own time instead of the time in the log, so that nodes differ.
+    /// Entries are applied with the local time instead of the log time, so nodes diverge.
     ApplyReadsClock,
-    /// No answer is remembered: a repeated request is carried out again.
+    /// Requests are not deduplicated: a retry is executed again.
     RequestIdIgnored,
-    /// An install event counts each time that it comes.
+    /// Install events are not deduplicated.
     EventsCountAgain,
 }
 

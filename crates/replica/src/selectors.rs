@@ -1,8 +1,7 @@
-//! A bound that the state machine cannot judge: selectors that no index of the compiled snapshot serves.
+//! Limits the unindexed selectors of a product, because every check evaluates all of them.
 //!
-//! Every check tries each of them, so a product may have only so many. What an index serves is the compiler's knowledge,
-//! so the leader compiles a write that could add one, before it proposes it. Two such writes at the same moment can go
-//! past the bound by one: decisions stay right, and the next one is refused.
+//! Only the compiler knows what is indexed, so the leader compiles a write that could add one before proposing it. Concurrent
+//! writes can exceed the limit: decisions stay correct, and the next such write is rejected.
 
 use tidegate_eligibility::Snapshot;
 use tidegate_eligibility::limits::SELECTORS_UNINDEXED_MAX;
@@ -14,12 +13,12 @@ use crate::error::Result;
 use crate::published::Published;
 use crate::replica::Replica;
 
-/// The rejection of a write that would take a product past the bound; nothing for any other.
+/// Rejects a write that would take a product over the limit.
 pub(crate) async fn rejection(replica: &Replica, entry: &Entry) -> Result<Option<types::Rejection>> {
     if !may_add(&entry.command) {
         return Ok(None);
     }
-    // With the answers: what was answered before adds nothing, whatever would be said to it today.
+    // Include the request table, so that a retry of an executed write is not rejected.
     let Published { state, snapshot: before, .. } = replica.whole().await?;
     Ok(judge(state, &before, entry))
 }
@@ -45,7 +44,7 @@ fn is_beyond(before: &Snapshot, after: &Snapshot, product: &str) -> bool {
     now > SELECTORS_UNINDEXED_MAX && now > before.unindexed_selectors(product)
 }
 
-/// Whether the command wants a hold or an override by selector.
+/// Whether the command applies a hold or an override with a selector.
 fn may_add(command: &Command) -> bool {
     match command {
         Command::Apply(documents) => documents.iter().any(|document| match &document.spec {

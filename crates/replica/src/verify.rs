@@ -1,7 +1,6 @@
-//! Compares this node's digest with the leader's, now and then, at an equal config version.
+//! Periodically compares this node's digest with the leader's at the same config version.
 //!
-//! Nodes that applied the same log have the same digest. A difference is a defect or damage: the node raises an alarm
-//! and serves nothing from then on, because nobody can tell which of its answers are wrong.
+//! A difference means a bug or corruption. The node raises an alarm and stops serving, since any of its responses may be wrong.
 
 use std::sync::Arc;
 
@@ -13,7 +12,6 @@ use crate::codec;
 use crate::limits::{PEER_QUESTION_MAX, VERIFY_INTERVAL};
 use crate::replica::Replica;
 
-/// Compares.
 pub async fn watch_digests(replica: Arc<Replica>) {
     loop {
         tokio::time::sleep(VERIFY_INTERVAL).await;
@@ -43,12 +41,12 @@ async fn compare(replica: &Replica) {
     }
 }
 
-/// What an answer says about this node.
+/// The result of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Verdict {
     Agrees,
     Differs,
-    /// Another version or epoch: nothing can be said.
+    /// The leader has no digest for this epoch and config version.
     Incomparable,
 }
 

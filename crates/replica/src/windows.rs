@@ -1,8 +1,7 @@
-//! Opening hours that nobody can read: a window hold whose cron expression or time zone is none never opens.
+//! Rejects window holds with an invalid cron expression or time zone, which would never open.
 //!
-//! Manifests are refused by their reader; a program that calls the API writes the fields itself. Which expressions and
-//! zones can be read is the compiler's knowledge (the zone data comes from the binary), so the state machine takes them
-//! as text, and the node that is asked judges before anything is proposed.
+//! API clients bypass the manifest parser's check. The state machine cannot check either, because the time zone data depends on
+//! the binary. So the receiving node does, before it proposes.
 
 use tidegate_eligibility::window_fault;
 use tidegate_machine::Code;
@@ -11,7 +10,7 @@ use tidegate_proto::types::v1 as types;
 
 use crate::codec::reference_out;
 
-/// The rejection of a write with a hold that would never let anything through; nothing for any other.
+/// The rejection of a command that contains an invalid window.
 pub(crate) fn rejection(command: &Command) -> Option<types::Rejection> {
     let holds = unreadable(command);
     let (_, first, fault) = holds.first()?;
@@ -21,7 +20,7 @@ pub(crate) fn rejection(command: &Command) -> Option<types::Rejection> {
     Some(types::Rejection { code, message, fields, ..types::Rejection::default() })
 }
 
-/// The holds of the command whose window cannot be read, each with the number of its document and what is wrong.
+/// The holds with an invalid window, each with its document index and error.
 fn unreadable(command: &Command) -> Vec<(u32, &HoldSpec, Invalid)> {
     match command {
         Command::Apply(documents) => {

@@ -1,8 +1,7 @@
-//! The way of a write: judged here for form, stamped and proposed by the leader, answered once.
+//! The write path: any node validates a write, and the leader stamps and proposes it.
 //!
-//! Whichever node is asked, the outcome is definite or says that it is unknown. A write is offered again by itself only
-//! if it certainly was not executed (nobody led, or the leader had just changed). A node that is being stopped answers what
-//! is still under way after a moment: whoever waits has another node to ask, under the same request id.
+//! The result is definite or explicitly unknown. A write is retried here only if it was certainly not executed. A draining node
+//! fails pending writes as unknown, and the client retries them elsewhere with the same request id.
 
 use std::sync::Weak;
 use std::time::Duration;
@@ -22,16 +21,16 @@ use crate::limits::{LEADER_WAIT_MAX, OWN_WRITE_WAIT_MAX, WRITE_ATTEMPTS_MAX, WRI
 use crate::replica::Replica;
 use crate::{authorship, codec, selectors, windows};
 
-/// A write of a caller that was let in.
+/// An authorized write.
 #[derive(Clone, Debug)]
 pub struct Write {
-    /// Who asks.
+    /// The caller.
     pub principal: Principal,
-    /// Generation of the credentials at which it was let in.
+    /// The generation of the tokens against which the caller was authenticated.
     pub auth_epoch: u64,
-    /// Under which the answer is remembered.
+    /// The idempotency key.
     pub request_id: RequestId,
-    /// What is asked.
+    /// The command.
     pub command: Command,
 }
 
@@ -51,25 +50,21 @@ impl Replica {
         Ok(outcome)
     }
 
-    /// Waits a moment until this node shows what the leader has carried out, so that whoever wrote through it finds the
-    /// effect there. Not a promise: a node that lags answers all the same.
+    /// Best-effort read-your-writes: waits briefly until this node has published `config_version`.
     async fn see(&self, config_version: u64) {
         let mut versions = self.snapshots.versions();
         let seen = versions.wait_for(|(_, shown)| *shown >= config_version);
         let _has_come = tokio::time::timeout(OWN_WRITE_WAIT_MAX, seen).await.is_ok();
     }
 
-    /// Judges `command` on the present state and changes nothing.
-    ///
-    /// # Errors
-    /// As [`write`](Self::write) would answer now.
+    /// Returns what [`write`](Self::write) would return now, without changing anything.
     pub async fn dry_run(&self, write: Write) -> Result<types::Outcome> {
         readable(&write.command)?;
         let published = self.read_linearizable().await?;
         self.config.command_versions.gate(&write.command, &published, || self.consensus.status())?;
         let mut entry = self.entry(self.authored(write));
         encode(&entry)?;
-        // What was answered under the same id is no answer to this question.
+        // A fresh id avoids replaying the stored result of an earlier request.
         entry.request_id = self.generate_request_id();
         if let Some(rejection) = selectors::rejection(self, &entry).await? {
             return Err(RequestError::Rejected(Box::new(rejection)));
@@ -89,7 +84,7 @@ impl Replica {
         write
     }
 
-    /// The write with the time and the randomness of this moment.
+    /// Stamps the write with the current time and a random seed.
     fn entry(&self, write: Write) -> Entry {
         let Write { principal, auth_epoch, request_id, command } = write;
         let mut seed = Seed([0; 32]);
@@ -97,7 +92,7 @@ impl Replica {
         Entry { proposed_at: self.now(), principal, auth_epoch, request_id, seed, command }
     }
 
-    /// Offers the write to whoever leads, until it is answered, its outcome is unknown, or the time is up.
+    /// Submits the write to the leader, retrying while it was certainly not executed.
     async fn offer(&self, write: &Write, deadline: Instant) -> Result<types::Result> {
         let handle = &self.consensus;
         let give_up = deadline.min(Instant::now() + LEADER_WAIT_MAX);
@@ -116,7 +111,7 @@ impl Replica {
                 Err(Attempt::Definite(refusal)) => return Err(refusal),
                 Err(Attempt::NotExecuted) => {}
             }
-            // Nobody was there to execute it: wait for news of a leader, or look again in a moment.
+            // Retry when the leader changes, or after a delay.
             if Instant::now() >= give_up {
                 break;
             }
@@ -130,7 +125,7 @@ impl Replica {
         Err(RequestError::NoLeader)
     }
 
-    /// Proposes what the controller found due. On the leader only; what became of it, or nothing if it has no result.
+    /// Proposes a controller step. Returns `None` on any failure, such as when this node is not the leader.
     pub async fn propose_as_controller(&self, command: Command) -> Option<types::Result> {
         let write = Write {
             principal: Principal::new(CONTROLLER).expect("the reserved name is an id"),
@@ -142,13 +137,13 @@ impl Replica {
         self.propose(&self.consensus, &write, deadline).await.ok()
     }
 
-    /// Proposes on this node; for the asking handler as well.
+    /// Proposes on this node.
     async fn propose(&self, handle: &Handle, write: &Write, deadline: Instant) -> Result<types::Result, Attempt> {
         self.begin(handle, deadline).await;
         self.propose_now(handle, write, deadline).await
     }
 
-    /// The same, whether or not the cluster has begun.
+    /// Proposes without setting the initial cluster version first.
     pub(crate) async fn propose_now(&self, handle: &Handle, write: &Write, deadline: Instant) -> Result<types::Result, Attempt> {
         let published = self.published().map_err(Attempt::Definite)?;
         let allowed = match self.config.command_versions.gate(&write.command, &published, || handle.status()) {
@@ -159,7 +154,7 @@ impl Replica {
             refused => refused,
         };
         if let Err(error) = allowed {
-            // What was answered before is answered again, whatever would be said to it today.
+            // A retry of an executed write gets its stored result, even if the checks fail now.
             let whole = self.whole().await.map_err(Attempt::Definite)?;
             if whole.state.requests().get(&write.principal, &write.request_id).is_none() {
                 return Err(Attempt::Definite(error));
@@ -172,7 +167,7 @@ impl Replica {
         }
         match handle.propose(payload, priority(&write.command), deadline).await {
             Ok(proposed) => codec::decode_result(&proposed.response).map_err(|_| {
-                // Only a poisoned application answers with something else; the entry itself stands in the log.
+                // Only a poisoned state machine returns anything else. The entry is committed.
                 Attempt::Definite(RequestError::UnknownOutcome { request_id: write.request_id.to_string() })
             }),
             Err(ProposeError::NotLeader { .. }) => Err(Attempt::NotExecuted),
@@ -180,7 +175,7 @@ impl Replica {
         }
     }
 
-    /// Asks the leader to propose it.
+    /// Forwards the write to the leader.
     async fn forward(&self, handle: &Handle, write: &Write, deadline: Instant) -> Result<types::Result, Attempt> {
         let request_id = write.request_id.as_str();
         let timeout = deadline.saturating_duration_since(Instant::now());
@@ -193,7 +188,7 @@ impl Replica {
         };
         let request = codec::encode_question(wire::question::Kind::Write(question));
         if request.len() > PAYLOAD_BYTES_MAX {
-            // It may not even reach the leader, who would say the same.
+            // Report `TOO_LARGE` here, because the request may not even reach the leader.
             encode(&self.entry(write.clone())).map_err(Attempt::Definite)?;
         }
         let answer = match handle.ask(Target::Leader, request, deadline).await {
@@ -206,12 +201,12 @@ impl Replica {
         match codec::decode_answer(&answer) {
             Some(wire::answer::Kind::Result(result)) => Ok(result),
             Some(wire::answer::Kind::Refused(refused)) => Err(Attempt::Definite(codec::refusal_in(refused, request_id))),
-            // The leader answered in words that this build does not know: it may have been executed.
+            // The response is unreadable, so the write may have been executed.
             Some(_) | None => Err(Attempt::Definite(RequestError::UnknownOutcome { request_id: request_id.to_owned() })),
         }
     }
 
-    /// Answers a write that another node forwarded: executed here or certainly not at all, never passed on again.
+    /// Executes a forwarded write. It is never forwarded a second time.
     pub(crate) async fn write_forwarded(&self, write: wire::Write) -> Result<wire::answer::Kind, AskRefused> {
         let invalid = |reason: String| AskRefused::Invalid { reason };
         let command = write.command.ok_or_else(|| invalid("no command".to_owned()))?;
@@ -246,27 +241,27 @@ impl Replica {
     }
 }
 
-/// The bytes of an entry, if the log takes as many.
+/// Encodes an entry, unless it exceeds the log's size limit.
 fn encode(entry: &Entry) -> Result<Bytes> {
     let payload = codec::encode_entry(entry);
     let (bytes, max) = (payload.len(), PAYLOAD_BYTES_MAX);
     if bytes > max { Err(RequestError::TooLarge { bytes, max }) } else { Ok(payload) }
 }
 
-/// Refuses holds that would never let anything through; see [`windows`].
+/// Rejects holds whose window would never open; see [`windows`].
 fn readable(command: &Command) -> Result<()> {
     windows::rejection(command).map_or(Ok(()), |rejection| Err(RequestError::Rejected(Box::new(rejection))))
 }
 
 /// Why an attempt has no result.
 pub(crate) enum Attempt {
-    /// Certainly nothing was done; another leader may take it.
+    /// The write was certainly not executed, and can be retried.
     NotExecuted,
-    /// This is the answer.
+    /// The error to return to the caller.
     Definite(RequestError),
 }
 
-/// Below the low mark of the disk, only what stops things or frees space is taken.
+/// When disk space is low, only commands that stop rollouts or free space are accepted.
 fn priority(command: &Command) -> Priority {
     let frees_space = matches!(command, Command::Delete(_));
     if command.only_stops() || frees_space { Priority::Emergency } else { Priority::Ordinary }
@@ -276,7 +271,7 @@ fn outcome(result: types::Result) -> Result<types::Outcome> {
     match result.kind {
         Some(types::result::Kind::Outcome(outcome)) => Ok(outcome),
         Some(types::result::Kind::Rejection(rejection)) => Err(RequestError::Rejected(Box::new(rejection))),
-        // Only a poisoned application answers with nothing.
+        // Only a poisoned state machine returns an empty result.
         None => Err(RequestError::NotReady),
     }
 }

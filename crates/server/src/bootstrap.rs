@@ -65,8 +65,8 @@ pub(crate) async fn run(config: Config, handle: Handle, membership: Arc<Membersh
     }
 }
 
-/// One member per listed address, if all answer. If stale DNS leads two names to one node, it appears twice and initialization
-/// refuses the list, instead of forming a smaller cluster.
+/// One member per listed address, if all respond. If stale DNS resolves two names to one node, it appears twice and
+/// initialization rejects the list, instead of forming a smaller cluster.
 async fn discover_all(handle: &Handle, peers: &[String]) -> Option<Vec<Member>> {
     let mut members = Vec::new();
     for peer in BTreeSet::from_iter(peers) {

@@ -1,4 +1,4 @@
-//! Why a node does not start, or cannot go on.
+//! Why a node fails to start, or stops.
 
 use std::path::PathBuf;
 
@@ -16,35 +16,35 @@ pub enum StartFailure {
     Tls {
         /// Which listener.
         listener: &'static str,
-        /// What is wrong with them.
+        /// The cause.
         #[source]
         source: Box<TlsError>,
     },
     /// An address cannot be bound.
     #[error(transparent)]
     Listen(#[from] BindError),
-    /// The data folder cannot be used.
+    /// The data directory cannot be used.
     #[error("cannot use the data folder {}", folder.display())]
     Folder {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
-        /// What the system said.
+        /// The cause.
         #[source]
         source: std::io::Error,
     },
     /// The file with the receivers of webhooks cannot be used.
     #[error("cannot use webhooks.file")]
     Webhooks(#[from] FileError),
-    /// A key that answers are to be signed by cannot be used.
+    /// A key for signing Omaha responses cannot be used.
     #[error("cannot use protocols.cup_keys")]
     CupKey(#[from] CupKeyError),
-    /// Another process has the data folder.
+    /// Another process has locked the data directory.
     #[error("the data folder {} is in use by another process", folder.display())]
     InUse {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
     },
-    /// The system gives no thread for consensus.
+    /// A Raft thread cannot be spawned.
     #[error("cannot start the thread of consensus")]
     Thread(#[source] std::io::Error),
     /// Not even an empty journal can be opened.
@@ -58,22 +58,22 @@ pub enum StartFailure {
     Consensus(#[from] StartError),
 }
 
-/// What made a running node stop. The process has to end with an error.
+/// Why a running node stopped. The process must exit with an error.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Failure {
-    /// Consensus cannot go on.
+    /// The configuration's Raft group failed.
     #[error(transparent)]
     Consensus(#[from] Fault),
-    /// The event log cannot go on.
+    /// The event log failed.
     #[error("event log: {0}")]
     EventLog(#[source] Fault),
-    /// The log holds something that this build cannot carry out.
+    /// The log contains an entry that this build cannot apply.
     #[error("{reason}")]
     NotUnderstood {
-        /// What, naming the entry.
+        /// Which entry, and why.
         reason: String,
     },
-    /// A listener failed for good.
+    /// A listener failed permanently.
     #[error(transparent)]
     Listener(#[from] ListenerFailure),
 }

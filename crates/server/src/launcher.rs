@@ -49,24 +49,24 @@ impl Launcher for RaftThreads {
     }
 }
 
-/// How a node differs from the product: not at all, in every real build.
+/// Deliberate defects and simulated versions, for tests.
 #[derive(Clone, Copy)]
 pub struct TestOverrides {
-    /// Freshness broken on purpose.
+    /// A defect in the freshness proof.
     #[cfg(feature = "testing")]
     pub freshness: Option<tidegate_consensus::freshness::Sabotage>,
-    /// The log broken on purpose.
+    /// A defect in the log.
     #[cfg(feature = "testing")]
     pub log: Option<tidegate_store::Sabotage>,
-    /// The application broken on purpose.
+    /// A defect in a state machine.
     #[cfg(feature = "testing")]
     pub application: Option<tidegate_replica::sabotage::Sabotage>,
-    /// What the node knows of commands.
+    /// The commands that the node supports.
     pub command_versions: CommandVersions,
 }
 
 impl TestOverrides {
-    /// The product as it is.
+    /// No overrides, as in production.
     #[must_use]
     pub const fn none() -> Self {
         Self {

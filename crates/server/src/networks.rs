@@ -1,5 +1,4 @@
-//! The networks of the listeners: plain, or with TLS from the files that are configured. The one place that knows what each
-//! listener asks of the other side.
+//! The TLS configuration of each listener, and the check of the files that a configuration refers to.
 
 use tidegate_platform::access::can_hold_files;
 use tidegate_platform::tls::Part;
@@ -10,23 +9,23 @@ use tidegate_webhooks::Webhooks;
 use crate::config::{Config, Fragment, Problem, Tls, TlsFiles};
 use crate::failure::StartFailure;
 
-/// A listener, as far as TLS is concerned.
+/// A listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Side {
     /// Devices.
     Device,
     /// Operators and edges.
     Admin,
-    /// Other nodes, which are also connected to.
+    /// Other nodes. Its certificate is also used for outgoing connections.
     Peer,
-    /// Whoever looks at the node.
+    /// Dashboard and metrics.
     Status,
 }
 
 impl Side {
     const ALL: [Self; 4] = [Self::Device, Self::Admin, Self::Peer, Self::Status];
 
-    /// As settings and logs call it.
+    /// Its name in settings and logs.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Device => "device",
@@ -52,7 +51,7 @@ impl Side {
         }
     }
 
-    /// What it shows and wants, as a server and where it connects.
+    /// The server-side TLS settings, and for peers also the client-side ones.
     fn settings(self, files: &TlsFiles) -> (ListenTls, Option<ConnectTls>) {
         let identity = KeyPair { certificate: files.cert.clone(), key: files.key.clone() };
         let connect = files.ca.clone().filter(|_| self == Self::Peer).map(|authority| ConnectTls {
@@ -83,7 +82,7 @@ pub(crate) fn networks(config: &Config, platform: &Platform) -> Result<Networks,
     Ok(networks)
 }
 
-/// Reads all certificates anew, from the files that are configured now.
+/// Reloads all certificates from the files in `tls`.
 pub(crate) fn reload(networks: &Networks, tls: &Tls) {
     networks.reload(|listener| {
         let side = Side::ALL.into_iter().find(|side| side.name() == listener);
@@ -94,7 +93,7 @@ pub(crate) fn reload(networks: &Networks, tls: &Tls) {
     });
 }
 
-/// What is wrong with the files and folders that a configuration names. Nothing is made, and no address is bound.
+/// Checks the files and directories that `config` refers to, without creating anything or binding an address.
 #[must_use]
 pub fn problems(config: &Config, merged: &Fragment, platform: &Platform) -> Vec<Problem> {
     let problem = |key: &str, rule: String| {

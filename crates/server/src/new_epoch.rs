@@ -1,9 +1,8 @@
-//! How a cluster goes on in a new epoch: from a backup ([`restore`]), or from what one node has left behind ([`recover`]).
+//! Starts a new epoch offline: from a backup ([`restore`]) or from a surviving node's data ([`recover`]).
 //!
-//! Both make a fresh data folder for one node, which is the only voter of the new epoch; the other nodes join it with
-//! empty folders. What is read is never changed, so that it can be tried again and looked into afterwards. The number of
-//! the epoch comes from the configuration, where it has to be raised first: it is what keeps everybody of an earlier
-//! epoch out, and two restores of one backup apart. Nothing here runs beside a node.
+//! Both create a data directory for the only voter of the new epoch, which other nodes join with empty directories. The source is
+//! never modified, so it can be retried and inspected. The operator must first raise `cluster.epoch`: it fences off nodes of
+//! earlier epochs, and distinguishes two restores of one backup.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,13 +22,13 @@ use tidegate_store::{Fault, Journal, JournalError, PieceStore};
 use crate::config::Config;
 use crate::limits::{COPY_BUFFER_BYTES, COPY_DEPTH_MAX};
 
-/// In whose name a new epoch begins: nobody could be asked for a token.
+/// The principal of the audit record. No token can be checked offline.
 const PRINCIPAL: &str = "offline";
 
 /// Where a node stores uploaded files. With a bucket, it copies them from there into the bucket.
 pub const PAYLOADS_FOLDER: &str = tidegate_payloads::STORE_FOLDER;
 
-/// How a new epoch begins. The default changes nothing in the state, and copies the files.
+/// Options of a restore or recovery. The default leaves the state unchanged and copies the files.
 #[derive(Default)]
 pub struct Options<'p> {
     /// What to stop and revoke first.
@@ -40,42 +39,42 @@ pub struct Options<'p> {
     pub progress: Option<&'p mut dyn FnMut(u64, u64)>,
 }
 
-/// Why no new epoch was begun. The new folder is of no use then and may be removed; what was read is as it was.
+/// Why a restore or recovery failed. The source is unchanged, and the new directory may be removed.
 #[derive(Debug, thiserror::Error)]
 pub enum NewEpochError {
     /// The backup cannot be used.
     #[error(transparent)]
     Backup(#[from] BackupError),
-    /// The folder cannot be read back, or the new one not be made.
+    /// The old data directory cannot be read, or the new one cannot be created.
     #[error(transparent)]
     Folder(#[from] OfflineError),
-    /// The new data folder has something in it.
+    /// The new data directory is not empty.
     #[error("the data folder {} must be empty or missing, it holds {found}", folder.display())]
     NotEmpty {
-        /// The folder.
+        /// The directory.
         folder: PathBuf,
-        /// The first thing found there.
+        /// Its first entry.
         found: String,
     },
-    /// What is read belongs to another cluster than the configuration names.
+    /// The source belongs to another cluster than the configured one.
     #[error("the configuration names cluster {configured:032x}, what is read belongs to cluster {found:032x}")]
     OtherCluster {
         /// The cluster of `cluster.name`.
         configured: u128,
-        /// The cluster of the backup or folder.
+        /// The cluster of the source.
         found: u128,
     },
-    /// An address at which the others are to find the node has no port: the system would choose another one at each start.
+    /// An address that would be advertised has port 0, which changes with each start.
     #[error("{setting} is {address}, must have a port: it is recorded as where node {node} is found in the new epoch")]
     NoPort {
         /// The setting that has to name a port.
         setting: &'static str,
-        /// What is configured.
+        /// Its value.
         address: String,
         /// The node.
         node: u64,
     },
-    /// The configured epoch is not above the old one, or leads too far.
+    /// The configured epoch is not above the old one, or is too large.
     #[error("cluster.epoch does not begin a new epoch")]
     Epoch(#[from] EpochError),
     /// The log holds an entry of a newer build.
@@ -84,7 +83,7 @@ pub enum NewEpochError {
         /// Which, and why.
         reason: String,
     },
-    /// The new journal cannot be made.
+    /// The new journal cannot be created.
     #[error("cannot make the journal")]
     Journal(#[from] JournalError),
     /// An uploaded file cannot be read or written. The next attempt continues the copy.
@@ -93,15 +92,15 @@ pub enum NewEpochError {
     /// A file cannot be copied or listed.
     #[error("cannot copy {}", path.display())]
     Copy {
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The cause.
         #[source]
         source: std::io::Error,
     },
 }
 
-/// A cluster in its new epoch, as it lies in the new folder.
+/// The result of a restore or recovery.
 #[derive(Clone, Debug)]
 pub struct NewCluster {
     /// The only voter.
@@ -110,7 +109,7 @@ pub struct NewCluster {
     pub epoch_before: u64,
     /// The new one.
     pub epoch: u64,
-    /// The last config version of what was read.
+    /// The last config version of the source.
     pub config_version_before: u64,
     /// The config version with which the new epoch begins.
     pub config_version: u64,
@@ -120,31 +119,28 @@ pub struct NewCluster {
     pub source: State,
     /// The freeze holds that were added.
     pub freezes: Vec<HoldId>,
-    /// Uploaded files in the new folder.
+    /// Uploaded files in the new directory.
     pub files_copied: usize,
-    /// Uploaded files that the catalog needs and the new folder lacks.
+    /// Uploaded files that the catalog needs and the new directory lacks.
     pub files_missing: Vec<RequiredFile>,
 }
 
-/// What a stopped node's folder holds.
+/// A summary of a stopped node's data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoppedNode {
-    /// Whose it is.
+    /// The node's id.
     pub node: u64,
-    /// The epoch in which it was made.
+    /// Its epoch.
     pub epoch: u64,
     /// Log and snapshot.
     pub left: OfflineState,
-    /// Config version of the state that they make.
+    /// The config version after replaying the log.
     pub config_version: u64,
     /// Objects in its catalog.
     pub objects: usize,
 }
 
-/// Makes the data folder of `config` from the backup at `path` and the files beside it.
-///
-/// # Errors
-/// See [`NewEpochError`].
+/// Creates the data directory of `config` from the backup at `path` and the files beside it.
 pub fn restore(config: &Config, platform: &Platform, path: &Path, options: Options<'_>) -> Result<NewCluster, NewEpochError> {
     let (header, state) = backup::read(&*platform.vfs, path)?;
     check_cluster(config, u128::from_be_bytes(header.cluster.0))?;
@@ -153,7 +149,7 @@ pub fn restore(config: &Config, platform: &Platform, path: &Path, options: Optio
     let reason = format!("a backup of epoch {from}, config version {version}");
     let as_of = Timestamp::from_millis(i64::try_from(header.taken_at_ms).unwrap_or(0));
     let new = NewEpoch { as_of, ..new_epoch(config, platform, Origin::Restored, reason, &options) };
-    // Judged before anything is written.
+    // Validate before writing anything.
     begin_epoch(&state, &new)?;
     make_folder(&*platform.vfs, &config.data_dir)?;
     let missing = copy_files(config, platform, &state, &backup::files_of(path), options)?;
@@ -163,16 +159,13 @@ pub fn restore(config: &Config, platform: &Platform, path: &Path, options: Optio
     found(config, platform, &state, &new, &mut writer, &journal, missing)
 }
 
-/// Makes the data folder of `config` from what the node whose folder is `from` has left: everything in its snapshot and
-/// log, whether or not it was known as committed, its history and audit, and its files.
-///
-/// # Errors
-/// See [`NewEpochError`].
+/// Creates the data directory of `config` from the one at `from`: its snapshot, its entire log (including entries not known to be
+/// committed), its journal and its files.
 pub fn recover(config: &Config, platform: &Platform, from: &Path, options: Options<'_>) -> Result<NewCluster, NewEpochError> {
     let folder = Folder::open(Arc::clone(&platform.vfs), from)?;
     check_cluster(config, folder.cluster_id())?;
     check_addresses(config)?;
-    // Read once without consequences: whatever is wrong with it is known before anything is written.
+    // Replay in memory first, to find all errors before writing anything.
     let (remains, application) = look(&folder, Journal::in_memory(JournalBounds::initial()))?;
     let last = remains.left.last_index;
     let reason = format!("what node {} had left in epoch {}: entry {last}", remains.node, remains.epoch);
@@ -189,11 +182,7 @@ pub fn recover(config: &Config, platform: &Platform, from: &Path, options: Optio
     found(config, platform, &state, &new, application.journal(), &journal, missing)
 }
 
-/// What the folder of a stopped node holds, read and verified to its end. Nothing is changed but that its log notes, as at
-/// each start, that it was opened.
-///
-/// # Errors
-/// It cannot be read back.
+/// Reads and verifies a stopped node's data directory. The only change is that its log records being opened, as at any start.
 pub fn remains(platform: &Platform, from: &Path) -> Result<(StoppedNode, State), NewEpochError> {
     let folder = Folder::open(Arc::clone(&platform.vfs), from)?;
     look(&folder, Journal::in_memory(JournalBounds::initial()))
@@ -242,7 +231,7 @@ fn check_cluster(config: &Config, found: u128) -> Result<(), NewEpochError> {
     if found == configured { Ok(()) } else { Err(NewEpochError::OtherCluster { configured, found }) }
 }
 
-/// Where the others find the node in the new epoch, each with the setting that it comes from unless one is advertised.
+/// The addresses that the node will advertise, each with its listen setting.
 fn addresses(config: &Config) -> [(&'static str, String); 3] {
     let told =
         |advertised: &Option<String>, listens: std::net::SocketAddr| advertised.clone().unwrap_or_else(|| listens.to_string());
@@ -254,7 +243,7 @@ fn addresses(config: &Config) -> [(&'static str, String); 3] {
     ]
 }
 
-/// What is advertised has a port, by the rules of the configuration.
+/// Only listen addresses can have port 0: validation rejects it in advertised ones.
 fn check_addresses(config: &Config) -> Result<(), NewEpochError> {
     let has_no_port = |(_, address): &(&str, String)| address.ends_with(":0");
     match addresses(config).into_iter().find(has_no_port) {
@@ -263,7 +252,7 @@ fn check_addresses(config: &Config) -> Result<(), NewEpochError> {
     }
 }
 
-/// Begins the epoch: the audit record first, the folder's identity last.
+/// Writes the new epoch: the audit record first, the directory's identity last.
 fn found(
     config: &Config,
     platform: &Platform,
@@ -274,7 +263,7 @@ fn found(
     files_missing: Vec<RequiredFile>,
 ) -> Result<NewCluster, NewEpochError> {
     let (next, applied) = begin_epoch(state, new)?;
-    // Rows that this journal lacks are nowhere.
+    // There is no peer to backfill from.
     writer.give_up();
     writer.write(Rows::of(applied, next.config_version(), *next.settings()));
     writer.give_up();
@@ -332,7 +321,7 @@ fn journal_of(folder: &Path) -> PathBuf {
     folder.join("journal")
 }
 
-/// Makes a folder without any state. The files of an interrupted attempt may be there: they are named by their content.
+/// Creates an empty data directory. Uploaded files from an interrupted attempt may remain: they are content-addressed.
 fn make_folder(vfs: &dyn Vfs, folder: &Path) -> Result<(), NewEpochError> {
     let failed = |source| NewEpochError::Copy { path: folder.to_owned(), source };
     vfs.create_dir_all(folder).map_err(failed)?;
@@ -345,7 +334,7 @@ fn make_folder(vfs: &dyn Vfs, folder: &Path) -> Result<(), NewEpochError> {
     }
 }
 
-/// Copies what is in a folder, if there is one. Without promise of durability: the journal is a view.
+/// Copies a directory if it exists. Nothing is synced, because the journal is derived data.
 fn copy_folder(vfs: &dyn Vfs, from: &Path, to: &Path, depth: usize) -> Result<(), NewEpochError> {
     let failed = |source| NewEpochError::Copy { path: from.to_owned(), source };
     if !vfs.exists(from).map_err(failed)? || depth == 0 {
@@ -354,7 +343,7 @@ fn copy_folder(vfs: &dyn Vfs, from: &Path, to: &Path, depth: usize) -> Result<()
     vfs.create_dir_all(to).map_err(failed)?;
     for name in vfs.read_dir(from).map_err(failed)? {
         let (from, to) = (from.join(&name), to.join(&name));
-        // Only a folder can be listed.
+        // Only a directory can be listed.
         if vfs.read_dir(&from).is_ok() {
             copy_folder(vfs, &from, &to, depth - 1)?;
         } else {

@@ -1,8 +1,7 @@
 //! One running node: the order in which its parts start and stop.
 //!
-//! Start: journal, application, listeners bound, consensus (log recovered, peers served), the event log, then operators and devices are
-//! served, then the cluster is initialised if this node is told to. Stop: closed for traffic, leadership handed over,
-//! running calls finished, log and journal flushed. Reads and checks are refused until the log is recovered.
+//! A node locks its data directory, binds its listeners, starts its [`Services`], serves devices and operators, and then
+//! bootstraps the cluster if configured to. Reads and checks fail until the log is recovered.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -29,7 +28,7 @@ use crate::services::{Services, Wiring};
 use crate::threads::Tracked;
 use crate::{bootstrap, networks};
 
-/// A node on its way to serve. In a box, like [`tidegate_consensus::Starting`], so that all of a node is compiled with this crate.
+/// A starting node. Boxed, like [`tidegate_consensus::Starting`], so that it is compiled in this crate and not in each caller.
 pub type NodeStarting = Pin<Box<dyn Future<Output = Result<Node, StartFailure>> + Send>>;
 
 /// A node that serves until [`Node::shutdown`] or a [`Failure`].
@@ -43,12 +42,11 @@ pub struct Node {
     networks: Arc<Networks>,
     shell: Shell,
     threads: Arc<Tracked>,
-    /// Held: one process per folder. Consensus locks its own part; the journal's database must not be touched by a
-    /// second process either.
+    /// Keeps other processes out of the data directory. The Raft log's own lock does not cover the journal.
     _lock: Arc<dyn VfsFile>,
 }
 
-/// Takes the data folder for this process.
+/// Creates and locks the data directory.
 fn lock(config: &Config, platform: &Platform) -> Result<Arc<dyn VfsFile>, StartFailure> {
     let folder = &config.data_dir;
     let failed = |source| StartFailure::Folder { folder: folder.clone(), source };
@@ -58,18 +56,12 @@ fn lock(config: &Config, platform: &Platform) -> Result<Arc<dyn VfsFile>, StartF
 }
 
 impl Node {
-    /// Starts a node on this machine's files, with its journal in the data folder.
-    ///
-    /// # Errors
-    /// See [`StartFailure`]; nothing keeps running.
+    /// Starts a node. After an error nothing keeps running.
     pub fn start(config: Config, platform: Platform) -> NodeStarting {
         Box::pin(Self::start_as(config, platform, TestOverrides::none()))
     }
 
-    /// The same of a build that differs from the product, for tests: broken on purpose, or older or newer than this one.
-    ///
-    /// # Errors
-    /// See [`StartFailure`]; nothing keeps running.
+    /// Starts a node with deliberate defects or a simulated version, for tests.
     #[cfg(feature = "testing")]
     pub fn start_altered(config: Config, platform: Platform, altered: TestOverrides) -> NodeStarting {
         Box::pin(Self::start_as(config, platform, altered))
@@ -119,8 +111,7 @@ impl Node {
         Ok(node)
     }
 
-    /// Starts the listeners that are not consensus': that of devices, with that of the status if there is one, and that of
-    /// operators.
+    /// Serves the device, status and admin listeners.
     fn serve(&self, config: &Config, listeners: Listeners, cup_keys: CupKeys) {
         let Services { replica, events, payloads, admin, backups, .. } = &self.services;
         let mut registry = Registry::default();
@@ -166,13 +157,13 @@ impl Node {
         &self.services
     }
 
-    /// Where devices are served.
+    /// The address of the device listener.
     #[must_use]
     pub fn device_addr(&self) -> SocketAddr {
         self.device_addr
     }
 
-    /// Where operators are served.
+    /// The address of the admin listener.
     #[must_use]
     pub fn admin_addr(&self) -> SocketAddr {
         self.admin_addr
@@ -184,13 +175,12 @@ impl Node {
         self.status_addr
     }
 
-    /// Reads the certificates of all listeners anew, for the connections that come. Those that cannot be used are named in the
-    /// log, and the former ones stay.
+    /// Reloads all certificates for new connections. An invalid one is logged, and its predecessor stays in use.
     pub fn reload_certificates(&self, tls: &Tls) {
         networks::reload(&self.networks, tls);
     }
 
-    /// Reads the receivers of webhooks anew. A file that cannot be used is named in the log, and the former receivers stay.
+    /// Reloads the webhook receivers. An invalid file is logged, and the previous receivers stay in use.
     pub fn reload_webhooks(&self, file: Option<&Path>) {
         let read =
             file.map_or_else(|| Ok(Webhooks::default()), |file| Webhooks::read(&*self.services.replica.platform.vfs, file));
@@ -200,13 +190,13 @@ impl Node {
         }
     }
 
-    /// Where other nodes are served.
+    /// The address of the peer listener.
     #[must_use]
     pub fn peer_addr(&self) -> SocketAddr {
         self.services.peer_addr()
     }
 
-    /// Waits until the node cannot go on.
+    /// Resolves when the node fails.
     pub async fn failed(&mut self) -> Failure {
         tokio::select! {
             failure = self.services.failed() => failure,
@@ -214,9 +204,8 @@ impl Node {
         }
     }
 
-    /// Stops in order: closed for traffic, leadership handed over, running calls finished (no longer than the drain time),
-    /// log and journal flushed. Streams without an end end as soon as leadership is handed over; writes have their answer
-    /// [`DRAIN_WRITE_MAX`] later.
+    /// Becomes unready, transfers leadership, drains requests for at most `limits.drain`, and flushes the logs and the journal.
+    /// Endless streams close right after the transfer; pending writes get [`WRITE_DRAIN_TIMEOUT`] more.
     pub async fn shutdown(self) {
         let drain = self.drain;
         let deadline = Instant::now() + drain;
@@ -235,7 +224,7 @@ impl Node {
         tracing::info!("node stopped");
     }
 
-    /// Hands leadership over, if it is here and there is anybody.
+    /// Transfers leadership if this node is the leader and has peers.
     async fn hand_over(&self, deadline: Instant) {
         let handle = &self.services.replica.consensus;
         if !handle.leadership().borrow().is_here || handle.status().members.len() < 2 {

@@ -1,5 +1,5 @@
-//! Rollouts in progress as metrics: where each stands, and what became of its devices. Ids of products, cohorts and releases are labels
-//! here: only operators can make them, and rollouts in progress are few.
+//! Metrics of rollouts in progress. Product, cohort and release ids are safe as labels: only operators create them, and few
+//! rollouts run at once.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -36,7 +36,7 @@ struct StatusLabels {
     status: &'static str,
 }
 
-/// One rollout as it was read last.
+/// The latest sample of one rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Reading {
     labels: RolloutLabels,
@@ -46,12 +46,12 @@ struct Reading {
     outcomes: Outcomes,
 }
 
-/// See the module text. Clones share their readings.
+/// Collects the latest samples. Clones share them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RolloutMetrics(Arc<Mutex<Vec<Reading>>>);
 
 impl RolloutMetrics {
-    /// Reads all rollouts anew.
+    /// Samples the rollouts in progress.
     pub(crate) fn refresh(&self, catalog: &Catalog, health: &Health, now: Timestamp) {
         let releases = catalog.releases().values().map(|stored| &stored.body);
         let in_progress = releases.filter(|release| matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused));

@@ -1,4 +1,4 @@
-//! Where the gateway of a cluster member takes its snapshots: the snapshot store, with consensus' proof of freshness.
+//! Connects the gateway to a node's services: snapshots with their freshness proof, events and hosted files.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,7 +31,6 @@ pub struct Source {
 }
 
 impl Source {
-    /// This node as the gateway sees it.
     #[must_use]
     pub(crate) fn new(replica: Arc<Replica>, events: Arc<Events>, pieces: Arc<PieceCache>) -> Self {
         let node = replica.config.node.to_string();
@@ -39,7 +38,7 @@ impl Source {
     }
 }
 
-/// A state held for one check, with the proof that was there before it was loaded.
+/// A state held for one check, with the freshness proof taken before it was loaded.
 struct HeldState<'a> {
     replica: &'a Replica,
     proof: Option<Proof>,
@@ -51,7 +50,7 @@ impl Held for HeldState<'_> {
         &self.published.snapshot
     }
 
-    /// A member of the cluster holds every stop that it knows of.
+    /// Only edges have a stop list: a member's snapshot already contains every stop that it knows.
     fn stopped(&self, _release: Option<&str>, _bundle: &str) -> Option<Stop> {
         None
     }
@@ -71,10 +70,10 @@ impl SnapshotSource for Source {
         if !replica.snapshots.is_sound() {
             return None;
         }
-        // The proof first: a snapshot that is loaded after it covers it.
+        // Take the proof first, so that it is valid for the snapshot loaded after it.
         let handle = &replica.consensus;
         let proof = handle.freshness().proof();
-        // Without a proof it may be older than what was shown before the node was started again.
+        // Without a proof, the state may be older than one served before a restart.
         if proof.is_none() && handle.recovering().is_some() {
             return None;
         }
@@ -93,7 +92,7 @@ impl SnapshotSource for Source {
 
     fn ensure_fresh(&self, bound: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            // Whether it worked is read from the clock afterwards.
+            // The caller checks the staleness again afterwards.
             let _is_fresh = self.replica.consensus.freshness().ensure_fresh(bound).await.is_ok();
         })
     }
@@ -183,7 +182,7 @@ impl SnapshotSource for Source {
     }
 }
 
-/// What this node remembers of devices. Each look is at what is there then.
+/// This node's device records. Each call reads the current state.
 struct Remembered(Arc<Records>);
 
 impl Memory for Remembered {
@@ -214,7 +213,7 @@ fn refused(error: RequestError) -> EventsRefused {
     }
 }
 
-/// Since when a member has been away, to the second: RFC 3339.
+/// Since when a member has been unreachable, in RFC 3339 with whole seconds.
 fn away_since(presence: Presence) -> Option<String> {
     match presence {
         Presence::Away { since_ms } => Some(Timestamp::from_secs(since_ms.div_euclid(1_000)).to_string()),
@@ -222,7 +221,7 @@ fn away_since(presence: Presence) -> Option<String> {
     }
 }
 
-/// The alarm of a member that is away.
+/// The alarm for an unreachable member.
 fn absence(member: &MemberStatus) -> Option<String> {
     let since = away_since(member.presence)?;
     let why = member.why.as_deref().map_or_else(String::new, |why| format!(": it {why}"));

@@ -1,4 +1,4 @@
-//! A spawner that knows which blocking work is still running, so that a node has stopped only when its threads have.
+//! A spawner that tracks blocking work, so that shutdown can wait for it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +35,7 @@ impl Tracked {
     }
 }
 
-/// Counts down when the work ends, also by a panic.
+/// Decrements the count when the work ends or panics.
 struct Running(Arc<watch::Sender<usize>>);
 
 impl Running {

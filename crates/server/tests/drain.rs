@@ -1,4 +1,4 @@
-//! A node that is being stopped waits for nobody who only listens.
+//! Open streams do not delay a shutdown.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
 
 use crate::nodes::{Calls, config, free_port, product, ready, start};
 
-/// How a stream ends that would not end by itself.
+/// The status code that a stream ends with.
 async fn end<T>(mut stream: Streaming<T>) -> Code {
     loop {
         match stream.message().await {

@@ -1,4 +1,4 @@
-//! What leaves the cluster: snapshots fetched and followed; and what tools find on the admin listener.
+//! Fetching and following snapshots, health checks and reflection on the admin listener.
 
 use tidegate_model::{Catalog, CatalogChange, Object};
 use tidegate_proto::edge::v1 as edge;

@@ -1,4 +1,4 @@
-//! TLS on all three listeners: who shows the right certificate is served, and nobody else.
+//! TLS on the device, admin and peer listeners, with client certificates.
 
 use std::path::Path;
 
@@ -22,7 +22,7 @@ impl Authority {
         Self { issuer: Issuer::new(params, key), pem }
     }
 
-    /// Certificate and key of somebody on loopback.
+    /// Issues a certificate and key for loopback.
     fn issue(&self) -> (String, String) {
         let names = vec!["localhost".to_owned(), "127.0.0.1".to_owned()];
         let params = CertificateParams::new(names).unwrap();

@@ -23,7 +23,7 @@ fn events(numbers: std::ops::Range<u64>) -> Vec<InstallEvent> {
     numbers.map(event).collect()
 }
 
-/// What it was sent as part of a snapshot, or has lost, a node has from the others: at once for whoever asks, and soon on its own disk.
+/// A node serves missing events from its peers immediately, and backfills its archive in the background.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_lacks_old_events_answers_with_those_of_others_and_fetches_them() {
     let (folders, ports) = ([tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()], [free_port(), free_port()]);

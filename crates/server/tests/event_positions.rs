@@ -1,4 +1,4 @@
-//! Events read back: the same positions on every node, each event once, and clear words about those that are gone.
+//! Reading events: equal positions on every node, no duplicates, and errors for expired positions.
 
 use sha2::{Digest as _, Sha256};
 use tidegate_proto::admin::v1 as admin;
@@ -48,7 +48,7 @@ async fn all(cluster: &Cluster, mut after: Option<u64>, page_size: u32) -> Vec<a
 async fn positions_are_the_same_on_every_node_and_outlast_restarts() {
     let mut cluster = Cluster::start().await;
     cluster.calls(0).await.apply(product(2), "").await.unwrap();
-    // Each call repeats half of what the one before it, at another node, has brought.
+    // Each request repeats half of the previous one, which went to another node.
     for batch in 0..12 {
         let calls = cluster.calls(batch % 3).await;
         let begin = batch as u64 * 50;

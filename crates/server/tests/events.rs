@@ -1,4 +1,4 @@
-//! What devices report: on the disks of a majority, counted once, the same on every node.
+//! Install events are durable, counted once, and equal on every node.
 
 use tidegate_controller::health::rows::HealthRow;
 use tidegate_proto::admin::v1 as admin;
@@ -46,7 +46,7 @@ impl Cluster {
         Calls::to(self.nodes[number].as_ref().unwrap()).await
     }
 
-    /// What the running nodes have come to, once it is the same on all of them and has so many events in it.
+    /// Waits until all running nodes have the same evidence, with `arrivals` events.
     async fn evidence(&self, arrivals: u64) -> Vec<HealthRow> {
         let rows = |node: &Node| node.services().events.records.replicated().rows().collect::<Vec<_>>();
         let mut all = Vec::new();
@@ -89,7 +89,7 @@ async fn an_event_counts_once_whoever_is_asked_and_whoever_is_started_again() {
     assert_eq!((again.accepted, again.duplicates), (100, 100));
     let before = cluster.evidence(500).await;
 
-    // One after the other, whoever leads the event log among them.
+    // A rolling restart, which includes the leader of the event log.
     for number in 0..3 {
         cluster.stop(number).await;
         let other = cluster.calls((number + 1) % 3).await;
@@ -141,7 +141,7 @@ async fn what_an_operator_clears_the_evidence_forgets_and_no_hold_comes_back() {
     calls.transition("r1", types::transition::Verb::Resume(types::Resume::default())).await.unwrap();
     let again = rollouts.transition_rollout_state(clear()).await.unwrap().into_inner();
     assert_eq!(again, cleared, "a repeated request hears its answer again, though the release has changed since");
-    // The controller looks at whatever comes next.
+    // Another event triggers a controller pass.
     calls.record(vec![event(2, InstallEventKind::RolledBackLocally)]).await.unwrap();
     until("the memory of another one", || holds() == 1).await;
     assert!(

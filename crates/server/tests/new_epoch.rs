@@ -1,5 +1,4 @@
-//! Backups under load, and clusters that go on in a new epoch: nothing acknowledged before a backup is missing from it,
-//! config versions never come twice, and nobody of the old epoch is listened to.
+//! Backup, restore and recovery: no acknowledged write is lost, config versions never repeat, and old nodes are fenced off.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,7 +15,7 @@ use tokio::sync::watch;
 
 use crate::nodes::{Calls, config, free_port, product, ready, start, until};
 
-/// Folders and ports of a cluster, whoever runs in them.
+/// The directories and ports of a cluster.
 struct Places {
     folder: tempfile::TempDir,
     ports: Vec<u16>,
@@ -31,8 +30,7 @@ impl Places {
         self.folder.path().join(name)
     }
 
-    /// Settings of node `id` over the folder called `name`. Where devices and operators find it is advertised, as in a real
-    /// cluster; nobody looks for it there.
+    /// Settings of node `id` in the directory `name`. Nothing connects to the advertised addresses.
     fn config(&self, id: u64, name: &str, epoch: u64) -> Config {
         let advertise = [("advertise.device", "127.0.0.1:7400"), ("advertise.admin", "127.0.0.1:7500")];
         self.config_with(id, name, epoch, &advertise)
@@ -46,7 +44,7 @@ impl Places {
         config(id, &self.data(name), self.ports[usize::try_from(id).unwrap() - 1], &more)
     }
 
-    /// Starts all nodes in folders called `n1` and so on.
+    /// Starts all nodes, in directories `n1`, `n2` and so on.
     async fn start(&self) -> (Vec<Node>, Calls) {
         let mut running = Vec::new();
         for id in 1..=self.ports.len() {
@@ -92,7 +90,7 @@ async fn a_backup_from_any_node_holds_every_write_acknowledged_before_it() {
     let (running, calls) = places.start().await;
     calls.apply(product(2), "").await.unwrap();
 
-    // Somebody writes, one object after the other, and says how far they are.
+    // A client writes objects in sequence and publishes its progress.
     let acknowledged = Arc::new(AtomicU32::new(0));
     let (end, ended) = watch::channel(false);
     let (writer, told) = (calls.clone(), Arc::clone(&acknowledged));
@@ -133,7 +131,7 @@ async fn a_restored_cluster_goes_on_above_the_old_one_which_stays_outside() {
     let path = places.data("backup");
     fetch(&calls, &path).await;
     let kept = calls.status().await;
-    // What comes after the backup is lost with the cluster.
+    // Writes after the backup are lost.
     calls.apply(vec![cohort(1)], "").await.unwrap();
     let last = calls.status().await;
     assert!(last.config_version > kept.config_version);
@@ -149,13 +147,13 @@ async fn a_restored_cluster_goes_on_above_the_old_one_which_stays_outside() {
     assert_eq!((status.digest.as_str(), status.epoch), (kept.digest.as_str(), 2));
     assert!(status.config_version > last.config_version + (1 << 32), "{status:?}");
     assert_eq!(calls.check("r0").await.target_release.as_deref(), Some("r1"));
-    // A request that was answered before the backup hears the same answer; a new one is above everything.
+    // A request from before the backup is deduplicated; a new one gets a higher config version.
     calls.apply(product(2), "first").await.unwrap();
     assert_eq!(calls.status().await.config_version, status.config_version);
     assert!(calls.apply(vec![cohort(2)], "").await.unwrap().config_version > status.config_version);
     assert!(audit(&node).await.contains(&"restore as epoch 2".to_owned()));
 
-    // The old second node comes back as it was: it asks to be elected, and nobody listens.
+    // The old node 2 returns and campaigns, but is rejected.
     let old = start(places.config(2, "n2", 1)).await;
     let handle = node.services().replica.consensus.clone();
     until("a refused call of the old epoch", || handle.counters().peer_calls_refused > 0).await;
@@ -164,12 +162,12 @@ async fn a_restored_cluster_goes_on_above_the_old_one_which_stays_outside() {
     assert_eq!(refused.code(), tonic::Code::FailedPrecondition, "{refused:?}");
     assert!(!old.services().replica.is_ready());
     old.shutdown().await;
-    // Nor does a new configuration make its folder one of the new epoch.
+    // Raising its configured epoch does not convert its data directory.
     let renamed = Node::start(places.config(2, "n2", 2), Platform::system()).await.err().unwrap();
     let chain = format!("{:?}", renamed);
     assert!(chain.contains("Epoch { folder") && chain.contains("found: 1, configured: 2"), "{chain}");
 
-    // On an empty folder it may join, under its old id.
+    // With an empty directory it may join under its old id.
     let second = start(places.config(2, "fresh", 2)).await;
     calls.cluster().join(admin::JoinRequest { peer_addr }).await.unwrap();
     ready(&second).await;
@@ -219,7 +217,7 @@ async fn what_one_node_has_left_becomes_a_cluster_and_the_others_stay_outside() 
     let expected: Vec<String> = std::iter::once("recover as epoch 2".to_owned()).chain(history).collect();
     assert_eq!(audit(&node).await, expected, "the audit goes on where it was");
 
-    // Both others come back: two of three, a majority of the old cluster. They do not get at the new one.
+    // A majority of the old cluster returns, and cannot affect the new one.
     let olds = vec![start(places.config(1, "n1", 1)).await, start(places.config(2, "n2", 1)).await];
     let handle = node.services().replica.consensus.clone();
     until("refused calls of the old epoch", || handle.counters().peer_calls_refused > 0).await;
@@ -227,7 +225,7 @@ async fn what_one_node_has_left_becomes_a_cluster_and_the_others_stay_outside() 
     assert_eq!(calls.status().await.members.len(), 1);
     stop(olds).await;
 
-    // Two empty nodes of the new epoch are a majority of the nodes named for the first start. They do not begin anew.
+    // Two empty nodes are a majority of `cluster.bootstrap`, but must not form a second cluster.
     let fresh = vec![start(places.config(1, "f1", 2)).await, start(places.config(2, "f2", 2)).await];
     let peers = places.ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
     let init = Calls::to(&fresh[0]).await.cluster().init(admin::InitRequest { peer_addrs: peers }).await.unwrap_err();
@@ -264,7 +262,7 @@ async fn a_new_epoch_is_refused_before_anything_is_written() {
     assert!(matches!(too_far, NewEpochError::Epoch(_)), "{too_far}");
     let other = Config { cluster_id: 1, ..places.config(1, "a", 2) };
     assert!(matches!(refused(&other, &path), NewEpochError::OtherCluster { configured: 1, .. }));
-    // The system would choose another port at each start, and the others are told one for good.
+    // Port 0 changes with each start, but the advertised address is permanent.
     let homeless = refused(&places.config_with(1, "a", 2, &[("advertise.admin", "127.0.0.1:7500")]), &path);
     assert!(matches!(homeless, NewEpochError::NoPort { .. }), "{homeless}");
     assert!(homeless.to_string().starts_with("listen.device is 127.0.0.1:0, must have a port"), "{homeless}");
@@ -276,7 +274,7 @@ async fn a_new_epoch_is_refused_before_anything_is_written() {
     assert!(nothing.to_string().contains("holds no node's data"), "{nothing}");
     assert!(!places.data("nowhere").exists(), "looking does not make a folder");
 
-    // A flipped bit, a cut: named with file and offset.
+    // Errors for a flipped bit and for truncation name the file and offset.
     let whole = std::fs::read(&path).unwrap();
     let mut flipped = whole.clone();
     flipped[whole.len() / 2] ^= 4;

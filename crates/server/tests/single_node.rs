@@ -1,4 +1,4 @@
-//! One node from its first start to its second, over real files and sockets.
+//! A single node, including restarts.
 
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::types::v1 as types;
@@ -6,7 +6,7 @@ use tonic::Code;
 
 use crate::nodes::{Calls, config, free_port, product, ready, release, start};
 
-/// A node that makes a cluster of itself.
+/// The settings of a single-node cluster.
 fn alone(folder: &std::path::Path, peer_port: u16, more: &[(&str, &str)]) -> tidegate_server::Config {
     let own = format!("127.0.0.1:{peer_port}");
     config(1, folder, peer_port, &[&[("cluster.bootstrap", own.as_str())], more].concat())
@@ -28,7 +28,7 @@ async fn a_node_serves_decides_and_comes_back_from_disk() {
     assert_eq!((offered.reason.as_str(), offered.target_release.as_deref()), ("OFFER_LATEST", Some("r1")));
     assert!(offered.staleness_ms.is_some_and(|age| age < 5_000));
 
-    // The admin's own check agrees, and can look at another instant.
+    // The admin check agrees, and can simulate another time.
     let check = tidegate_proto::device::v1::CheckRequest {
         product: "os".into(),
         device: Some("d1".into()),
@@ -50,7 +50,7 @@ async fn a_node_serves_decides_and_comes_back_from_disk() {
     assert_eq!(paused.state(), types::RolloutState::Paused);
     assert_eq!(calls.check("r0").await.reason, "PAUSED");
 
-    // P-07: a transition answers the state that it led to, also when it is repeated after others.
+    // P-07: a transition returns the state that it led to, even when retried after later ones.
     let transition = |verb| types::Transition { release: "r1".into(), verb: Some(verb), ..Default::default() };
     let mut rollouts = admin::rollout_service_client::RolloutServiceClient::new(calls.channel.clone());
     let resume = admin::TransitionRolloutStateRequest {
@@ -77,7 +77,7 @@ async fn a_node_serves_decides_and_comes_back_from_disk() {
     assert_eq!(calls.check("r0").await.reason, "PAUSED");
     assert_eq!(self::history(&calls, "r1").await, history);
 
-    // P-06: the same request id answers the same result again, and nothing happens twice.
+    // P-06: a retry with the same request id returns the same result and has no effect.
     let again = calls.apply(product(2), "first").await.unwrap();
     assert_eq!(again, applied);
     let reused = calls.apply(product(1), "first").await.unwrap_err();
@@ -117,7 +117,7 @@ async fn a_product_has_only_so_many_selectors_that_no_index_serves() {
     let refused = calls.apply(vec![hold(max)], "one more").await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument, "{refused:?}");
     assert_eq!(calls.status().await.config_version, before);
-    // The same ones again, and holds that an index finds, are welcome.
+    // Existing holds and indexed ones are still accepted.
     calls.apply((0..max).map(hold).collect(), "").await.unwrap();
     let one_device = types::HoldScope { kind: Some(types::hold_scope::Kind::Device("d1".into())) };
     let types::document::Spec::Hold(by_selector) = hold(max) else { unreachable!("a hold was made") };
@@ -134,7 +134,7 @@ async fn refusals_say_what_is_wrong() {
     let calls = Calls::to(&node).await;
     calls.apply(product(1), "").await.unwrap();
 
-    // Forward reference to nothing: INVALID_OBJECT with the field.
+    // A dangling reference: INVALID_OBJECT with the field.
     let mut dangling = release(5);
     dangling.remove(0);
     let refused = calls.apply(dangling, "").await.unwrap_err();
@@ -157,7 +157,7 @@ async fn refusals_say_what_is_wrong() {
     let list = admin::ListObjectsRequest { kind: 4, page_token: "zz".into(), ..Default::default() };
     assert_eq!(calls.objects().list_objects(list).await.unwrap_err().code(), Code::InvalidArgument);
 
-    // A dry run judges and changes nothing.
+    // A dry run changes nothing.
     let before = calls.status().await.config_version;
     let documents = release(1).into_iter().map(|spec| types::Document { expected_version: None, spec: Some(spec) });
     let dry = admin::ApplyRequest { documents: documents.collect(), dry_run: true, ..Default::default() };
@@ -165,7 +165,7 @@ async fn refusals_say_what_is_wrong() {
     assert!(judged.dry_run && judged.objects.len() == 2);
     assert_eq!(calls.status().await.config_version, before);
 
-    // What no entry holds it refuses like the write itself.
+    // It rejects an oversized command like the real write.
     let much = |dry_run| {
         let documents = product(12_000).into_iter().map(|spec| types::Document { expected_version: None, spec: Some(spec) });
         admin::ApplyRequest { documents: documents.collect(), dry_run, ..Default::default() }

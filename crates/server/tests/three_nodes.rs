@@ -57,7 +57,7 @@ async fn any_node_takes_any_call() {
     let other = &cluster.calls[(leader + 2) % 3];
 
     let applied = follower.apply(product(2), "forwarded").await.unwrap();
-    // P-06: the same id at another node, also the leader, answers the same.
+    // P-06: the same request id returns the same result on another node.
     assert_eq!(cluster.calls[leader].apply(product(2), "forwarded").await.unwrap(), applied);
     // Linearizable by default, at any node.
     let reference = types::ObjectRef { kind: Some(types::object_ref::Kind::Release("r1".into())) };
@@ -119,7 +119,7 @@ async fn a_node_joins_by_snapshot_with_its_history_and_leaves() {
     assert_eq!(history, first.journal.history(&release, None, 1_000).unwrap());
     assert!(history.len() >= 32, "{}", history.len());
 
-    // Two voters: taking one out while it is healthy is possible, a stranger cannot be taken out.
+    // A healthy voter can be removed; an unknown node cannot.
     let gone = calls.cluster().remove(admin::RemoveRequest { node: 9 }).await.unwrap_err();
     assert_eq!(gone.code(), tonic::Code::FailedPrecondition);
     cluster.calls[0].cluster().remove(admin::RemoveRequest { node: 2 }).await.unwrap();

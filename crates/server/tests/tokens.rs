@@ -1,4 +1,4 @@
-//! Bearer tokens: from an open cluster to one that knows its callers, at every node, and back.
+//! Creating, replacing and revoking bearer tokens.
 
 use sha2::{Digest, Sha256};
 use tidegate_proto::admin::v1 as admin;
@@ -47,7 +47,7 @@ async fn the_first_token_closes_the_door_and_the_last_one_opens_it() {
     // Checks of devices need no token.
     assert_eq!(calls.check("r0").await.reason, "UP_TO_DATE");
 
-    // A replaced secret is worth nothing at once.
+    // A replaced secret is rejected immediately.
     calls.cluster().put_token(with_token(grant("viewer", types::Role::Read, "s3"), "s1")).await.unwrap();
     let old = calls.cluster().get_status(with_token(admin::GetStatusRequest {}, "s2")).await.unwrap_err();
     assert_eq!(old.code(), Code::Unauthenticated);

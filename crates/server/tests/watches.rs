@@ -1,4 +1,4 @@
-//! What a watcher is told, from wherever it reads: everything once and in order, or that there is a hole.
+//! A watch delivers every change once and in order, or reports a gap.
 
 use std::collections::BTreeMap;
 
@@ -59,8 +59,7 @@ fn take_in(objects: &mut BTreeMap<String, types::Object>, changes: Vec<types::Ch
     }
 }
 
-/// Registration and base belong to one config version: whoever reads a base while others write, and watches from its
-/// version, at that node or another, ends with what everybody has.
+/// An export during writes, plus a watch from its config version on any node, yields the final catalog.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_base_and_a_watch_from_its_version_have_no_gap_and_no_duplicate() {
     let folders: Vec<_> = (0..3).map(|_| tempfile::tempdir().unwrap()).collect();
@@ -85,7 +84,7 @@ async fn a_base_and_a_watch_from_its_version_have_no_gap_and_no_duplicate() {
         let request = admin::DeleteObjectRequest { object: Some(reference), ..Default::default() };
         writer.objects().delete_object(request).await.unwrap().into_inner().config_version
     });
-    // Bases of many moments, each followed at the next node.
+    // Exports at different times, each watched on the next node.
     let mut followers = Vec::new();
     for round in 0..12 {
         let (at, objects) = base(&calls[round % 3]).await;
@@ -116,7 +115,7 @@ async fn a_base_and_a_watch_from_its_version_have_no_gap_and_no_duplicate() {
     }
 }
 
-/// Versions whose content is no longer kept are not passed over in silence.
+/// Compacted versions are not skipped silently.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_watch_from_before_what_is_kept_is_told_so() {
     let folder = tempfile::tempdir().unwrap();

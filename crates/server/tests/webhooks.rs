@@ -1,4 +1,4 @@
-//! Webhooks of a real node: signed, in order, again after a failure, and not again after a restart.
+//! Webhooks are signed, ordered, retried after a failure, and not repeated after a restart.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -15,7 +15,7 @@ use tidegate_server::Node;
 
 use crate::nodes::{Calls, config, free_port, product, ready, start, until};
 
-/// A receiver that is out of order at first, and what it was told then.
+/// A receiver that fails its first requests and records the rest.
 #[derive(Clone, Default)]
 struct Receiver {
     refusals: Arc<Mutex<u32>>,
@@ -34,7 +34,7 @@ async fn hear(State(receiver): State<Receiver>, headers: HeaderMap, body: String
 }
 
 impl Receiver {
-    /// Listens on loopback, and says where.
+    /// Listens on loopback and returns the URL.
     async fn listen(refusals: u32) -> (Self, String) {
         let receiver = Self { refusals: Arc::new(Mutex::new(refusals)), ..Self::default() };
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -44,7 +44,7 @@ impl Receiver {
         (receiver, url)
     }
 
-    /// Waits for so many messages, and returns all of them.
+    /// Waits for `count` messages and returns all received.
     async fn told(&self, count: usize) -> Vec<(String, String)> {
         until("the messages", || self.told.lock().unwrap().len() >= count).await;
         self.told.lock().unwrap().clone()
@@ -60,7 +60,7 @@ async fn started(folder: &std::path::Path, port: u16) -> Node {
     node
 }
 
-/// The first webhook of a node, once its state is so.
+/// Waits until the state of the first webhook satisfies `is`.
 async fn status(node: &Node, is: impl Fn(&WebhookState) -> bool) -> (admin::WebhookStatus, WebhookState) {
     let calls = Calls::to(node).await;
     let found = async {
@@ -88,7 +88,7 @@ async fn receivers_hear_of_rollouts_and_devices_in_order_and_once() {
     let node = started(folder.path(), port).await;
     let calls = Calls::to(&node).await;
     calls.apply(product(2), "").await.unwrap();
-    // It is told what comes after it was named.
+    // A webhook receives only what happens after its registration.
     status(&node, |_| true).await;
     calls.publish("r1").await;
     receiver.told(1).await;
@@ -120,7 +120,7 @@ async fn receivers_hear_of_rollouts_and_devices_in_order_and_once() {
     }
     assert!(told[2].1.contains("\"event_id\":\"e1\"") && told[2].1.contains("\"code\":\"wifi\""), "{}", told[2].1);
 
-    // How far it was told is written down.
+    // Wait until the delivery position is stored.
     status(&node, |state| state.event_position > 0 && state.failing_since_ms.is_none()).await;
     node.shutdown().await;
     let node = started(folder.path(), port).await;

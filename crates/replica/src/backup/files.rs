@@ -1,7 +1,7 @@
 //! The uploaded files that belong to a backup.
 //!
-//! All backups of one folder share a piece store beside them, laid out like a node's `payloads`. The catalog in each backup
-//! says which files it needs, so there is no index that could go out of date.
+//! All backups in a directory share one piece store, laid out like a node's `payloads`. The catalog in each backup lists the
+//! files that it needs, so there is no index that could go out of date.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use tidegate_model::{Bundle, BundleId, BundleState, Catalog};
 use tidegate_store::ContentId;
 
-/// Name of the piece store in a backup folder.
+/// Name of the piece store in a backup directory.
 pub const FILES_FOLDER: &str = "tidegate-files";
 
-/// An uploaded file that devices may be sent to.
+/// An uploaded file that devices may download.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RequiredFile {
     /// Its SHA-256.
@@ -26,7 +26,7 @@ pub struct RequiredFile {
 }
 
 impl RequiredFile {
-    /// The uploaded files of the ready bundles, each once. Other bundles promise no bytes.
+    /// The distinct uploaded files of ready bundles. Files of other bundles need not exist.
     pub fn of_bundles<'b>(bundles: impl Iterator<Item = &'b Bundle>) -> Vec<Self> {
         let mut files = BTreeMap::new();
         for bundle in bundles.filter(|bundle| bundle.state == BundleState::Ready) {
@@ -38,7 +38,7 @@ impl RequiredFile {
         files.into_values().collect()
     }
 
-    /// The same for a whole catalog.
+    /// The files required by all bundles of `catalog`.
     #[must_use]
     pub fn of_catalog(catalog: &Catalog) -> Vec<Self> {
         Self::of_bundles(catalog.bundles().values().map(|stored| &stored.body))

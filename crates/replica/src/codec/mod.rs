@@ -1,6 +1,6 @@
-//! Between this crate's neighbours: log entries, results, state records and journal rows as bytes and back.
+//! Protobuf encoding of log entries, results, snapshot records, journal rows and peer messages.
 //!
-//! Shapes only. What cannot be read is named; nothing is guessed, skipped or defaulted.
+//! `*_out` converts to protobuf and `*_in` from it. Malformed input is an error: nothing is skipped or defaulted.
 
 mod result;
 mod rows;
@@ -21,30 +21,24 @@ use crate::error::{RequestError, Result};
 use crate::limits::GROUP;
 use tidegate_proto::peer::v1::{Answer, Question, Refused, answer, question};
 
-/// A log entry as consensus carries it.
+/// Encodes a command's log entry.
 #[must_use]
 pub fn encode_entry(entry: &Entry) -> Bytes {
     tidegate_proto::encode_entry(GROUP, entry).into()
 }
 
-/// Reads a log entry.
-///
-/// # Errors
-/// The bytes mean nothing to this build: the node has to stop.
+/// Decodes a log entry. On an error the node must stop.
 pub fn decode_entry(payload: &[u8]) -> Result<LogEntry, EntryError> {
     tidegate_proto::decode_log_entry(GROUP, payload)
 }
 
-/// The bytes of an operation's log entry.
+/// Encodes an operation's log entry.
 #[must_use]
 pub fn encode_operation(operation: &Operation) -> Bytes {
     tidegate_proto::encode_operation(GROUP, operation).into()
 }
 
-/// Reads what the application answered to a proposal.
-///
-/// # Errors
-/// It is no result.
+/// Decodes the state machine's response to a proposal.
 pub fn decode_result(response: &[u8]) -> Result<types::Result, prost::DecodeError> {
     types::Result::decode(response)
 }
@@ -55,18 +49,12 @@ pub fn command_out(command: &Command) -> types::Command {
     command.into()
 }
 
-/// Reads a command.
-///
-/// # Errors
-/// The malformed field.
+/// Converts a command.
 pub fn command_in(command: types::Command) -> Result<Command> {
     Command::try_from(command).map_err(malformed)
 }
 
-/// Reads the documents of an apply; `document` in the fields of an error counts them.
-///
-/// # Errors
-/// All malformed documents, each with its first malformed field.
+/// Converts the documents of an apply. The error lists the index and first malformed field of each bad document.
 pub fn documents_in(documents: Vec<types::Document>) -> Result<Vec<Document>> {
     let mut read = Vec::with_capacity(documents.len());
     let mut violations = Vec::new();
@@ -91,16 +79,13 @@ pub fn reference_out(reference: &ObjectRef) -> types::ObjectRef {
     reference.into()
 }
 
-/// Reads the name of an object.
-///
-/// # Errors
-/// The malformed field.
+/// Converts a required object reference.
 pub fn reference_in(reference: Option<types::ObjectRef>) -> Result<ObjectRef> {
     let reference = reference.ok_or_else(|| RequestError::field("object", "", "must be set"))?;
     ObjectRef::try_from(reference).map_err(malformed)
 }
 
-/// What is wrong with a message, as a refusal.
+/// The request error for a malformed message.
 #[must_use]
 pub fn malformed(error: Malformed) -> RequestError {
     RequestError::Invalid(vec![violation(None, error)])
@@ -111,19 +96,19 @@ fn violation(document: Option<u32>, error: Malformed) -> types::FieldViolation {
     types::FieldViolation { document, field: invalid.field, value: invalid.value, rule: invalid.rule, object: None }
 }
 
-/// A question to another server.
+/// Encodes a peer request.
 #[must_use]
 pub fn encode_question(kind: question::Kind) -> Bytes {
     Question { kind: Some(kind) }.encode_to_vec().into()
 }
 
-/// Reads another server's answer; `None` if it means nothing to this build.
+/// Decodes a peer response; `None` if it is malformed or of an unknown kind.
 #[must_use]
 pub fn decode_answer(answer: &[u8]) -> Option<answer::Kind> {
     Answer::decode(answer).ok()?.kind
 }
 
-/// A refusal as the asking server passes it on. A rejection never comes here: it is a result.
+/// Converts an error for the forwarding node. Rejections travel as results instead.
 #[must_use]
 pub fn refusal_out(refusal: RequestError) -> Refused {
     let (code, message, grpc) = (refusal.code().to_owned(), refusal.to_string(), refusal.class().into());
@@ -131,7 +116,7 @@ pub fn refusal_out(refusal: RequestError) -> Refused {
     Refused { code, message, grpc, fields }
 }
 
-/// Reads a refusal that another server gave to the request `request_id`.
+/// Converts the error that a peer returned for `request_id`.
 #[must_use]
 pub fn refusal_in(refused: Refused, request_id: &str) -> RequestError {
     match refused.code.as_str() {

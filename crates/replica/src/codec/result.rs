@@ -1,11 +1,9 @@
-//! The state machine's answers as stored and sent: the form in which the request table keeps them, in which a proposer
-//! hears them, and in which a leader returns them to a forwarding node.
+//! Protobuf form of command results, used in the request table, in responses to proposals, and for forwarded writes.
 
 use tidegate_machine::{Code, Effect, FieldError, ObjectOutcome, Outcome, Rejection, Warning, WarningCode};
 use tidegate_model::{Invalid, ObjectRef};
 use tidegate_proto::types::v1 as types;
 
-/// A result as bytes carry it.
 #[must_use]
 pub fn result_out(result: &Result<Outcome, Rejection>) -> types::Result {
     let kind = match result {
@@ -15,10 +13,7 @@ pub fn result_out(result: &Result<Outcome, Rejection>) -> types::Result {
     types::Result { kind: Some(kind) }
 }
 
-/// Reads a result; `Err` says what cannot be read.
-///
-/// # Errors
-/// A part that this build does not know.
+/// Fails on a part that this build does not know.
 pub fn result_in(result: types::Result) -> Result<Result<Outcome, Rejection>, String> {
     match result.kind {
         Some(types::result::Kind::Outcome(outcome)) => Ok(Ok(outcome_in(outcome)?)),
@@ -27,7 +22,6 @@ pub fn result_in(result: types::Result) -> Result<Result<Outcome, Rejection>, St
     }
 }
 
-/// An outcome as bytes carry it.
 #[must_use]
 pub fn outcome_out(outcome: &Outcome) -> types::Outcome {
     types::Outcome {
@@ -81,7 +75,6 @@ fn warning_in(warning: types::Warning) -> Result<Warning, String> {
     Ok(Warning { code, subject, text: warning.message })
 }
 
-/// A rejection as bytes carry it.
 #[must_use]
 pub fn rejection_out(rejection: &Rejection) -> types::Rejection {
     types::Rejection {

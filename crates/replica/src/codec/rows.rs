@@ -1,11 +1,11 @@
-//! Rows of the journal: what the state machine reports about an entry, as stored bytes.
+//! Builds the stored history and audit rows of an applied entry.
 
 use bytes::Bytes;
 use tidegate_machine::{AuditRecord, AuditResult};
 use tidegate_model::CatalogChange;
 use tidegate_proto::storage::v1 as storage;
 
-/// The history row of one changed object. `version` is its compare-and-set number, of a removed object the last one.
+/// The history row of one changed object. `version` is its revision, or its last revision if it was removed.
 #[must_use]
 pub fn history_row(record: &AuditRecord, config_version: u64, change: &CatalogChange, version: u64) -> storage::HistoryRow {
     storage::HistoryRow {

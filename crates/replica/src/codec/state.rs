@@ -1,7 +1,7 @@
-//! The whole state as snapshot records, and back.
+//! Converts the state to snapshot records and back.
 //!
-//! Order: one meta record, settings, tokens, objects, answers, changes. A record that is too long for a snapshot file
-//! travels in parts. Reading checks what the machine checks, and that the catalog has the digest that it had.
+//! The order is: meta, settings, tokens, objects, request results, changes. Oversized records are split into parts. Reading
+//! verifies the state machine's invariants and the catalog digest.
 
 use std::io;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use super::result::{result_in, result_out};
 /// Layout of the records that this build writes, and the newest that it reads.
 const FORMAT: u32 = 1;
 
-/// A state frozen at one log index; shares everything with the living one.
+/// The state at one log index. It shares its structure with the live state.
 pub struct FrozenState {
     state: State,
     cluster_id: u128,
@@ -58,10 +58,7 @@ impl Frozen for FrozenState {
     }
 }
 
-/// Reads a state that [`FrozenState`] wrote, of the cluster `cluster_id`.
-///
-/// # Errors
-/// The first record that cannot be read, or that the records do not form a state.
+/// Reads a state of cluster `cluster_id` that [`FrozenState`] wrote.
 pub fn read_state(records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>, cluster_id: u128) -> Result<State, InstallError> {
     let mut reader = Reader { cluster_id, parts: None, digest: None, has_settings: false };
     let mut pieces = RecordReader::new();
@@ -179,7 +176,7 @@ fn meta_in(meta: &storage::StateMeta, cluster_id: u128) -> Result<StateParts, St
     })
 }
 
-/// Cluster-wide settings as records and answers carry them.
+/// Converts the cluster-wide settings.
 #[must_use]
 pub fn settings_out(settings: &Settings) -> storage::Settings {
     storage::Settings {
@@ -199,7 +196,7 @@ fn settings_in(settings: &storage::Settings) -> Settings {
     }
 }
 
-/// A role as messages carry it.
+/// Converts a role.
 #[must_use]
 pub fn role_out(role: Role) -> types::Role {
     match role {

@@ -1,4 +1,4 @@
-//! State to records and back, results to bytes and back, and what happens to damaged ones.
+//! Round trips of states and results, and corrupt input.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::io;
@@ -19,7 +19,7 @@ fn document(spec: types::document::Spec) -> Document {
     types::Document { expected_version: None, spec: Some(spec) }.try_into().unwrap()
 }
 
-/// A state with objects of several kinds, tokens, settings, remembered answers of both kinds, and changes.
+/// A state with several object kinds, tokens, settings, changes, and both outcomes and rejections in its request table.
 fn state(releases: usize) -> State {
     let mut state = State::new(Genesis { version_base: 100, epoch: 3, bare_signatures: false });
     let mut index = 0;
@@ -119,7 +119,7 @@ fn incomplete_and_foreign_snapshots_are_refused_by_name() {
     check(whole[1..].to_vec(), "no meta record came before it");
     check([&whole[..1], &whole[..1]].concat(), "a second meta record");
     check(whole[..1].to_vec(), "there are no settings");
-    // Without one object the digest differs; with one twice it is said at once.
+    // A missing object changes the digest; a duplicate is rejected immediately.
     let object = whole.iter().position(|record| record[0] == 4 << 3 | 2).unwrap();
     let without: Vec<_> = [&whole[..object], &whole[object + 1..]].concat();
     check(without, "the objects have digest");
@@ -143,7 +143,7 @@ fn results_survive_bytes() {
 }
 
 proptest! {
-    /// Damaged records are refused; they never bring the node down, and never give a state that differs silently.
+    /// Corrupt records never cause a panic or a silently different catalog.
     #[test]
     fn damaged_records_are_refused(record in 0..200_usize, byte in any::<prop::sample::Index>(), bit in 0..8_u8) {
         let state = state(4);

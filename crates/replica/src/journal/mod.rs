@@ -1,12 +1,10 @@
-//! History and audit: what grows, and what neither applying nor deciding reads.
+//! The history and audit journal. Neither the state machine nor checks read it.
 //!
-//! The application hands over the rows of each entry ([`JournalWriter`]) and goes on; one thread appends them to the store's
-//! journal (`writer`). Every message names the entry before it, so the thread notices when rows are missing: because a
-//! snapshot was installed, the queue was full, or the journal was damaged. It then has them fetched from another
-//! node (`refill`) before it goes on. Readers ([`JournalReader`]) see whole entries, in order.
+//! [`JournalWriter`] queues the rows of each entry without blocking, and one thread appends them to the store. Every message
+//! carries the previous index, so that thread detects gaps (after a snapshot install, queue overflow or corruption) and has them
+//! backfilled from peers before it continues. [`JournalReader`] sees complete entries, in order.
 //!
-//! A disk that takes nothing costs no rows: they wait in memory, and the log keeps the entries that they can be made of anew
-//! until they are on disk (`recorded`). So a cluster of one node has its history again, too.
+//! A failing disk loses no rows, even on a single node: they stay in memory, and the log is not compacted until they are durable.
 
 mod queue;
 mod recorded;
@@ -39,21 +37,21 @@ use writer::Writer;
 #[derive(Clone, Debug)]
 pub struct Rows {
     content: Content,
-    /// Bounds of the cluster's settings after the entry; absent in rows that another node had.
+    /// The retention settings after the entry; `None` for backfilled and audit-only rows.
     bounds: Option<Bounds>,
 }
 
 /// Where the rows come from.
 #[derive(Clone, Debug)]
 enum Content {
-    /// From the state machine, in its own terms: the thread that stores rows makes them of it, so that applying is not
-    /// kept waiting, and memory is mostly given back where it was taken.
+    /// From the state machine. The writer thread encodes them, which keeps the work off the apply path and frees most memory on
+    /// the thread that allocated it.
     Applied { audit: AuditRecord, changes: Arc<[CatalogChange]>, versions: Vec<u64>, config_version: u64 },
-    /// From another node, as it had stored them.
+    /// Backfilled from a peer.
     Received { audit: storage::AuditRow, history: Vec<(ObjectRef, storage::HistoryRow)> },
 }
 
-/// How much the journal keeps, as the replicated settings say.
+/// The journal's retention, from the replicated settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Bounds {
     history_versions_max: u64,
@@ -75,7 +73,7 @@ impl Rows {
         Self { content: Content::Applied { audit, changes, versions, config_version }, bounds: Some(bounds) }
     }
 
-    /// The record of something that changed no object.
+    /// The rows of an entry that changed no object.
     #[must_use]
     pub fn audit_only(audit: AuditRecord) -> Self {
         let content = Content::Applied { audit, changes: Arc::new([]), versions: Vec::new(), config_version: 0 };
@@ -89,7 +87,6 @@ impl Rows {
         }
     }
 
-    /// The audit row, made anew if it has to be.
     fn audit(&self) -> Cow<'_, storage::AuditRow> {
         match &self.content {
             Content::Applied { audit, .. } => Cow::Owned(codec::audit_row(audit)),
@@ -97,7 +94,7 @@ impl Rows {
         }
     }
 
-    /// As they are stored.
+    /// Encodes the rows for the store.
     fn stored(&self) -> Vec<Row> {
         let mut rows: Vec<Row> = match &self.content {
             Content::Applied { audit, changes, versions, config_version } => {
@@ -118,33 +115,33 @@ fn stored_version(object: &ObjectRef, row: &storage::HistoryRow) -> Row {
     Row { key: RowKey::History { kind, id, version: row.version, index: row.index }, body: row.encode_to_vec().into() }
 }
 
-/// What the writing thread is told.
+/// Input of the writer thread.
 pub(super) enum Message {
     /// An entry was applied; `previous` is the index before it.
     Entry { previous: u64, rows: Box<Rows> },
     /// Entries up to here were applied, and the last ones have no rows.
     Reached { previous: u64, index: u64 },
-    /// Rows that another node had for a gap.
+    /// Rows from a peer that fill the gap, or part of it.
     Page(wire::RowsAnswer),
-    /// No node has the rows of the present gap: go on without them.
+    /// No peer has the rows of the current gap: continue without them.
     GiveUp,
-    /// Somebody waits for what was handed over before.
+    /// A reader is waiting: write the queued rows now.
     Hurry,
 }
 
 impl Message {
-    /// Whether it is not to wait for more.
+    /// Whether it ends the batching delay.
     fn is_urgent(&self) -> bool {
         matches!(self, Self::Hurry | Self::Page(_) | Self::GiveUp)
     }
 
-    /// Whether the queue may forget it: nobody waits for an answer.
+    /// Whether a full queue may drop it. The backfill task waits for the effect of its messages.
     fn can_go(&self) -> bool {
         !matches!(self, Self::Page(_) | Self::GiveUp)
     }
 }
 
-/// Entries whose rows are missing, both included.
+/// An inclusive range of entries whose rows are missing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Gap {
     pub(super) from: u64,
@@ -160,17 +157,16 @@ pub(super) struct Shared {
     pub(super) news: broadcast::Sender<Arc<storage::AuditRow>>,
 }
 
-/// The way to the writer.
 #[derive(Clone)]
 enum WriterHandle {
-    /// It has a thread of its own.
+    /// The writer runs on its own thread.
     Queue(Sender),
-    /// It works on the caller's time.
+    /// The writer runs on the caller's thread.
     Inline(Arc<Mutex<Writer>>),
 }
 
 impl WriterHandle {
-    /// Hands a message over without waiting; says whether rows had to go for it, which will be fetched.
+    /// Never waits for queue space. Returns whether older rows were dropped; they are backfilled later.
     fn give(&self, message: Message) -> bool {
         match self {
             Self::Queue(sender) => sender.send(message),
@@ -191,11 +187,11 @@ pub struct JournalReader {
     writer: WriterHandle,
 }
 
-/// The writing side, held by the application.
+/// The writing side, held by the replicated state.
 pub struct JournalWriter {
     shared: Arc<Shared>,
     writer: WriterHandle,
-    /// Index of the last entry that was handed over, or would have been.
+    /// Index of the last entry sent or skipped.
     last: u64,
     dropped: AtomicU64,
 }
@@ -210,8 +206,8 @@ pub fn open(journal: Journal, spawner: &dyn Spawner) -> (JournalWriter, JournalR
     both_sides(shared, WriterHandle::Queue(sender))
 }
 
-/// Opens both sides without a thread: whoever hands rows over writes them. For simulations, where nothing may run beside
-/// the simulated tasks, and over a journal in memory, because applying must not wait for a disk.
+/// Opens both sides without a thread, so writes block the caller. For the simulation and for offline tools: a serving node must
+/// not wait for a disk while it applies entries.
 #[must_use]
 pub fn open_inline(journal: Journal) -> (JournalWriter, JournalReader) {
     let shared = Arc::new(Shared::over(journal));
@@ -225,7 +221,7 @@ fn both_sides(shared: Arc<Shared>, writer: WriterHandle) -> (JournalWriter, Jour
 }
 
 impl Shared {
-    /// Whether the rows of all entries up to `index` would be there after a power loss. Blocks on the disk.
+    /// Whether the rows up to `index` would survive a power loss. Blocks on the disk.
     fn has_on_disk(&self, index: u64) -> bool {
         *self.through.borrow() >= index && self.journal.sync().is_ok()
     }
@@ -242,19 +238,19 @@ impl Shared {
 }
 
 impl JournalWriter {
-    /// The state after the entry at `index`, which is not written out before the rows of all entries up to there are on disk.
+    /// Wraps the state at `index`, so that its snapshot is not written before the rows up to there are durable.
     pub(crate) fn recorded<F>(&self, frozen: F, index: u64) -> Recorded<F> {
         self.writer.give(Message::Hurry);
         Recorded::new(frozen, index, Arc::downgrade(&self.shared))
     }
 
-    /// Hands over the rows of an entry. Never waits: when the queue is full the oldest are dropped, and fetched later.
+    /// Queues the rows of an entry. If the queue is full, the oldest are dropped and backfilled later.
     pub fn write(&mut self, rows: Rows) {
         let previous = std::mem::replace(&mut self.last, rows.index());
         self.send(Message::Entry { previous, rows: Box::new(rows) });
     }
 
-    /// Says that everything up to `index` was applied.
+    /// Records that all entries up to `index` were applied.
     pub fn reached(&mut self, index: u64) {
         if index > self.last {
             let previous = std::mem::replace(&mut self.last, index);
@@ -262,13 +258,13 @@ impl JournalWriter {
         }
     }
 
-    /// Says that a snapshot replaced the state: the rows up to `index` are not to be had from here.
+    /// Records that a snapshot replaced the state, so that missing rows up to `index` must be backfilled.
     pub fn jumped(&mut self, index: u64) {
         self.last = index;
         self.send(Message::Reached { previous: index, index });
     }
 
-    /// Says that rows which are missing by now are not to be had from anybody.
+    /// Continues without the rows that are missing now.
     pub fn give_up(&self) {
         self.send(Message::GiveUp);
     }
@@ -297,10 +293,7 @@ impl JournalReader {
         *self.shared.through.borrow()
     }
 
-    /// Waits until the rows of all entries up to `index` are there.
-    ///
-    /// # Errors
-    /// [`RequestError::Rebuilding`] after `timeout`.
+    /// Waits for the rows of all entries up to `index`. Fails with [`RequestError::Rebuilding`] after `timeout`.
     pub async fn wait_for(&self, index: u64, timeout: Duration) -> Result<(), RequestError> {
         let mut through = self.shared.through.subscribe();
         if *through.borrow() < index {
@@ -313,10 +306,7 @@ impl JournalReader {
         }
     }
 
-    /// Has on disk what was handed over before, where nobody else writes it.
-    ///
-    /// # Errors
-    /// The journal's own.
+    /// Syncs the journal. An inline writer first retries its pending rows.
     pub fn flush(&self) -> Result<(), JournalError> {
         if let WriterHandle::Inline(writer) = &self.writer {
             writer.lock().expect("no panic happens under this lock").settle()?;
@@ -324,10 +314,7 @@ impl JournalReader {
         self.shared.journal.sync()
     }
 
-    /// Versions of one object from entries before `below`, newest first. Blocks on the disk.
-    ///
-    /// # Errors
-    /// The journal cannot be read.
+    /// Revisions of one object from entries before `below`, newest first. Blocks on the disk.
     pub fn history(
         &self,
         reference: &ObjectRef,
@@ -335,8 +322,8 @@ impl JournalReader {
         limit: usize,
     ) -> Result<Vec<storage::HistoryRow>, RequestError> {
         let (kind, id) = (reference.kind().as_str().to_owned(), reference.id());
-        // Few versions are kept of one object. They lie in the order of their numbers, which begin again when an object
-        // of an earlier name is created; time goes by log index.
+        // The store orders rows by revision, which restarts when an object is recreated. There are few, so sort them by log
+        // index.
         let mut rows: Vec<storage::HistoryRow> =
             self.scan(RowsOf::HistoryOf { kind, id }, below, Order::Descending, HISTORY_SCAN_MAX)?;
         rows.sort_by_key(|row| std::cmp::Reverse(row.index));
@@ -345,9 +332,6 @@ impl JournalReader {
     }
 
     /// Audit records of entries before `below`, newest first. Blocks on the disk.
-    ///
-    /// # Errors
-    /// The journal cannot be read.
     pub fn audit(&self, below: Option<u64>, limit: usize) -> Result<Vec<storage::AuditRow>, RequestError> {
         let last = below.map_or(u64::MAX, |below| below.saturating_sub(1));
         if below == Some(0) {
@@ -369,16 +353,13 @@ impl JournalReader {
         found.iter().map(|row| R::decode(row.body.clone()).map_err(|_| RequestError::Journal)).collect()
     }
 
-    /// Follows audit records as they are written here.
+    /// Subscribes to audit records as this node stores them.
     #[must_use]
     pub fn subscribe(&self) -> broadcast::Receiver<Arc<storage::AuditRow>> {
         self.shared.news.subscribe()
     }
 
-    /// Rows of the entries from `from` to `to`, oldest first, as many as fit an answer. Blocks on the disk.
-    ///
-    /// # Errors
-    /// The journal cannot be read.
+    /// One page of the rows of entries `from..=to`, oldest first. Blocks on the disk.
     pub(crate) fn rows(&self, from: u64, to: u64) -> Result<wire::RowsAnswer, RequestError> {
         let applied_to = self.applied_to();
         let mut answer = wire::RowsAnswer { applied_to, ..wire::RowsAnswer::default() };
@@ -393,7 +374,7 @@ impl JournalReader {
             let mut history = Vec::new();
             for object in &audit.objects {
                 let Ok(reference) = ObjectRef::try_from(object.clone()) else { return Err(RequestError::Journal) };
-                // The newest version up to this entry; kept only if it is this entry's.
+                // The newest revision up to this entry counts only if this entry wrote it.
                 let row = self.history(&reference, Some(index.saturating_add(1)), 1)?.pop();
                 history.extend(row.filter(|row| row.index == index && row.encoded_len() <= PAGE_BYTES_MAX / 2));
             }

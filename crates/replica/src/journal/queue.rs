@@ -1,7 +1,7 @@
-//! The way of rows to the thread that stores them: bounded, in order, and quiet. The thread is woken by the first message,
-//! by one that is urgent and by a full batch, not by each that comes while it waits for more: applying entries must not
-//! pay for a change of threads each. When it is full, the oldest rows go: after a start those are the ones that are most
-//! likely on disk already, and others are fetched.
+//! The bounded FIFO queue of the writer thread.
+//!
+//! Only the first message, an urgent one and a full batch wake the thread, which saves a context switch per applied entry. A full
+//! queue drops its oldest rows: after a restart those are probably on disk already, and otherwise they are backfilled.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
@@ -13,7 +13,7 @@ use crate::limits::{JOURNAL_BATCH_MAX, JOURNAL_QUEUE_MAX};
 /// What the thread waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Waiting {
-    /// Nothing: it works.
+    /// Nothing: it is writing.
     No,
     /// Any message.
     ForAny,
@@ -39,11 +39,10 @@ impl Shared {
     }
 }
 
-/// The sending side; the queue ends with the last clone.
+/// The sending side. Dropping the last clone closes the queue.
 #[derive(Clone)]
 pub(super) struct Sender(Arc<Ending>);
 
-/// Closes the queue when nobody is left who could send.
 struct Ending(Arc<Shared>);
 
 impl Drop for Ending {
@@ -53,7 +52,6 @@ impl Drop for Ending {
     }
 }
 
-/// The receiving side.
 pub(super) struct Receiver(Arc<Shared>);
 
 /// A queue of [`JOURNAL_QUEUE_MAX`] messages.
@@ -64,7 +62,7 @@ pub(super) fn queue() -> (Sender, Receiver) {
 }
 
 impl Sender {
-    /// Adds a message without waiting; says whether another had to go for it.
+    /// Never blocks. Returns whether the queue was full, so that an older message was dropped.
     pub(super) fn send(&self, message: Message) -> bool {
         let shared = &self.0.0;
         let mut inner = shared.lock();
@@ -88,8 +86,8 @@ impl Sender {
 }
 
 impl Receiver {
-    /// Waits for a message, then until `linger` has passed since, a message is urgent or the batch is full; nothing once
-    /// the queue has ended and is empty.
+    /// Waits for a message, then batches until `linger` has passed, a message is urgent or the batch is full. Returns `None` once
+    /// the queue is closed and empty.
     pub(super) fn receive(&self, linger: Duration) -> Option<Vec<Message>> {
         const FREE: &str = "no panic happens under this lock";
         let mut inner = self.0.lock();
@@ -111,7 +109,7 @@ impl Receiver {
         (!batch.is_empty()).then_some(batch)
     }
 
-    /// Waits for so long and leaves the messages where they are; says whether the queue has ended meanwhile.
+    /// Sleeps without consuming messages. Returns early, with `true`, if the queue is closed.
     pub(super) fn pause(&self, length: Duration) -> bool {
         let waited = self.0.ready.wait_timeout_while(self.0.lock(), length, |inner| !inner.is_closed);
         waited.expect("no panic happens under this lock").0.is_closed

@@ -1,5 +1,4 @@
-//! A frozen state that waits for its rows: behind a snapshot the log goes, and with it the last thing that the rows of its
-//! entries could be made of again.
+//! Delays a snapshot until its journal rows are durable: it compacts the log, from which they could otherwise be rebuilt.
 
 use std::io;
 use std::sync::Weak;
@@ -10,11 +9,11 @@ use tidegate_consensus::Frozen;
 use super::Shared;
 use crate::limits::SNAPSHOT_REFUSALS_MAX;
 
-/// See the module text.
+/// A frozen state whose `write` returns `WouldBlock` until the rows up to `index` are durable.
 pub(crate) struct Recorded<F> {
     frozen: F,
     index: u64,
-    /// Gone with the node, which closes its journal.
+    /// Weak, so that a pending snapshot does not keep the journal open at shutdown.
     shared: Weak<Shared>,
     refusals: AtomicU32,
 }

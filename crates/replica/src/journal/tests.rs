@@ -1,4 +1,4 @@
-//! What readers find after what was handed over, also when some of it went missing on the way.
+//! The journal as readers see it, including after gaps and disk failures.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use tidegate_consensus::Frozen as _;
@@ -12,7 +12,7 @@ use tidegate_store::journal::flaky::{DiskMode, FlakyDisk};
 
 use super::*;
 
-/// Entries for a state machine of its own, with the rows that they give.
+/// A state machine that produces rows.
 struct Log {
     state: State,
     index: u64,
@@ -66,7 +66,7 @@ fn cohort(salt: u8) -> Document {
     Document { spec: Spec::Cohort(cohort), expected_version: None }
 }
 
-/// Product, three versions of a cohort, its end, and a new one of the same name.
+/// Creates a product and three revisions of a cohort, then deletes and recreates the cohort.
 fn entries() -> Vec<Rows> {
     let mut log = Log::new();
     let mut rows = vec![log.rows(Command::Apply(vec![product()]))];
@@ -181,7 +181,7 @@ async fn waiting_for_rows_ends() {
     assert_eq!(refused.code(), "REBUILDING");
 }
 
-/// A state that is nothing, and can always be written.
+/// An empty state.
 struct Nothing;
 
 impl tidegate_consensus::Frozen for Nothing {
@@ -194,7 +194,7 @@ fn written(writer: &JournalWriter, index: u64) -> std::io::Result<()> {
     writer.recorded(Nothing, index).write(&mut |_| Ok(()))
 }
 
-/// Nobody else has them: what the database forgot when the disk failed it is stored again.
+/// Without peers, the writer itself must restore the rows that the database lost.
 #[tokio::test]
 async fn rows_that_a_failing_disk_does_not_take_are_stored_when_it_does() {
     for mood in [DiskMode::HasNoRoom, DiskMode::Refuses] {
@@ -217,7 +217,7 @@ async fn rows_that_a_failing_disk_does_not_take_are_stored_when_it_does() {
     }
 }
 
-/// It is found when something in it is read; its rows are asked for, and what came since is not lost.
+/// A read detects the corruption. The old rows are backfilled, and newer ones are not lost.
 #[tokio::test]
 async fn a_damaged_journal_is_filled_again() {
     let (mut full_writer, full) = journal(Journal::in_memory(JournalBounds::initial()));

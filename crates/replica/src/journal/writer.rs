@@ -1,4 +1,4 @@
-//! The thread that appends rows, in log order, and notices when some are missing.
+//! The thread that appends rows in log order and detects gaps.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -14,13 +14,13 @@ use super::{Bounds, Content, Gap, Message, Rows, Shared};
 use crate::limits::{JOURNAL_HELD_MAX, JOURNAL_LINGER, JOURNAL_PAUSE, JOURNAL_RECENT_BYTES_MAX, JOURNAL_RECENT_MAX};
 use tidegate_proto::peer::v1 as wire;
 
-/// Appends until the sending side is gone. What comes within a moment is written together: a batch of the database costs
-/// hardly more than one entry, and nobody who waits for rows waits that long, for they say [`Message::Hurry`].
+/// Appends until the queue closes. Rows are batched, because a batch costs little more than one entry. Waiting readers end the
+/// batching delay with [`Message::Flush`].
 pub(super) fn run(shared: Arc<Shared>, receiver: &Receiver) {
     let mut writer = Writer::new(Arc::clone(&shared));
     loop {
         if writer.waits_for.is_some() {
-            // What comes meanwhile stays in the queue, which is bounded.
+            // New messages stay in the bounded queue meanwhile.
             let has_ended = receiver.pause(JOURNAL_PAUSE);
             writer.try_again();
             if has_ended && writer.waits_for.is_some() {
@@ -32,13 +32,13 @@ pub(super) fn run(shared: Arc<Shared>, receiver: &Receiver) {
         batch.into_iter().for_each(|message| writer.take(message));
         writer.commit();
     }
-    // What is missing is made anew of the log at the next start.
+    // If this fails, the next start rebuilds the missing rows from the log.
     if let Err(error) = shared.journal.sync() {
         tracing::warn!(%error, "the journal was not written out at the end");
     }
 }
 
-/// Rows of entries in order; none for an entry that has none.
+/// Log indexes in order, with their rows if they have any.
 type Entries = Vec<(u64, Option<Box<Rows>>)>;
 
 pub(super) struct Writer {
@@ -47,17 +47,17 @@ pub(super) struct Writer {
     through: u64,
     /// Entries whose rows are still to be stored.
     batch: Entries,
-    /// Those stored before them that may not be on disk yet: the database forgets them if the disk fails.
+    /// Entries that are stored but not flushed. The database loses them if the disk fails.
     recent: Entries,
     recent_bytes: usize,
-    /// Up to here everything was written out.
+    /// Rows are flushed up to here.
     written_to: u64,
-    /// Why nothing can be stored for now.
+    /// The error that blocks writes, until a retry succeeds.
     waits_for: Option<JournalError>,
-    /// Bounds of the last entry that told them.
+    /// The most recent retention settings.
     bounds: Option<Bounds>,
     gap: Option<Gap>,
-    /// What came after the gap, in order.
+    /// Messages after the gap, in order.
     held: VecDeque<Message>,
 }
 
@@ -86,10 +86,7 @@ impl Writer {
         self.shared.through.send_if_modified(|through| std::mem::replace(through, self.through) != self.through);
     }
 
-    /// Stores what waits for the disk.
-    ///
-    /// # Errors
-    /// It has to wait on.
+    /// Retries blocked writes, and returns the error if they are still blocked.
     pub(super) fn settle(&mut self) -> Result<(), JournalError> {
         if self.waits_for.is_some() {
             self.try_again();
@@ -97,7 +94,7 @@ impl Writer {
         self.waits_for.clone().map_or(Ok(()), Err)
     }
 
-    /// Goes on where the journal stands, if the disk lets it be used again.
+    /// Reopens the journal and resumes after its last stored entry.
     pub(super) fn try_again(&mut self) {
         let has_failed = self.shared.journal.has_failed();
         if let Err(error) = self.shared.journal.reopen() {
@@ -105,7 +102,7 @@ impl Writer {
         }
         self.waits_for = None;
         if !has_failed {
-            // There was no room for more: nothing that was stored is in doubt.
+            // The disk was only full, so all stored rows are intact.
             return self.commit();
         }
         let stored = self.shared.journal.applied_to().unwrap_or(0);
@@ -127,7 +124,7 @@ impl Writer {
         self.through = stored;
         self.publish();
         if let Some(gap) = &mut self.gap {
-            // What had been fetched for it is fetched again.
+            // The backfilled rows were lost too.
             gap.from = stored + 1;
             self.shared.gap.send_replace(self.gap);
             return;
@@ -148,14 +145,14 @@ impl Writer {
         self.waits_for = Some(error);
     }
 
-    /// Takes a message in; what it adds is stored by the next [`commit`](Self::commit).
+    /// Processes a message. The next [`commit`](Self::commit) stores its rows.
     pub(super) fn take(&mut self, message: Message) {
-        // Also before rows of other nodes are taken in, which do not say how many are to be kept.
+        // Update the retention even during a gap, because backfilled rows carry none.
         if let Message::Entry { rows, .. } = &message
             && let Some(bounds) = rows.bounds
             && self.bounds != Some(bounds)
         {
-            // What came before keeps to the bounds that it came with.
+            // Earlier rows are stored under the old retention.
             self.commit();
             self.bounds = Some(bounds);
             self.shared.journal.set_bounds(JournalBounds { history_versions: bounds.history_versions_max });
@@ -174,7 +171,7 @@ impl Writer {
         }
     }
 
-    /// Takes the next message in order, or finds that something is missing before it.
+    /// Appends the next entry, or opens a gap if its predecessor is missing.
     fn follow(&mut self, message: Message) {
         let (previous, index) = bounds(&message);
         if previous > self.through {
@@ -197,7 +194,7 @@ impl Writer {
         self.batch.push((index, rows));
     }
 
-    /// Stores what was taken in, then tells whoever waits or listens. What the disk does not take stays in the batch.
+    /// Stores the batch and notifies readers. If the write fails, the batch is kept.
     pub(super) fn commit(&mut self) {
         if self.batch.is_empty() || self.waits_for.is_some() {
             return;
@@ -212,10 +209,10 @@ impl Writer {
         if let Some(bounds) = self.bounds {
             self.purge(bounds.audit_records_max);
         }
-        // After they were published: who begins to listen later finds them in the journal.
+        // Broadcast after publishing, so that a later subscriber finds the rows in the journal.
         if self.shared.news.receiver_count() > 0 {
             for (_, rows) in self.batch.iter().filter(|(index, _)| *index > told) {
-                // Nobody may be listening any more.
+                // The last subscriber may just have left.
                 let _listeners = rows.as_ref().map(|rows| self.shared.news.send(Arc::new(rows.audit().into_owned())));
             }
         }
@@ -226,7 +223,7 @@ impl Writer {
         }
     }
 
-    /// Appends entries; one that cannot be kept is left out.
+    /// Appends entries, skipping oversized ones.
     fn store(&self, entries: &[(u64, Vec<Row>)]) -> Result<(), JournalError> {
         let journal = &self.shared.journal;
         match journal.append_all(entries) {
@@ -244,7 +241,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Has the journal written out once enough has come together, and when nothing is missing in it any more.
+    /// Flushes when enough rows have accumulated, or when a rebuild completes.
     fn write_out(&mut self) -> Result<(), JournalError> {
         let journal = &self.shared.journal;
         let is_rebuilt = self.gap.is_none() && journal.needs_rebuild();
@@ -260,7 +257,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Keeps the audit within its bound, a slice at a time.
+    /// Enforces the audit retention, one slice at a time.
     fn purge(&self, records_max: u64) {
         let excess = self.shared.journal.audit_records().saturating_sub(records_max);
         if excess >= u64::try_from(PURGE_SLICE_MAX).expect("a small number")
@@ -276,7 +273,7 @@ impl Writer {
         self.shared.gap.send_replace(self.gap);
     }
 
-    /// Keeps what comes after the gap; beyond the bound the gap grows over it instead.
+    /// Buffers a message that follows the gap. If the buffer is full, extends the gap over it instead.
     fn hold(&mut self, message: Message) {
         if self.held.len() < JOURNAL_HELD_MAX {
             self.held.push_back(message);
@@ -290,7 +287,7 @@ impl Writer {
         self.shared.gap.send_replace(self.gap);
     }
 
-    /// Appends what another node had for the gap.
+    /// Appends a page of backfilled rows.
     fn fill(&mut self, page: wire::RowsAnswer) {
         let Some(gap) = self.gap else { return };
         let mut history: BTreeMap<u64, Vec<storage::HistoryRow>> = BTreeMap::new();
@@ -320,7 +317,7 @@ impl Writer {
         }
     }
 
-    /// Closes the gap if it is filled, and takes what came after it.
+    /// Shrinks the gap. Once it is filled, processes the buffered messages.
     fn go_on(&mut self) {
         let Some(gap) = self.gap else { return };
         if self.through < gap.to {
@@ -339,7 +336,7 @@ impl Writer {
     }
 }
 
-/// The index before the message, and the one that it leads to.
+/// The previous index and the message's own.
 fn bounds(message: &Message) -> (u64, u64) {
     match message {
         Message::Entry { previous, rows } => (*previous, rows.index()),
@@ -348,7 +345,7 @@ fn bounds(message: &Message) -> (u64, u64) {
     }
 }
 
-/// Rows as another node sent them; `None` if they cannot be read.
+/// Converts rows from a peer; `None` if they are malformed.
 fn received_rows(audit: storage::AuditRow, history: Vec<storage::HistoryRow>) -> Option<Rows> {
     let named = |row: storage::HistoryRow| {
         let change = tidegate_model::CatalogChange::try_from(row.change.clone()?).ok()?;

@@ -16,10 +16,7 @@ struct Reader<'a> {
 }
 
 impl Fragment {
-    /// A TOML file's content; `name` is what errors call it.
-    ///
-    /// # Errors
-    /// All syntax errors, unknown keys (with a suggestion) and values that are no value, each with its line.
+    /// Parses the TOML file called `name`. Reports syntax errors, unknown keys and unsupported types, each with its line.
     pub fn from_toml(name: &str, text: &str) -> Result<Self, Vec<Problem>> {
         let mut reader = Reader { name, text, fragment: Self::default(), problems: Vec::new() };
         if text.len() > CONFIG_BYTES_MAX {
@@ -64,7 +61,7 @@ impl Reader<'_> {
     fn value(&mut self, key: &str, key_at: usize, value: &Spanned<DeValue<'_>>, depth: usize) {
         let at = value.span().start;
         let setting = Setting::find(key);
-        // A section, or an unknown one: its keys are named one by one, each with its own suggestion.
+        // Descend into unknown sections too, so that each key gets its own suggestion.
         if let (DeValue::Table(table), None) = (value.get_ref(), setting)
             && !table.is_empty()
         {
@@ -88,7 +85,7 @@ impl Reader<'_> {
     }
 }
 
-/// The text of a value; the setting's kind judges it later, the same for all sources.
+/// The text of a value. It is validated later, in the same way for all sources.
 fn raw(value: &DeValue<'_>) -> Option<Raw> {
     match value {
         DeValue::String(text) => Some(Raw::One(text.to_string())),

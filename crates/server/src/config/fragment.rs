@@ -1,4 +1,4 @@
-//! Fragments: raw texts by setting, each with its origin, and how later ones win over earlier ones.
+//! The unparsed settings of one source, each with its origin, and how sources are merged.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,7 +9,7 @@ use super::settings::{SETTINGS, Setting};
 /// Where a value was written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// Nobody wrote it.
+    /// The built-in default.
     Default,
     /// A line of a file.
     File {
@@ -38,9 +38,9 @@ impl fmt::Display for Origin {
 /// A value as written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Raw {
-    /// One text.
+    /// A single value.
     One(String),
-    /// A list, which only a file can write as such.
+    /// A TOML array.
     Many(Vec<String>),
 }
 
@@ -58,20 +58,20 @@ impl fmt::Display for Raw {
 pub struct Sourced {
     /// As written.
     pub raw: Raw,
-    /// Where.
+    /// Its source.
     pub origin: Origin,
 }
 
-/// What one source says; a setting that it does not name is left to the others.
+/// The settings of one source: file, environment or flags.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Fragment {
     pub(super) values: BTreeMap<&'static str, Sourced>,
-    /// What `~` stands for in paths; only the environment knows it.
+    /// The value of `HOME`, for expanding `~` in paths.
     pub(super) home: Option<String>,
 }
 
 impl Fragment {
-    /// The defaults of the table.
+    /// The defaults from [`SETTINGS`].
     #[must_use]
     pub fn defaults() -> Self {
         let mut fragment = Self::default();
@@ -83,8 +83,7 @@ impl Fragment {
         fragment
     }
 
-    /// The environment. Variables that do not begin with `TIDEGATE_`, and those that the command line owns (endpoint,
-    /// token, output ...), are none of ours; a misspelt one cannot be told from those and is ignored.
+    /// Reads `TIDEGATE_*` variables. Unknown ones are ignored, because the CLI has variables with the same prefix.
     pub fn from_env(variables: impl IntoIterator<Item = (String, String)>) -> Self {
         let mut fragment = Self::default();
         let variables: BTreeMap<String, String> = variables.into_iter().collect();
@@ -98,10 +97,7 @@ impl Fragment {
         fragment
     }
 
-    /// Sets one value as a flag does.
-    ///
-    /// # Errors
-    /// There is no such setting.
+    /// Sets a value from a flag. Fails if there is no such setting.
     pub fn set_flag(&mut self, key: &str, text: impl Into<String>) -> Result<(), Problem> {
         let setting = Setting::find(key).ok_or_else(|| unknown(key, None))?;
         self.put(setting, Raw::One(text.into()), Origin::Flag(setting.flag()));
@@ -113,7 +109,7 @@ impl Fragment {
         self.values.insert(key, Sourced { raw, origin });
     }
 
-    /// Both together; what `later` says wins.
+    /// Merges two fragments; `later` takes precedence.
     #[must_use]
     pub fn merge(mut self, later: Self) -> Self {
         self.values.extend(later.values);
@@ -121,21 +117,21 @@ impl Fragment {
         self
     }
 
-    /// The settings that have other values in `later`, by their keys.
+    /// The keys whose values differ in `later`.
     #[must_use]
     pub fn changed(&self, later: &Self) -> Vec<&'static str> {
         let raw = |fragment: &Self, key| fragment.get(key).map(|sourced| sourced.raw.clone());
         SETTINGS.iter().map(|setting| setting.key).filter(|key| raw(self, key) != raw(later, key)).collect()
     }
 
-    /// What is said about a setting.
+    /// The value of a setting, if it is set.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&Sourced> {
         self.values.get(key)
     }
 }
 
-/// The problem of a key that is not in the table, with the nearest one that is.
+/// The error for an unknown key, suggesting the closest known one.
 pub(super) fn unknown(key: &str, origin: Option<Origin>) -> Problem {
     let nearest = SETTINGS
         .iter()

@@ -1,23 +1,20 @@
-//! The setting `log.level`: a level as people spell it, or a filter of `tracing`.
+//! Parses `log.level`: a level or a `tracing` filter.
 //!
-//! To `tracing` a word that is no level is the name of a module, so that a misspelt level silences everything else. Here only
-//! names that log lines of this program can have are taken for one.
+//! `tracing` treats any unknown word as a module name, so a misspelt level would silence the log. A bare word is therefore
+//! accepted as a module only if this binary can log under it.
 
 use tracing_subscriber::EnvFilter;
 
-/// Levels, as `tracing` writes them.
+/// The levels of `tracing`.
 const LEVELS: [&str; 6] = ["error", "warn", "info", "debug", "trace", "off"];
 
-/// What other programs call them.
+/// Common aliases of those levels.
 const SPELLINGS: [(&str, &str); 4] = [("warning", "warn"), ("information", "info"), ("informational", "info"), ("err", "error")];
 
-/// How the modules begin that log lines of this program come from.
+/// Prefixes of the modules that log in this binary.
 const MODULES: [&str; 9] = ["tidegate", "openraft", "h2", "hyper", "tonic", "tower", "rustls", "sled", "log"];
 
-/// The filter that a text means, in the spelling of `tracing`.
-///
-/// # Errors
-/// The rule that it breaks, naming the part.
+/// Normalizes `text` to a `tracing` filter. The error names the invalid directive.
 pub fn log_filter(text: &str) -> Result<String, String> {
     let parts: Vec<String> =
         text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(part).collect::<Result<_, _>>()?;
@@ -30,13 +27,13 @@ pub fn log_filter(text: &str) -> Result<String, String> {
     }
 }
 
-/// One part between commas: a level, a module, or both; spans and fields in brackets stay as they are.
+/// Normalizes one directive: a level, a module, or both. Spans and fields in brackets stay unchanged.
 fn part(text: &str) -> Result<String, String> {
     let after_brackets = text.rfind(']').map_or(0, |at| at + 1);
     if let Some(at) = text[after_brackets..].rfind('=') {
         let (module, word) = text.split_at(after_brackets + at);
         let word = word[1..].trim();
-        // Nothing means everything.
+        // As in `tracing`, an empty level enables everything.
         let level = if word.is_empty() { "trace".to_owned() } else { level(word).ok_or_else(|| no_level(word))? };
         return Ok(format!("{}={level}", module.trim_end()));
     }

@@ -1,8 +1,7 @@
 //! A node's own settings, in three steps: fragments (file, environment, flags), merged in that order, then validated.
 //!
-//! Nothing here opens a file or reads the environment: texts come in, a [`Config`] or a list of [`Problem`]s goes out.
-//! Cluster-wide settings are no business of this module; they live in the replicated state. Start with [`SETTINGS`], the
-//! table of everything that can be set, then [`Fragment`], then [`Config`].
+//! This module does no I/O: it turns text into a [`Config`] or a list of [`Problem`]s. Cluster-wide settings live in the
+//! replicated state instead. Start with [`SETTINGS`], then [`Fragment`], then [`Config`].
 
 mod file;
 mod fragment;
@@ -20,12 +19,12 @@ pub use validate::{Advertised, Config, ConfigError, Limits, Listen, Tls, TlsFile
 
 use std::fmt;
 
-/// One broken rule: where the value came from, which setting, what it was, and the rule.
+/// One configuration error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// Where the value was written; absent for a setting that is missing everywhere.
     pub origin: Option<Origin>,
-    /// Name of the setting, as the file writes it.
+    /// The key of the setting.
     pub setting: String,
     /// The offending value, as written.
     pub value: Option<String>,
@@ -46,18 +45,12 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Reads a length of time such as `200ms`, `5s` or `1m30s`, for flags that are no settings of a node.
-///
-/// # Errors
-/// The rule that the text breaks.
+/// Parses a duration such as `200ms`, `5s` or `1m30s`, for flags that are not node settings.
 pub fn duration(text: &str) -> Result<std::time::Duration, String> {
     value::duration(&Raw::One(text.to_owned()))
 }
 
-/// Reads a path as people type it: a leading `~/` is the folder `home`.
-///
-/// # Errors
-/// The rule that the text breaks.
+/// Parses a path, expanding a leading `~/` to `home`.
 pub fn path(text: &str, home: Option<&str>) -> Result<std::path::PathBuf, String> {
     value::path(&Raw::One(text.to_owned()), home)
 }

@@ -1,4 +1,4 @@
-//! The merged result as text: what applies, and who said so.
+//! Renders the effective configuration, an example file and the settings reference.
 
 use std::fmt::Write as _;
 
@@ -37,7 +37,7 @@ pub fn print_merged(merged: &Fragment) -> String {
     out
 }
 
-/// A file to begin with: every setting as a comment, with what it means and its default. Those of `set` have a value.
+/// An example file with every setting, its description and its default. All but those in `set` are commented out.
 #[must_use]
 pub fn example(set: &[(&str, &str)]) -> String {
     let mut out = String::from(
@@ -57,7 +57,7 @@ pub fn example(set: &[(&str, &str)]) -> String {
     out
 }
 
-/// A default as TOML has it.
+/// Formats a default as a TOML value.
 fn written(kind: &Kind, text: &str) -> String {
     match kind {
         Kind::Number | Kind::Switch => text.to_owned(),

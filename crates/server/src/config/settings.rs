@@ -1,24 +1,23 @@
-//! The table of everything that can be set on a node. File keys, environment variables and flags derive from it, so that
-//! no setting can be reached in one way only.
+//! The table of node settings. File keys, environment variables and flags all derive from it.
 
-/// What a setting's text has to look like.
+/// The syntax of a setting's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     /// Any text.
     Text,
-    /// A path; a leading `~/` is the home folder.
+    /// A path; a leading `~/` is the home directory.
     Path,
     /// `ADDRESS:PORT` to bind.
     SocketAddress,
     /// `HOST:PORT` to connect to.
     HostPort,
-    /// A whole number.
+    /// An integer.
     Number,
-    /// A length of time, such as `200ms`, `5s` or `1m30s`.
+    /// A duration, such as `200ms`, `5s` or `1m30s`.
     Duration,
     /// `true` or `false`.
     Switch,
-    /// A list of `HOST:PORT`; a comma-separated text outside of the file.
+    /// A list of `HOST:PORT`, comma-separated in flags and variables.
     HostPorts,
     /// One of these words.
     Word(&'static [&'static str]),
@@ -29,11 +28,11 @@ pub enum Kind {
 pub struct Setting {
     /// Dotted key in the file. Flag and environment variable derive from it.
     pub key: &'static str,
-    /// What its text has to look like.
+    /// The syntax of its value.
     pub kind: Kind,
-    /// What applies when nobody sets it, as text; absent: see `help`, or it has to be set.
+    /// The default. If there is none, `help` says what applies.
     pub default: Option<&'static str>,
-    /// One line for humans.
+    /// A one-line description.
     pub help: &'static str,
 }
 
@@ -61,7 +60,7 @@ const fn setting(key: &'static str, kind: Kind, default: Option<&'static str>, h
     Setting { key, kind, default, help }
 }
 
-/// Everything that can be set on a node, in the order in which `config print` shows it.
+/// All node settings, in the order of `config print`.
 pub const SETTINGS: &[Setting] = &[
     setting("node.id", Kind::Number, None, "id of this node, never reused within its cluster; has to be set"),
     setting("node.data_dir", Kind::Path, None, "folder of everything that this node keeps; has to be set"),

@@ -1,4 +1,4 @@
-//! Each row: some sources, and what comes of them.
+//! Loading, merging and validating settings.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use tidegate_process::LogFormat;
@@ -203,7 +203,7 @@ fn the_example_is_a_configuration_and_names_every_setting() {
     let text = example(&[("node.id", "7"), ("node.data_dir", "\"data\"")]);
     let (config, _) = Config::load([Fragment::from_toml("example.toml", &text).unwrap()]).unwrap();
     assert_eq!(config.node, 7);
-    // What stands there as a comment can be taken into use as it is.
+    // Every commented-out default is valid when uncommented.
     let taken = text.lines().filter_map(|line| line.strip_prefix("# ").filter(|line| line.contains(" = ")).or(Some(line)));
     let taken: String = taken.filter(|line| !line.ends_with('=')).map(|line| format!("{line}\n")).collect();
     let (with_defaults, _) = Config::load([Fragment::from_toml("example.toml", &taken).unwrap()]).unwrap();

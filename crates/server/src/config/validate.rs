@@ -1,4 +1,4 @@
-//! From merged texts to a [`Config`] that holds every rule; all broken rules are reported together.
+//! Validates merged settings into a [`Config`], reporting all errors together.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -16,12 +16,12 @@ use super::settings::Setting;
 use super::value;
 use crate::limits::CONFIG_ARCHIVE_AGE_MAX;
 
-/// A node's settings, all rules checked.
+/// A node's validated settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// Id of this node.
     pub node: u64,
-    /// Folder of everything that it keeps.
+    /// The data directory.
     pub data_dir: PathBuf,
     /// Name of the cluster.
     pub cluster_name: String,
@@ -31,39 +31,39 @@ pub struct Config {
     pub epoch: u64,
     /// Peer addresses of the first voters; empty: wait to be initialised or joined.
     pub bootstrap: Vec<String>,
-    /// Where it listens.
+    /// Listen addresses.
     pub listen: Listen,
-    /// How others reach it, where that differs from where it listens.
+    /// Advertised addresses, where they differ from the listen addresses.
     pub advertise: Advertised,
     /// Certificates per listener.
     pub tls: Tls,
-    /// Whether listeners without TLS may stand on other addresses than loopback.
+    /// Whether listeners without TLS may bind to non-loopback addresses.
     pub insecure: bool,
-    /// Oldest snapshot that a check may be answered from.
+    /// The maximum age of the snapshot behind a check.
     pub max_staleness: Duration,
     /// Intervals of elections and probes.
     pub timing: Timing,
-    /// Snapshots and log.
+    /// Snapshot interval and log retention.
     pub retention: Retention,
-    /// How many install events can be read back.
+    /// Retention of the event archive.
     pub event_archive: ArchiveBounds,
-    /// Store of objects that keeps the files of bundles, in place of the nodes' own disks.
+    /// The S3 bucket for hosted files; absent: the nodes' own disks.
     pub payload_bucket: Option<String>,
-    /// Bytes of such files that this node keeps on its disk.
+    /// Size of the local cache of that bucket.
     pub payload_cache_bytes: u64,
     /// How long a file must have been unused before it is deleted.
     pub payload_gc_grace: Duration,
     /// File with the receivers of webhooks.
     pub webhooks_file: Option<PathBuf>,
-    /// Whether products that name no protocol of other updaters speak all of them.
+    /// Whether products without `protocols` are served over all updater protocols.
     pub speaks_all: bool,
-    /// Folder with the keys that answers to Omaha clients are signed by.
+    /// Directory of the keys that sign Omaha responses.
     pub cup_keys: Option<PathBuf>,
-    /// Bounds of this process.
+    /// Concurrency limits and timeouts.
     pub limits: Limits,
-    /// What is logged, in the syntax of `tracing`'s filter.
+    /// A `tracing` filter.
     pub log_level: String,
-    /// Form of a log line.
+    /// The log format.
     pub log_format: LogFormat,
 }
 
@@ -76,11 +76,11 @@ pub struct Listen {
     pub admin: SocketAddr,
     /// Other nodes.
     pub peer: SocketAddr,
-    /// The dashboard, its data and the metrics; absent: with the devices.
+    /// Dashboard and metrics; absent: served on the device listener.
     pub status: Option<SocketAddr>,
 }
 
-/// Addresses told to others; absent: the bound address.
+/// Advertised addresses; absent: the bound address.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Advertised {
     /// Devices.
@@ -100,7 +100,7 @@ pub struct Tls {
     pub admin: Option<TlsFiles>,
     /// Other nodes.
     pub peer: Option<TlsFiles>,
-    /// The dashboard, its data and the metrics, where they have a listener of their own.
+    /// Dashboard and metrics.
     pub status: Option<TlsFiles>,
 }
 
@@ -111,40 +111,40 @@ pub struct TlsFiles {
     pub cert: PathBuf,
     /// Private key.
     pub key: PathBuf,
-    /// Authorities of the other side's certificates.
+    /// CA certificates that verify the other side.
     pub ca: Option<PathBuf>,
-    /// Whether the other side has to show a certificate.
+    /// Whether clients must present a certificate.
     pub is_client_required: bool,
 }
 
-/// Bounds of one process; see `limits.rs` for those that cannot be set.
+/// Configurable limits; `limits.rs` has the fixed ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Checks that wait at once.
+    /// Concurrent waiting checks.
     pub device_in_flight: usize,
-    /// Device connections at once.
+    /// Concurrent device connections.
     pub device_connections: usize,
-    /// Admin calls worked on at once.
+    /// Concurrent admin requests.
     pub admin_in_flight: usize,
-    /// Admin connections at once.
+    /// Concurrent admin connections.
     pub admin_connections: usize,
-    /// Longest wait for a write.
+    /// Timeout of a write.
     pub write_timeout: Duration,
-    /// Longest wait for a linearizable read.
+    /// Timeout of a linearizable read.
     pub read_timeout: Duration,
-    /// Longest wait for running calls at shutdown.
+    /// How long shutdown waits for requests in flight.
     pub drain: Duration,
 }
 
-/// All broken rules of a configuration, at least one.
+/// An invalid configuration.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", .problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))]
 pub struct ConfigError {
-    /// The broken rules.
+    /// All errors; never empty.
     pub problems: Vec<Problem>,
 }
 
-/// Highest node id for which ports follow from the id.
+/// The highest node id that has default ports.
 const DEFAULT_PORT_NODE_MAX: u64 = 99;
 
 struct Validator<'a> {
@@ -153,11 +153,7 @@ struct Validator<'a> {
 }
 
 impl Config {
-    /// Merges defaults and `fragments` (later ones win) and checks every rule. Returns the merged fragment as well, for
-    /// printing.
-    ///
-    /// # Errors
-    /// All broken rules.
+    /// Merges `fragments` over the defaults, later ones winning, and validates the result. Also returns the merged fragment.
     pub fn load(fragments: impl IntoIterator<Item = Fragment>) -> Result<(Self, Fragment), ConfigError> {
         let merged = fragments.into_iter().fold(Fragment::defaults(), Fragment::merge);
         let mut validator = Validator { merged: &merged, problems: Vec::new() };
@@ -184,7 +180,7 @@ impl Validator<'_> {
         }
     }
 
-    /// The parsed value, if it is set and sound; a broken one is noted.
+    /// Parses an optional setting, recording a problem if it is invalid.
     fn get<T>(&mut self, key: &str, parse: impl FnOnce(&Raw) -> Result<T, String>) -> Option<T> {
         debug_assert!(Setting::find(key).is_some(), "{key} is not in the table");
         match parse(&self.merged.get(key)?.raw) {
@@ -196,7 +192,7 @@ impl Validator<'_> {
         }
     }
 
-    /// The same for a setting that has to be there.
+    /// Parses a required setting.
     fn must<T>(&mut self, key: &str, parse: impl FnOnce(&Raw) -> Result<T, String>) -> Option<T> {
         if self.merged.get(key).is_none() {
             self.problem(key, "has to be set");
@@ -426,7 +422,7 @@ impl Validator<'_> {
         })
     }
 
-    /// Nothing listens in plain text on a reachable address unless that was asked for by name.
+    /// Non-loopback listeners need TLS unless `insecure` is set.
     fn exposure(&mut self, config: &Config) {
         if config.tls.status.is_some() && config.listen.status.is_none() {
             self.problem("tls.status.cert", "needs listen.status");
@@ -447,7 +443,7 @@ impl Validator<'_> {
         }
     }
 
-    /// The rules between intervals, which consensus owns.
+    /// Attributes the errors of the Raft settings to their keys.
     fn intervals(&mut self, config: &Config) {
         if let Err(error) = config.consensus_settings(String::new(), String::new()).validate() {
             let key = match &error {
@@ -466,7 +462,7 @@ impl Validator<'_> {
 }
 
 impl Config {
-    /// What consensus is told; the advertised addresses of the admin and device listeners are known once those are bound.
+    /// The Raft settings. The advertised admin and device addresses are known only after binding.
     #[must_use]
     pub fn consensus_settings(&self, admin_addr: String, device_addr: String) -> tidegate_consensus::Settings {
         tidegate_consensus::Settings {
@@ -486,7 +482,7 @@ impl Config {
         }
     }
 
-    /// How other nodes reach this one.
+    /// The advertised peer address.
     #[must_use]
     pub fn peer_addr(&self) -> String {
         self.advertise.peer.clone().unwrap_or_else(|| self.listen.peer.to_string())
@@ -499,7 +495,6 @@ fn cluster_id(name: &str) -> u128 {
     u128::from_be_bytes(bytes)
 }
 
-/// The address of a bucket.
 fn bucket(raw: &Raw) -> Result<String, String> {
     let url = value::text(raw)?;
     let is_one = url.strip_prefix("s3://").is_some_and(|rest| !rest.starts_with('/') && !rest.is_empty());

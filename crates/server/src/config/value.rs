@@ -1,4 +1,4 @@
-//! From the text of one value to its type; each failure is the rule that was broken.
+//! Parsers for single values. Each error states the violated rule.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ pub(super) fn text(raw: &Raw) -> Result<String, String> {
     }
 }
 
-/// A path; `~/` at its begin is the folder `home`, as shells have it. They do so only where a word begins, and files never.
+/// Expands a leading `~/` to `home`, which no shell does in a file or after `--flag=`.
 pub(super) fn path(raw: &Raw, home: Option<&str>) -> Result<PathBuf, String> {
     let text = text(raw)?;
     let Some(rest) = text.strip_prefix('~') else { return Ok(PathBuf::from(text)) };
@@ -70,12 +70,10 @@ pub(super) fn host_ports(raw: &Raw) -> Result<Vec<String>, String> {
     if distinct.len() == parsed.len() { Ok(parsed) } else { Err("must name each address once".to_owned()) }
 }
 
-/// A length of time as most settings have it.
 pub(super) fn duration(raw: &Raw) -> Result<Duration, String> {
     duration_within(raw, CONFIG_DURATION_MAX)
 }
 
-/// `500ms`, `5s`, `1m30s`, `2h`: whole numbers with units, largest first.
 pub(super) fn duration_within(raw: &Raw, max: Duration) -> Result<Duration, String> {
     let rule = || "must be a length of time such as 200ms, 5s or 1m30s".to_owned();
     let text = text(raw)?;

@@ -1,4 +1,4 @@
-//! Nodes of real files and sockets within one test process, and calls to them.
+//! In-process nodes with real files and sockets, and their clients.
 
 #[path = "../../../../tests/harness/ports.rs"]
 mod ports;
@@ -16,12 +16,12 @@ use tonic::transport::{Channel, Endpoint};
 
 pub const DEADLINE: Duration = Duration::from_secs(60);
 
-/// A port that nobody had a moment ago, and that no outgoing connection takes before the node listens.
+/// A free port that no outgoing connection will take before the node listens.
 pub fn free_port() -> u16 {
     ports::free_address().port()
 }
 
-/// Settings of a node in `folder`, all listeners on loopback, with more settings as (key, value).
+/// Settings of a node on loopback, overridden by the (key, value) pairs in `more`.
 pub fn config(node: u64, folder: &Path, peer_port: u16, more: &[(&str, &str)]) -> Config {
     let mut fragment = Fragment::default();
     let data_dir = folder.display().to_string();
@@ -101,7 +101,7 @@ impl Calls {
         self.transition(release, types::transition::Verb::Publish(types::Publish::default())).await.unwrap();
     }
 
-    /// What the device listener answers.
+    /// Checks for an update on the device listener.
     pub async fn check(&self, release: &str) -> device::CheckResponse {
         let request = device::CheckRequest {
             product: "os".to_owned(),
@@ -113,13 +113,13 @@ impl Calls {
         client.check(request).await.unwrap().into_inner()
     }
 
-    /// What became of install events.
+    /// Records install events on the admin listener.
     pub async fn record(&self, events: Vec<device::InstallEvent>) -> Result<admin::RecordInstallEventResponse, tonic::Status> {
         let mut client = admin::device_service_client::DeviceServiceClient::new(self.channel.clone());
         client.record_install_event(admin::RecordInstallEventRequest { events }).await.map(tonic::Response::into_inner)
     }
 
-    /// The same on the port of devices.
+    /// Reports install events on the device listener.
     pub async fn report(&self, events: Vec<device::InstallEvent>) -> Result<device::RecordInstallEventResponse, tonic::Status> {
         let mut client = device::device_service_client::DeviceServiceClient::new(self.device.clone());
         client.record_install_event(device::RecordInstallEventRequest { events }).await.map(tonic::Response::into_inner)

@@ -34,28 +34,28 @@ pub fn encode_chunks(replica: &Replica, state: State) -> mpsc::Receiver<Result<V
         taken_at_ms: u64::try_from(replica.platform.clock.wall_ms()).unwrap_or(0),
         build: env!("CARGO_PKG_VERSION").to_owned(),
     };
-    let (made, chunks) = mpsc::channel(BACKUP_CHUNKS_AHEAD);
-    let work = move || encode(&header, &FrozenState::new(state, cluster_id), &made);
+    let (sender, chunks) = mpsc::channel(BACKUP_CHUNKS_AHEAD);
+    let work = move || encode(&header, &FrozenState::new(state, cluster_id), &sender);
     replica.platform.spawner.spawn_blocking("backup", Box::new(work));
     chunks
 }
 
-fn encode(header: &BackupHeader, state: &FrozenState, made: &mpsc::Sender<Result<Vec<u8>>>) {
-    let gone = |_| io::Error::other("the reader is gone");
+fn encode(header: &BackupHeader, state: &FrozenState, sender: &mpsc::Sender<Result<Vec<u8>>>) {
+    let disconnected = |_| io::Error::other("the client disconnected");
     let work = || -> io::Result<()> {
         let mut encoder = BackupEncoder::begin(header).map_err(io::Error::other)?;
         state.write(&mut |record| {
             encoder.record(record).map_err(io::Error::other)?;
             if encoder.ready_bytes() >= BACKUP_CHUNK_BYTES {
-                made.blocking_send(Ok(encoder.take())).map_err(gone)?;
+                sender.blocking_send(Ok(encoder.take())).map_err(disconnected)?;
             }
             Ok(())
         })?;
-        made.blocking_send(Ok(encoder.finish())).map_err(gone)
+        sender.blocking_send(Ok(encoder.finish())).map_err(disconnected)
     };
     if let Err(error) = work() {
-        tracing::warn!(%error, "a backup was not sent to its end");
-        let _is_wanted = made.blocking_send(Err(RequestError::NotReady)).is_ok();
+        tracing::warn!(%error, "backup aborted");
+        let _is_delivered = sender.blocking_send(Err(RequestError::NotReady)).is_ok();
     }
 }
 
@@ -66,7 +66,7 @@ pub enum BackupError {
     #[error(transparent)]
     Unreadable(#[from] Fault),
     /// The checksums match, but the records do not form a valid state.
-    #[error("{path} does not hold a state")]
+    #[error("{path} does not contain a valid state")]
     NoState {
         /// The file.
         path: String,
@@ -75,7 +75,7 @@ pub enum BackupError {
         source: InstallError,
     },
     /// The header does not match the records.
-    #[error("{path} names {field} {header} in its header, its records have {found}")]
+    #[error("{path} has {field} {header} in its header but {found} in its records")]
     Contradiction {
         /// The file.
         path: String,
@@ -95,9 +95,9 @@ pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<(BackupHeader, State), BackupE
     let mut fault = None;
     let mut records = reader.by_ref().map(|record| {
         record.map_err(|error| {
-            let told = io::Error::other(error.to_string());
+            let io_error = io::Error::other(error.to_string());
             fault = Some(error);
-            told
+            io_error
         })
     });
     let state = read_state(&mut records, u128::from_be_bytes(header.cluster.0));
@@ -106,13 +106,13 @@ pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<(BackupHeader, State), BackupE
         return Err(fault.into());
     }
     let state = state.map_err(|source| BackupError::NoState { path: name.clone(), source })?;
-    for (field, said, found) in [
+    for (field, declared, found) in [
         ("epoch", header.epoch, state.epoch()),
         ("config version", header.config_version, state.config_version()),
         ("applied index", header.applied_index, state.applied_index()),
     ] {
-        if said != found {
-            return Err(BackupError::Contradiction { path: name, field, header: said, found });
+        if declared != found {
+            return Err(BackupError::Contradiction { path: name, field, header: declared, found });
         }
     }
     Ok((header, state))

@@ -40,8 +40,7 @@ impl CommandVersions {
     }
 
     /// Whether the build can apply `command`.
-    #[must_use]
-    pub fn understands(&self, command: &Command) -> bool {
+    pub(crate) fn supports(&self, command: &Command) -> bool {
         self.needed(command) <= self.supported
     }
 
@@ -54,22 +53,22 @@ impl CommandVersions {
 
     /// Fails if `command` needs a newer cluster version, or raises the version above what a member supports. Every write passes
     /// here, so `status` is called only for a raise.
-    pub fn gate(&self, command: &Command, published: &Published, status: impl FnOnce() -> Status) -> Result<()> {
+    pub(crate) fn check(&self, command: &Command, published: &Published, status: impl FnOnce() -> Status) -> Result<()> {
         let current = published.state.settings().cluster_version;
         let needed = self.needed(command);
         if needed > current {
             return Err(RequestError::ClusterTooOld { needed, current });
         }
-        match raise(command).filter(|wanted| *wanted > current) {
-            Some(wanted) => self.gate_raise(wanted, &status()),
+        match requested_version(command).filter(|wanted| *wanted > current) {
+            Some(wanted) => self.check_members(wanted, &status()),
             None => Ok(()),
         }
     }
 
-    fn gate_raise(&self, wanted: u32, status: &Status) -> Result<()> {
-        for line in &status.members {
-            let node = line.member.id;
-            let supported = if node == status.node { Some(self.supported) } else { line.supported_version };
+    fn check_members(&self, wanted: u32, status: &Status) -> Result<()> {
+        for member in &status.members {
+            let node = member.member.id;
+            let supported = if node == status.node { Some(self.supported) } else { member.supported_version };
             if supported.is_none_or(|supported| supported < wanted) {
                 return Err(RequestError::MemberTooOld { node, wanted, supported });
             }
@@ -79,10 +78,10 @@ impl CommandVersions {
 }
 
 /// The cluster version that `command` sets.
-fn raise(command: &Command) -> Option<u32> {
+fn requested_version(command: &Command) -> Option<u32> {
     match command {
         Command::Settings(change) => change.cluster_version,
-        Command::Batch(commands) => commands.iter().filter_map(raise).max(),
+        Command::Batch(commands) => commands.iter().filter_map(requested_version).max(),
         Command::Apply(_) | Command::Transition(_) | Command::Delete(_) | Command::Token(_) | Command::ControllerStep(_) => None,
     }
 }
@@ -93,17 +92,17 @@ fn version_needed(command: &Command) -> u32 {
     let identifies =
         |document: &Document| matches!(&document.spec, Spec::Product(product) if product.version_identifies_release.is_some());
     let has_default = |document: &Document| matches!(&document.spec, Spec::Cohort(cohort) if cohort.default_policy.is_some());
-    let speaks = |document: &Document| match &document.spec {
+    let uses_protocols = |document: &Document| match &document.spec {
         Spec::Product(product) => !product.protocols.is_empty() || product.gateway_token_sha256.is_some(),
         Spec::Device(device) => device.token_sha256.is_some(),
         Spec::Bundle(bundle) => bundle.artifacts.iter().any(Artifact::has_more),
-        _ => false, // No other kind says anything of protocols.
+        _ => false, // No other kind has protocol fields.
     };
     match command {
-        Command::Apply(documents) if documents.iter().any(speaks) => PROTOCOLS,
+        Command::Apply(documents) if documents.iter().any(uses_protocols) => PROTOCOLS,
         Command::Apply(documents) if documents.iter().any(has_default) => DEFAULT_POLICIES,
         Command::Token(TokenChange { grant: Some((_, Role::Backup)), .. }) => BACKUP_TOKENS,
-        Command::Apply(documents) if documents.iter().any(is_proven) => PROVEN_ROLLOUTS,
+        Command::Apply(documents) if documents.iter().any(uses_evidence) => PROVEN_ROLLOUTS,
         Command::Apply(documents) if documents.iter().any(identifies) => IDENTIFYING_VERSIONS,
         Command::ControllerStep(ControllerStep {
             step: StepAction::Pass { evidence, .. } | StepAction::Fail { evidence, .. },
@@ -120,11 +119,11 @@ fn version_needed(command: &Command) -> u32 {
 }
 
 /// Whether the document is a policy with evidence-based stages, which older builds would misread.
-fn is_proven(document: &Document) -> bool {
-    let asks = |stage: &Stage| {
+fn uses_evidence(document: &Document) -> bool {
+    let needs_evidence = |stage: &Stage| {
         matches!(stage.exposure, Exposure::Proven(_)) || stage.gate.as_ref().is_some_and(tidegate_model::Gate::asks_for_a_judge)
     };
-    matches!(&document.spec, Spec::Policy(policy) if policy.stages.iter().any(asks))
+    matches!(&document.spec, Spec::Policy(policy) if policy.stages.iter().any(needs_evidence))
 }
 
 #[cfg(test)]
@@ -149,7 +148,7 @@ mod tests {
     }
 
     fn status(supported: &[(u64, MemberKind, Option<u32>)]) -> Status {
-        let line = |&(id, kind, supported_version): &(u64, MemberKind, Option<u32>)| MemberStatus {
+        let member = |&(id, kind, supported_version): &(u64, MemberKind, Option<u32>)| MemberStatus {
             member: Member { id, ..Member::default() },
             kind,
             matched_index: None,
@@ -173,15 +172,15 @@ mod tests {
             applied_index: 0,
             snapshot_index: 0,
             purged_index: 0,
-            members: supported.iter().map(line).collect(),
+            members: supported.iter().map(member).collect(),
             is_disk_low: false,
             clock_alarm: None,
         }
     }
 
     /// Reading the member status would slow down every write.
-    fn unasked() -> Status {
-        panic!("nothing is raised, and the members were asked for")
+    fn no_status() -> Status {
+        panic!("the member status is needed only for a raise")
     }
 
     fn set_version(version: u32) -> Command {
@@ -189,21 +188,21 @@ mod tests {
     }
 
     #[test]
-    fn a_kind_of_a_later_version_waits_for_the_cluster_also_in_a_batch() {
+    fn a_newer_command_needs_its_cluster_version_even_in_a_batch() {
         let object = ObjectRef::Product(ProductId::new("os").unwrap());
         let delete = Command::Delete(Delete { object, expected_version: None });
         for command in [delete.clone(), Command::Batch(vec![set_version(1), delete])] {
-            let refused = LATER.gate(&command, &published(), unasked).unwrap_err();
+            let refused = LATER.check(&command, &published(), no_status).unwrap_err();
             assert_eq!(refused, RequestError::ClusterTooOld { needed: 2, current: 1 });
-            assert!(LATER.understands(&command));
-            assert!(!CommandVersions { supported: 1, ..LATER }.understands(&command));
-            CommandVersions::of_this_build().gate(&command, &published(), unasked).unwrap();
+            assert!(LATER.supports(&command));
+            assert!(!CommandVersions { supported: 1, ..LATER }.supports(&command));
+            CommandVersions::of_this_build().check(&command, &published(), no_status).unwrap();
         }
     }
 
     /// Older builds would ignore both fields and diverge.
     #[test]
-    fn what_a_product_says_of_versions_and_the_evidence_of_verdicts_wait_for_version_2() {
+    fn identifying_versions_and_gate_evidence_need_version_2() {
         let manifest = |version_identifies_release| {
             let version_scheme = wire::VersionScheme::Semver.into();
             let product = wire::Product { id: "os".to_owned(), version_scheme, version_identifies_release, ..Default::default() };
@@ -219,23 +218,23 @@ mod tests {
             [(manifest(None), 1), (manifest(Some(false)), 2), (manifest(Some(true)), 2), (fail(0), 1), (fail(9), 2)]
         {
             let expected = if needed > 1 { Err(RequestError::ClusterTooOld { needed, current: 1 }) } else { Ok(()) };
-            assert_eq!(CommandVersions::of_this_build().gate(&command, &published(), unasked), expected, "{command:?}");
+            assert_eq!(CommandVersions::of_this_build().check(&command, &published(), no_status), expected, "{command:?}");
         }
     }
 
     #[test]
-    fn a_cluster_is_raised_when_every_member_is_known_to_understand_it() {
+    fn raising_the_version_needs_the_support_of_every_member() {
         use MemberKind::{Learner, Voter};
         let check = |members: &[_], expected| {
-            assert_eq!(LATER.gate(&set_version(2), &published(), || status(members)), expected);
+            assert_eq!(LATER.check(&set_version(2), &published(), || status(members)), expected);
         };
         let refused = |node, supported| Err(RequestError::MemberTooOld { node, wanted: 2, supported });
         check(&[(1, Voter, None), (2, Voter, Some(2)), (3, Learner, Some(3))], Ok(()));
         check(&[(1, Voter, None), (2, Voter, Some(1))], refused(2, Some(1)));
         check(&[(1, Voter, None), (2, Voter, Some(2)), (3, Learner, Some(1))], refused(3, Some(1)));
         check(&[(1, Voter, None), (2, Voter, None)], refused(2, None));
-        let beyond = CommandVersions::of_this_build().gate(&set_version(9), &published(), || status(&[(1, Voter, None)]));
+        let beyond = CommandVersions::of_this_build().check(&set_version(9), &published(), || status(&[(1, Voter, None)]));
         assert_eq!(beyond, Err(RequestError::MemberTooOld { node: 1, wanted: 9, supported: Some(CLUSTER_VERSION_MAX) }));
-        CommandVersions::of_this_build().gate(&set_version(1), &published(), unasked).unwrap();
+        CommandVersions::of_this_build().check(&set_version(1), &published(), no_status).unwrap();
     }
 }

@@ -28,7 +28,7 @@ pub enum RequestError {
         needs: Role,
     },
     /// The request itself is malformed.
-    #[error("{}", fields_sentence(.0))]
+    #[error("{}", fields_message(.0))]
     Invalid(Vec<FieldViolation>),
     /// There is no such object.
     #[error("{0} does not exist")]
@@ -37,22 +37,22 @@ pub enum RequestError {
     #[error("product {0:?} does not exist")]
     UnknownProduct(String),
     /// No leader is reachable. The request was not executed.
-    #[error("no leader can be reached, nothing was done")]
+    #[error("no leader is reachable; the request was not executed")]
     NoLeader,
     /// The write may have taken effect, or may still do so.
-    #[error("the outcome is unknown: repeat the call with request id {request_id} to learn it")]
+    #[error("the outcome is unknown: retry with request id {request_id}")]
     UnknownOutcome {
         /// The request id to retry with.
         request_id: String,
     },
     /// It may have taken effect; a membership change has no request id.
-    #[error("the outcome is unknown: look at the cluster's status")]
+    #[error("the outcome is unknown: check the cluster status")]
     UnknownChange,
     /// The node is overloaded. The request was not executed.
-    #[error("too many calls are under way, nothing was done")]
+    #[error("too many requests in flight; the request was not executed")]
     Busy,
     /// The disk is nearly full.
-    #[error("the disk is nearly full: only pause, withdraw, disable and delete are taken")]
+    #[error("the disk is nearly full: only pause, withdraw, disable and delete are accepted")]
     DiskLow,
     /// The leader's clock is skewed.
     #[error("the leader's clock is {ahead_ms} ms ahead of a majority, must be within {max_ms} ms")]
@@ -79,7 +79,7 @@ pub enum RequestError {
         current: u32,
     },
     /// A member is not known to support the requested cluster version.
-    #[error("cluster version {wanted} must be <= what every member supports, which of node {node} {}", known(.supported.as_ref()))]
+    #[error("cannot raise the cluster version to {wanted}: node {node} {}", describe_support(.supported.as_ref()))]
     MemberTooOld {
         /// The member.
         node: u64,
@@ -104,7 +104,7 @@ pub enum RequestError {
     #[error("no majority confirmed the read in time")]
     NotConfirmed,
     /// The requested changes were compacted, or the watcher fell behind.
-    #[error("changes from {from} on are no longer kept, must be >= {floor}")]
+    #[error("changes from {from} on are no longer retained, must be >= {floor}")]
     Compacted {
         /// The requested config version.
         from: u64,
@@ -112,7 +112,7 @@ pub enum RequestError {
         floor: u64,
     },
     /// The requested events are no longer retained.
-    #[error("events after position {after} are no longer kept, the oldest that is kept has position {oldest}")]
+    #[error("events after position {after} are no longer retained; the oldest position is {oldest}")]
     EventsCompacted {
         /// The requested position.
         after: u64,
@@ -120,24 +120,26 @@ pub enum RequestError {
         oldest: u64,
     },
     /// This node lacks the next events, and the peers that may have them are unreachable.
-    #[error("this node does not have the events after position {after}, and no other node answers")]
+    #[error("this node does not have the events after position {after}, and no other node responds")]
+    // RENAME: EventsUnavailable
     EventsElsewhere {
         /// The requested position.
         after: u64,
     },
     /// The requested journal rows are being rebuilt.
-    #[error("history and audit of this node are being rebuilt")]
+    #[error("this node is rebuilding its history and audit journal")]
     Rebuilding,
     /// The journal cannot be read.
-    #[error("history and audit of this node cannot be read")]
+    #[error("this node cannot read its history and audit journal")]
     Journal,
     /// The node is starting, draining or has failed.
-    #[error("this node does not serve now")]
+    #[error("this node is not ready")]
     NotReady,
     /// Like [`NotReady`](Self::NotReady), with a reason.
-    #[error("this node does not serve now: {why}")]
+    #[error("this node is not ready: {why}")]
     NotServing {
         /// Why it is not ready.
+        // RENAME: reason
         why: String,
     },
     /// A membership change is not possible.
@@ -146,6 +148,7 @@ pub enum RequestError {
         /// Stable code.
         code: &'static str,
         /// The cause.
+        // RENAME: message
         sentence: String,
     },
     /// A node is unreachable or belongs to another cluster.
@@ -185,13 +188,13 @@ pub enum ErrorClass {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unauthenticated {
     /// None were sent.
-    #[error("a bearer token is needed")]
+    #[error("a bearer token is required")]
     Missing,
     /// Not of the form `Bearer TOKEN`.
     #[error("authorization must be `Bearer TOKEN`")]
     Malformed,
     /// No such token.
-    #[error("the token is not known")]
+    #[error("the token is unknown")]
     Unknown,
 }
 
@@ -277,41 +280,41 @@ impl RequestError {
             Self::Relayed { code, .. } => code,
         }
     }
-}
 
-impl From<Invalid> for RequestError {
-    fn from(invalid: Invalid) -> Self {
-        Self::field(invalid.field, invalid.value, invalid.rule)
-    }
-}
-
-impl RequestError {
     /// The error of a failed proposal.
     #[must_use]
+    // RENAME: from_propose_error
     pub fn of_proposal(error: &ProposeError, request_id: &str) -> Self {
         match error {
-            ProposeError::NotLeader { .. } => RequestError::NoLeader,
-            ProposeError::UnknownOutcome => RequestError::UnknownOutcome { request_id: request_id.to_owned() },
-            ProposeError::TooLarge { bytes, max } => RequestError::TooLarge { bytes: *bytes, max: *max },
-            ProposeError::Busy { .. } => RequestError::Busy,
-            ProposeError::DiskLow => RequestError::DiskLow,
-            ProposeError::ClockSkewed { ahead_ms, max_ms } => RequestError::ClockSkewed { ahead_ms: *ahead_ms, max_ms: *max_ms },
-            ProposeError::Stopped => RequestError::NotReady,
+            ProposeError::NotLeader { .. } => Self::NoLeader,
+            ProposeError::UnknownOutcome => Self::UnknownOutcome { request_id: request_id.to_owned() },
+            ProposeError::TooLarge { bytes, max } => Self::TooLarge { bytes: *bytes, max: *max },
+            ProposeError::Busy { .. } => Self::Busy,
+            ProposeError::DiskLow => Self::DiskLow,
+            ProposeError::ClockSkewed { ahead_ms, max_ms } => Self::ClockSkewed { ahead_ms: *ahead_ms, max_ms: *max_ms },
+            ProposeError::Stopped => Self::NotReady,
         }
     }
 
     /// The error of a failed attempt to forward a write.
     #[must_use]
+    // RENAME: from_peer_error
     pub fn of_ask(error: &AskError, request_id: &str) -> Self {
         match error {
-            AskError::NotDelivered { .. } => RequestError::NoLeader,
+            AskError::NotDelivered { .. } => Self::NoLeader,
             AskError::Refused { refused, .. } => match refused {
-                AskRefused::NotLeader { .. } => RequestError::NoLeader,
-                AskRefused::Busy => RequestError::Busy,
-                AskRefused::Invalid { reason } => RequestError::field("request", "", reason.clone()),
+                AskRefused::NotLeader { .. } => Self::NoLeader,
+                AskRefused::Busy => Self::Busy,
+                AskRefused::Invalid { reason } => Self::field("request", "", reason.clone()),
             },
-            AskError::Unknown { .. } => RequestError::UnknownOutcome { request_id: request_id.to_owned() },
+            AskError::Unknown { .. } => Self::UnknownOutcome { request_id: request_id.to_owned() },
         }
+    }
+}
+
+impl From<Invalid> for RequestError {
+    fn from(invalid: Invalid) -> Self {
+        Self::field(invalid.field, invalid.value, invalid.rule)
     }
 }
 
@@ -328,26 +331,26 @@ impl From<Unavailable> for RequestError {
 impl From<ReadError> for RequestError {
     fn from(error: ReadError) -> Self {
         match error {
-            ReadError::NoLeader => RequestError::NoLeader,
-            ReadError::NotConfirmed | ReadError::Behind { .. } => RequestError::NotConfirmed,
-            ReadError::Busy => RequestError::Busy,
-            ReadError::Stopped => RequestError::NotReady,
+            ReadError::NoLeader => Self::NoLeader,
+            ReadError::NotConfirmed | ReadError::Behind { .. } => Self::NotConfirmed,
+            ReadError::Busy => Self::Busy,
+            ReadError::Stopped => Self::NotReady,
         }
     }
 }
 
 impl From<DiscoverError> for RequestError {
     fn from(error: DiscoverError) -> Self {
-        RequestError::Discover(error)
+        Self::Discover(error)
     }
 }
 
 impl From<ChangeError> for RequestError {
     fn from(error: ChangeError) -> Self {
         let code = match &error {
-            ChangeError::NotLeader { .. } => return RequestError::NoLeader,
-            ChangeError::UnknownOutcome => return RequestError::UnknownChange,
-            ChangeError::Stopped => return RequestError::NotReady,
+            ChangeError::NotLeader { .. } => return Self::NoLeader,
+            ChangeError::UnknownOutcome => return Self::UnknownChange,
+            ChangeError::Stopped => return Self::NotReady,
             ChangeError::AlreadyInitialized { .. } => "ALREADY_INITIALIZED",
             ChangeError::InvalidMembers { .. } => "INVALID_MEMBERS",
             ChangeError::NoMember { .. } => "NO_MEMBER",
@@ -357,7 +360,7 @@ impl From<ChangeError> for RequestError {
             ChangeError::InProgress => "CHANGE_IN_PROGRESS",
             ChangeError::NotTakenOver => "NOT_TAKEN_OVER",
         };
-        RequestError::Membership { code, sentence: error.to_string() }
+        Self::Membership { code, sentence: error.to_string() }
     }
 }
 
@@ -370,11 +373,11 @@ fn role_name(role: Role) -> &'static str {
     }
 }
 
-fn known(supported: Option<&u32>) -> String {
-    supported.map_or_else(|| "is not known".to_owned(), |version| format!("is {version}"))
+fn describe_support(supported: Option<&u32>) -> String {
+    supported.map_or_else(|| "has not reported what it supports".to_owned(), |version| format!("supports only version {version}"))
 }
 
-fn fields_sentence(fields: &[FieldViolation]) -> String {
+fn fields_message(fields: &[FieldViolation]) -> String {
     let one = |field: &FieldViolation| format!("{}: {:?} {}", field.field, field.value, field.rule);
     match fields {
         [] => "the request is malformed".to_owned(),

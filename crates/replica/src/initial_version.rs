@@ -3,36 +3,36 @@
 //! Every log starts at version 1, so that all builds replay it alike. After the first write only an operator raises the version,
 //! because that rules out a downgrade.
 
-use tidegate_consensus::{Handle, Status};
+use tidegate_consensus::Status;
 use tidegate_machine::settings::CONTROLLER;
 use tidegate_model::{Command, Principal, SettingsChange};
 use tokio::time::Instant;
 
-use crate::limits::{BEGINNING_PAUSE, BEGINNING_WAIT_MAX};
+use crate::limits::{INITIAL_VERSION_POLL_INTERVAL, INITIAL_VERSION_TIMEOUT};
 use crate::replica::Replica;
 use crate::write::Write;
 
 impl Replica {
     /// Runs on the leader before each write. After the first write it costs one load of the state.
-    pub(crate) async fn begin(&self, handle: &Handle, deadline: Instant) {
+    pub(crate) async fn set_initial_version(&self, deadline: Instant) {
         let is_new = || self.published().is_ok_and(|published| published.state.audit().count == 0);
         if !is_new() {
             return;
         }
-        let _one_at_a_time = self.beginning.lock().await;
+        let _guard = self.initial_version_lock.lock().await;
         // A newly elected leader may not have applied all of its log yet.
         if !is_new() || self.read_linearizable().await.is_err() || !is_new() {
             return;
         }
-        let give_up = deadline.min(Instant::now() + BEGINNING_WAIT_MAX);
+        let wait_deadline = deadline.min(Instant::now() + INITIAL_VERSION_TIMEOUT);
         let version = loop {
-            match common_version(&handle.status(), self.config.command_versions.supported()) {
+            match common_version(&self.consensus.status(), self.config.command_versions.supported()) {
                 Some(version) => break version,
-                None if Instant::now() >= give_up => {
-                    tracing::warn!("not all members told what they know: the cluster begins at version 1");
+                None if Instant::now() >= wait_deadline => {
+                    tracing::warn!("not all members reported their supported version; starting at cluster version 1");
                     return;
                 }
-                None => tokio::time::sleep(BEGINNING_PAUSE).await,
+                None => tokio::time::sleep(INITIAL_VERSION_POLL_INTERVAL).await,
             }
         };
         if version > 1 {
@@ -43,10 +43,10 @@ impl Replica {
                 request_id: self.generate_request_id(),
                 command: Command::Settings(change),
             };
-            match self.propose_now(handle, &write, deadline).await {
-                Ok(_) => tracing::info!(version, "the cluster begins"),
+            match self.propose_now(&write, deadline).await {
+                Ok(_) => tracing::info!(version, "initial cluster version set"),
                 // The next leader tries again.
-                Err(_) => tracing::warn!(version, "the cluster could not be raised at its beginning"),
+                Err(_) => tracing::warn!(version, "cannot set the initial cluster version"),
             }
         }
     }
@@ -54,6 +54,6 @@ impl Replica {
 
 /// The newest version that all members support; `None` until all have reported theirs.
 fn common_version(status: &Status, own: u32) -> Option<u32> {
-    let others = status.members.iter().filter(|line| line.member.id != status.node);
-    others.map(|line| line.supported_version).try_fold(own, |common, told| told.map(|told| common.min(told)))
+    let peers = status.members.iter().filter(|peer| peer.member.id != status.node);
+    peers.map(|peer| peer.supported_version).try_fold(own, |common, supported| supported.map(|supported| common.min(supported)))
 }

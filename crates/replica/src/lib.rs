@@ -21,6 +21,7 @@ mod read;
 mod readiness;
 mod replica;
 mod replicated_state;
+#[cfg(any(test, feature = "testing"))]
 pub mod sabotage;
 mod selectors;
 mod service;

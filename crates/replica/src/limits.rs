@@ -7,12 +7,15 @@ pub const RECENT_DIGESTS_MAX: usize = 1_024;
 /// Attempts of a write that was certainly not executed. Then it fails with `NO_LEADER`.
 pub const WRITE_ATTEMPTS_MAX: usize = 16;
 /// Delay between those attempts, unless the leader changes first.
+// RENAME: WRITE_RETRY_DELAY
 pub const WRITE_RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// How long a write waits for a leader before it fails with `NO_LEADER`. The write timeout applies too.
+// RENAME: LEADER_TIMEOUT
 pub const LEADER_WAIT_MAX: Duration = Duration::from_secs(5);
 /// How long a node waits to apply a write that it forwarded. Then it responds anyway.
-pub const OWN_WRITE_WAIT_MAX: Duration = Duration::from_millis(500);
+pub const OWN_WRITE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Timeout of a short peer request.
+// RENAME: PEER_TIMEOUT
 pub const PEER_QUESTION_MAX: Duration = Duration::from_secs(2);
 /// Bytes of objects in one page of a list; the rest follows in the next page.
 pub const PAGE_BYTES_MAX: usize = 2 * 1024 * 1024;
@@ -27,24 +30,24 @@ pub const JOURNAL_BATCH_MAX: usize = 512;
 /// Batching delay of the journal. A waiting reader ends it.
 pub const JOURNAL_LINGER: Duration = Duration::from_millis(50);
 /// Entries buffered behind a gap. Beyond this the gap is extended over them.
-pub const JOURNAL_HELD_MAX: usize = 16_384;
+pub const JOURNAL_BUFFERED_MAX: usize = 16_384;
 /// Audit records that a tail may lag behind. Then it fails with `COMPACTED`.
 pub const AUDIT_TAIL_MAX: usize = 1_024;
 /// Entries per backfill page.
 pub const ROWS_PER_PAGE_MAX: usize = 500;
 /// Delay between backfill rounds that found no rows.
-pub const REFILL_PAUSE: Duration = Duration::from_millis(500);
+pub const BACKFILL_RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Delay before a journal write is retried after a disk error.
-pub const JOURNAL_PAUSE: Duration = Duration::from_secs(1);
+pub const JOURNAL_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Stored entries that are not flushed yet. Reaching this triggers a flush.
-pub const JOURNAL_RECENT_MAX: usize = 1_024;
+pub const JOURNAL_UNFLUSHED_MAX: usize = 1_024;
 /// The same limit in bytes.
-pub const JOURNAL_RECENT_BYTES_MAX: usize = 4 * 1024 * 1024;
+pub const JOURNAL_UNFLUSHED_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Attempts, one per second, to write a snapshot whose journal rows are not durable. Then it is written anyway, because an
 /// unbounded log does more harm.
-pub const SNAPSHOT_REFUSALS_MAX: u32 = 600;
+pub const SNAPSHOT_ATTEMPTS_MAX: u32 = 600;
 /// Backfill rounds without rows. Then the node continues without them.
-pub const REFILL_ROUNDS_MAX: usize = 20;
+pub const BACKFILL_ROUNDS_MAX: usize = 20;
 /// Revisions of one object that a read scans. The journal retains fewer.
 pub const HISTORY_SCAN_MAX: usize = 10_000;
 /// Bytes of a backup in one message.
@@ -56,8 +59,8 @@ pub const WATCH_CATCH_UP_MAX: usize = 100;
 /// Interval at which a follower compares its digest with the leader's.
 pub const VERIFY_INTERVAL: Duration = Duration::from_secs(5);
 /// How long the first write waits for all members to report their supported version. Then the cluster starts at version 1.
-pub const BEGINNING_WAIT_MAX: Duration = Duration::from_secs(2);
+pub const INITIAL_VERSION_TIMEOUT: Duration = Duration::from_secs(2);
 /// Poll interval during that wait.
-pub const BEGINNING_PAUSE: Duration = Duration::from_millis(20);
+pub const INITIAL_VERSION_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Catalog changes compiled on the Raft thread (about 20 ms). Larger batches and product changes use a separate thread.
-pub const PUBLISHED_AT_ONCE_MAX: usize = 2_048;
+pub const INLINE_COMPILE_CHANGES_MAX: usize = 2_048;

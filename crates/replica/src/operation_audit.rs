@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use crate::codec;
 use crate::error::Result;
 use crate::limits::{PEER_QUESTION_MAX, WRITE_RETRY_PAUSE};
+use crate::peer::invalid;
 use crate::replica::Replica;
 
 impl Replica {
@@ -26,7 +27,7 @@ impl Replica {
         let result = work.await;
         let status = match &result {
             Ok(_) => OperationStatus::Done,
-            Err(refusal) => OperationStatus::Failed(refusal.code().to_owned()),
+            Err(error) => OperationStatus::Failed(error.code().to_owned()),
         };
         self.record_operation(&Operation { status, ..started }).await;
         result
@@ -40,7 +41,7 @@ impl Replica {
     /// Commits an operation that another node sent to the leader.
     pub(crate) async fn operation_forwarded(&self, entry: &[u8]) -> Result<answer::Kind, AskRefused> {
         let Ok(LogEntry::Operation(operation)) = codec::decode_entry(entry) else {
-            return Err(AskRefused::Invalid { reason: "the entry is not an operation".to_owned() });
+            return Err(invalid("the entry is not an operation"));
         };
         self.propose_operation(operation).await?;
         Ok(answer::Kind::Result(types::Result::default()))
@@ -65,18 +66,16 @@ impl Replica {
 
     /// Retries only while the record was certainly not proposed, as during an election.
     async fn send_to_leader(&self, operation: &Operation) -> Result<(), AskRefused> {
-        let no_leader = || AskRefused::NotLeader { leader: None };
-        let handle = &self.consensus;
         let deadline = Instant::now() + PEER_QUESTION_MAX;
         loop {
-            let result = if handle.leadership().borrow().is_here {
+            let result = if self.is_leader() {
                 self.propose_operation(operation.clone()).await
             } else {
                 let request = codec::encode_question(question::Kind::Operation(codec::encode_operation(operation)));
-                handle.ask(Target::Leader, request, deadline).await.map(drop).map_err(|error| match error {
+                self.consensus.ask(Target::Leader, request, deadline).await.map(drop).map_err(|error| match error {
                     AskError::Refused { refused, .. } => refused,
-                    AskError::NotDelivered { .. } => no_leader(),
-                    AskError::Unknown { .. } => AskRefused::Invalid { reason: error.to_string() },
+                    AskError::NotDelivered { .. } => AskRefused::NotLeader { leader: None },
+                    AskError::Unknown { .. } => invalid(error),
                 })
             };
             if !matches!(result, Err(AskRefused::NotLeader { .. })) || Instant::now() >= deadline {
@@ -87,18 +86,17 @@ impl Replica {
     }
 
     async fn propose_operation(&self, mut operation: Operation) -> Result<(), AskRefused> {
-        let handle = &self.consensus;
         let deadline = Instant::now() + PEER_QUESTION_MAX;
-        self.begin(handle, deadline).await;
+        self.set_initial_version(deadline).await;
         if self.cluster_version() < DETAILED_AUDIT {
-            return Err(AskRefused::Invalid { reason: format!("the record needs cluster version {DETAILED_AUDIT}") });
+            return Err(invalid(format!("the record needs cluster version {DETAILED_AUDIT}")));
         }
         // Log time follows the leader's clock alone.
         operation.proposed_at = self.now();
-        match handle.propose(codec::encode_operation(&operation), Priority::Emergency, deadline).await {
+        match self.consensus.propose(codec::encode_operation(&operation), Priority::Emergency, deadline).await {
             Ok(_) => Ok(()),
             Err(ProposeError::NotLeader { leader }) => Err(AskRefused::NotLeader { leader }),
-            Err(error) => Err(AskRefused::Invalid { reason: error.to_string() }),
+            Err(error) => Err(invalid(error)),
         }
     }
 }

@@ -18,28 +18,28 @@ pub(crate) async fn handle(replica: Arc<Replica>, request: question::Kind) -> Ha
         question::Kind::Digest(request) => answer::Kind::Digest(digest(&replica, request)),
         question::Kind::Rows(request) => {
             let journal = replica.journal.clone();
-            replica.blocking("rows read", move || rows_answer(&journal, request)).await.map_err(|_| AskRefused::Busy)?
+            replica.blocking("rows read", move || read_rows(&journal, request)).await.map_err(|_| AskRefused::Busy)?
         }
         other => return Err(other.into()),
     })
 }
 
-fn digest(replica: &Replica, question: DigestQuestion) -> DigestAnswer {
+fn digest(replica: &Replica, request: DigestQuestion) -> DigestAnswer {
     let published = replica.snapshots.load();
     let epoch = published.state.epoch();
-    let present = published.state.config_version();
-    if question.config_version == 0 || question.config_version == present {
+    let current = published.state.config_version();
+    if request.config_version == 0 || request.config_version == current {
         let digest = Bytes::copy_from_slice(&published.snapshot.digest().0);
-        return DigestAnswer { epoch, config_version: present, digest };
+        return DigestAnswer { epoch, config_version: current, digest };
     }
-    let digest = replica.snapshots.digest_at(question.config_version);
+    let digest = replica.snapshots.digest_at(request.config_version);
     let digest = digest.map_or_else(Bytes::new, |digest| Bytes::copy_from_slice(&digest.0));
-    DigestAnswer { epoch, config_version: question.config_version, digest }
+    DigestAnswer { epoch, config_version: request.config_version, digest }
 }
 
 /// Rows of the journal for another node. Blocks on the disk.
-fn rows_answer(journal: &JournalReader, question: RowsQuestion) -> answer::Kind {
-    match journal.rows(question.from_index, question.to_index) {
+fn read_rows(journal: &JournalReader, request: RowsQuestion) -> answer::Kind {
+    match journal.rows(request.from_index, request.to_index) {
         Ok(rows) => answer::Kind::Rows(rows),
         Err(error) => answer::Kind::Refused(codec::refusal_out(error)),
     }

@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use arc_swap::ArcSwap;
 use tidegate_distribution::{Batch, Recent, Roots};
@@ -31,16 +31,16 @@ pub struct Published {
 }
 
 /// Counts one reader that waits for the request table.
-struct Waiting<'a>(&'a AtomicUsize);
+struct Waiter<'a>(&'a AtomicUsize);
 
-impl<'a> Waiting<'a> {
-    fn begin(count: &'a AtomicUsize) -> Self {
+impl<'a> Waiter<'a> {
+    fn register(count: &'a AtomicUsize) -> Self {
         count.fetch_add(1, Ordering::AcqRel);
         Self(count)
     }
 }
 
-impl Drop for Waiting<'_> {
+impl Drop for Waiter<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::AcqRel);
     }
@@ -54,11 +54,11 @@ pub struct SnapshotStore {
     recent: Mutex<Recent>,
     digests: Mutex<VecDeque<(u64, Digest)>>,
     /// The request table and its log index, while it is shared.
-    answers: Mutex<Option<(u64, RequestTable)>>,
+    requests: Mutex<Option<(u64, RequestTable)>>,
     /// Wakes readers that wait for the request table.
-    lent: Notify,
+    requests_shared: Notify,
     /// The number of those readers. While there are any, the table stays shared.
-    wanted: AtomicUsize,
+    waiters: AtomicUsize,
     /// Epoch and config version of `current`; wakes watchers.
     version: watch::Sender<(u64, u64)>,
     /// Generation of the tokens of `current`. Token changes do not move the config version.
@@ -77,9 +77,9 @@ impl SnapshotStore {
             has_diverged: AtomicBool::new(false),
             version: watch::Sender::new((state.epoch(), state.config_version())),
             auth_epoch: watch::Sender::new(state.auth_epoch()),
-            answers: Mutex::new(Some((state.applied_index(), state.requests().clone()))),
-            lent: Notify::new(),
-            wanted: AtomicUsize::new(0),
+            requests: Mutex::new(Some((state.applied_index(), state.requests().clone()))),
+            requests_shared: Notify::new(),
+            waiters: AtomicUsize::new(0),
             current: ArcSwap::from_pointee(Published { state: state.without_answers(), snapshot, roots }),
             recent: Mutex::new(recent),
             digests: Mutex::new(VecDeque::new()),
@@ -103,10 +103,8 @@ impl SnapshotStore {
     /// Replaces the state after a batch of entries. Must be called in log order.
     pub fn publish(&self, published: Published, batches: Vec<Batch>) {
         let version = (published.state.epoch(), published.state.config_version());
-        {
-            self.recent.lock().expect("no panic happens under this lock").extend(batches);
-        }
-        self.note_digest(version.1, published.snapshot.digest());
+        lock(&self.recent).extend(batches);
+        self.record_digest(version.1, published.snapshot.digest());
         self.store(published);
         self.version.send_if_modified(|current| std::mem::replace(current, version) != version);
     }
@@ -114,11 +112,8 @@ impl SnapshotStore {
     /// Replaces the state after a snapshot install. The changes that led to it are unknown, so the recent ones are discarded.
     pub fn replace(&self, published: Published) {
         let version = (published.state.epoch(), published.state.config_version());
-        {
-            let mut recent = self.recent.lock().expect("no panic happens under this lock");
-            *recent = Recent::from(version.1);
-        }
-        self.note_digest(version.1, published.snapshot.digest());
+        *lock(&self.recent) = Recent::from(version.1);
+        self.record_digest(version.1, published.snapshot.digest());
         self.store(published);
         self.version.send_replace(version);
     }
@@ -136,46 +131,45 @@ impl SnapshotStore {
     }
 
     /// Shares the request table until [`unshare_requests`](Self::unshare_requests).
-    pub fn lend(&self, applied_index: u64, answers: RequestTable) {
-        {
-            *self.answers.lock().expect("no panic happens under this lock") = Some((applied_index, answers));
-        }
-        self.lent.notify_waiters();
+    pub(crate) fn share_requests(&self, applied_index: u64, requests: RequestTable) {
+        *lock(&self.requests) = Some((applied_index, requests));
+        self.requests_shared.notify_waiters();
     }
 
     /// Drops the shared request table, unless a reader waits for it.
-    pub fn take_back(&self) {
-        if self.wanted.load(Ordering::Acquire) == 0 {
-            let taken = self.answers.lock().expect("no panic happens under this lock").take();
+    pub(crate) fn unshare_requests(&self) {
+        if self.waiters.load(Ordering::Acquire) == 0 {
+            let taken = lock(&self.requests).take();
             drop(taken);
         }
     }
 
     /// The newest state with its request table. Waits for the current batch to end; `None` if the store is poisoned first.
+    // RENAME: load_with_requests
     pub async fn whole(&self) -> Option<Published> {
-        let _waiting = Waiting::begin(&self.wanted);
+        let _waiter = Waiter::register(&self.waiters);
         loop {
-            let mut lent = pin!(self.lent.notified());
-            lent.as_mut().enable();
-            let whole = self.joined();
-            if whole.is_some() || self.poison_reason().is_some() {
-                return whole;
+            let mut requests_shared = pin!(self.requests_shared.notified());
+            requests_shared.as_mut().enable();
+            let published = self.try_load_with_requests();
+            if published.is_some() || self.poison_reason().is_some() {
+                return published;
             }
-            lent.await;
+            requests_shared.await;
         }
     }
 
     /// The state with its request table, if both are at the same index.
-    fn joined(&self) -> Option<Published> {
+    fn try_load_with_requests(&self) -> Option<Published> {
         let published = self.load();
-        let answers = self.answers.lock().expect("no panic happens under this lock");
-        let (_, table) = answers.as_ref().filter(|(applied_index, _)| *applied_index == published.state.applied_index())?;
+        let requests = lock(&self.requests);
+        let (_, table) = requests.as_ref().filter(|(applied_index, _)| *applied_index == published.state.applied_index())?;
         let Published { state, snapshot, roots } = Published::clone(&published);
         Some(Published { state: state.with_answers(table.clone()), snapshot, roots })
     }
 
-    fn note_digest(&self, config_version: u64, digest: Digest) {
-        let mut digests = self.digests.lock().expect("no panic happens under this lock");
+    fn record_digest(&self, config_version: u64, digest: Digest) {
+        let mut digests = lock(&self.digests);
         if digests.back().is_some_and(|(last, _)| *last == config_version) {
             return;
         }
@@ -186,22 +180,20 @@ impl SnapshotStore {
     }
 
     /// The digest that this node had at `config_version`, if it is recent.
-    #[must_use]
-    pub fn digest_at(&self, config_version: u64) -> Option<Digest> {
-        let digests = self.digests.lock().expect("no panic happens under this lock");
+    pub(crate) fn digest_at(&self, config_version: u64) -> Option<Digest> {
+        let digests = lock(&self.digests);
         digests.iter().find(|(version, _)| *version == config_version).map(|(_, digest)| *digest)
     }
 
     /// Changes after `config_version`, oldest first, if all are still in memory.
     #[must_use]
     pub fn recent_since(&self, config_version: u64) -> Option<Vec<Batch>> {
-        self.recent.lock().expect("no panic happens under this lock").since(config_version)
+        lock(&self.recent).since(config_version)
     }
 
     /// The oldest config version from which [`recent_since`](Self::recent_since) has everything.
-    #[must_use]
-    pub fn recent_floor(&self) -> u64 {
-        self.recent.lock().expect("no panic happens under this lock").floor()
+    pub(crate) fn recent_floor(&self) -> u64 {
+        lock(&self.recent).floor()
     }
 
     /// Subscribes to (epoch, config version).
@@ -214,7 +206,7 @@ impl SnapshotStore {
     pub fn poison(&self, reason: String) {
         if self.poison.set(reason).is_ok() {
             self.poisoned.notify_waiters();
-            self.lent.notify_waiters();
+            self.requests_shared.notify_waiters();
         }
     }
 
@@ -237,6 +229,7 @@ impl SnapshotStore {
 
     /// Whether the state may be served at all.
     #[must_use]
+    // RENAME: is_servable
     pub fn is_sound(&self) -> bool {
         !self.has_diverged() && self.poison_reason().is_none()
     }
@@ -250,4 +243,8 @@ impl SnapshotStore {
     pub(crate) fn set_diverged(&self) {
         self.has_diverged.store(true, Ordering::Release);
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().expect("no panic happens under this lock")
 }

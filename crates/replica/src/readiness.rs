@@ -19,6 +19,7 @@ impl Replica {
 
     /// Why this node serves no checks; `None` if it is ready.
     #[must_use]
+    // RENAME: not_ready_reason
     pub fn unready(&self) -> Option<String> {
         if self.snapshots.has_diverged() {
             return Some("diverged: its digest differs from the leader's at the same config version".to_owned());
@@ -26,15 +27,12 @@ impl Replica {
         if let Some(reason) = self.snapshots.poison_reason() {
             return Some(format!("stopping: {reason}"));
         }
-        let handle = &self.consensus;
         if !self.is_open() {
             return Some("draining".to_owned());
         }
-        let proof = Proof { age: self.staleness(), age_max: self.config.max_staleness };
-        if handle.recovering().is_none() && proof.is_enough() {
-            return None;
-        }
-        Some(reason(&handle.status(), handle.recovering(), proof))
+        let (recovering, age) = (self.consensus.recovering(), self.staleness());
+        let is_ready = recovering.is_none() && age.is_some_and(|age| age <= self.config.max_staleness);
+        (!is_ready).then(|| reason(&self.consensus.status(), recovering, age))
     }
 
     /// The `NOT_READY` error, with the reason.
@@ -43,51 +41,41 @@ impl Replica {
     }
 }
 
-/// The newest proof of freshness.
-#[derive(Clone, Copy)]
-struct Proof {
-    age: Option<Duration>,
-    age_max: Duration,
-}
-
-impl Proof {
-    fn is_enough(self) -> bool {
-        self.age.is_some_and(|age| age <= self.age_max)
-    }
-}
-
 /// Why a running node is not ready. `age` is that of its newest freshness proof.
-fn reason(status: &Status, recovering: Option<Recovering>, proof: Proof) -> String {
+fn reason(status: &Status, recovering: Option<Recovering>, age: Option<Duration>) -> String {
     // After a start, the log is loaded before the membership.
     if !status.is_member() && recovering.is_none() {
         return "in no cluster yet".to_owned();
     }
-    let obstacle = obstacle(status);
+    let cause = cause(status);
     let applied = status.applied_index;
-    match (recovering, proof.age) {
+    match (recovering, age) {
         (Some(Recovering { last_index, .. }), _) if applied < last_index => {
-            format!("starting: has applied {applied} of {last_index} entries: {obstacle}")
+            format!("starting: has applied {applied} of {last_index} entries: {cause}")
         }
-        (Some(_), _) => format!("starting: nobody has confirmed yet that it has everything: {obstacle}"),
-        (None, Some(age)) => format!("no proof of freshness for {} s: {obstacle}", age.as_secs()),
-        (None, None) => format!("no proof of freshness: {obstacle}"),
+        (Some(_), _) => format!("starting: its log is not yet confirmed as complete: {cause}"),
+        (None, Some(age)) => format!("no proof of freshness for {} s: {cause}", age.as_secs()),
+        (None, None) => format!("no proof of freshness: {cause}"),
     }
 }
 
 /// What prevents a freshness proof.
-fn obstacle(status: &Status) -> String {
+fn cause(status: &Status) -> String {
     match status.leader {
         None => "no leader".to_owned(),
-        Some(leader) if leader == status.node => "no majority answers it, the leader".to_owned(),
+        Some(leader) if leader == status.node => "it is the leader but cannot reach a majority".to_owned(),
         Some(_) if status.applied_index < status.committed_index => {
             format!("{} entries are still to be applied", status.committed_index - status.applied_index)
         }
         Some(leader) => {
-            let line = status.members.iter().find(|line| line.member.id == leader);
+            let member = status.members.iter().find(|member| member.member.id == leader);
             // The status names the last leader until another is elected.
-            match line.filter(|line| matches!(line.presence, Presence::Away { .. })).and_then(|line| line.why.as_deref()) {
+            match member
+                .filter(|member| matches!(member.presence, Presence::Away { .. }))
+                .and_then(|member| member.why.as_deref())
+            {
                 Some(why) => format!("no leader, node {leader} {why}"),
-                None => format!("waits for node {leader}, the leader"),
+                None => format!("waiting for the leader, node {leader}"),
             }
         }
     }
@@ -99,7 +87,7 @@ mod tests {
 
     use super::*;
 
-    fn line(id: u64) -> MemberStatus {
+    fn member(id: u64) -> MemberStatus {
         MemberStatus {
             member: Member { id, ..Member::default() },
             kind: MemberKind::Voter,
@@ -115,7 +103,7 @@ mod tests {
 
     fn away(id: u64) -> MemberStatus {
         let why = Some("refuses connections".to_owned());
-        MemberStatus { presence: Presence::Away { since_ms: 0 }, why, ..line(id) }
+        MemberStatus { presence: Presence::Away { since_ms: 0 }, why, ..member(id) }
     }
 
     fn status(leader: Option<u64>, applied_index: u64, committed_index: u64) -> Status {
@@ -132,15 +120,14 @@ mod tests {
             applied_index,
             snapshot_index: 0,
             purged_index: 0,
-            members: vec![line(1)],
+            members: vec![member(1)],
             is_disk_low: false,
             clock_alarm: None,
         }
     }
 
     #[test]
-    fn a_node_says_what_it_lacks() {
-        let proof = |age_s: Option<u64>| Proof { age: age_s.map(Duration::from_secs), age_max: Duration::from_secs(5) };
+    fn an_unready_node_reports_the_cause() {
         let starting = |last_index| Some(Recovering { last_index, needs_others: true });
         let cases = [
             (status(None, 5, 5), starting(9), None, "starting: has applied 5 of 9 entries: no leader"),
@@ -148,21 +135,21 @@ mod tests {
                 status(Some(2), 9, 9),
                 starting(9),
                 None,
-                "starting: nobody has confirmed yet that it has everything: waits for node 2, the leader",
+                "starting: its log is not yet confirmed as complete: waiting for the leader, node 2",
             ),
             (status(None, 9, 9), None, Some(7), "no proof of freshness for 7 s: no leader"),
-            (status(Some(1), 9, 9), None, Some(8), "no proof of freshness for 8 s: no majority answers it, the leader"),
+            (status(Some(1), 9, 9), None, Some(8), "no proof of freshness for 8 s: it is the leader but cannot reach a majority"),
             (status(Some(2), 5, 9), None, None, "no proof of freshness: 4 entries are still to be applied"),
             (Status { members: Vec::new(), ..status(None, 0, 0) }, None, None, "in no cluster yet"),
             (
                 Status { members: vec![away(2)], ..status(Some(2), 9, 9) },
                 starting(9),
                 None,
-                "starting: nobody has confirmed yet that it has everything: no leader, node 2 refuses connections",
+                "starting: its log is not yet confirmed as complete: no leader, node 2 refuses connections",
             ),
         ];
         for (status, recovering, age_s, expected) in cases {
-            assert_eq!(reason(&status, recovering, proof(age_s)), expected);
+            assert_eq!(reason(&status, recovering, age_s.map(Duration::from_secs)), expected);
         }
     }
 }

@@ -61,7 +61,7 @@ pub struct Replica {
     /// Weak, because its implementation holds the replica.
     pub(crate) precondition: OnceLock<Weak<dyn Precondition>>,
     /// Held while a new cluster gets its initial version.
-    pub(crate) beginning: Mutex<()>,
+    pub(crate) initial_version_lock: Mutex<()>,
     watchers: Arc<Semaphore>,
     /// Set once all services run, cleared when draining.
     is_open: AtomicBool,
@@ -89,7 +89,7 @@ impl Replica {
             changes,
             platform,
             precondition: OnceLock::new(),
-            beginning: Mutex::new(()),
+            initial_version_lock: Mutex::new(()),
             watchers: Arc::new(Semaphore::new(WATCHERS_MAX)),
             is_open: AtomicBool::new(false),
             drain_deadline: watch::Sender::new(None),
@@ -102,6 +102,7 @@ impl Replica {
     }
 
     /// The newest state, including its request table.
+    // RENAME: published_with_requests
     pub async fn whole(&self) -> Result<Published> {
         self.published()?;
         self.snapshots.whole().await.ok_or(RequestError::NotReady)

@@ -20,9 +20,8 @@ use tidegate_proto::types::v1 as types;
 use crate::codec::{self, FrozenState};
 use crate::command_versions::CommandVersions;
 use crate::journal::{JournalWriter, Rows};
-use crate::limits::PUBLISHED_AT_ONCE_MAX;
+use crate::limits::INLINE_COMPILE_CHANGES_MAX;
 use crate::published::{Published, SnapshotStore};
-use crate::sabotage::Breakage;
 #[cfg(any(test, feature = "testing"))]
 use {crate::sabotage::Sabotage, tidegate_platform::Clock};
 
@@ -43,9 +42,10 @@ pub struct ReplicatedState {
     observer: Option<Arc<dyn ApplyObserver>>,
     cluster_id: u128,
     command_versions: CommandVersions,
-    breakage: Breakage,
+    #[cfg(any(test, feature = "testing"))]
+    sabotage: Option<(Sabotage, Arc<dyn Clock>)>,
     /// Whether the snapshot store shares the request table, which makes writes to it copy.
-    has_lent: bool,
+    shares_requests: bool,
     /// Changes since the last publication, in order.
     changes: Vec<CatalogChange>,
     /// The same, by config version.
@@ -59,32 +59,29 @@ impl ReplicatedState {
     #[must_use]
     pub fn new(cluster_id: u128, epoch: u64, journal: JournalWriter, observer: Option<Arc<dyn ApplyObserver>>) -> Self {
         let state = State::new(Genesis { version_base: 0, epoch, bare_signatures: false });
-        let snapshot = compile_anew(&state);
-        let snapshots = Arc::new(SnapshotStore::new(state.clone(), snapshot.clone()));
-        let roots = Roots::of(state.catalog());
-        let (changes, batches, touched) = (Vec::new(), Vec::new(), BTreeSet::new());
-        let command_versions = CommandVersions::of_this_build();
-        let has_lent = true;
+        let snapshot = compile_all(&state);
         Self {
+            snapshots: Arc::new(SnapshotStore::new(state.clone(), snapshot.clone())),
+            roots: Roots::of(state.catalog()),
             state,
-            roots,
             snapshot,
-            snapshots,
             journal,
             observer,
             cluster_id,
-            command_versions,
-            breakage: Breakage::default(),
-            has_lent,
-            changes,
-            batches,
-            touched,
+            command_versions: CommandVersions::of_this_build(),
+            #[cfg(any(test, feature = "testing"))]
+            sabotage: None,
+            shares_requests: true,
+            changes: Vec::new(),
+            batches: Vec::new(),
+            touched: BTreeSet::new(),
         }
     }
 
     /// Simulates another build.
     #[cfg(any(test, feature = "testing"))]
     #[must_use]
+    // RENAME: with_command_versions
     pub fn knowing(self, command_versions: CommandVersions) -> Self {
         Self { command_versions, ..self }
     }
@@ -92,8 +89,9 @@ impl ReplicatedState {
     /// Injects a defect. `clock` is this node's clock.
     #[cfg(any(test, feature = "testing"))]
     #[must_use]
+    // RENAME: with_sabotage
     pub fn broken(self, sabotage: Option<Sabotage>, clock: Arc<dyn Clock>) -> Self {
-        Self { breakage: Breakage { chosen: sabotage.map(|sabotage| (sabotage, clock)) }, ..self }
+        Self { sabotage: sabotage.map(|sabotage| (sabotage, clock)), ..self }
     }
 
     /// Where the state is published.
@@ -114,9 +112,9 @@ impl ReplicatedState {
     }
 
     /// Must not hold a clone of the previous state, which would force copy-on-write.
-    fn carry_out(&mut self, index: u64, entry: &tidegate_model::Entry) -> types::Result {
-        if std::mem::take(&mut self.has_lent) {
-            self.snapshots.take_back();
+    fn apply_command(&mut self, index: u64, entry: &tidegate_model::Entry) -> types::Result {
+        if std::mem::take(&mut self.shares_requests) {
+            self.snapshots.unshare_requests();
         }
         let applied = tidegate_machine::apply(&mut self.state, index, entry);
         let at = self.state.config_version();
@@ -135,20 +133,48 @@ impl ReplicatedState {
         self.journal.write(Rows::of(applied, at, *self.state.settings()));
         result
     }
-}
 
-impl ReplicatedState {
     /// Shares the request table with readers until the next entry.
-    fn lend(&mut self) {
-        self.snapshots.lend(self.state.applied_index(), self.state.requests().clone());
-        self.has_lent = true;
+    fn share_requests(&mut self) {
+        self.snapshots.share_requests(self.state.applied_index(), self.state.requests().clone());
+        self.shares_requests = true;
     }
 
     /// Fails if the cluster version is newer than this build, which might then misread the state.
-    fn reason_beyond(&self, state: &State) -> Option<String> {
+    fn check_version(&self, state: &State) -> Result<(), String> {
         let (version, supported) = (state.settings().cluster_version, self.command_versions.supported());
-        (version > supported)
-            .then(|| format!("the cluster is at cluster version {version}, this build supports up to {supported}"))
+        if version > supported {
+            return Err(format!("the cluster is at cluster version {version}, this build supports up to {supported}"));
+        }
+        Ok(())
+    }
+
+    /// Applies an entry, or returns why this build cannot.
+    fn try_apply(&mut self, index: u64, payload: &[u8]) -> Result<Bytes, String> {
+        let unsupported = |cause: String| format!("this build cannot apply log entry {index}: {cause}");
+        match codec::decode_entry(payload) {
+            Ok(LogEntry::Operation(operation)) => {
+                self.journal.write(Rows::audit_only(tidegate_machine::record_operation(&mut self.state, index, operation)));
+                Ok(Bytes::new())
+            }
+            Ok(LogEntry::Command(entry)) if !self.command_versions.supports(&entry.command) => {
+                Err(unsupported(format!("its command is newer than cluster version {}", self.command_versions.supported())))
+            }
+            #[allow(unused_mut, reason = "only sabotage changes the entry")]
+            Ok(LogEntry::Command(mut entry)) => {
+                #[cfg(any(test, feature = "testing"))]
+                if let Some((sabotage, clock)) = &self.sabotage {
+                    sabotage.inject(&**clock, &mut self.state, &mut entry);
+                }
+                let result = self.apply_command(index, &entry);
+                self.check_version(&self.state)?;
+                Ok(result.encode_to_vec().into())
+            }
+            Err(error) => {
+                let source = std::error::Error::source(&error).map_or_else(String::new, |source| format!(": {source}"));
+                Err(unsupported(format!("{error}{source}")))
+            }
+        }
     }
 }
 
@@ -157,34 +183,8 @@ impl Application for ReplicatedState {
         if self.snapshots.poison_reason().is_some() {
             return Bytes::new();
         }
-        match codec::decode_entry(payload) {
-            Ok(LogEntry::Operation(operation)) => {
-                self.journal.write(Rows::audit_only(tidegate_machine::record_operation(&mut self.state, index, operation)));
-                Bytes::new()
-            }
-            Ok(LogEntry::Command(entry)) if !self.command_versions.understands(&entry.command) => {
-                let supported = self.command_versions.supported();
-                self.snapshots.poison(format!(
-                    "log entry {index} cannot be carried out by this build: its command came after cluster version {supported}"
-                ));
-                Bytes::new()
-            }
-            Ok(LogEntry::Command(mut entry)) => {
-                self.breakage.spoil(&mut self.state, &mut entry);
-                let result = self.carry_out(index, &entry);
-                if let Some(reason) = self.reason_beyond(&self.state) {
-                    self.snapshots.poison(reason);
-                    return Bytes::new();
-                }
-                result.encode_to_vec().into()
-            }
-            // Skipping it would make this node differ from the others: it stops, and nothing it has is served.
-            Err(error) => {
-                let source = std::error::Error::source(&error).map_or_else(String::new, |source| format!(": {source}"));
-                self.snapshots.poison(format!("log entry {index} cannot be carried out by this build: {error}{source}"));
-                Bytes::new()
-            }
-        }
+        // Skipping an entry would make this node diverge, so it stops instead.
+        self.try_apply(index, payload).map_err(|reason| self.snapshots.poison(reason)).unwrap_or_default()
     }
 
     fn is_publishing_long(&self) -> bool {
@@ -192,7 +192,7 @@ impl Application for ReplicatedState {
         let is_of_product = |change: &CatalogChange| {
             matches!(change, CatalogChange::Put(Object::Product(_)) | CatalogChange::Remove(ObjectRef::Product(_)))
         };
-        self.changes.len() > PUBLISHED_AT_ONCE_MAX || self.changes.iter().any(is_of_product)
+        self.changes.len() > INLINE_COMPILE_CHANGES_MAX || self.changes.iter().any(is_of_product)
     }
 
     fn publish(&mut self, applied_index: u64) {
@@ -212,31 +212,31 @@ impl Application for ReplicatedState {
             last.vouch(roots.clone());
         }
         self.snapshots.publish(Published { state, snapshot, roots }, batches);
-        self.lend();
+        self.share_requests();
         self.journal.reached(applied_index);
     }
 
     fn freeze(&self) -> Box<dyn Frozen> {
-        Box::new(self.journal.recorded(FrozenState::new(self.state.clone(), self.cluster_id), self.state.applied_index()))
+        Box::new(self.journal.gate_snapshot(FrozenState::new(self.state.clone(), self.cluster_id), self.state.applied_index()))
     }
 
     fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {
         let state = codec::read_state(records, self.cluster_id)?;
-        if let Some(reason) = self.reason_beyond(&state) {
+        if let Err(reason) = self.check_version(&state) {
             self.snapshots.poison(reason);
             return Ok(());
         }
-        let snapshot = compile_anew(&state);
-        self.journal.jumped(state.applied_index());
+        let snapshot = compile_all(&state);
+        self.journal.snapshot_installed(state.applied_index());
         self.changes.clear();
         self.batches.clear();
         self.touched.clear();
         self.roots = Roots::of(state.catalog());
-        let shown = state.without_answers();
-        self.snapshots.replace(Published { state: shown, snapshot: snapshot.clone(), roots: self.roots.clone() });
+        let visible = state.without_answers();
+        self.snapshots.replace(Published { state: visible, snapshot: snapshot.clone(), roots: self.roots.clone() });
         self.state = state;
         self.snapshot = snapshot;
-        self.lend();
+        self.share_requests();
         Ok(())
     }
 }
@@ -245,7 +245,7 @@ fn stamp(state: &State) -> Stamp {
     Stamp { config_version: state.config_version(), epoch: state.epoch(), applied_index: state.applied_index() }
 }
 
-fn compile_anew(state: &State) -> Snapshot {
+fn compile_all(state: &State) -> Snapshot {
     let changes: Vec<CatalogChange> = state.catalog().objects().map(CatalogChange::Put).collect();
     tidegate_eligibility::compile(&Snapshot::empty(), state.catalog(), &changes, stamp(state))
 }
@@ -263,7 +263,7 @@ mod tests {
     use crate::journal;
 
     fn application() -> (ReplicatedState, Arc<SnapshotStore>) {
-        let (writer, _books) = journal::open_inline(Journal::in_memory(JournalBounds::initial()));
+        let (writer, _reader) = journal::open_inline(Journal::in_memory(JournalBounds::initial()));
         let application = ReplicatedState::new(1, 1, writer, None);
         let snapshots = Arc::clone(application.snapshots());
         (application, snapshots)
@@ -299,18 +299,20 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_what_may_compile_much_is_published_away_from_consensus() {
-        let (mut application, _shelf) = application();
+    async fn only_expensive_batches_are_compiled_off_the_raft_thread() {
+        let (mut application, _snapshots) = application();
         assert!(!application.is_publishing_long());
         application.apply(2, &payload("a", product("os")));
-        assert!(application.is_publishing_long(), "everything in a product is judged by it");
+        assert!(application.is_publishing_long(), "a product change may recompile all its objects");
         application.publish(2);
         assert!(!application.is_publishing_long());
         application.apply(3, &payload("b", Command::Settings(SettingsChange::default())));
         assert!(!application.is_publishing_long());
-        application.changes =
-            vec![CatalogChange::Remove(ObjectRef::Hold(tidegate_model::HoldId::new("h").unwrap())); PUBLISHED_AT_ONCE_MAX + 1];
-        assert!(application.is_publishing_long(), "many changes are many");
+        application.changes = vec![
+            CatalogChange::Remove(ObjectRef::Hold(tidegate_model::HoldId::new("h").unwrap()));
+            INLINE_COMPILE_CHANGES_MAX + 1
+        ];
+        assert!(application.is_publishing_long(), "a large batch");
     }
 
     #[tokio::test]
@@ -334,24 +336,24 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn remembered_answers_are_shown_between_batches_to_those_who_wait() {
+    async fn the_request_table_is_readable_between_batches() {
         let (mut application, snapshots) = application();
-        let (who, first) = (Principal::new("anonymous").unwrap(), RequestId::new("a").unwrap());
+        let (principal, first) = (Principal::new("anonymous").unwrap(), RequestId::new("a").unwrap());
         application.apply(1, &payload("a", product("os")));
         // A reader gets the request table only at the end of the batch.
         let mut waiting = Box::pin(snapshots.whole());
         assert!((&mut waiting).now_or_never().is_none());
         application.publish(1);
-        let whole = waiting.await.unwrap();
-        assert!(whole.state.requests().get(&who, &first).is_some());
-        assert_eq!(whole.state.digest(), application.state().digest());
+        let complete = waiting.await.unwrap();
+        assert!(complete.state.requests().get(&principal, &first).is_some());
+        assert_eq!(complete.state.digest(), application.state().digest());
         // Ordinary readers see the size of the table, but hold none of its rows.
-        let shown = snapshots.load();
-        assert_eq!((shown.state.requests().len(), shown.state.requests().iter().count()), (1, 0));
-        assert_eq!(shown.state.digest(), application.state().digest());
+        let visible = snapshots.load();
+        assert_eq!((visible.state.requests().len(), visible.state.requests().iter().count()), (1, 0));
+        assert_eq!(visible.state.digest(), application.state().digest());
 
         application.apply(2, &payload("b", product("app")));
-        assert_eq!(whole.state.requests().len(), 1, "what was shown does not change");
+        assert_eq!(complete.state.requests().len(), 1, "what was shown does not change");
         application.publish(2);
         assert_eq!(snapshots.whole().await.unwrap().state.requests().iter().count(), 2);
 
@@ -359,7 +361,7 @@ mod tests {
         let mut waiting = Box::pin(snapshots.whole());
         assert!((&mut waiting).now_or_never().is_none());
         snapshots.poison("an entry of another build".to_owned());
-        assert!(waiting.await.is_none(), "nobody waits for what will not come");
+        assert!(waiting.await.is_none(), "poisoning wakes waiting readers");
     }
 
     #[tokio::test]
@@ -376,7 +378,7 @@ mod tests {
         application.publish(3);
 
         let reason = snapshots.poison_reason().unwrap();
-        assert!(reason.starts_with("log entry 2 cannot be carried out by this build: "), "{reason}");
+        assert!(reason.starts_with("this build cannot apply log entry 2: "), "{reason}");
         assert_eq!(snapshots.when_poisoned().await, reason);
         assert_eq!(snapshots.load().state.applied_index(), 1, "nothing after it was applied or shown");
         assert!(snapshots.load().snapshot.product("c").is_none());
@@ -404,12 +406,12 @@ mod tests {
         let mut target = target.knowing(CommandVersions::of_another_build(1, |_| 2));
         assert!(target.apply(7, &payload("a", product("os"))).is_empty());
         let reason = snapshots.poison_reason().unwrap();
-        assert_eq!(reason, "log entry 7 cannot be carried out by this build: its command came after cluster version 1");
+        assert_eq!(reason, "this build cannot apply log entry 7: its command is newer than cluster version 1");
     }
 
-    struct Stopped(i64);
+    struct FixedClock(i64);
 
-    impl Clock for Stopped {
+    impl Clock for FixedClock {
         fn boot(&self) -> BootTime {
             BootTime(std::time::Duration::ZERO)
         }
@@ -420,16 +422,16 @@ mod tests {
     }
 
     /// Applies the same request twice. Returns the state digest and both responses.
-    fn asked_twice(sabotage: Option<Sabotage>, wall_ms: i64) -> (Digest, [Bytes; 2]) {
-        let (application, _shelf) = application();
-        let mut application = application.broken(sabotage, Arc::new(Stopped(wall_ms)));
-        let answers = [1, 2].map(|index| application.apply(index, &payload("a", product("os"))));
-        (application.state().digest(), answers)
+    fn apply_twice(sabotage: Option<Sabotage>, wall_ms: i64) -> (Digest, [Bytes; 2]) {
+        let (application, _snapshots) = application();
+        let mut application = application.broken(sabotage, Arc::new(FixedClock(wall_ms)));
+        let responses = [1, 2].map(|index| application.apply(index, &payload("a", product("os"))));
+        (application.state().digest(), responses)
     }
 
     #[test]
-    fn nodes_come_to_one_state_unless_they_look_at_their_own_clocks() {
-        let states = |sabotage| [1_800_000_000_000, 1_800_000_000_001].map(|wall_ms| asked_twice(sabotage, wall_ms).0);
+    fn nodes_converge_unless_they_read_their_own_clocks() {
+        let states = |sabotage| [1_800_000_000_000, 1_800_000_000_001].map(|wall_ms| apply_twice(sabotage, wall_ms).0);
         let [first, second] = states(None);
         assert_eq!(first, second);
         let [first, second] = states(Some(Sabotage::ApplyReadsClock));
@@ -437,15 +439,15 @@ mod tests {
     }
 
     #[test]
-    fn a_repeated_request_is_answered_from_memory_unless_its_id_is_ignored() {
-        let (_, [first, second]) = asked_twice(None, 0);
+    fn a_retry_is_deduplicated_unless_its_id_is_ignored() {
+        let (_, [first, second]) = apply_twice(None, 0);
         assert_eq!(first, second);
-        let (_, [first, second]) = asked_twice(Some(Sabotage::RequestIdIgnored), 0);
+        let (_, [first, second]) = apply_twice(Some(Sabotage::RequestIdIgnored), 0);
         assert_ne!(first, second, "what is there already is not created again");
     }
 
     #[tokio::test]
-    async fn an_installed_state_replaces_everything_and_watchers_start_anew() {
+    async fn installing_a_snapshot_replaces_the_state_and_recent_changes() {
         let (mut source, _) = application();
         source.apply(1, &payload("a", product("os")));
         source.apply(2, &payload("b", product("app")));

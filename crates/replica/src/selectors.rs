@@ -20,14 +20,14 @@ pub(crate) async fn rejection(replica: &Replica, entry: &Entry) -> Result<Option
     }
     // Include the request table, so that a retry of an executed write is not rejected.
     let Published { state, snapshot: before, .. } = replica.whole().await?;
-    Ok(judge(state, &before, entry))
+    Ok(simulate(state, &before, entry))
 }
 
-fn judge(mut state: State, before: &Snapshot, entry: &Entry) -> Option<types::Rejection> {
+fn simulate(mut state: State, before: &Snapshot, entry: &Entry) -> Option<types::Rejection> {
     let index = state.applied_index() + 1;
     let applied = tidegate_machine::apply(&mut state, index, entry);
     let after = tidegate_eligibility::compile(before, state.catalog(), &applied.changes, before.stamp());
-    let product = state.catalog().products().keys().find(|product| is_beyond(before, &after, product.as_str()))?;
+    let product = state.catalog().products().keys().find(|product| exceeds_limit(before, &after, product.as_str()))?;
     let rule = format!("a product may have at most {SELECTORS_UNINDEXED_MAX} selectors that name neither devices nor values");
     let message = format!("product {product}: {rule}");
     let field = types::FieldViolation { field: "selector".to_owned(), rule, ..types::FieldViolation::default() };
@@ -39,7 +39,7 @@ fn judge(mut state: State, before: &Snapshot, entry: &Entry) -> Option<types::Re
     })
 }
 
-fn is_beyond(before: &Snapshot, after: &Snapshot, product: &str) -> bool {
+fn exceeds_limit(before: &Snapshot, after: &Snapshot, product: &str) -> bool {
     let now = after.unindexed_selectors(product);
     now > SELECTORS_UNINDEXED_MAX && now > before.unindexed_selectors(product)
 }
@@ -49,8 +49,8 @@ fn may_add(command: &Command) -> bool {
     match command {
         Command::Apply(documents) => documents.iter().any(|document| match &document.spec {
             Spec::Hold(hold) => matches!(hold.scope, HoldScope::Selector(_)),
-            Spec::Override(wanted) => matches!(wanted.target, OverrideTarget::Selector(_)),
-            _ => false, // Other kinds select nobody, or not at every check.
+            Spec::Override(spec) => matches!(spec.target, OverrideTarget::Selector(_)),
+            _ => false, // No other kind has a selector that every check evaluates.
         }),
         Command::Batch(commands) => commands.iter().any(may_add),
         Command::Transition(_) | Command::Delete(_) | Command::Settings(_) | Command::Token(_) | Command::ControllerStep(_) => {

@@ -13,6 +13,6 @@ impl Replica {
         assert!(self.precondition.set(Arc::downgrade(&precondition)).is_ok(), "a replica starts once");
         peers.add(self, peer_requests::handle);
         tasks.spawn("digest comparison", verify::watch_digests(Arc::clone(self)));
-        tasks.spawn("journal backfill", backfill::refill(Arc::clone(self)));
+        tasks.spawn("journal backfill", backfill::run(Arc::clone(self)));
     }
 }

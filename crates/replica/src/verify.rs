@@ -8,11 +8,11 @@ use tidegate_consensus::Target;
 use tidegate_proto::peer::v1 as wire;
 use tokio::time::Instant;
 
-use crate::codec;
 use crate::limits::{PEER_QUESTION_MAX, VERIFY_INTERVAL};
+use crate::peer;
 use crate::replica::Replica;
 
-pub async fn watch_digests(replica: Arc<Replica>) {
+pub(crate) async fn watch_digests(replica: Arc<Replica>) {
     loop {
         tokio::time::sleep(VERIFY_INTERVAL).await;
         compare(&replica).await;
@@ -20,22 +20,19 @@ pub async fn watch_digests(replica: Arc<Replica>) {
 }
 
 async fn compare(replica: &Replica) {
-    let handle = &replica.consensus;
-    if handle.leadership().borrow().is_here {
+    if replica.is_leader() {
         return;
     }
     let published = replica.snapshots.load();
     let config_version = published.state.config_version();
-    let question = wire::DigestQuestion { config_version };
-    let request = codec::encode_question(wire::question::Kind::Digest(question));
-    let deadline = Instant::now() + PEER_QUESTION_MAX;
-    let Ok(answer) = handle.ask(Target::Leader, request, deadline).await else { return };
-    let Some(wire::answer::Kind::Digest(answer)) = codec::decode_answer(&answer) else { return };
-    if judge(&answer, published.state.epoch(), config_version, &published.snapshot.digest().0) == Verdict::Differs {
+    let request = wire::question::Kind::Digest(wire::DigestQuestion { config_version });
+    let response = peer::request(&replica.consensus, Target::Leader, request, Instant::now() + PEER_QUESTION_MAX).await;
+    let Some(wire::answer::Kind::Digest(response)) = response else { return };
+    if verdict(&response, published.state.epoch(), config_version, &published.snapshot.digest().0) == Verdict::Differs {
         tracing::error!(
             config_version,
             own = %published.snapshot.digest(),
-            "the digest of this node differs from the leader's at the same config version: it serves nothing any more"
+            "the digest of this node differs from the leader's at the same config version; it stops serving"
         );
         replica.snapshots.set_diverged();
     }
@@ -50,11 +47,11 @@ enum Verdict {
     Incomparable,
 }
 
-fn judge(answer: &wire::DigestAnswer, epoch: u64, config_version: u64, digest: &[u8; 32]) -> Verdict {
-    if answer.digest.is_empty() || answer.epoch != epoch || answer.config_version != config_version {
+fn verdict(response: &wire::DigestAnswer, epoch: u64, config_version: u64, digest: &[u8; 32]) -> Verdict {
+    if response.digest.is_empty() || response.epoch != epoch || response.config_version != config_version {
         return Verdict::Incomparable;
     }
-    if answer.digest[..] == digest[..] { Verdict::Agrees } else { Verdict::Differs }
+    if response.digest[..] == digest[..] { Verdict::Agrees } else { Verdict::Differs }
 }
 
 #[cfg(test)]
@@ -63,16 +60,16 @@ mod tests {
 
     #[test]
     fn only_an_equal_version_with_another_digest_is_divergence() {
-        let answer = |epoch, config_version, digest: &'static [u8]| wire::DigestAnswer {
+        let response = |epoch, config_version, digest: &'static [u8]| wire::DigestAnswer {
             epoch,
             config_version,
             digest: bytes::Bytes::from_static(digest),
         };
         const OWN: [u8; 32] = [1; 32];
-        assert_eq!(judge(&answer(1, 7, &OWN), 1, 7, &OWN), Verdict::Agrees);
-        assert_eq!(judge(&answer(1, 7, &[2; 32]), 1, 7, &OWN), Verdict::Differs);
-        assert_eq!(judge(&answer(1, 7, &[]), 1, 7, &OWN), Verdict::Incomparable);
-        assert_eq!(judge(&answer(2, 7, &[2; 32]), 1, 7, &OWN), Verdict::Incomparable);
-        assert_eq!(judge(&answer(1, 8, &[2; 32]), 1, 7, &OWN), Verdict::Incomparable);
+        assert_eq!(verdict(&response(1, 7, &OWN), 1, 7, &OWN), Verdict::Agrees);
+        assert_eq!(verdict(&response(1, 7, &[2; 32]), 1, 7, &OWN), Verdict::Differs);
+        assert_eq!(verdict(&response(1, 7, &[]), 1, 7, &OWN), Verdict::Incomparable);
+        assert_eq!(verdict(&response(2, 7, &[2; 32]), 1, 7, &OWN), Verdict::Incomparable);
+        assert_eq!(verdict(&response(1, 8, &[2; 32]), 1, 7, &OWN), Verdict::Incomparable);
     }
 }

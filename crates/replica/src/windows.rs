@@ -8,43 +8,41 @@ use tidegate_machine::Code;
 use tidegate_model::{Command, HoldSpec, Invalid, ObjectRef, Spec};
 use tidegate_proto::types::v1 as types;
 
-use crate::codec::reference_out;
-
 /// The rejection of a command that contains an invalid window.
 pub(crate) fn rejection(command: &Command) -> Option<types::Rejection> {
-    let holds = unreadable(command);
-    let (_, first, fault) = holds.first()?;
-    let message = format!("hold {}: {fault}", first.id);
-    let fields = holds.iter().map(|(document, hold, fault)| violation(*document, hold, fault)).collect();
+    let holds = invalid_windows(command);
+    let (_, first, error) = holds.first()?;
+    let message = format!("hold {}: {error}", first.id);
+    let fields = holds.iter().map(|(document, hold, error)| violation(*document, hold, error)).collect();
     let code = Code::InvalidObject.as_str().to_owned();
     Some(types::Rejection { code, message, fields, ..types::Rejection::default() })
 }
 
 /// The holds with an invalid window, each with its document index and error.
-fn unreadable(command: &Command) -> Vec<(u32, &HoldSpec, Invalid)> {
+fn invalid_windows(command: &Command) -> Vec<(u32, &HoldSpec, Invalid)> {
     match command {
         Command::Apply(documents) => {
             let holds = (0..).zip(documents).filter_map(|(number, document)| match &document.spec {
                 Spec::Hold(hold) => Some((number, hold)),
-                _ => None, // Other kinds have no hours.
+                _ => None, // Other kinds have no window.
             });
-            let fault = |hold: &HoldSpec| window_fault(hold.window.as_ref()?).map(|fault| fault.within("window"));
-            holds.filter_map(|(number, hold)| Some((number, hold, fault(hold)?))).collect()
+            let error = |hold: &HoldSpec| window_fault(hold.window.as_ref()?).map(|error| error.within("window"));
+            holds.filter_map(|(number, hold)| Some((number, hold, error(hold)?))).collect()
         }
-        Command::Batch(commands) => commands.iter().flat_map(unreadable).collect(),
+        Command::Batch(commands) => commands.iter().flat_map(invalid_windows).collect(),
         Command::Transition(_) | Command::Delete(_) | Command::Settings(_) | Command::Token(_) | Command::ControllerStep(_) => {
             Vec::new()
         }
     }
 }
 
-fn violation(document: u32, hold: &HoldSpec, fault: &Invalid) -> types::FieldViolation {
+fn violation(document: u32, hold: &HoldSpec, error: &Invalid) -> types::FieldViolation {
     types::FieldViolation {
         document: Some(document),
-        field: fault.field.clone(),
-        value: fault.value.clone(),
-        rule: fault.rule.clone(),
-        object: Some(reference_out(&ObjectRef::Hold(hold.id.clone()))),
+        field: error.field.clone(),
+        value: error.value.clone(),
+        rule: error.rule.clone(),
+        object: Some((&ObjectRef::Hold(hold.id.clone())).into()),
     }
 }
 
@@ -74,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn windows_that_never_open_are_refused_wherever_they_stand() {
+    fn invalid_windows_are_rejected_even_in_a_batch() {
         assert_eq!(rejection(&put("h", "0 2 * * *", Some("Europe/Berlin"))), None);
         let [zone, cron] = [put("h", "0 2 * * *", Some("Mars/Base")), put("k", "61 2 * * *", None)];
         for bad in [&zone, &cron, &Command::Batch(vec![put("g", "0 2 * * *", None), zone.clone()])] {

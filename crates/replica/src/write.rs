@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tidegate_consensus::limits::PAYLOAD_BYTES_MAX;
-use tidegate_consensus::{AskError, AskRefused, Handle, Priority, ProposeError, Target};
-use tidegate_machine::State;
+use tidegate_consensus::{AskError, AskRefused, Priority, ProposeError, Target};
 use tidegate_machine::settings::CONTROLLER;
 use tidegate_model::{Command, Entry, Principal, RequestId, Seed};
 use tidegate_proto::peer::v1 as wire;
@@ -17,7 +16,8 @@ use tidegate_proto::types::v1 as types;
 use tokio::time::Instant;
 
 use crate::error::{RequestError, Result};
-use crate::limits::{LEADER_WAIT_MAX, OWN_WRITE_WAIT_MAX, WRITE_ATTEMPTS_MAX, WRITE_RETRY_PAUSE};
+use crate::limits::{LEADER_WAIT_MAX, OWN_WRITE_TIMEOUT, WRITE_ATTEMPTS_MAX, WRITE_RETRY_PAUSE};
+use crate::peer::invalid;
 use crate::replica::Replica;
 use crate::{authorship, codec, selectors, windows};
 
@@ -34,34 +34,40 @@ pub struct Write {
     pub command: Command,
 }
 
+impl Write {
+    fn unknown_outcome(&self) -> RequestError {
+        RequestError::UnknownOutcome { request_id: self.request_id.to_string() }
+    }
+}
+
 impl Replica {
     /// Executes a write on the leader, from any node. Fails with the state machine's rejection, or with why there is no result.
     pub async fn write(&self, write: Write) -> Result<types::Outcome> {
-        readable(&write.command)?;
+        check_windows(&write.command)?;
         let write = self.authored(write);
         let deadline = Instant::now() + self.config.write_timeout;
         let result = tokio::select! {
             biased;
-            result = self.offer(&write, deadline) => result?,
-            () = self.drained() => return Err(RequestError::UnknownOutcome { request_id: write.request_id.to_string() }),
+            result = self.submit(&write, deadline) => result?,
+            () = self.drained() => return Err(write.unknown_outcome()),
         };
         let outcome = outcome(result)?;
-        self.see(outcome.config_version).await;
+        self.wait_until_published(outcome.config_version).await;
         Ok(outcome)
     }
 
     /// Best-effort read-your-writes: waits briefly until this node has published `config_version`.
-    async fn see(&self, config_version: u64) {
+    async fn wait_until_published(&self, config_version: u64) {
         let mut versions = self.snapshots.versions();
-        let seen = versions.wait_for(|(_, shown)| *shown >= config_version);
-        let _has_come = tokio::time::timeout(OWN_WRITE_WAIT_MAX, seen).await.is_ok();
+        let seen = versions.wait_for(|(_, published)| *published >= config_version);
+        let _is_published = tokio::time::timeout(OWN_WRITE_TIMEOUT, seen).await.is_ok();
     }
 
     /// Returns what [`write`](Self::write) would return now, without changing anything.
     pub async fn dry_run(&self, write: Write) -> Result<types::Outcome> {
-        readable(&write.command)?;
+        check_windows(&write.command)?;
         let published = self.read_linearizable().await?;
-        self.config.command_versions.gate(&write.command, &published, || self.consensus.status())?;
+        self.config.command_versions.check(&write.command, &published, || self.consensus.status())?;
         let mut entry = self.entry(self.authored(write));
         encode(&entry)?;
         // A fresh id avoids replaying the stored result of an earlier request.
@@ -69,7 +75,7 @@ impl Replica {
         if let Some(rejection) = selectors::rejection(self, &entry).await? {
             return Err(RequestError::Rejected(Box::new(rejection)));
         }
-        let mut state: State = self.whole().await?.state;
+        let mut state = self.whole().await?.state;
         let config_version = state.config_version();
         let index = state.applied_index() + 1;
         let applied = tidegate_machine::apply(&mut state, index, &entry);
@@ -93,32 +99,31 @@ impl Replica {
     }
 
     /// Submits the write to the leader, retrying while it was certainly not executed.
-    async fn offer(&self, write: &Write, deadline: Instant) -> Result<types::Result> {
-        let handle = &self.consensus;
-        let give_up = deadline.min(Instant::now() + LEADER_WAIT_MAX);
-        let mut leadership = handle.leadership();
+    async fn submit(&self, write: &Write, deadline: Instant) -> Result<types::Result> {
+        let retry_deadline = deadline.min(Instant::now() + LEADER_WAIT_MAX);
+        let mut leadership = self.consensus.leadership();
         for _ in 0..WRITE_ATTEMPTS_MAX {
             let leader = *leadership.borrow_and_update();
             let attempt = if leader.is_here {
-                self.propose(handle, write, deadline).await
+                self.propose(write, deadline).await
             } else if leader.leader.is_some() {
-                self.forward(handle, write, deadline).await
+                self.forward(write, deadline).await
             } else {
-                Err(Attempt::NotExecuted)
+                Err(AttemptError::NotExecuted)
             };
             match attempt {
                 Ok(result) => return Ok(result),
-                Err(Attempt::Definite(refusal)) => return Err(refusal),
-                Err(Attempt::NotExecuted) => {}
+                Err(AttemptError::Final(error)) => return Err(error),
+                Err(AttemptError::NotExecuted) => {}
             }
             // Retry when the leader changes, or after a delay.
-            if Instant::now() >= give_up {
+            if Instant::now() >= retry_deadline {
                 break;
             }
-            let pause = if leader.leader.is_some() { WRITE_RETRY_PAUSE } else { LEADER_WAIT_MAX };
-            let until = give_up.min(Instant::now() + pause);
-            let is_over = tokio::time::timeout_at(until, leadership.changed()).await.is_ok_and(|changed| changed.is_err());
-            if is_over {
+            let delay = if leader.leader.is_some() { WRITE_RETRY_PAUSE } else { LEADER_WAIT_MAX };
+            let until = retry_deadline.min(Instant::now() + delay);
+            let is_stopped = tokio::time::timeout_at(until, leadership.changed()).await.is_ok_and(|changed| changed.is_err());
+            if is_stopped {
                 return Err(RequestError::NotReady);
             }
         }
@@ -134,19 +139,19 @@ impl Replica {
             command,
         };
         let deadline = Instant::now() + self.config.write_timeout;
-        self.propose(&self.consensus, &write, deadline).await.ok()
+        self.propose(&write, deadline).await.ok()
     }
 
     /// Proposes on this node.
-    async fn propose(&self, handle: &Handle, write: &Write, deadline: Instant) -> Result<types::Result, Attempt> {
-        self.begin(handle, deadline).await;
-        self.propose_now(handle, write, deadline).await
+    async fn propose(&self, write: &Write, deadline: Instant) -> Result<types::Result, AttemptError> {
+        self.set_initial_version(deadline).await;
+        self.propose_now(write, deadline).await
     }
 
     /// Proposes without setting the initial cluster version first.
-    pub(crate) async fn propose_now(&self, handle: &Handle, write: &Write, deadline: Instant) -> Result<types::Result, Attempt> {
-        let published = self.published().map_err(Attempt::Definite)?;
-        let allowed = match self.config.command_versions.gate(&write.command, &published, || handle.status()) {
+    pub(crate) async fn propose_now(&self, write: &Write, deadline: Instant) -> Result<types::Result, AttemptError> {
+        let published = self.published()?;
+        let allowed = match self.config.command_versions.check(&write.command, &published, || self.consensus.status()) {
             Ok(()) => match self.precondition.get().and_then(Weak::upgrade) {
                 Some(precondition) => precondition.check(&write.command).await,
                 None => Err(RequestError::NotReady),
@@ -155,88 +160,80 @@ impl Replica {
         };
         if let Err(error) = allowed {
             // A retry of an executed write gets its stored result, even if the checks fail now.
-            let whole = self.whole().await.map_err(Attempt::Definite)?;
-            if whole.state.requests().get(&write.principal, &write.request_id).is_none() {
-                return Err(Attempt::Definite(error));
+            if self.whole().await?.state.requests().get(&write.principal, &write.request_id).is_none() {
+                return Err(AttemptError::Final(error));
             }
         }
         let entry = self.entry(write.clone());
-        let payload = encode(&entry).map_err(Attempt::Definite)?;
-        if let Some(rejection) = selectors::rejection(self, &entry).await.map_err(Attempt::Definite)? {
+        let payload = encode(&entry)?;
+        if let Some(rejection) = selectors::rejection(self, &entry).await? {
             return Ok(types::Result { kind: Some(types::result::Kind::Rejection(rejection)) });
         }
-        match handle.propose(payload, priority(&write.command), deadline).await {
+        match self.consensus.propose(payload, priority(&write.command), deadline).await {
             Ok(proposed) => codec::decode_result(&proposed.response).map_err(|_| {
                 // Only a poisoned state machine returns anything else. The entry is committed.
-                Attempt::Definite(RequestError::UnknownOutcome { request_id: write.request_id.to_string() })
+                AttemptError::Final(write.unknown_outcome())
             }),
-            Err(ProposeError::NotLeader { .. }) => Err(Attempt::NotExecuted),
-            Err(error) => Err(Attempt::Definite(RequestError::of_proposal(&error, write.request_id.as_str()))),
+            Err(ProposeError::NotLeader { .. }) => Err(AttemptError::NotExecuted),
+            Err(error) => Err(AttemptError::Final(RequestError::of_proposal(&error, write.request_id.as_str()))),
         }
     }
 
     /// Forwards the write to the leader.
-    async fn forward(&self, handle: &Handle, write: &Write, deadline: Instant) -> Result<types::Result, Attempt> {
+    async fn forward(&self, write: &Write, deadline: Instant) -> Result<types::Result, AttemptError> {
         let request_id = write.request_id.as_str();
         let timeout = deadline.saturating_duration_since(Instant::now());
-        let question = wire::Write {
+        let forwarded = wire::Write {
             principal: write.principal.to_string(),
             auth_epoch: write.auth_epoch,
             request_id: request_id.to_owned(),
-            command: Some(codec::command_out(&write.command)),
+            command: Some((&write.command).into()),
             timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),
         };
-        let request = codec::encode_question(wire::question::Kind::Write(question));
+        let request = codec::encode_question(wire::question::Kind::Write(forwarded));
         if request.len() > PAYLOAD_BYTES_MAX {
             // Report `TOO_LARGE` here, because the request may not even reach the leader.
-            encode(&self.entry(write.clone())).map_err(Attempt::Definite)?;
+            encode(&self.entry(write.clone()))?;
         }
-        let answer = match handle.ask(Target::Leader, request, deadline).await {
-            Ok(answer) => answer,
+        let response = match self.consensus.ask(Target::Leader, request, deadline).await {
+            Ok(response) => response,
             Err(AskError::NotDelivered { .. } | AskError::Refused { refused: AskRefused::NotLeader { .. }, .. }) => {
-                return Err(Attempt::NotExecuted);
+                return Err(AttemptError::NotExecuted);
             }
-            Err(error) => return Err(Attempt::Definite(RequestError::of_ask(&error, request_id))),
+            Err(error) => return Err(AttemptError::Final(RequestError::of_ask(&error, request_id))),
         };
-        match codec::decode_answer(&answer) {
+        match codec::decode_answer(&response) {
             Some(wire::answer::Kind::Result(result)) => Ok(result),
-            Some(wire::answer::Kind::Refused(refused)) => Err(Attempt::Definite(codec::refusal_in(refused, request_id))),
+            Some(wire::answer::Kind::Refused(refused)) => Err(AttemptError::Final(codec::refusal_in(refused, request_id))),
             // The response is unreadable, so the write may have been executed.
-            Some(_) | None => Err(Attempt::Definite(RequestError::UnknownOutcome { request_id: request_id.to_owned() })),
+            Some(_) | None => Err(AttemptError::Final(write.unknown_outcome())),
         }
     }
 
     /// Executes a forwarded write. It is never forwarded a second time.
     pub(crate) async fn write_forwarded(&self, write: wire::Write) -> Result<wire::answer::Kind, AskRefused> {
-        let invalid = |reason: String| AskRefused::Invalid { reason };
-        let command = write.command.ok_or_else(|| invalid("no command".to_owned()))?;
+        let command = write.command.ok_or_else(|| invalid("no command"))?;
         let timeout = Duration::from_millis(write.timeout_ms).min(self.config.write_timeout);
         let write = Write {
-            principal: Principal::new(&write.principal).map_err(|error| invalid(error.to_string()))?,
+            principal: Principal::new(&write.principal).map_err(invalid)?,
             auth_epoch: write.auth_epoch,
-            request_id: RequestId::new(&write.request_id).map_err(|error| invalid(error.to_string()))?,
-            command: codec::command_in(command).map_err(|error| invalid(error.to_string()))?,
+            request_id: RequestId::new(&write.request_id).map_err(invalid)?,
+            command: codec::command_in(command).map_err(invalid)?,
         };
         if write.principal.as_str() == CONTROLLER {
-            return Err(invalid("the controller proposes on the leader itself".to_owned()));
+            return Err(invalid("controller steps cannot be forwarded"));
         }
         // The forwarding node may run an older build.
         let write = self.authored(write);
-        let handle = &self.consensus;
         let attempt = tokio::select! {
             biased;
-            attempt = self.propose(handle, &write, Instant::now() + timeout) => attempt,
-            () = self.drained() => {
-                Err(Attempt::Definite(RequestError::UnknownOutcome { request_id: write.request_id.to_string() }))
-            }
+            attempt = self.propose(&write, Instant::now() + timeout) => attempt,
+            () = self.drained() => Err(AttemptError::Final(write.unknown_outcome())),
         };
         match attempt {
             Ok(result) => Ok(wire::answer::Kind::Result(result)),
-            Err(Attempt::NotExecuted) => {
-                let leader = handle.leadership().borrow().leader;
-                Err(AskRefused::NotLeader { leader })
-            }
-            Err(Attempt::Definite(refusal)) => Ok(wire::answer::Kind::Refused(codec::refusal_out(refusal))),
+            Err(AttemptError::NotExecuted) => Err(AskRefused::NotLeader { leader: self.consensus.leadership().borrow().leader }),
+            Err(AttemptError::Final(error)) => Ok(wire::answer::Kind::Refused(codec::refusal_out(error))),
         }
     }
 }
@@ -249,16 +246,22 @@ fn encode(entry: &Entry) -> Result<Bytes> {
 }
 
 /// Rejects holds whose window would never open; see [`windows`].
-fn readable(command: &Command) -> Result<()> {
+fn check_windows(command: &Command) -> Result<()> {
     windows::rejection(command).map_or(Ok(()), |rejection| Err(RequestError::Rejected(Box::new(rejection))))
 }
 
 /// Why an attempt has no result.
-pub(crate) enum Attempt {
+pub(crate) enum AttemptError {
     /// The write was certainly not executed, and can be retried.
     NotExecuted,
     /// The error to return to the caller.
-    Definite(RequestError),
+    Final(RequestError),
+}
+
+impl From<RequestError> for AttemptError {
+    fn from(error: RequestError) -> Self {
+        Self::Final(error)
+    }
 }
 
 /// When disk space is low, only commands that stop rollouts or free space are accepted.

@@ -9,7 +9,7 @@ use tidegate_replica::limits::PEER_QUESTION_MAX;
 use tokio::time::Instant;
 
 use crate::config::Config;
-use crate::limits::{BOOTSTRAP_PAUSE, WAITING_NOTICE};
+use crate::limits::{BOOTSTRAP_LOG_INTERVAL, BOOTSTRAP_RETRY_DELAY};
 
 /// What a node outside any cluster waits for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,10 +32,10 @@ impl Waiting {
 }
 
 /// Runs until this node is a member, and logs what it waits for.
-pub(crate) async fn run(config: Config, handle: Handle, membership: Arc<Membership>) {
+pub(crate) async fn run(config: Config, consensus: Handle, membership: Arc<Membership>) {
     let (mut notice_at, mut cluster_exists) = (Instant::now(), false);
     loop {
-        if handle.status().is_member() {
+        if consensus.status().is_member() {
             return;
         }
         let peers = &config.bootstrap;
@@ -46,31 +46,31 @@ pub(crate) async fn run(config: Config, handle: Handle, membership: Arc<Membersh
             Some(_) => Waiting::FirstNode,
         };
         if waiting == Waiting::OtherNodes
-            && let Some(members) = discover_all(&handle, peers).await
+            && let Some(members) = discover_all(&consensus, peers).await
         {
             match membership.initialize_with(members).await {
                 Ok(_) => return,
-                Err(refusal) if refusal.code() == "ALREADY_INITIALIZED" => {
+                Err(error) if error.code() == "ALREADY_INITIALIZED" => {
                     (notice_at, cluster_exists) = (Instant::now(), true);
                     continue;
                 }
-                Err(refusal) => tracing::warn!(code = refusal.code(), "the cluster could not be initialized yet"),
+                Err(error) => tracing::warn!(code = error.code(), "cannot initialize the cluster; retrying"),
             }
         }
         if Instant::now() >= notice_at {
-            notice_at = Instant::now() + WAITING_NOTICE;
+            notice_at = Instant::now() + BOOTSTRAP_LOG_INTERVAL;
             tracing::info!(waits_for = waiting.describe(), "this node is in no cluster yet");
         }
-        tokio::time::sleep(BOOTSTRAP_PAUSE).await;
+        tokio::time::sleep(BOOTSTRAP_RETRY_DELAY).await;
     }
 }
 
 /// One member per listed address, if all respond. If stale DNS resolves two names to one node, it appears twice and
 /// initialization rejects the list, instead of forming a smaller cluster.
-async fn discover_all(handle: &Handle, peers: &[String]) -> Option<Vec<Member>> {
+async fn discover_all(consensus: &Handle, peers: &[String]) -> Option<Vec<Member>> {
     let mut members = Vec::new();
     for peer in BTreeSet::from_iter(peers) {
-        members.push(handle.discover(peer, Instant::now() + PEER_QUESTION_MAX).await.ok()?);
+        members.push(consensus.discover(peer, Instant::now() + PEER_QUESTION_MAX).await.ok()?);
     }
     Some(members)
 }

@@ -24,10 +24,11 @@ pub enum StartFailure {
     #[error(transparent)]
     Listen(#[from] BindError),
     /// The data directory cannot be used.
-    #[error("cannot use the data folder {}", folder.display())]
+    #[error("cannot use the data directory {}", dir.display())]
+    // RENAME: DataDir
     Folder {
         /// The directory.
-        folder: PathBuf,
+        dir: PathBuf,
         /// The cause.
         #[source]
         source: std::io::Error,
@@ -39,13 +40,13 @@ pub enum StartFailure {
     #[error("cannot use protocols.cup_keys")]
     CupKey(#[from] CupKeyError),
     /// Another process has locked the data directory.
-    #[error("the data folder {} is in use by another process", folder.display())]
+    #[error("the data directory {} is in use by another process", dir.display())]
     InUse {
         /// The directory.
-        folder: PathBuf,
+        dir: PathBuf,
     },
     /// A Raft thread cannot be spawned.
-    #[error("cannot start the thread of consensus")]
+    #[error("cannot start a Raft thread")]
     Thread(#[source] std::io::Error),
     /// Not even an empty journal can be opened.
     #[error("cannot open the journal")]
@@ -69,6 +70,7 @@ pub enum Failure {
     EventLog(#[source] Fault),
     /// The log contains an entry that this build cannot apply.
     #[error("{reason}")]
+    // RENAME: UnsupportedEntry
     NotUnderstood {
         /// Which entry, and why.
         reason: String,

@@ -19,14 +19,14 @@ pub const COPY_BUFFER_BYTES: usize = 1024 * 1024;
 /// Directory depth to which a journal is copied; its database uses two levels. Deeper files are skipped.
 pub const COPY_DEPTH_MAX: usize = 4;
 /// Delay between attempts to reach the nodes in `cluster.bootstrap`.
-pub const BOOTSTRAP_PAUSE: Duration = Duration::from_millis(250);
+pub const BOOTSTRAP_RETRY_DELAY: Duration = Duration::from_millis(250);
 /// Interval at which a node logs that it is not in a cluster yet.
-pub const WAITING_NOTICE: Duration = Duration::from_secs(10);
+pub const BOOTSTRAP_LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// Timeout of the leadership transfer at shutdown. Then the other nodes hold an election.
-pub const HANDOVER_WAIT_MAX: Duration = Duration::from_secs(2);
+pub const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long writes may stay pending at shutdown, after the leadership transfer. Then they fail with `UNKNOWN_OUTCOME`.
-pub const DRAIN_WRITE_MAX: Duration = Duration::from_secs(1);
+pub const WRITE_DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long shutdown waits for the log and journal threads. Then the process exits anyway.
-pub const THREADS_WAIT_MAX: Duration = Duration::from_secs(5);
+pub const THREAD_EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Range of `payloads.gc_grace`. Other values are refused.
 pub const PAYLOAD_GC_GRACE: std::ops::RangeInclusive<Duration> = Duration::from_secs(10)..=Duration::from_hours(3_650 * 24);

@@ -11,7 +11,7 @@ use crate::failure::StartFailure;
 
 /// A listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Side {
+enum ListenerKind {
     /// Devices.
     Device,
     /// Operators and edges.
@@ -22,11 +22,11 @@ pub(crate) enum Side {
     Status,
 }
 
-impl Side {
+impl ListenerKind {
     const ALL: [Self; 4] = [Self::Device, Self::Admin, Self::Peer, Self::Status];
 
     /// Its name in settings and logs.
-    pub(crate) fn name(self) -> &'static str {
+    fn name(self) -> &'static str {
         match self {
             Self::Device => "device",
             Self::Admin => "admin",
@@ -61,8 +61,8 @@ impl Side {
         });
         let clients = match (&files.ca, files.is_client_required) {
             (None, _) => ClientCertificates::Ignored,
-            (Some(authority), false) => ClientCertificates::Optional { authority: authority.clone() },
-            (Some(authority), true) => ClientCertificates::Required { authority: authority.clone() },
+            (Some(ca), false) => ClientCertificates::Optional { authority: ca.clone() },
+            (Some(ca), true) => ClientCertificates::Required { authority: ca.clone() },
         };
         let protocols = self.protocols().iter().map(|&name| name.to_owned()).collect();
         (ListenTls { identity, clients, protocols }, connect)
@@ -72,10 +72,10 @@ impl Side {
 /// The networks of all listeners, with their certificates.
 pub(crate) fn networks(config: &Config, platform: &Platform) -> Result<Networks, StartFailure> {
     let mut networks = Networks::plain(platform);
-    for side in Side::ALL {
-        let Some(files) = side.files(&config.tls) else { continue };
-        let (listen, connect) = side.settings(files);
-        let listener = side.name();
+    for kind in ListenerKind::ALL {
+        let Some(files) = kind.files(&config.tls) else { continue };
+        let (listen, connect) = kind.settings(files);
+        let listener = kind.name();
         let added = networks.add_tls(platform, listener, listen, connect);
         added.map_err(|error| StartFailure::Tls { listener, source: Box::new(error) })?;
     }
@@ -85,42 +85,36 @@ pub(crate) fn networks(config: &Config, platform: &Platform) -> Result<Networks,
 /// Reloads all certificates from the files in `tls`.
 pub(crate) fn reload(networks: &Networks, tls: &Tls) {
     networks.reload(|listener| {
-        let side = Side::ALL.into_iter().find(|side| side.name() == listener);
-        match side.and_then(|side| Some(side.settings(side.files(tls)?))) {
+        let kind = ListenerKind::ALL.into_iter().find(|kind| kind.name() == listener);
+        match kind.and_then(|kind| Some(kind.settings(kind.files(tls)?))) {
             Some((listen, connect)) => (Some(listen), connect),
-            None => (None, None), // Its TLS ends with the next start.
+            None => (None, None), // Disabling TLS needs a restart.
         }
     });
 }
 
 /// Checks the files and directories that `config` refers to, without creating anything or binding an address.
 #[must_use]
+// RENAME: check_files
 pub fn problems(config: &Config, merged: &Fragment, platform: &Platform) -> Vec<Problem> {
-    let problem = |key: &str, rule: String| {
-        let sourced = merged.get(key);
-        Problem {
-            origin: sourced.map(|sourced| sourced.origin.clone()),
-            setting: key.to_owned(),
-            value: sourced.map(|sourced| sourced.raw.to_string()),
-            rule,
-        }
-    };
-    let folder = can_hold_files(&config.data_dir).err();
-    let mut problems: Vec<Problem> =
-        folder.into_iter().map(|error| problem("node.data_dir", format!("cannot be made or written to: {error}"))).collect();
+    let dir_error = can_hold_files(&config.data_dir).err();
+    let mut problems: Vec<Problem> = dir_error
+        .into_iter()
+        .map(|error| merged.problem("node.data_dir", format!("cannot be created or written to: {error}")))
+        .collect();
     let webhooks = config.webhooks_file.as_ref().and_then(|file| Webhooks::read(&*platform.vfs, file).err());
-    problems.extend(webhooks.map(|error| problem("webhooks.file", error.to_string())));
-    for side in Side::ALL {
-        let Some(files) = side.files(&config.tls) else { continue };
-        let (listen, connect) = side.settings(files);
+    problems.extend(webhooks.map(|error| merged.problem("webhooks.file", error.to_string())));
+    for kind in ListenerKind::ALL {
+        let Some(files) = kind.files(&config.tls) else { continue };
+        let (listen, connect) = kind.settings(files);
         for defect in listen.defects(connect.as_ref(), &platform.vfs, &platform.clock) {
             let name = match defect.part {
                 Part::Certificate => "cert",
                 Part::Key => "key",
-                Part::Authority if side == Side::Admin => "client_ca",
+                Part::Authority if kind == ListenerKind::Admin => "client_ca",
                 Part::Authority => "ca",
             };
-            problems.push(problem(&format!("tls.{}.{name}", side.name()), defect.rule));
+            problems.push(merged.problem(&format!("tls.{}.{name}", kind.name()), defect.rule));
         }
     }
     problems

@@ -26,6 +26,7 @@ use crate::limits::{COPY_BUFFER_BYTES, COPY_DEPTH_MAX};
 const PRINCIPAL: &str = "offline";
 
 /// Where a node stores uploaded files. With a bucket, it copies them from there into the bucket.
+// RENAME: PAYLOADS_DIR
 pub const PAYLOADS_FOLDER: &str = tidegate_payloads::STORE_FOLDER;
 
 /// Options of a restore or recovery. The default leaves the state unchanged and copies the files.
@@ -47,17 +48,18 @@ pub enum NewEpochError {
     Backup(#[from] BackupError),
     /// The old data directory cannot be read, or the new one cannot be created.
     #[error(transparent)]
+    // RENAME: DataDir
     Folder(#[from] OfflineError),
     /// The new data directory is not empty.
-    #[error("the data folder {} must be empty or missing, it holds {found}", folder.display())]
+    #[error("the data directory {} must be empty or missing, but contains {found}", dir.display())]
     NotEmpty {
         /// The directory.
-        folder: PathBuf,
+        dir: PathBuf,
         /// Its first entry.
         found: String,
     },
     /// The source belongs to another cluster than the configured one.
-    #[error("the configuration names cluster {configured:032x}, what is read belongs to cluster {found:032x}")]
+    #[error("the configuration names cluster {configured:032x}, but the source belongs to cluster {found:032x}")]
     OtherCluster {
         /// The cluster of `cluster.name`.
         configured: u128,
@@ -65,7 +67,7 @@ pub enum NewEpochError {
         found: u128,
     },
     /// An address that would be advertised has port 0, which changes with each start.
-    #[error("{setting} is {address}, must have a port: it is recorded as where node {node} is found in the new epoch")]
+    #[error("{setting} is {address}, must have a port: node {node} advertises it in the new epoch")]
     NoPort {
         /// The setting that has to name a port.
         setting: &'static str,
@@ -79,12 +81,13 @@ pub enum NewEpochError {
     Epoch(#[from] EpochError),
     /// The log holds an entry of a newer build.
     #[error("{reason}")]
+    // RENAME: UnsupportedEntry
     NotUnderstood {
         /// Which, and why.
         reason: String,
     },
     /// The new journal cannot be created.
-    #[error("cannot make the journal")]
+    #[error("cannot create the journal")]
     Journal(#[from] JournalError),
     /// An uploaded file cannot be read or written. The next attempt continues the copy.
     #[error("cannot copy the uploaded files")]
@@ -133,6 +136,7 @@ pub struct StoppedNode {
     /// Its epoch.
     pub epoch: u64,
     /// Log and snapshot.
+    // RENAME: log
     pub left: OfflineState,
     /// The config version after replaying the log.
     pub config_version: u64,
@@ -151,65 +155,64 @@ pub fn restore(config: &Config, platform: &Platform, path: &Path, options: Optio
     let new = NewEpoch { as_of, ..new_epoch(config, platform, Origin::Restored, reason, &options) };
     // Validate before writing anything.
     begin_epoch(&state, &new)?;
-    make_folder(&*platform.vfs, &config.data_dir)?;
+    create_data_dir(&*platform.vfs, &config.data_dir)?;
     let missing = copy_files(config, platform, &state, &backup::files_of(path), options)?;
-    let journal = Journal::open(&journal_of(&config.data_dir), JournalBounds::initial())?;
+    let journal = Journal::open(&journal_dir(&config.data_dir), JournalBounds::initial())?;
     let (mut writer, journal) = journal::open_inline(journal);
-    writer.jumped(state.applied_index());
-    found(config, platform, &state, &new, &mut writer, &journal, missing)
+    writer.snapshot_installed(state.applied_index());
+    write_epoch(config, platform, &state, &new, &mut writer, &journal, missing)
 }
 
 /// Creates the data directory of `config` from the one at `from`: its snapshot, its entire log (including entries not known to be
 /// committed), its journal and its files.
 pub fn recover(config: &Config, platform: &Platform, from: &Path, options: Options<'_>) -> Result<NewCluster, NewEpochError> {
-    let folder = Folder::open(Arc::clone(&platform.vfs), from)?;
-    check_cluster(config, folder.cluster_id())?;
+    let dir = Folder::open(Arc::clone(&platform.vfs), from)?;
+    check_cluster(config, dir.cluster_id())?;
     check_addresses(config)?;
     // Replay in memory first, to find all errors before writing anything.
-    let (remains, application) = look(&folder, Journal::in_memory(JournalBounds::initial()))?;
-    let last = remains.left.last_index;
-    let reason = format!("what node {} had left in epoch {}: entry {last}", remains.node, remains.epoch);
+    let (summary, application) = replay_in_memory(&dir)?;
+    let last = summary.left.last_index;
+    let reason = format!("what node {} had left in epoch {}: entry {last}", summary.node, summary.epoch);
     let new = new_epoch(config, platform, Origin::Recovered, reason, &options);
     begin_epoch(application.state(), &new)?;
-    make_folder(&*platform.vfs, &config.data_dir)?;
+    create_data_dir(&*platform.vfs, &config.data_dir)?;
     let missing = copy_files(config, platform, application.state(), &from.join(PAYLOADS_FOLDER), options)?;
     drop(application);
-    copy_folder(&*platform.vfs, &journal_of(from), &journal_of(&config.data_dir), COPY_DEPTH_MAX)?;
-    let (writer, journal) = journal::open_inline(Journal::open(&journal_of(&config.data_dir), JournalBounds::initial())?);
-    let mut application = application_of(&folder, writer);
-    folder.replay(GROUP, &mut application)?;
+    copy_dir(&*platform.vfs, &journal_dir(from), &journal_dir(&config.data_dir), COPY_DEPTH_MAX)?;
+    let (writer, journal) = journal::open_inline(Journal::open(&journal_dir(&config.data_dir), JournalBounds::initial())?);
+    let mut application = application_of(&dir, writer);
+    dir.replay(GROUP, &mut application)?;
     let state = application.state().clone();
-    found(config, platform, &state, &new, application.journal(), &journal, missing)
+    write_epoch(config, platform, &state, &new, application.journal(), &journal, missing)
 }
 
 /// Reads and verifies a stopped node's data directory. The only change is that its log records being opened, as at any start.
+// RENAME: inspect
 pub fn remains(platform: &Platform, from: &Path) -> Result<(StoppedNode, State), NewEpochError> {
-    let folder = Folder::open(Arc::clone(&platform.vfs), from)?;
-    look(&folder, Journal::in_memory(JournalBounds::initial()))
-        .map(|(remains, application)| (remains, application.state().clone()))
+    let dir = Folder::open(Arc::clone(&platform.vfs), from)?;
+    replay_in_memory(&dir).map(|(summary, application)| (summary, application.state().clone()))
 }
 
-fn application_of(folder: &Folder, writer: journal::JournalWriter) -> ReplicatedState {
-    ReplicatedState::new(folder.cluster_id(), folder.epoch(), writer, None)
+fn application_of(dir: &Folder, writer: journal::JournalWriter) -> ReplicatedState {
+    ReplicatedState::new(dir.cluster_id(), dir.epoch(), writer, None)
 }
 
-fn look(folder: &Folder, journal: Journal) -> Result<(StoppedNode, ReplicatedState), NewEpochError> {
-    let (writer, _books) = journal::open_inline(journal);
-    let mut application = application_of(folder, writer);
-    let snapshots = Arc::clone(application.snapshots());
-    let left = folder.replay(GROUP, &mut application)?;
-    if let Some(reason) = snapshots.poison_reason() {
+fn replay_in_memory(dir: &Folder) -> Result<(StoppedNode, ReplicatedState), NewEpochError> {
+    let (writer, _reader) = journal::open_inline(Journal::in_memory(JournalBounds::initial()));
+    let mut application = application_of(dir, writer);
+    let left = dir.replay(GROUP, &mut application)?;
+    if let Some(reason) = application.snapshots().poison_reason() {
         return Err(NewEpochError::NotUnderstood { reason: reason.to_owned() });
     }
     let state = application.state();
-    let remains = StoppedNode {
-        node: folder.node(),
-        epoch: folder.epoch(),
+    let summary = StoppedNode {
+        node: dir.node(),
+        epoch: dir.epoch(),
         left,
         config_version: state.config_version(),
         objects: state.catalog().len(),
     };
-    Ok((remains, application))
+    Ok((summary, application))
 }
 
 fn new_epoch(config: &Config, platform: &Platform, origin: Origin, reason: String, options: &Options<'_>) -> NewEpoch {
@@ -233,12 +236,12 @@ fn check_cluster(config: &Config, found: u128) -> Result<(), NewEpochError> {
 
 /// The addresses that the node will advertise, each with its listen setting.
 fn addresses(config: &Config) -> [(&'static str, String); 3] {
-    let told =
-        |advertised: &Option<String>, listens: std::net::SocketAddr| advertised.clone().unwrap_or_else(|| listens.to_string());
+    let address =
+        |advertised: &Option<String>, bound: std::net::SocketAddr| advertised.clone().unwrap_or_else(|| bound.to_string());
     let (advertise, listen) = (&config.advertise, &config.listen);
     [
-        ("listen.admin", told(&advertise.admin, listen.admin)),
-        ("listen.device", told(&advertise.device, listen.device)),
+        ("listen.admin", address(&advertise.admin, listen.admin)),
+        ("listen.device", address(&advertise.device, listen.device)),
         ("listen.peer", config.peer_addr()),
     ]
 }
@@ -253,7 +256,7 @@ fn check_addresses(config: &Config) -> Result<(), NewEpochError> {
 }
 
 /// Writes the new epoch: the audit record first, the directory's identity last.
-fn found(
+fn write_epoch(
     config: &Config,
     platform: &Platform,
     state: &State,
@@ -264,16 +267,16 @@ fn found(
 ) -> Result<NewCluster, NewEpochError> {
     let (next, applied) = begin_epoch(state, new)?;
     // There is no peer to backfill from.
-    writer.give_up();
+    writer.skip_gap();
     writer.write(Rows::of(applied, next.config_version(), *next.settings()));
-    writer.give_up();
+    writer.skip_gap();
     journal.flush()?;
     let [(_, admin), (_, device), _] = addresses(config);
     let settings = config.consensus_settings(admin, device);
     let frozen = FrozenState::new(next.clone(), config.cluster_id);
-    let me = offline::found(&settings, platform, next.applied_index(), &frozen)?;
+    let member = offline::found(&settings, platform, next.applied_index(), &frozen)?;
     Ok(NewCluster {
-        node: me.id,
+        node: member.id,
         epoch_before: state.epoch(),
         epoch: next.epoch(),
         config_version_before: state.config_version(),
@@ -317,25 +320,25 @@ fn copy_files(
     Ok(missing)
 }
 
-fn journal_of(folder: &Path) -> PathBuf {
-    folder.join("journal")
+fn journal_dir(dir: &Path) -> PathBuf {
+    dir.join("journal")
 }
 
 /// Creates an empty data directory. Uploaded files from an interrupted attempt may remain: they are content-addressed.
-fn make_folder(vfs: &dyn Vfs, folder: &Path) -> Result<(), NewEpochError> {
-    let failed = |source| NewEpochError::Copy { path: folder.to_owned(), source };
-    vfs.create_dir_all(folder).map_err(failed)?;
-    match vfs.read_dir(folder).map_err(failed)?.into_iter().find(|name| name != PAYLOADS_FOLDER && name != "lost+found") {
+fn create_data_dir(vfs: &dyn Vfs, dir: &Path) -> Result<(), NewEpochError> {
+    let failed = |source| NewEpochError::Copy { path: dir.to_owned(), source };
+    vfs.create_dir_all(dir).map_err(failed)?;
+    match vfs.read_dir(dir).map_err(failed)?.into_iter().find(|name| name != PAYLOADS_FOLDER && name != "lost+found") {
         None => {
-            vfs.make_private(folder, &|name| name == PAYLOADS_FOLDER);
+            vfs.make_private(dir, &|name| name == PAYLOADS_FOLDER);
             Ok(())
         }
-        Some(found) => Err(NewEpochError::NotEmpty { folder: folder.to_owned(), found }),
+        Some(found) => Err(NewEpochError::NotEmpty { dir: dir.to_owned(), found }),
     }
 }
 
 /// Copies a directory if it exists. Nothing is synced, because the journal is derived data.
-fn copy_folder(vfs: &dyn Vfs, from: &Path, to: &Path, depth: usize) -> Result<(), NewEpochError> {
+fn copy_dir(vfs: &dyn Vfs, from: &Path, to: &Path, depth: usize) -> Result<(), NewEpochError> {
     let failed = |source| NewEpochError::Copy { path: from.to_owned(), source };
     if !vfs.exists(from).map_err(failed)? || depth == 0 {
         return Ok(());
@@ -345,7 +348,7 @@ fn copy_folder(vfs: &dyn Vfs, from: &Path, to: &Path, depth: usize) -> Result<()
         let (from, to) = (from.join(&name), to.join(&name));
         // Only a directory can be listed.
         if vfs.read_dir(&from).is_ok() {
-            copy_folder(vfs, &from, &to, depth - 1)?;
+            copy_dir(vfs, &from, &to, depth - 1)?;
         } else {
             copy_file(vfs, &from, &to).map_err(|source| NewEpochError::Copy { path: from, source })?;
         }

@@ -22,10 +22,10 @@ use tokio::time::Instant;
 use crate::config::{Config, Tls};
 use crate::failure::{Failure, StartFailure};
 use crate::launcher::{RaftThreads, TestOverrides};
-use crate::limits::{DRAIN_WRITE_MAX, HANDOVER_WAIT_MAX, THREADS_WAIT_MAX};
+use crate::limits::{LEADER_TRANSFER_TIMEOUT, THREAD_EXIT_TIMEOUT, WRITE_DRAIN_TIMEOUT};
 use crate::metrics::Metrics;
 use crate::services::{Services, Wiring};
-use crate::threads::Tracked;
+use crate::threads::TrackingSpawner;
 use crate::{bootstrap, networks};
 
 /// A starting node. Boxed, like [`tidegate_consensus::Starting`], so that it is compiled in this crate and not in each caller.
@@ -38,42 +38,42 @@ pub struct Node {
     drain: Duration,
     device_addr: SocketAddr,
     admin_addr: SocketAddr,
-    status_addr: Option<SocketAddr>,
     networks: Arc<Networks>,
     shell: Shell,
-    threads: Arc<Tracked>,
+    threads: Arc<TrackingSpawner>,
     /// Keeps other processes out of the data directory. The Raft log's own lock does not cover the journal.
     _lock: Arc<dyn VfsFile>,
 }
 
 /// Creates and locks the data directory.
 fn lock(config: &Config, platform: &Platform) -> Result<Arc<dyn VfsFile>, StartFailure> {
-    let folder = &config.data_dir;
-    let failed = |source| StartFailure::Folder { folder: folder.clone(), source };
-    platform.vfs.create_dir_all(folder).map_err(failed)?;
-    let taken = take_folder(&*platform.vfs, folder, "server.lock").map_err(failed)?;
-    taken.ok_or_else(|| StartFailure::InUse { folder: folder.clone() })
+    let dir = &config.data_dir;
+    let failed = |source| StartFailure::Folder { dir: dir.clone(), source };
+    platform.vfs.create_dir_all(dir).map_err(failed)?;
+    let lock = take_folder(&*platform.vfs, dir, "server.lock").map_err(failed)?;
+    lock.ok_or_else(|| StartFailure::InUse { dir: dir.clone() })
 }
 
 impl Node {
     /// Starts a node. After an error nothing keeps running.
     pub fn start(config: Config, platform: Platform) -> NodeStarting {
-        Box::pin(Self::start_as(config, platform, TestOverrides::none()))
+        Box::pin(Self::start_with(config, platform, TestOverrides::none()))
     }
 
     /// Starts a node with deliberate defects or a simulated version, for tests.
     #[cfg(feature = "testing")]
-    pub fn start_altered(config: Config, platform: Platform, altered: TestOverrides) -> NodeStarting {
-        Box::pin(Self::start_as(config, platform, altered))
+    // RENAME: start_with_overrides
+    pub fn start_altered(config: Config, platform: Platform, overrides: TestOverrides) -> NodeStarting {
+        Box::pin(Self::start_with(config, platform, overrides))
     }
 
-    async fn start_as(config: Config, platform: Platform, altered: TestOverrides) -> Result<Self, StartFailure> {
+    async fn start_with(config: Config, platform: Platform, overrides: TestOverrides) -> Result<Self, StartFailure> {
         let lock = lock(&config, &platform)?;
         let journal = Journal::open(&config.data_dir.join("journal"), JournalBounds::initial())?;
-        let threads = Arc::new(Tracked::new(Arc::clone(&platform.spawner)));
+        let threads = Arc::new(TrackingSpawner::new(Arc::clone(&platform.spawner)));
         let platform = Platform { spawner: Arc::clone(&threads) as Arc<dyn Spawner>, ..platform };
         let networks = Arc::new(networks::networks(&config, &platform)?);
-        let keys = config.cup_keys.as_ref().map(|folder| read_cup_keys(&*platform.vfs, folder));
+        let keys = config.cup_keys.as_ref().map(|dir| read_cup_keys(&*platform.vfs, dir));
         let cup_keys = keys.transpose()?.unwrap_or_default();
         let at = &config.listen;
         let listeners = Listeners::bind(&networks, at.device, at.admin, at.status).await?;
@@ -81,7 +81,7 @@ impl Node {
         let status_addr = listeners.status.as_ref().map(|status| status.address);
 
         let advertised = |set: &Option<String>, bound: SocketAddr| set.clone().unwrap_or_else(|| bound.to_string());
-        let (raft_threads, tls) = (RaftThreads::start(altered).map_err(StartFailure::Thread)?, Arc::clone(&networks));
+        let (raft_threads, tls) = (RaftThreads::start(overrides).map_err(StartFailure::Thread)?, Arc::clone(&networks));
         let shell = Shell::new(Arc::clone(&platform.spawner));
         let wiring = Wiring {
             platform,
@@ -95,8 +95,7 @@ impl Node {
             certificates: Box::new(move || tls.expiries()),
         };
         let (services, drain) = (Services::start(&config, wiring, &raft_threads).await?, config.limits.drain);
-        let node =
-            Self { services, raft_threads, drain, device_addr, admin_addr, status_addr, networks, shell, threads, _lock: lock };
+        let node = Self { services, raft_threads, drain, device_addr, admin_addr, networks, shell, threads, _lock: lock };
         node.serve(&config, listeners, cup_keys);
         let (consensus, membership) = (node.services.replica.consensus.clone(), Arc::clone(&node.services.membership));
         node.services.tasks.spawn("bootstrap", bootstrap::run(config, consensus, membership));
@@ -105,7 +104,7 @@ impl Node {
             device = %device_addr,
             admin = %admin_addr,
             peer = %node.services.peer_addr(),
-            status = node.status_addr.map(tracing::field::display),
+            status = status_addr.map(tracing::field::display),
             "node started"
         );
         Ok(node)
@@ -169,12 +168,6 @@ impl Node {
         self.admin_addr
     }
 
-    /// Where the dashboard and the metrics are served, if not to devices.
-    #[must_use]
-    pub fn status_addr(&self) -> Option<SocketAddr> {
-        self.status_addr
-    }
-
     /// Reloads all certificates for new connections. An invalid one is logged, and its predecessor stays in use.
     pub fn reload_certificates(&self, tls: &Tls) {
         networks::reload(&self.networks, tls);
@@ -186,7 +179,7 @@ impl Node {
             file.map_or_else(|| Ok(Webhooks::default()), |file| Webhooks::read(&*self.services.replica.platform.vfs, file));
         match read {
             Ok(webhooks) => self.services.webhooks.configure(webhooks),
-            Err(error) => tracing::error!(%error, "webhooks.file cannot be used, the former receivers stay"),
+            Err(error) => tracing::error!(%error, "cannot reload webhooks.file; keeping the previous receivers"),
         }
     }
 
@@ -210,29 +203,29 @@ impl Node {
         let drain = self.drain;
         let deadline = Instant::now() + drain;
         self.services.replica.set_open(false);
-        self.hand_over(deadline.min(Instant::now() + HANDOVER_WAIT_MAX)).await;
-        self.services.replica.drain_writes(deadline.min(Instant::now() + DRAIN_WRITE_MAX));
+        self.transfer_leadership(deadline.min(Instant::now() + LEADER_TRANSFER_TIMEOUT)).await;
+        self.services.replica.drain_writes(deadline.min(Instant::now() + WRITE_DRAIN_TIMEOUT));
         if !self.shell.stop(deadline).await {
-            tracing::warn!(?drain, "some calls outlived the drain");
+            tracing::warn!(?drain, "drain timed out with requests in flight");
         }
         self.services.shutdown().await;
         drop(self.raft_threads);
         // The threads of the logs and the journal close their files once the last handle is dropped.
-        if !self.threads.ended(THREADS_WAIT_MAX).await {
-            tracing::warn!("threads of log or journal outlived the shutdown");
+        if !self.threads.wait_idle(THREAD_EXIT_TIMEOUT).await {
+            tracing::warn!("log or journal threads did not exit in time");
         }
         tracing::info!("node stopped");
     }
 
     /// Transfers leadership if this node is the leader and has peers.
-    async fn hand_over(&self, deadline: Instant) {
-        let handle = &self.services.replica.consensus;
-        if !handle.leadership().borrow().is_here || handle.status().members.len() < 2 {
+    async fn transfer_leadership(&self, deadline: Instant) {
+        let consensus = &self.services.replica.consensus;
+        if !self.services.replica.is_leader() || consensus.status().members.len() < 2 {
             return;
         }
-        match handle.transfer_leader(None, deadline).await {
-            Ok(leader) => tracing::info!(leader, "leadership handed over"),
-            Err(error) => tracing::warn!(%error, "leadership could not be handed over"),
+        match consensus.transfer_leader(None, deadline).await {
+            Ok(leader) => tracing::info!(leader, "leadership transferred"),
+            Err(error) => tracing::warn!(%error, "cannot transfer leadership"),
         }
     }
 }

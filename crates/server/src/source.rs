@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tidegate_check::{Held, Stop};
-use tidegate_consensus::{MemberStatus, Presence, Role};
+use tidegate_consensus::{MemberKind, MemberStatus, Presence, Role};
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_events::{Events, Records};
 use tidegate_gateway::{
@@ -31,7 +31,6 @@ pub struct Source {
 }
 
 impl Source {
-    #[must_use]
     pub(crate) fn new(replica: Arc<Replica>, events: Arc<Events>, pieces: Arc<PieceCache>) -> Self {
         let node = replica.config.node.to_string();
         Self { replica, events, pieces, node }
@@ -71,10 +70,9 @@ impl SnapshotSource for Source {
             return None;
         }
         // Take the proof first, so that it is valid for the snapshot loaded after it.
-        let handle = &replica.consensus;
-        let proof = handle.freshness().proof();
+        let proof = replica.consensus.freshness().proof();
         // Without a proof, the state may be older than one served before a restart.
-        if proof.is_none() && handle.recovering().is_some() {
+        if proof.is_none() && replica.consensus.recovering().is_some() {
             return None;
         }
         let published = replica.snapshots.peek();
@@ -106,23 +104,23 @@ impl SnapshotSource for Source {
     }
 
     fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
-        Box::pin(async move { self.events.record_device_events(events, |_| &token).await.map_err(refused) })
+        Box::pin(async move { self.events.record_device_events(events, |_| &token).await.map_err(ingest_error) })
     }
 
-    fn memory(&self, recall: Recall) -> BoxFuture<'_, Option<Box<dyn Memory>>> {
+    fn memory(&self, consistency: Recall) -> BoxFuture<'_, Option<Box<dyn Memory>>> {
         Box::pin(async move {
-            match recall {
+            match consistency {
                 Recall::Recent => self.events.sync_registers_recent().await.ok()?,
                 Recall::Exact => self.events.sync_registers().await.ok()?,
             }
-            Some(Box::new(Remembered(Arc::clone(&self.events.records))) as Box<dyn Memory>)
+            Some(Box::new(DeviceRecords(Arc::clone(&self.events.records))) as Box<dyn Memory>)
         })
     }
 
     fn write_register(&self, write: RegisterWrite) -> BoxFuture<'_, Result<bool, EventsRefused>> {
         let RegisterWrite { key, expected_revision, value } = write;
         let write = storage::RegisterWrite { key, expected_revision, value };
-        Box::pin(async move { self.events.write_register(write).await.map_err(refused) })
+        Box::pin(async move { self.events.write_register(write).await.map_err(ingest_error) })
     }
 
     fn payload(&self, sha256: &str) -> BoxFuture<'_, Result<Option<Arc<dyn Payload>>, PayloadUnavailable>> {
@@ -148,23 +146,22 @@ impl SnapshotSource for Source {
     fn status(&self) -> Status {
         let mut alarms = Vec::new();
         if self.replica.snapshots.has_diverged() {
-            alarms.push("the digest of this node differs from another node's: it serves nothing".to_owned());
+            alarms.push("the digest of this node differs from another node's: it has stopped serving".to_owned());
         }
-        let handle = &self.replica.consensus;
-        let status = handle.status();
+        let status = self.replica.consensus.status();
         if status.is_disk_low {
-            alarms.push("the disk is nearly full: only emergency writes are taken".to_owned());
+            alarms.push("the disk is nearly full: only emergency writes are accepted".to_owned());
         }
         if let Some(alarm) = status.clock_alarm {
             alarms.push(format!("the wall clock is {} ms ahead of the cluster's", alarm.ahead_ms));
         }
-        let role = |id: u64, kind: tidegate_consensus::MemberKind| match kind {
-            tidegate_consensus::MemberKind::Learner => "learner",
-            tidegate_consensus::MemberKind::Voter if status.leader == Some(id) => "leader",
-            tidegate_consensus::MemberKind::Voter if id == status.node && status.role == Role::Candidate => "candidate",
-            tidegate_consensus::MemberKind::Voter => "follower",
+        let role = |id: u64, kind: MemberKind| match kind {
+            MemberKind::Learner => "learner",
+            MemberKind::Voter if status.leader == Some(id) => "leader",
+            MemberKind::Voter if id == status.node && status.role == Role::Candidate => "candidate",
+            MemberKind::Voter => "follower",
         };
-        alarms.extend(status.members.iter().filter_map(absence));
+        alarms.extend(status.members.iter().filter_map(unreachable_alarm));
         let members = status.members.iter().map(|member| Member {
             node: member.member.id.to_string(),
             role: role(member.member.id, member.kind).to_owned(),
@@ -183,9 +180,9 @@ impl SnapshotSource for Source {
 }
 
 /// This node's device records. Each call reads the current state.
-struct Remembered(Arc<Records>);
+struct DeviceRecords(Arc<Records>);
 
-impl Memory for Remembered {
+impl Memory for DeviceRecords {
     fn runs(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId> {
         self.0.look_at_replicated(|health| health.last_sighting(product, device))?.runs
     }
@@ -199,7 +196,7 @@ impl Memory for Remembered {
     }
 }
 
-fn refused(error: RequestError) -> EventsRefused {
+fn ingest_error(error: RequestError) -> EventsRefused {
     match error {
         RequestError::Invalid(fields) => {
             let first = fields.into_iter().next().unwrap_or_default();
@@ -207,7 +204,7 @@ fn refused(error: RequestError) -> EventsRefused {
         }
         RequestError::Busy | RequestError::DiskLow => EventsRefused::Busy,
         other => {
-            tracing::debug!(error = %other, "events were not taken in");
+            tracing::debug!(error = %other, "cannot ingest events");
             EventsRefused::Unavailable
         }
     }
@@ -222,7 +219,7 @@ fn away_since(presence: Presence) -> Option<String> {
 }
 
 /// The alarm for an unreachable member.
-fn absence(member: &MemberStatus) -> Option<String> {
+fn unreachable_alarm(member: &MemberStatus) -> Option<String> {
     let since = away_since(member.presence)?;
     let why = member.why.as_deref().map_or_else(String::new, |why| format!(": it {why}"));
     Some(format!("node {} is away since {since}{why}", member.member.id))

@@ -8,12 +8,12 @@ use tidegate_platform::spawn::Task;
 use tokio::sync::watch;
 
 /// Counts the blocking work that runs through it.
-pub struct Tracked {
+pub struct TrackingSpawner {
     inner: Arc<dyn Spawner>,
     running: Arc<watch::Sender<usize>>,
 }
 
-impl Tracked {
+impl TrackingSpawner {
     /// Runs everything on `inner`.
     #[must_use]
     pub fn new(inner: Arc<dyn Spawner>) -> Self {
@@ -29,7 +29,7 @@ impl Tracked {
     }
 
     /// Waits until all blocking work has ended; false if some is left after `timeout`.
-    pub async fn ended(&self, timeout: Duration) -> bool {
+    pub async fn wait_idle(&self, timeout: Duration) -> bool {
         let mut running = self.running.subscribe();
         tokio::time::timeout(timeout, running.wait_for(|count| *count == 0)).await.is_ok()
     }
@@ -51,7 +51,7 @@ impl Drop for Running {
     }
 }
 
-impl Spawner for Tracked {
+impl Spawner for TrackingSpawner {
     fn spawn(&self, name: &'static str, task: Task) {
         self.inner.spawn(name, task);
     }
@@ -72,18 +72,18 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_end_is_the_end_of_all_blocking_work() {
-        let tracked = Tracked::new(Arc::new(TokioSpawner));
-        assert!(tracked.ended(Duration::ZERO).await);
-        let (go_on, waits) = std::sync::mpsc::channel::<()>();
+    async fn the_spawner_is_idle_once_all_blocking_work_ends() {
+        let tracked = TrackingSpawner::new(Arc::new(TokioSpawner));
+        assert!(tracked.wait_idle(Duration::ZERO).await);
+        let (resume, blocked) = std::sync::mpsc::channel::<()>();
         tracked.spawn_blocking(
             "waits",
             Box::new(move || {
-                let _is_told = waits.recv().is_ok();
+                let _is_resumed = blocked.recv().is_ok();
             }),
         );
-        assert!(!tracked.ended(Duration::from_millis(5)).await);
-        drop(go_on);
-        assert!(tracked.ended(Duration::from_secs(20)).await);
+        assert!(!tracked.wait_idle(Duration::from_millis(5)).await);
+        drop(resume);
+        assert!(tracked.wait_idle(Duration::from_secs(20)).await);
     }
 }

@@ -8,7 +8,7 @@ use tonic::Code;
 use tonic::body::Body;
 use tower::ServiceExt as _;
 
-use crate::nodes::{Calls, DEADLINE, config, free_port, ready, start};
+use crate::nodes::{Clients, DEADLINE, config, free_port, ready, start};
 use crate::tokens::{grant, with_token};
 
 /// Each token's secret is its name.
@@ -45,32 +45,32 @@ fn allowed(path: &str) -> &'static [&'static str] {
     row.unwrap_or_else(|| panic!("add {path} to the roles of this test")).1
 }
 
-async fn open_node(more: &[(&str, &str)]) -> (tempfile::TempDir, Node, Calls) {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
+async fn open_node(more: &[(&str, &str)]) -> (tempfile::TempDir, Node, Clients) {
+    let (dir, port) = (tempfile::tempdir().unwrap(), free_port());
     let own = format!("127.0.0.1:{port}");
-    let node = start(config(1, folder.path(), port, &[more, &[("cluster.bootstrap", &own)]].concat())).await;
+    let node = start(config(1, dir.path(), port, &[more, &[("cluster.bootstrap", &own)]].concat())).await;
     ready(&node).await;
-    let calls = Calls::to(&node).await;
-    (folder, node, calls)
+    let clients = Clients::to(&node).await;
+    (dir, node, clients)
 }
 
-async fn create_tokens(calls: &Calls) {
+async fn create_tokens(clients: &Clients) {
     for (name, role) in TOKENS {
-        calls.cluster().put_token(with_token(grant(name, role, name), "admin")).await.unwrap();
+        clients.cluster().put_token(with_token(grant(name, role, name), "admin")).await.unwrap();
     }
 }
 
 /// Sends one empty gRPC message.
-async fn send(calls: &Calls, method: Method, path: &str, authorization: Option<&str>) -> Response<Body> {
+async fn send(clients: &Clients, method: Method, path: &str, authorization: Option<&str>) -> Response<Body> {
     let mut request = Request::builder().method(method).uri(path).header("content-type", "application/grpc");
     if let Some(authorization) = authorization {
         request = request.header("authorization", authorization);
     }
-    calls.channel.clone().oneshot(request.body(Body::new("\0".repeat(5))).unwrap()).await.unwrap()
+    clients.channel.clone().oneshot(request.body(Body::new("\0".repeat(5))).unwrap()).await.unwrap()
 }
 
-async fn code(calls: &Calls, path: &str, authorization: Option<&str>) -> Code {
-    let response = send(calls, Method::POST, path, authorization).await;
+async fn code(clients: &Clients, path: &str, authorization: Option<&str>) -> Code {
+    let response = send(clients, Method::POST, path, authorization).await;
     match (response.headers().get("grpc-status"), response.status().as_u16()) {
         (Some(status), _) => Code::from_bytes(status.as_bytes()),
         (None, 401) => Code::Unauthenticated,
@@ -98,15 +98,15 @@ fn paths() -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_path_admits_exactly_its_roles_and_everybody_before_the_first_token() {
-    let (_folder, node, calls) = open_node(&[]).await;
+    let (_dir, node, clients) = open_node(&[]).await;
     let denial = async |path: &str, authorization: Option<&str>| {
-        Some(code(&calls, path, authorization).await)
+        Some(code(&clients, path, authorization).await)
             .filter(|code| [Code::Unauthenticated, Code::PermissionDenied, Code::Unimplemented].contains(code))
     };
     for path in paths() {
         assert_eq!(denial(&path, None).await, None, "{path} without tokens");
     }
-    create_tokens(&calls).await;
+    create_tokens(&clients).await;
     for path in paths() {
         assert_eq!(denial(&path, None).await, Some(Code::Unauthenticated), "{path}");
         for (name, _) in TOKENS {
@@ -114,19 +114,19 @@ async fn each_path_admits_exactly_its_roles_and_everybody_before_the_first_token
             assert_eq!(denial(&path, Some(&format!("Bearer {name}"))).await, expected, "{name} at {path}");
         }
     }
-    assert_eq!(code(&calls, "/grpc.health.v1.Health/Check", None).await, Code::Ok);
-    assert_eq!(code(&calls, "/no.Such/Method", None).await, Code::Unauthenticated);
-    assert_eq!(code(&calls, "/no.Such/Method", Some("Bearer admin")).await, Code::Unimplemented);
+    assert_eq!(code(&clients, "/grpc.health.v1.Health/Check", None).await, Code::Ok);
+    assert_eq!(code(&clients, "/no.Such/Method", None).await, Code::Unauthenticated);
+    assert_eq!(code(&clients, "/no.Such/Method", Some("Bearer admin")).await, Code::Unimplemented);
     node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn malformed_credentials_are_unauthenticated() {
-    let (_folder, node, calls) = open_node(&[]).await;
-    create_tokens(&calls).await;
+    let (_dir, node, clients) = open_node(&[]).await;
+    create_tokens(&clients).await;
     let long = format!("Bearer {}", "x".repeat(5_000));
     for bad in ["", "Bearer", "Basic read", "read", "Bearer Read", "Bearer read2", &long] {
-        assert_eq!(code(&calls, STATUS, Some(bad)).await, Code::Unauthenticated, "{bad:?}");
+        assert_eq!(code(&clients, STATUS, Some(bad)).await, Code::Unauthenticated, "{bad:?}");
     }
     let admin = &node.services().admin;
     assert_eq!(admin.authenticate(Some(b"bearer  read ")).unwrap().principal().as_str(), "read");
@@ -136,21 +136,21 @@ async fn malformed_credentials_are_unauthenticated() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_batch_needs_the_role_of_its_commands_even_in_a_dry_run() {
-    let (_folder, node, calls) = open_node(&[]).await;
-    create_tokens(&calls).await;
+    let (_dir, node, clients) = open_node(&[]).await;
+    create_tokens(&clients).await;
     let commands = vec![(&tidegate_model::Command::Settings(Default::default())).into()];
     let request = tidegate_proto::admin::v1::BatchRequest { commands, dry_run: true, ..Default::default() };
-    assert_eq!(calls.objects().batch(with_token(request, "operate")).await.unwrap_err().code(), Code::PermissionDenied);
+    assert_eq!(clients.objects().batch(with_token(request, "operate")).await.unwrap_err().code(), Code::PermissionDenied);
     node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn http_endpoints_accept_exactly_the_methods_of_the_openapi_document() {
-    let (_folder, node, calls) = open_node(&[]).await;
+    let (_dir, node, clients) = open_node(&[]).await;
     for (path, item) in openapi_paths() {
         for method in [Method::GET, Method::POST, Method::PUT, Method::PATCH, Method::DELETE] {
             let is_described = item.get(method.as_str().to_lowercase()).is_some();
-            assert_eq!(send(&calls, method.clone(), &path, None).await.status() != 405, is_described, "{method} {path}");
+            assert_eq!(send(&clients, method.clone(), &path, None).await.status() != 405, is_described, "{method} {path}");
         }
     }
     node.shutdown().await;
@@ -158,16 +158,16 @@ async fn http_endpoints_accept_exactly_the_methods_of_the_openapi_document() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_beyond_the_limit_are_refused_and_not_queued() {
-    let (_folder, node, calls) = open_node(&[("limits.admin_in_flight", "1")]).await;
+    let (_dir, node, clients) = open_node(&[("limits.admin_in_flight", "1")]).await;
     // An upload that sends nothing occupies the only slot, so the other one is refused.
     let upload = async || {
         let mut client =
-            tidegate_proto::admin::v1::deployment_service_client::DeploymentServiceClient::new(calls.channel.clone());
+            tidegate_proto::admin::v1::deployment_service_client::DeploymentServiceClient::new(clients.channel.clone());
         client.upload_new_payloads(futures_util::stream::pending()).await.unwrap_err().code()
     };
     let scenario = async {
         assert_eq!(tokio::select! { code = upload() => code, code = upload() => code }, Code::ResourceExhausted);
-        while code(&calls, STATUS, None).await != Code::Ok {}
+        while code(&clients, STATUS, None).await != Code::Ok {}
     };
     tokio::time::timeout(DEADLINE, scenario).await.unwrap();
     node.shutdown().await;

@@ -10,16 +10,16 @@ use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
 use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
 use tonic_reflection::pb::v1::{ServerReflectionRequest, server_reflection_response};
 
-use crate::nodes::{Calls, config, free_port, product, ready, start};
+use crate::nodes::{Clients, config, free_port, product, ready, start};
 
-async fn node(folder: &std::path::Path) -> (Node, Calls) {
+async fn node(dir: &std::path::Path) -> (Node, Clients) {
     let port = free_port();
     let own = format!("127.0.0.1:{port}");
-    let node = start(config(1, folder, port, &[("cluster.bootstrap", &own)])).await;
+    let node = start(config(1, dir, port, &[("cluster.bootstrap", &own)])).await;
     ready(&node).await;
-    let calls = Calls::to(&node).await;
-    calls.apply(product(3), "").await.unwrap();
-    (node, calls)
+    let clients = Clients::to(&node).await;
+    clients.apply(product(3), "").await.unwrap();
+    (node, clients)
 }
 
 fn put(catalog: &mut Catalog, records: edge::SnapshotRecords) {
@@ -30,9 +30,9 @@ fn put(catalog: &mut Catalog, records: edge::SnapshotRecords) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_fetched_snapshot_has_the_digest_that_it_names() {
-    let folder = tempfile::tempdir().unwrap();
-    let (node, calls) = node(folder.path()).await;
-    let mut client = SnapshotServiceClient::new(calls.channel.clone());
+    let dir = tempfile::tempdir().unwrap();
+    let (node, clients) = node(dir.path()).await;
+    let mut client = SnapshotServiceClient::new(clients.channel.clone());
     for products in [vec![], vec!["os".to_owned()], vec!["nothing".to_owned()]] {
         let request = edge::FetchSnapshotRequest { products: products.clone() };
         let mut stream = client.fetch_snapshot(request).await.unwrap().into_inner();
@@ -56,28 +56,28 @@ async fn a_fetched_snapshot_has_the_digest_that_it_names() {
             assert_eq!(roots.digest[..], catalog.digest().0);
         }
     }
-    drop((client, calls));
+    drop((client, clients));
     node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_keeps_an_equal_catalog_and_hears_its_age() {
-    use edge::follow_request::Message as Asked;
-    use edge::follow_response::Message as Told;
-    let folder = tempfile::tempdir().unwrap();
-    let (node, calls) = node(folder.path()).await;
-    let (ask, questions) = tokio::sync::mpsc::channel(4);
+async fn a_follower_receives_an_equal_catalog_and_its_staleness() {
+    use edge::follow_request::Message as Request;
+    use edge::follow_response::Message as Response;
+    let dir = tempfile::tempdir().unwrap();
+    let (node, clients) = node(dir.path()).await;
+    let (sender, requests) = tokio::sync::mpsc::channel(4);
     let open = edge::FollowOpen::default();
-    ask.send(edge::FollowRequest { message: Some(Asked::Open(open)) }).await.unwrap();
-    let mut client = SnapshotServiceClient::new(calls.channel.clone());
-    let mut stream = client.follow(ReceiverStream::new(questions)).await.unwrap().into_inner();
+    sender.send(edge::FollowRequest { message: Some(Request::Open(open)) }).await.unwrap();
+    let mut client = SnapshotServiceClient::new(clients.channel.clone());
+    let mut stream = client.follow(ReceiverStream::new(requests)).await.unwrap().into_inner();
 
     let mut catalog = Catalog::default();
     loop {
         match stream.message().await.unwrap().unwrap().message.unwrap() {
-            Told::Header(_) => {}
-            Told::Records(records) => put(&mut catalog, records),
-            Told::Trailer(trailer) => {
+            Response::Header(_) => {}
+            Response::Records(records) => put(&mut catalog, records),
+            Response::Trailer(trailer) => {
                 assert_eq!(trailer.roots.unwrap().digest[..], catalog.digest().0);
                 break;
             }
@@ -85,13 +85,13 @@ async fn a_follower_keeps_an_equal_catalog_and_hears_its_age() {
         }
     }
 
-    calls.publish("r1").await;
-    let version = calls.status().await.config_version;
-    ask.send(edge::FollowRequest { message: Some(Asked::Probe(edge::FollowProbe { nonce: 42 })) }).await.unwrap();
+    clients.publish("r1").await;
+    let version = clients.status().await.config_version;
+    sender.send(edge::FollowRequest { message: Some(Request::Probe(edge::FollowProbe { nonce: 42 })) }).await.unwrap();
     let mut is_at = 0;
     loop {
         match stream.message().await.unwrap().unwrap().message.unwrap() {
-            Told::Delta(delta) => {
+            Response::Delta(delta) => {
                 for change in delta.changes {
                     catalog.apply(&CatalogChange::try_from(change).unwrap());
                 }
@@ -100,9 +100,9 @@ async fn a_follower_keeps_an_equal_catalog_and_hears_its_age() {
                     assert_eq!(roots.digest[..], catalog.digest().0);
                 }
             }
-            Told::ProbeAnswer(answer) => {
-                assert_eq!((answer.nonce, answer.stamp.unwrap().config_version), (42, version));
-                assert!(answer.staleness_ms.is_some());
+            Response::ProbeAnswer(response) => {
+                assert_eq!((response.nonce, response.stamp.unwrap().config_version), (42, version));
+                assert!(response.staleness_ms.is_some());
                 break;
             }
             other => panic!("{other:?}"),
@@ -110,28 +110,28 @@ async fn a_follower_keeps_an_equal_catalog_and_hears_its_age() {
     }
     assert_eq!(is_at, version, "the answer comes after everything known when the probe came");
     assert_eq!(catalog.digest(), node.services().replica.snapshots.load().state.catalog().digest());
-    drop((ask, stream, client, calls));
+    drop((sender, stream, client, clients));
     node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn tools_find_health_and_descriptors() {
-    let folder = tempfile::tempdir().unwrap();
-    let (node, calls) = node(folder.path()).await;
-    let mut health = HealthClient::new(calls.channel.clone());
+    let dir = tempfile::tempdir().unwrap();
+    let (node, clients) = node(dir.path()).await;
+    let mut health = HealthClient::new(clients.channel.clone());
     let mut stream = health.watch(tonic_health::pb::HealthCheckRequest::default()).await.unwrap().into_inner();
     while stream.message().await.unwrap().unwrap().status != i32::from(tonic_health::ServingStatus::Serving as u8) {}
 
-    let mut reflection = ServerReflectionClient::new(calls.channel.clone());
+    let mut reflection = ServerReflectionClient::new(clients.channel.clone());
     let request =
         ServerReflectionRequest { host: String::new(), message_request: Some(MessageRequest::ListServices(String::new())) };
-    let mut answers = reflection.server_reflection_info(tokio_stream::once(request)).await.unwrap().into_inner();
-    let answer = answers.message().await.unwrap().unwrap().message_response.unwrap();
-    let server_reflection_response::MessageResponse::ListServicesResponse(list) = answer else { panic!("{answer:?}") };
+    let mut responses = reflection.server_reflection_info(tokio_stream::once(request)).await.unwrap().into_inner();
+    let response = responses.message().await.unwrap().unwrap().message_response.unwrap();
+    let server_reflection_response::MessageResponse::ListServicesResponse(list) = response else { panic!("{response:?}") };
     let names: Vec<String> = list.service.into_iter().map(|service| service.name).collect();
     for service in ["tidegate.admin.v1.ApplyService", "tidegate.admin.v1.ClusterService", "tidegate.edge.v1.SnapshotService"] {
         assert!(names.iter().any(|name| name == service), "{names:?}");
     }
-    drop((stream, health, reflection, answers, calls));
+    drop((stream, health, reflection, responses, clients));
     node.shutdown().await;
 }

@@ -8,12 +8,12 @@ use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity
 
 use crate::nodes::{config, free_port, ready, start};
 
-struct Authority {
+struct Ca {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
 }
 
-impl Authority {
+impl Ca {
     fn new() -> Self {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -30,10 +30,10 @@ impl Authority {
         (params.signed_by(&key, &self.issuer).unwrap().pem(), key.serialize_pem())
     }
 
-    fn write(&self, folder: &Path) -> Vec<(String, String)> {
+    fn write(&self, dir: &Path) -> Vec<(String, String)> {
         let (cert, key) = self.issue();
         let file = |name: &str, text: &str| {
-            let path = folder.join(name);
+            let path = dir.join(name);
             std::fs::write(&path, text).unwrap();
             path.display().to_string()
         };
@@ -62,17 +62,17 @@ async fn status(channel: Channel) -> Result<admin::GetStatusResponse, tonic::Sta
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_and_operators_with_certificates_are_served_and_others_are_not() {
-    let (ours, strangers) = (Authority::new(), Authority::new());
-    let folders: Vec<_> = (0..3).map(|_| tempfile::tempdir().unwrap()).collect();
+    let (ours, untrusted) = (Ca::new(), Ca::new());
+    let dirs: Vec<_> = (0..3).map(|_| tempfile::tempdir().unwrap()).collect();
     let ports: Vec<u16> = (0..3).map(|_| free_port()).collect();
     let peers: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
     let peers = peers.join(",");
     let mut running = Vec::new();
-    for ((id, folder), port) in (1..).zip(&folders).zip(&ports) {
-        let tls = ours.write(folder.path());
+    for ((id, dir), port) in (1..).zip(&dirs).zip(&ports) {
+        let tls = ours.write(dir.path());
         let mut more: Vec<(&str, &str)> = tls.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
         more.push(("cluster.bootstrap", &peers));
-        running.push(start(config(id, &folder.path().join("data"), *port, &more)).await);
+        running.push(start(config(id, &dir.path().join("data"), *port, &more)).await);
     }
     for node in &running {
         ready(node).await;
@@ -84,7 +84,7 @@ async fn nodes_and_operators_with_certificates_are_served_and_others_are_not() {
     let found = status(connect(running[0].admin_addr(), known).await.unwrap()).await.unwrap();
     assert_eq!(found.members.len(), 3);
 
-    let (cert, key) = strangers.issue();
+    let (cert, key) = untrusted.issue();
     for tls in [trusted.clone(), trusted.identity(Identity::from_pem(cert, key))] {
         let refused = match connect(running[0].admin_addr(), tls).await {
             Err(_) => true,
@@ -98,7 +98,7 @@ async fn nodes_and_operators_with_certificates_are_served_and_others_are_not() {
         Err(_) => true,
         Ok(channel) => status(channel).await.is_err(),
     };
-    assert!(refused, "plain text is not spoken there");
+    assert!(refused, "plaintext is rejected");
     for node in running {
         node.shutdown().await;
     }
@@ -106,10 +106,10 @@ async fn nodes_and_operators_with_certificates_are_served_and_others_are_not() {
 
 #[tokio::test]
 async fn an_unusable_certificate_is_named_before_anything_listens() {
-    let folder = tempfile::tempdir().unwrap();
-    let missing = folder.path().join("missing.pem").display().to_string();
+    let dir = tempfile::tempdir().unwrap();
+    let missing = dir.path().join("missing.pem").display().to_string();
     let more = [("tls.device.cert", missing.as_str()), ("tls.device.key", missing.as_str())];
-    let config = config(1, folder.path(), free_port(), &more);
+    let config = config(1, dir.path(), free_port(), &more);
     let failure = tidegate_server::Node::start(config, tidegate_platform::Platform::system()).await.err().unwrap();
     assert_eq!(failure.to_string(), "cannot use the certificates of the device listener");
     let source = std::error::Error::source(&failure).unwrap().to_string();

@@ -5,7 +5,7 @@ use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_events::Events;
 use tidegate_server::Node;
 
-use crate::nodes::{Calls, config, free_port, product, ready, start, until};
+use crate::nodes::{Clients, config, free_port, product, ready, start, until};
 
 fn log(node: &Node) -> &Events {
     &node.services().events
@@ -25,35 +25,35 @@ fn events(numbers: std::ops::Range<u64>) -> Vec<InstallEvent> {
 
 /// A node serves missing events from its peers immediately, and backfills its archive in the background.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_lacks_old_events_answers_with_those_of_others_and_fetches_them() {
-    let (folders, ports) = ([tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()], [free_port(), free_port()]);
+async fn missing_events_are_served_from_peers_and_backfilled() {
+    let (dirs, ports) = ([tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()], [free_port(), free_port()]);
     let peers = ports.map(|port| format!("127.0.0.1:{port}")).join(",");
     let more = [("cluster.bootstrap", peers.as_str())];
-    let settings = |number: usize| config(number as u64 + 1, folders[number].path(), ports[number], &more);
+    let settings = |number: usize| config(number as u64 + 1, dirs[number].path(), ports[number], &more);
     let (first, second) = tokio::join!(start(settings(0)), start(settings(1)));
     tokio::join!(ready(&first), ready(&second));
-    let calls = Calls::to(&first).await;
-    calls.apply(product(2), "").await.unwrap();
+    let clients = Clients::to(&first).await;
+    clients.apply(product(2), "").await.unwrap();
     for batch in 0..10 {
         // If the node had to retry its proposal, it reports the events as duplicates. The archive counts them below.
-        let counts = calls.record(events(batch * 100..batch * 100 + 100)).await.unwrap();
+        let counts = clients.record(events(batch * 100..batch * 100 + 100)).await.unwrap();
         assert_eq!(counts.accepted + counts.duplicates, 100);
     }
     until("all events on the second node", || log(&second).archive.newest() == 1_000).await;
     log(&second).log.build_snapshot().await;
     until("a snapshot of the second node", || log(&second).log.status().snapshot_index > 0).await;
     second.shutdown().await;
-    std::fs::remove_dir_all(folders[1].path().join("events/archive")).unwrap();
+    std::fs::remove_dir_all(dirs[1].path().join("events/archive")).unwrap();
 
     let second = start(settings(1)).await;
     ready(&second).await;
     until("what the snapshot says", || log(&second).archive.newest() == 1_000).await;
     let request = admin::ListEventsRequest { after: Some(250), page_size: 10, ..admin::ListEventsRequest::default() };
-    let list = |calls: Calls| {
-        let mut events = admin::event_service_client::EventServiceClient::new(calls.channel);
+    let list = |clients: Clients| {
+        let mut events = admin::event_service_client::EventServiceClient::new(clients.channel);
         async move { events.list_events(request).await.unwrap().into_inner() }
     };
-    let page = list(Calls::to(&second).await).await;
+    let page = list(Clients::to(&second).await).await;
     assert_eq!(page.events.iter().map(|event| event.position).collect::<Vec<_>>(), (251..=260).collect::<Vec<_>>());
     until("all events in its own archive", || log(&second).archive.store.first_missing(1..1_001).is_none()).await;
     first.shutdown().await;

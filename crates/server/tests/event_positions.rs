@@ -9,7 +9,7 @@ use tidegate_server::Node;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::events::Cluster;
-use crate::nodes::{Calls, config, free_port, product, ready, start};
+use crate::nodes::{Clients, config, free_port, product, ready, start};
 
 fn event(number: u64) -> InstallEvent {
     InstallEvent {
@@ -24,16 +24,16 @@ fn event(number: u64) -> InstallEvent {
     }
 }
 
-async fn list(calls: &Calls, after: Option<u64>, page_size: u32, filter: admin::EventFilter) -> admin::ListEventsResponse {
+async fn list(clients: &Clients, after: Option<u64>, page_size: u32, filter: admin::EventFilter) -> admin::ListEventsResponse {
     let request = admin::ListEventsRequest { after, page_size, filter: Some(filter), consistency: 0 };
-    EventServiceClient::new(calls.channel.clone()).list_events(request).await.unwrap().into_inner()
+    EventServiceClient::new(clients.channel.clone()).list_events(request).await.unwrap().into_inner()
 }
 
 /// All events from a position on, each page at the next node.
 async fn all(cluster: &Cluster, mut after: Option<u64>, page_size: u32) -> Vec<admin::RecordedEvent> {
     let mut events = Vec::new();
     for number in 0.. {
-        let page = list(&cluster.calls(number % 3).await, after, page_size, admin::EventFilter::default()).await;
+        let page = list(&cluster.clients(number % 3).await, after, page_size, admin::EventFilter::default()).await;
         if page.events.is_empty() {
             assert_eq!(Some(page.next), after.or(Some(0)));
             return events;
@@ -47,12 +47,12 @@ async fn all(cluster: &Cluster, mut after: Option<u64>, page_size: u32) -> Vec<a
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn positions_are_the_same_on_every_node_and_outlast_restarts() {
     let mut cluster = Cluster::start().await;
-    cluster.calls(0).await.apply(product(2), "").await.unwrap();
+    cluster.clients(0).await.apply(product(2), "").await.unwrap();
     // Each request repeats half of the previous one, which went to another node.
     for batch in 0..12 {
-        let calls = cluster.calls(batch % 3).await;
+        let clients = cluster.clients(batch % 3).await;
         let begin = batch as u64 * 50;
-        calls.record((begin..begin + 100).map(event).collect()).await.unwrap();
+        clients.record((begin..begin + 100).map(event).collect()).await.unwrap();
     }
     let events = all(&cluster, None, 70).await;
     assert_eq!(events.iter().map(|event| event.position).collect::<Vec<_>>(), (1..=650).collect::<Vec<_>>());
@@ -65,37 +65,37 @@ async fn positions_are_the_same_on_every_node_and_outlast_restarts() {
     }
     cluster.start_all().await;
     assert_eq!(all(&cluster, None, 1_000).await, events, "nothing moves when all are started again");
-    cluster.calls(1).await.record((640..660).map(event).collect()).await.unwrap();
+    cluster.clients(1).await.record((640..660).map(event).collect()).await.unwrap();
     let more = all(&cluster, Some(650), 3).await;
     assert_eq!(more.iter().map(|event| event.position).collect::<Vec<_>>(), (651..=660).collect::<Vec<_>>());
 
     let filter =
         admin::EventFilter { product: Some("os".to_owned()), kind: InstallEventKind::Failed.into(), ..Default::default() };
-    let page = list(&cluster.calls(2).await, Some(100), 5, filter).await;
+    let page = list(&cluster.clients(2).await, Some(100), 5, filter).await;
     assert_eq!(page.events.iter().map(|event| event.position).collect::<Vec<_>>(), [101, 105, 109, 113, 117]);
     assert_eq!((page.next, page.newest), (117, 660));
     let nobody = admin::EventFilter { device: Some("nobody".to_owned()), ..Default::default() };
-    let page = list(&cluster.calls(0).await, None, 5, nobody).await;
+    let page = list(&cluster.clients(0).await, None, 5, nobody).await;
     assert_eq!((page.events.len(), page.next), (0, 660), "everything was looked at");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_tail_hears_of_events_wherever_they_come_in_and_ends_with_its_node() {
+async fn a_tail_receives_events_from_all_nodes_and_ends_at_shutdown() {
     let mut cluster = Cluster::start().await;
-    cluster.calls(0).await.apply(product(2), "").await.unwrap();
-    cluster.calls(0).await.record((0..10).map(event).collect()).await.unwrap();
-    let tail = |calls: Calls, after| async move {
+    cluster.clients(0).await.apply(product(2), "").await.unwrap();
+    cluster.clients(0).await.record((0..10).map(event).collect()).await.unwrap();
+    let tail = |clients: Clients, after| async move {
         let request = admin::TailEventsRequest { after: Some(after), filter: None };
-        EventServiceClient::new(calls.channel).tail_events(request).await.unwrap().into_inner()
+        EventServiceClient::new(clients.channel).tail_events(request).await.unwrap().into_inner()
     };
-    let mut stream = tail(cluster.calls(1).await, 5).await;
+    let mut stream = tail(cluster.clients(1).await, 5).await;
     let (mut positions, mut at) = (Vec::new(), 5);
     while at < 10 {
         let message = stream.message().await.unwrap().unwrap();
         positions.extend(message.events.iter().map(|event| event.position));
         at = message.next;
     }
-    cluster.calls(2).await.record((10..15).map(event).collect()).await.unwrap();
+    cluster.clients(2).await.record((10..15).map(event).collect()).await.unwrap();
     while at < 15 {
         let message = stream.message().await.unwrap().unwrap();
         positions.extend(message.events.iter().map(|event| event.position));
@@ -104,8 +104,8 @@ async fn a_tail_hears_of_events_wherever_they_come_in_and_ends_with_its_node() {
     assert_eq!(positions, (6..=15).collect::<Vec<_>>());
     cluster.stop(1).await;
     assert!(!matches!(stream.message().await, Ok(Some(_))), "it does not hold up the drain");
-    cluster.calls(2).await.record((15..16).map(event).collect()).await.unwrap();
-    let message = tail(cluster.calls(0).await, at).await.message().await.unwrap().unwrap();
+    cluster.clients(2).await.record((15..16).map(event).collect()).await.unwrap();
+    let message = tail(cluster.clients(0).await, at).await.message().await.unwrap().unwrap();
     assert_eq!((message.events.len(), message.next), (1, 16), "another node goes on where it ended");
 }
 
@@ -114,21 +114,21 @@ async fn get(node: &Node, path: &str, token: &str) -> (u16, String) {
     let mut stream = tokio::net::TcpStream::connect(node.admin_addr()).await.unwrap();
     let request = format!("GET {path} HTTP/1.1\r\nhost: node\r\nauthorization: Bearer {token}\r\nconnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.unwrap();
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+    let mut response = String::new();
+    stream.read_to_string(&mut response).await.unwrap();
+    let (head, body) = response.split_once("\r\n\r\n").unwrap();
     (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn plain_http_serves_whoever_has_a_token() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
+    let (dir, port) = (tempfile::tempdir().unwrap(), free_port());
     let own = format!("127.0.0.1:{port}");
-    let node = start(config(1, folder.path(), port, &[("cluster.bootstrap", own.as_str())])).await;
+    let node = start(config(1, dir.path(), port, &[("cluster.bootstrap", own.as_str())])).await;
     ready(&node).await;
-    let calls = Calls::to(&node).await;
-    calls.apply(product(2), "").await.unwrap();
-    calls.record((0..3).map(event).collect()).await.unwrap();
+    let clients = Clients::to(&node).await;
+    clients.apply(product(2), "").await.unwrap();
+    clients.record((0..3).map(event).collect()).await.unwrap();
     let (status, body) = get(&node, "/v1/events?after=1&limit=1", "").await;
     assert_eq!(status, 200, "while there is no token everybody is an administrator");
     assert!(body.starts_with(r#"{"events":[{"position":2,"taken_in_at":"2"#), "{body}");
@@ -141,7 +141,7 @@ async fn plain_http_serves_whoever_has_a_token() {
     let sha256 = Sha256::digest(b"secret").to_vec().into();
     let role = types::Role::Admin.into();
     let request = admin::PutTokenRequest { name: "root".into(), role, sha256, request_id: String::new() };
-    calls.cluster().put_token(request).await.unwrap();
+    clients.cluster().put_token(request).await.unwrap();
     let (status, body) = get(&node, "/v1/events", "nobody").await;
     assert_eq!((status, body.contains(r#""code":"UNAUTHENTICATED""#)), (401, true), "{body}");
     assert_eq!(get(&node, "/v1/events", "secret").await.0, 200);
@@ -149,29 +149,29 @@ async fn plain_http_serves_whoever_has_a_token() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_position_that_is_no_longer_kept_names_the_oldest_that_is() {
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
+async fn an_expired_position_fails_with_the_oldest_retained_one() {
+    let (dir, port) = (tempfile::tempdir().unwrap(), free_port());
     let own = format!("127.0.0.1:{port}");
     let more = [("cluster.bootstrap", own.as_str()), ("storage.event_archive_bytes", "16777216")];
-    let node = start(config(1, folder.path(), port, &more)).await;
+    let node = start(config(1, dir.path(), port, &more)).await;
     ready(&node).await;
-    let calls = Calls::to(&node).await;
-    calls.apply(product(2), "").await.unwrap();
+    let clients = Clients::to(&node).await;
+    clients.apply(product(2), "").await.unwrap();
     let large = |number| InstallEvent { message: "x".repeat(512), code: "y".repeat(512), ..event(number) };
     for batch in 0..40 {
-        calls.record((batch * 500..batch * 500 + 500).map(large).collect()).await.unwrap();
+        clients.record((batch * 500..batch * 500 + 500).map(large).collect()).await.unwrap();
     }
-    let oldest = list(&calls, None, 1, admin::EventFilter::default()).await.events[0].position;
+    let oldest = list(&clients, None, 1, admin::EventFilter::default()).await.events[0].position;
     assert!((3_000..8_000).contains(&oldest), "16 MiB hold some 15,000 of 20,000 events, not those from {oldest} on");
     let request = admin::ListEventsRequest { after: Some(7), ..Default::default() };
-    let refused = EventServiceClient::new(calls.channel.clone()).list_events(request).await.unwrap_err();
+    let refused = EventServiceClient::new(clients.channel.clone()).list_events(request).await.unwrap_err();
     assert_eq!(refused.code(), tonic::Code::OutOfRange);
-    let sentence = format!("events after position 7 are no longer kept, the oldest that is kept has position {oldest}");
-    assert_eq!(refused.message(), sentence);
+    let message = format!("events after position 7 are no longer retained; the oldest position is {oldest}");
+    assert_eq!(refused.message(), message);
     let (status, body) = get(&node, "/v1/events?after=7", "").await;
     assert_eq!(status, 410);
-    assert!(body.contains(r#""code":"COMPACTED""#) && body.contains(&sentence), "{body}");
-    let from_there = list(&calls, Some(oldest - 1), 1, admin::EventFilter::default()).await;
+    assert!(body.contains(r#""code":"COMPACTED""#) && body.contains(&message), "{body}");
+    let from_there = list(&clients, Some(oldest - 1), 1, admin::EventFilter::default()).await;
     assert_eq!(from_there.events[0].position, oldest);
     node.shutdown().await;
 }

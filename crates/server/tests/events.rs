@@ -6,19 +6,19 @@ use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::types::v1 as types;
 use tidegate_server::Node;
 
-use crate::nodes::{Calls, config, free_port, product, ready, start, until};
+use crate::nodes::{Clients, config, free_port, product, ready, start, until};
 
 /// Three nodes that can be stopped and started again.
 pub struct Cluster {
-    folders: Vec<tempfile::TempDir>,
+    dirs: Vec<tempfile::TempDir>,
     ports: Vec<u16>,
     nodes: Vec<Option<Node>>,
 }
 
 impl Cluster {
     pub async fn start() -> Self {
-        let folders = (0..3).map(|_| tempfile::tempdir().unwrap()).collect();
-        let mut cluster = Self { folders, ports: (0..3).map(|_| free_port()).collect(), nodes: vec![None, None, None] };
+        let dirs = (0..3).map(|_| tempfile::tempdir().unwrap()).collect();
+        let mut cluster = Self { dirs, ports: (0..3).map(|_| free_port()).collect(), nodes: vec![None, None, None] };
         cluster.start_all().await;
         cluster
     }
@@ -29,7 +29,7 @@ impl Cluster {
         let more = more.each_ref().map(|(key, value)| (*key, value.as_str()));
         for number in 0..3 {
             if self.nodes[number].is_none() {
-                let config = config(number as u64 + 1, self.folders[number].path(), self.ports[number], &more);
+                let config = config(number as u64 + 1, self.dirs[number].path(), self.ports[number], &more);
                 self.nodes[number] = Some(start(config).await);
             }
         }
@@ -42,8 +42,8 @@ impl Cluster {
         self.nodes[number].take().unwrap().shutdown().await;
     }
 
-    pub async fn calls(&self, number: usize) -> Calls {
-        Calls::to(self.nodes[number].as_ref().unwrap()).await
+    pub async fn clients(&self, number: usize) -> Clients {
+        Clients::to(self.nodes[number].as_ref().unwrap()).await
     }
 
     /// Waits until all running nodes have the same evidence, with `arrivals` events.
@@ -78,21 +78,21 @@ fn events(numbers: std::ops::Range<usize>) -> Vec<InstallEvent> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_event_counts_once_whoever_is_asked_and_whoever_is_started_again() {
+async fn an_event_counts_once_across_nodes_and_restarts() {
     let mut cluster = Cluster::start().await;
-    let calls = cluster.calls(0).await;
-    calls.apply(product(2), "").await.unwrap();
-    calls.publish("r1").await;
-    let taken_in = calls.record(events(0..400)).await.unwrap();
-    assert_eq!((taken_in.accepted, taken_in.duplicates, taken_in.unattributed), (400, 0, 0));
-    let again = cluster.calls(1).await.record(events(300..500)).await.unwrap();
+    let clients = cluster.clients(0).await;
+    clients.apply(product(2), "").await.unwrap();
+    clients.publish("r1").await;
+    let ingested = clients.record(events(0..400)).await.unwrap();
+    assert_eq!((ingested.accepted, ingested.duplicates, ingested.unattributed), (400, 0, 0));
+    let again = cluster.clients(1).await.record(events(300..500)).await.unwrap();
     assert_eq!((again.accepted, again.duplicates), (100, 100));
     let before = cluster.evidence(500).await;
 
     // A rolling restart, which includes the leader of the event log.
     for number in 0..3 {
         cluster.stop(number).await;
-        let other = cluster.calls((number + 1) % 3).await;
+        let other = cluster.clients((number + 1) % 3).await;
         let more = other.record(events(500 + number * 10..510 + number * 10)).await.unwrap();
         // A proposal that is retried after a leader change reports duplicates. The total is checked below.
         assert_eq!(more.accepted + more.duplicates, 10, "two of three are enough");
@@ -106,17 +106,17 @@ async fn an_event_counts_once_whoever_is_asked_and_whoever_is_started_again() {
     }
     cluster.start_all().await;
     assert_eq!(cluster.evidence(530).await, after, "nothing is forgotten when all are started again");
-    let again = cluster.calls(2).await.record(events(0..500)).await.unwrap();
+    let again = cluster.clients(2).await.record(events(0..500)).await.unwrap();
     assert_eq!((again.accepted, again.duplicates), (0, 500));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_an_operator_clears_the_evidence_forgets_and_no_hold_comes_back() {
+async fn clearing_a_device_removes_its_evidence_and_hold_permanently() {
     let cluster = Cluster::start().await;
-    let calls = cluster.calls(0).await;
-    calls.apply(product(2), "").await.unwrap();
-    calls.publish("r1").await;
-    calls.record(vec![event(1, InstallEventKind::RolledBackLocally)]).await.unwrap();
+    let clients = cluster.clients(0).await;
+    clients.apply(product(2), "").await.unwrap();
+    clients.publish("r1").await;
+    clients.record(vec![event(1, InstallEventKind::RolledBackLocally)]).await.unwrap();
     let holds = || {
         let node = cluster.nodes[1].as_ref().unwrap();
         node.services().replica.snapshots.load().state.catalog().holds().len()
@@ -134,15 +134,15 @@ async fn what_an_operator_clears_the_evidence_forgets_and_no_hold_comes_back() {
         ..types::Transition::default()
     };
     let clear = || admin::TransitionRolloutStateRequest { transition: Some(clear.clone()), request_id: "clear".to_owned() };
-    let mut rollouts = admin::rollout_service_client::RolloutServiceClient::new(calls.channel.clone());
+    let mut rollouts = admin::rollout_service_client::RolloutServiceClient::new(clients.channel.clone());
     let cleared = rollouts.transition_rollout_state(clear()).await.unwrap().into_inner();
     until("the end of the hold", || holds() == 0).await;
-    calls.transition("r1", types::transition::Verb::Pause(types::Unit {})).await.unwrap();
-    calls.transition("r1", types::transition::Verb::Resume(types::Resume::default())).await.unwrap();
+    clients.transition("r1", types::transition::Verb::Pause(types::Unit {})).await.unwrap();
+    clients.transition("r1", types::transition::Verb::Resume(types::Resume::default())).await.unwrap();
     let again = rollouts.transition_rollout_state(clear()).await.unwrap().into_inner();
-    assert_eq!(again, cleared, "a repeated request hears its answer again, though the release has changed since");
+    assert_eq!(again, cleared, "a retry returns the same result, though the release has changed since");
     // Another event triggers a controller pass.
-    calls.record(vec![event(2, InstallEventKind::RolledBackLocally)]).await.unwrap();
+    clients.record(vec![event(2, InstallEventKind::RolledBackLocally)]).await.unwrap();
     until("the memory of another one", || holds() == 1).await;
     assert!(
         !cluster.evidence(2).await.iter().any(|row| matches!(row, HealthRow::RollBack(_, _, device) if device.as_str() == "d1"))
@@ -150,61 +150,61 @@ async fn what_an_operator_clears_the_evidence_forgets_and_no_hold_comes_back() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn devices_report_where_they_ask_if_the_product_serves_them() {
+async fn the_device_listener_ingests_events_of_admitted_devices_only() {
     let cluster = Cluster::start().await;
-    let calls = cluster.calls(0).await;
-    calls.apply(product(2), "").await.unwrap();
-    calls.publish("r1").await;
-    let taken_in = calls.report(events(0..3)).await.unwrap();
-    assert_eq!((taken_in.accepted, taken_in.duplicates), (3, 0));
-    let again = cluster.calls(1).await.report(events(2..4)).await.unwrap();
+    let clients = cluster.clients(0).await;
+    clients.apply(product(2), "").await.unwrap();
+    clients.publish("r1").await;
+    let ingested = clients.report(events(0..3)).await.unwrap();
+    assert_eq!((ingested.accepted, ingested.duplicates), (3, 0));
+    let again = cluster.clients(1).await.report(events(2..4)).await.unwrap();
     assert_eq!((again.accepted, again.duplicates), (1, 1));
 
     let closed =
         types::Product { id: "closed".into(), version_scheme: types::VersionScheme::Semver.into(), ..types::Product::default() };
     let device = types::Device { key: "d1".into(), product: "closed".into(), ..types::Device::default() };
     let specs = vec![types::document::Spec::Product(closed), types::document::Spec::Device(device)];
-    calls.apply(specs, "").await.unwrap();
+    clients.apply(specs, "").await.unwrap();
     let of = |product: &str, number| InstallEvent { product: product.to_owned(), ..event(number, InstallEventKind::Running) };
-    assert_eq!(calls.report(vec![of("closed", 1)]).await.unwrap().accepted, 1);
+    assert_eq!(clients.report(vec![of("closed", 1)]).await.unwrap().accepted, 1);
     for (event, field) in [(of("closed", 2), "events[1].device"), (of("nobody's", 3), "events[1].product")] {
-        let refused = calls.report(vec![of("closed", 1), event]).await.unwrap_err();
+        let refused = clients.report(vec![of("closed", 1), event]).await.unwrap_err();
         assert_eq!(refused.code(), tonic::Code::InvalidArgument);
         assert!(refused.message().contains(field), "{field}: {}", refused.message());
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_event_log_has_a_majority_whoever_joins_and_leaves_at_once() {
-    let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
+async fn the_event_log_keeps_its_quorum_across_membership_changes() {
+    let dirs = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     let ports = [free_port(), free_port()];
     let bootstrap = format!("127.0.0.1:{}", ports[0]);
-    let first = start(config(1, folders[0].path(), ports[0], &[("cluster.bootstrap", bootstrap.as_str())])).await;
+    let first = start(config(1, dirs[0].path(), ports[0], &[("cluster.bootstrap", bootstrap.as_str())])).await;
     ready(&first).await;
-    let calls = Calls::to(&first).await;
-    calls.apply(product(2), "").await.unwrap();
-    calls.record(events(0..5)).await.unwrap();
+    let clients = Clients::to(&first).await;
+    clients.apply(product(2), "").await.unwrap();
+    clients.record(events(0..5)).await.unwrap();
 
-    let second = start(config(2, folders[1].path(), ports[1], &[])).await;
+    let second = start(config(2, dirs[1].path(), ports[1], &[])).await;
     let peer_addr = format!("127.0.0.1:{}", ports[1]);
-    calls.cluster().join(admin::JoinRequest { peer_addr }).await.unwrap();
-    assert_eq!(Calls::to(&second).await.record(events(0..10)).await.unwrap().accepted, 5);
-    calls.cluster().remove(admin::RemoveRequest { node: 2 }).await.unwrap();
+    clients.cluster().join(admin::JoinRequest { peer_addr }).await.unwrap();
+    assert_eq!(Clients::to(&second).await.record(events(0..10)).await.unwrap().accepted, 5);
+    clients.cluster().remove(admin::RemoveRequest { node: 2 }).await.unwrap();
     second.shutdown().await;
-    assert_eq!(calls.record(events(5..15)).await.unwrap().accepted, 5, "nobody waits for a member that is gone");
+    assert_eq!(clients.record(events(5..15)).await.unwrap().accepted, 5, "nobody waits for a member that is gone");
     first.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_malformed_event_refuses_its_call_and_nothing_of_it_is_kept() {
     let cluster = Cluster::start().await;
-    let calls = cluster.calls(0).await;
-    calls.apply(product(2), "").await.unwrap();
+    let clients = cluster.clients(0).await;
+    clients.apply(product(2), "").await.unwrap();
     let nameless = InstallEvent { event_id: String::new(), ..event(2, InstallEventKind::Failed) };
-    let refused = calls.record(vec![event(1, InstallEventKind::Failed), nameless]).await.unwrap_err();
+    let refused = clients.record(vec![event(1, InstallEventKind::Failed), nameless]).await.unwrap_err();
     assert_eq!(refused.code(), tonic::Code::InvalidArgument);
     assert!(refused.message().contains("events[1].event_id"), "{}", refused.message());
-    let taken_in = calls.record(vec![event(1, InstallEventKind::Failed)]).await.unwrap();
-    assert_eq!((taken_in.accepted, taken_in.unattributed), (1, 1), "r1 is a draft");
+    let ingested = clients.record(vec![event(1, InstallEventKind::Failed)]).await.unwrap();
+    assert_eq!((ingested.accepted, ingested.unattributed), (1, 1), "r1 is a draft");
     cluster.evidence(1).await;
 }

@@ -13,21 +13,21 @@ use tidegate_server::new_epoch::{self, NewEpochError, Options};
 use tidegate_server::{Config, Node};
 use tokio::sync::watch;
 
-use crate::nodes::{Calls, config, free_port, product, ready, start, until};
+use crate::nodes::{Clients, config, free_port, product, ready, start, until};
 
 /// The directories and ports of a cluster.
-struct Places {
-    folder: tempfile::TempDir,
+struct Layout {
+    dir: tempfile::TempDir,
     ports: Vec<u16>,
 }
 
-impl Places {
+impl Layout {
     fn new(count: usize) -> Self {
-        Self { folder: tempfile::tempdir().unwrap(), ports: (0..count).map(|_| free_port()).collect() }
+        Self { dir: tempfile::tempdir().unwrap(), ports: (0..count).map(|_| free_port()).collect() }
     }
 
     fn data(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.dir.path().join(name)
     }
 
     /// Settings of node `id` in the directory `name`. Nothing connects to the advertised addresses.
@@ -45,7 +45,7 @@ impl Places {
     }
 
     /// Starts all nodes, in directories `n1`, `n2` and so on.
-    async fn start(&self) -> (Vec<Node>, Calls) {
+    async fn start(&self) -> (Vec<Node>, Clients) {
         let mut running = Vec::new();
         for id in 1..=self.ports.len() {
             running.push(start(self.config(id as u64, &format!("n{id}"), 1)).await);
@@ -53,8 +53,8 @@ impl Places {
         for node in &running {
             ready(node).await;
         }
-        let calls = Calls::to(&running[0]).await;
-        (running, calls)
+        let clients = Clients::to(&running[0]).await;
+        (running, clients)
     }
 }
 
@@ -65,8 +65,8 @@ async fn stop(running: Vec<Node>) {
 }
 
 /// Fetches a backup as the command line does.
-async fn fetch(calls: &Calls, path: &Path) {
-    let mut stream = calls.cluster().backup(admin::BackupRequest {}).await.unwrap().into_inner();
+async fn fetch(clients: &Clients, path: &Path) {
+    let mut stream = clients.cluster().backup(admin::BackupRequest {}).await.unwrap().into_inner();
     let mut file = BackupFile::begin(Arc::new(StdVfs), path).unwrap();
     while let Some(message) = stream.message().await.unwrap() {
         file.write(&message.chunk).unwrap();
@@ -86,29 +86,29 @@ async fn audit(node: &Node) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_backup_from_any_node_holds_every_write_acknowledged_before_it() {
-    let places = Places::new(3);
-    let (running, calls) = places.start().await;
-    calls.apply(product(2), "").await.unwrap();
+    let layout = Layout::new(3);
+    let (running, clients) = layout.start().await;
+    clients.apply(product(2), "").await.unwrap();
 
     // A client writes objects in sequence and publishes its progress.
     let acknowledged = Arc::new(AtomicU32::new(0));
     let (end, ended) = watch::channel(false);
-    let (writer, told) = (calls.clone(), Arc::clone(&acknowledged));
+    let (writer, progress) = (clients.clone(), Arc::clone(&acknowledged));
     let writing = tokio::spawn(async move {
         for number in 1.. {
             if *ended.borrow() {
                 break;
             }
             writer.apply(vec![cohort(number)], "").await.unwrap();
-            told.store(number, Ordering::SeqCst);
+            progress.store(number, Ordering::SeqCst);
         }
     });
     for (round, node) in running.iter().enumerate() {
         let at_least = acknowledged.load(Ordering::SeqCst) + 5;
         until("some writes", || acknowledged.load(Ordering::SeqCst) >= at_least).await;
         let before = acknowledged.load(Ordering::SeqCst);
-        let path = places.data(&format!("backup-{round}"));
-        fetch(&Calls::to(node).await, &path).await;
+        let path = layout.data(&format!("backup-{round}"));
+        fetch(&Clients::to(node).await, &path).await;
         let (header, state) = backup::read(&StdVfs, &path).unwrap();
         for number in 1..=before {
             let name = (tidegate_model::ProductId::new("os").unwrap(), CohortId::new(&format!("c{number}")).unwrap());
@@ -118,58 +118,58 @@ async fn a_backup_from_any_node_holds_every_write_acknowledged_before_it() {
     }
     end.send_replace(true);
     writing.await.unwrap();
-    drop(calls);
+    drop(clients);
     stop(running).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restored_cluster_goes_on_above_the_old_one_which_stays_outside() {
-    let places = Places::new(2);
-    let (running, calls) = places.start().await;
-    calls.apply(product(2), "first").await.unwrap();
-    calls.publish("r1").await;
-    let path = places.data("backup");
-    fetch(&calls, &path).await;
-    let kept = calls.status().await;
+async fn a_restored_cluster_has_higher_versions_and_rejects_old_nodes() {
+    let layout = Layout::new(2);
+    let (running, clients) = layout.start().await;
+    clients.apply(product(2), "first").await.unwrap();
+    clients.publish("r1").await;
+    let path = layout.data("backup");
+    fetch(&clients, &path).await;
+    let kept = clients.status().await;
     // Writes after the backup are lost.
-    calls.apply(vec![cohort(1)], "").await.unwrap();
-    let last = calls.status().await;
+    clients.apply(vec![cohort(1)], "").await.unwrap();
+    let last = clients.status().await;
     assert!(last.config_version > kept.config_version);
-    drop(calls);
+    drop(clients);
     stop(running).await;
 
-    let founded = new_epoch::restore(&places.config(1, "restored", 2), &Platform::system(), &path, Options::default()).unwrap();
-    assert_eq!((founded.epoch_before, founded.epoch, founded.node), (1, 2, 1));
-    let node = start(places.config(1, "restored", 2)).await;
+    let created = new_epoch::restore(&layout.config(1, "restored", 2), &Platform::system(), &path, Options::default()).unwrap();
+    assert_eq!((created.epoch_before, created.epoch, created.node), (1, 2, 1));
+    let node = start(layout.config(1, "restored", 2)).await;
     ready(&node).await;
-    let calls = Calls::to(&node).await;
-    let status = calls.status().await;
+    let clients = Clients::to(&node).await;
+    let status = clients.status().await;
     assert_eq!((status.digest.as_str(), status.epoch), (kept.digest.as_str(), 2));
     assert!(status.config_version > last.config_version + (1 << 32), "{status:?}");
-    assert_eq!(calls.check("r0").await.target_release.as_deref(), Some("r1"));
+    assert_eq!(clients.check("r0").await.target_release.as_deref(), Some("r1"));
     // A request from before the backup is deduplicated; a new one gets a higher config version.
-    calls.apply(product(2), "first").await.unwrap();
-    assert_eq!(calls.status().await.config_version, status.config_version);
-    assert!(calls.apply(vec![cohort(2)], "").await.unwrap().config_version > status.config_version);
+    clients.apply(product(2), "first").await.unwrap();
+    assert_eq!(clients.status().await.config_version, status.config_version);
+    assert!(clients.apply(vec![cohort(2)], "").await.unwrap().config_version > status.config_version);
     assert!(audit(&node).await.contains(&"restore as epoch 2".to_owned()));
 
     // The old node 2 returns and campaigns, but is rejected.
-    let old = start(places.config(2, "n2", 1)).await;
+    let old = start(layout.config(2, "n2", 1)).await;
     let handle = node.services().replica.consensus.clone();
     until("a refused call of the old epoch", || handle.counters().peer_calls_refused > 0).await;
-    let peer_addr = format!("127.0.0.1:{}", places.ports[1]);
-    let refused = calls.cluster().join(admin::JoinRequest { peer_addr: peer_addr.clone() }).await.unwrap_err();
+    let peer_addr = format!("127.0.0.1:{}", layout.ports[1]);
+    let refused = clients.cluster().join(admin::JoinRequest { peer_addr: peer_addr.clone() }).await.unwrap_err();
     assert_eq!(refused.code(), tonic::Code::FailedPrecondition, "{refused:?}");
     assert!(!old.services().replica.is_ready());
     old.shutdown().await;
     // Raising its configured epoch does not convert its data directory.
-    let renamed = Node::start(places.config(2, "n2", 2), Platform::system()).await.err().unwrap();
+    let renamed = Node::start(layout.config(2, "n2", 2), Platform::system()).await.err().unwrap();
     let chain = format!("{:?}", renamed);
     assert!(chain.contains("Epoch { folder") && chain.contains("found: 1, configured: 2"), "{chain}");
 
     // With an empty directory it may join under its old id.
-    let second = start(places.config(2, "fresh", 2)).await;
-    calls.cluster().join(admin::JoinRequest { peer_addr }).await.unwrap();
+    let second = start(layout.config(2, "fresh", 2)).await;
+    clients.cluster().join(admin::JoinRequest { peer_addr }).await.unwrap();
     ready(&second).await;
     until("the same state", || {
         second.services().replica.snapshots.load().state.audit() == node.services().replica.snapshots.load().state.audit()
@@ -177,112 +177,112 @@ async fn a_restored_cluster_goes_on_above_the_old_one_which_stays_outside() {
     .await;
     assert_eq!(second.services().replica.snapshots.load().state.epoch(), 2);
     assert_eq!(audit(&second).await, audit(&node).await);
-    let verified = calls.cluster().verify(admin::VerifyRequest {}).await.unwrap().into_inner();
+    let verified = clients.cluster().verify(admin::VerifyRequest {}).await.unwrap().into_inner();
     assert!(verified.agree && verified.nodes.len() == 2, "{verified:?}");
-    drop(calls);
+    drop(clients);
     stop(vec![second, node]).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_one_node_has_left_becomes_a_cluster_and_the_others_stay_outside() {
-    let places = Places::new(3);
-    let (running, calls) = places.start().await;
-    calls.apply(product(2), "").await.unwrap();
-    calls.publish("r1").await;
-    let last = calls.status().await;
+async fn a_cluster_recovers_from_one_node_and_rejects_old_nodes() {
+    let layout = Layout::new(3);
+    let (running, clients) = layout.start().await;
+    clients.apply(product(2), "").await.unwrap();
+    clients.publish("r1").await;
+    let last = clients.status().await;
     let node_3 = &running[2].services().replica;
     until("replication", || node_3.snapshots.load().state.config_version() == last.config_version).await;
     let history = audit(&running[2]).await;
     let platform = Platform::system();
-    let in_use = new_epoch::remains(&platform, &places.data("n3")).unwrap_err();
+    let in_use = new_epoch::remains(&platform, &layout.data("n3")).unwrap_err();
     assert!(in_use.to_string().contains("is locked by another process"), "{in_use}");
-    drop(calls);
+    drop(clients);
     stop(running).await;
 
-    let remains = new_epoch::remains(&platform, &places.data("n3")).unwrap().0;
+    let remains = new_epoch::remains(&platform, &layout.data("n3")).unwrap().0;
     assert_eq!((remains.node, remains.epoch, remains.config_version), (3, 1, last.config_version));
     assert_eq!(remains.left.members.len(), 3);
-    let founded =
-        new_epoch::recover(&places.config(3, "recovered", 2), &platform, &places.data("n3"), Options::default()).unwrap();
-    assert_eq!((founded.config_version_before, founded.epoch), (last.config_version, 2));
-    assert_eq!(new_epoch::remains(&platform, &places.data("n3")).unwrap().0, remains, "what was read is as it was");
+    let created =
+        new_epoch::recover(&layout.config(3, "recovered", 2), &platform, &layout.data("n3"), Options::default()).unwrap();
+    assert_eq!((created.config_version_before, created.epoch), (last.config_version, 2));
+    assert_eq!(new_epoch::remains(&platform, &layout.data("n3")).unwrap().0, remains, "the source is unchanged");
 
-    let node = start(places.config(3, "recovered", 2)).await;
+    let node = start(layout.config(3, "recovered", 2)).await;
     ready(&node).await;
-    let calls = Calls::to(&node).await;
-    let status = calls.status().await;
+    let clients = Clients::to(&node).await;
+    let status = clients.status().await;
     assert_eq!(status.digest, last.digest);
     assert!(status.config_version > last.config_version + (1 << 32));
-    assert_eq!(calls.check("r0").await.target_release.as_deref(), Some("r1"));
+    assert_eq!(clients.check("r0").await.target_release.as_deref(), Some("r1"));
     let expected: Vec<String> = std::iter::once("recover as epoch 2".to_owned()).chain(history).collect();
     assert_eq!(audit(&node).await, expected, "the audit goes on where it was");
 
     // A majority of the old cluster returns, and cannot affect the new one.
-    let olds = vec![start(places.config(1, "n1", 1)).await, start(places.config(2, "n2", 1)).await];
+    let olds = vec![start(layout.config(1, "n1", 1)).await, start(layout.config(2, "n2", 1)).await];
     let handle = node.services().replica.consensus.clone();
     until("refused calls of the old epoch", || handle.counters().peer_calls_refused > 0).await;
-    calls.apply(vec![cohort(1)], "").await.unwrap();
-    assert_eq!(calls.status().await.members.len(), 1);
+    clients.apply(vec![cohort(1)], "").await.unwrap();
+    assert_eq!(clients.status().await.members.len(), 1);
     stop(olds).await;
 
     // Two empty nodes are a majority of `cluster.bootstrap`, but must not form a second cluster.
-    let fresh = vec![start(places.config(1, "f1", 2)).await, start(places.config(2, "f2", 2)).await];
-    let peers = places.ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
-    let init = Calls::to(&fresh[0]).await.cluster().init(admin::InitRequest { peer_addrs: peers }).await.unwrap_err();
+    let fresh = vec![start(layout.config(1, "f1", 2)).await, start(layout.config(2, "f2", 2)).await];
+    let peers = layout.ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
+    let init = Clients::to(&fresh[0]).await.cluster().init(admin::InitRequest { peer_addrs: peers }).await.unwrap_err();
     assert!(init.message().contains("node 3 belongs to an initialized cluster"), "{init:?}");
-    for port in &places.ports[..2] {
-        calls.cluster().join(admin::JoinRequest { peer_addr: format!("127.0.0.1:{port}") }).await.unwrap();
+    for port in &layout.ports[..2] {
+        clients.cluster().join(admin::JoinRequest { peer_addr: format!("127.0.0.1:{port}") }).await.unwrap();
     }
     for node in &fresh {
         ready(node).await;
         assert_eq!(node.services().replica.snapshots.load().state.epoch(), 2);
     }
-    let verified = calls.cluster().verify(admin::VerifyRequest {}).await.unwrap().into_inner();
+    let verified = clients.cluster().verify(admin::VerifyRequest {}).await.unwrap().into_inner();
     assert!(verified.agree && verified.nodes.len() == 3, "{verified:?}");
     stop(fresh).await;
-    drop(calls);
+    drop(clients);
     node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_epoch_is_refused_before_anything_is_written() {
-    let places = Places::new(1);
-    let (running, calls) = places.start().await;
-    calls.apply(product(1), "").await.unwrap();
-    let path = places.data("backup");
-    fetch(&calls, &path).await;
-    drop(calls);
+    let layout = Layout::new(1);
+    let (running, clients) = layout.start().await;
+    clients.apply(product(1), "").await.unwrap();
+    let path = layout.data("backup");
+    fetch(&clients, &path).await;
+    drop(clients);
     stop(running).await;
     let platform = Platform::system();
     let refused = |config: &Config, path: &Path| new_epoch::restore(config, &platform, path, Options::default()).unwrap_err();
 
-    let same_epoch = refused(&places.config(1, "a", 1), &path);
+    let same_epoch = refused(&layout.config(1, "a", 1), &path);
     assert!(matches!(same_epoch, NewEpochError::Epoch(_)), "{same_epoch}");
-    let too_far = refused(&places.config(1, "a", u64::from(u32::MAX)), &path);
+    let too_far = refused(&layout.config(1, "a", u64::from(u32::MAX)), &path);
     assert!(matches!(too_far, NewEpochError::Epoch(_)), "{too_far}");
-    let other = Config { cluster_id: 1, ..places.config(1, "a", 2) };
+    let other = Config { cluster_id: 1, ..layout.config(1, "a", 2) };
     assert!(matches!(refused(&other, &path), NewEpochError::OtherCluster { configured: 1, .. }));
     // Port 0 changes with each start, but the advertised address is permanent.
-    let homeless = refused(&places.config_with(1, "a", 2, &[("advertise.admin", "127.0.0.1:7500")]), &path);
-    assert!(matches!(homeless, NewEpochError::NoPort { .. }), "{homeless}");
-    assert!(homeless.to_string().starts_with("listen.device is 127.0.0.1:0, must have a port"), "{homeless}");
-    assert!(!places.data("a").exists());
-    let not_empty = refused(&places.config(1, "n1", 2), &path);
+    let no_port = refused(&layout.config_with(1, "a", 2, &[("advertise.admin", "127.0.0.1:7500")]), &path);
+    assert!(matches!(no_port, NewEpochError::NoPort { .. }), "{no_port}");
+    assert!(no_port.to_string().starts_with("listen.device is 127.0.0.1:0, must have a port"), "{no_port}");
+    assert!(!layout.data("a").exists());
+    let not_empty = refused(&layout.config(1, "n1", 2), &path);
     assert!(matches!(not_empty, NewEpochError::NotEmpty { .. }), "{not_empty}");
     let nothing =
-        new_epoch::recover(&places.config(1, "a", 2), &platform, &places.data("nowhere"), Options::default()).unwrap_err();
+        new_epoch::recover(&layout.config(1, "a", 2), &platform, &layout.data("nowhere"), Options::default()).unwrap_err();
     assert!(nothing.to_string().contains("holds no node's data"), "{nothing}");
-    assert!(!places.data("nowhere").exists(), "looking does not make a folder");
+    assert!(!layout.data("nowhere").exists(), "reading creates no directory");
 
     // Errors for a flipped bit and for truncation name the file and offset.
-    let whole = std::fs::read(&path).unwrap();
-    let mut flipped = whole.clone();
-    flipped[whole.len() / 2] ^= 4;
-    for (name, bytes) in [("flipped", &flipped[..]), ("cut", &whole[..whole.len() - 9])] {
-        let damaged = places.data(name);
+    let intact = std::fs::read(&path).unwrap();
+    let mut flipped = intact.clone();
+    flipped[intact.len() / 2] ^= 4;
+    for (name, bytes) in [("flipped", &flipped[..]), ("cut", &intact[..intact.len() - 9])] {
+        let damaged = layout.data(name);
         std::fs::write(&damaged, bytes).unwrap();
-        let error = refused(&places.config(1, "a", 2), &damaged).to_string();
+        let error = refused(&layout.config(1, "a", 2), &damaged).to_string();
         assert!(error.contains(name) && error.contains("is damaged at offset"), "{error}");
     }
-    assert!(!places.data("a").exists());
+    assert!(!layout.data("a").exists());
 }

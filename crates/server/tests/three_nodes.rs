@@ -4,31 +4,31 @@ use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::types::v1 as types;
 use tidegate_server::Node;
 
-use crate::nodes::{Calls, config, free_port, product, ready, start, until};
+use crate::nodes::{Clients, config, free_port, product, ready, start, until};
 
 struct Cluster {
     nodes: Vec<Node>,
-    calls: Vec<Calls>,
-    _folders: Vec<tempfile::TempDir>,
+    clients: Vec<Clients>,
+    _dirs: Vec<tempfile::TempDir>,
 }
 
 impl Cluster {
     async fn start(count: u64, more: &[(&str, &str)]) -> Self {
-        let folders: Vec<_> = (0..count).map(|_| tempfile::tempdir().unwrap()).collect();
+        let dirs: Vec<_> = (0..count).map(|_| tempfile::tempdir().unwrap()).collect();
         let ports: Vec<u16> = (0..count).map(|_| free_port()).collect();
         let peers: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
         let peers = peers.join(",");
         let mut nodes = Vec::new();
-        for ((id, folder), port) in (1..).zip(&folders).zip(&ports) {
+        for ((id, dir), port) in (1..).zip(&dirs).zip(&ports) {
             let more = [&[("cluster.bootstrap", peers.as_str())], more].concat();
-            nodes.push(start(config(id, folder.path(), *port, &more)).await);
+            nodes.push(start(config(id, dir.path(), *port, &more)).await);
         }
-        let mut calls = Vec::new();
+        let mut clients = Vec::new();
         for node in &nodes {
             ready(node).await;
-            calls.push(Calls::to(node).await);
+            clients.push(Clients::to(node).await);
         }
-        Self { nodes, calls, _folders: folders }
+        Self { nodes, clients, _dirs: dirs }
     }
 
     async fn leader(&self) -> usize {
@@ -42,7 +42,7 @@ impl Cluster {
     }
 
     async fn stop(self) {
-        drop(self.calls);
+        drop(self.clients);
         for node in self.nodes {
             node.shutdown().await;
         }
@@ -53,12 +53,12 @@ impl Cluster {
 async fn any_node_takes_any_call() {
     let cluster = Cluster::start(3, &[]).await;
     let leader = cluster.leader().await;
-    let follower = &cluster.calls[(leader + 1) % 3];
-    let other = &cluster.calls[(leader + 2) % 3];
+    let follower = &cluster.clients[(leader + 1) % 3];
+    let other = &cluster.clients[(leader + 2) % 3];
 
     let applied = follower.apply(product(2), "forwarded").await.unwrap();
     // P-06: the same request id returns the same result on another node.
-    assert_eq!(cluster.calls[leader].apply(product(2), "forwarded").await.unwrap(), applied);
+    assert_eq!(cluster.clients[leader].apply(product(2), "forwarded").await.unwrap(), applied);
     // Linearizable by default, at any node.
     let reference = types::ObjectRef { kind: Some(types::object_ref::Kind::Release("r1".into())) };
     let request = admin::GetObjectRequest { object: Some(reference), consistency: 0 };
@@ -69,10 +69,10 @@ async fn any_node_takes_any_call() {
     let refused = follower.transition("r1", types::transition::Verb::Resume(types::Resume::default())).await.unwrap_err();
     assert_eq!(refused.code(), tonic::Code::FailedPrecondition);
 
-    let version = cluster.calls[leader].status().await.config_version;
-    for (node, calls) in cluster.nodes.iter().zip(&cluster.calls) {
+    let version = cluster.clients[leader].status().await.config_version;
+    for (node, clients) in cluster.nodes.iter().zip(&cluster.clients) {
         until("replication", || node.services().replica.snapshots.load().state.config_version() == version).await;
-        assert_eq!(calls.check("r0").await.target_release.as_deref(), Some("r1"));
+        assert_eq!(clients.check("r0").await.target_release.as_deref(), Some("r1"));
     }
     let verified = follower.cluster().verify(admin::VerifyRequest {}).await.unwrap().into_inner();
     assert!(verified.agree && verified.nodes.len() == 3, "{verified:?}");
@@ -89,25 +89,25 @@ async fn any_node_takes_any_call() {
 async fn a_node_joins_by_snapshot_with_its_history_and_leaves() {
     let more = [("storage.snapshot_entries", "10"), ("storage.log_entries_kept", "0")];
     let cluster = Cluster::start(1, &more).await;
-    cluster.calls[0].apply(product(2), "").await.unwrap();
-    cluster.calls[0].publish("r1").await;
+    cluster.clients[0].apply(product(2), "").await.unwrap();
+    cluster.clients[0].publish("r1").await;
     for _ in 0..15 {
-        cluster.calls[0].transition("r1", types::transition::Verb::Disable(types::Unit {})).await.unwrap();
-        cluster.calls[0].transition("r1", types::transition::Verb::Enable(types::Unit {})).await.unwrap();
+        cluster.clients[0].transition("r1", types::transition::Verb::Disable(types::Unit {})).await.unwrap();
+        cluster.clients[0].transition("r1", types::transition::Verb::Enable(types::Unit {})).await.unwrap();
     }
     let first = &cluster.nodes[0].services().replica;
     until("a purged log", || first.consensus.status().purged_index > 10).await;
 
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let port = free_port();
-    let node = start(config(2, folder.path(), port, &more)).await;
-    let joined = cluster.calls[0].cluster().join(admin::JoinRequest { peer_addr: format!("127.0.0.1:{port}") }).await.unwrap();
+    let node = start(config(2, dir.path(), port, &more)).await;
+    let joined = cluster.clients[0].cluster().join(admin::JoinRequest { peer_addr: format!("127.0.0.1:{port}") }).await.unwrap();
     assert_eq!(joined.into_inner().member.unwrap().id, 2);
     ready(&node).await;
-    let calls = Calls::to(&node).await;
-    assert_eq!(calls.status().await.digest, cluster.calls[0].status().await.digest);
+    let clients = Clients::to(&node).await;
+    assert_eq!(clients.status().await.digest, cluster.clients[0].status().await.digest);
     assert!(node.services().replica.consensus.counters().snapshots_installed > 0, "the log was purged");
-    assert_eq!(calls.check("r0").await.target_release.as_deref(), Some("r1"));
+    assert_eq!(clients.check("r0").await.target_release.as_deref(), Some("r1"));
 
     // The rows before the snapshot come from the other node.
     let through = first.snapshots.load().state.applied_index();
@@ -120,11 +120,11 @@ async fn a_node_joins_by_snapshot_with_its_history_and_leaves() {
     assert!(history.len() >= 32, "{}", history.len());
 
     // A healthy voter can be removed; an unknown node cannot.
-    let gone = calls.cluster().remove(admin::RemoveRequest { node: 9 }).await.unwrap_err();
+    let gone = clients.cluster().remove(admin::RemoveRequest { node: 9 }).await.unwrap_err();
     assert_eq!(gone.code(), tonic::Code::FailedPrecondition);
-    cluster.calls[0].cluster().remove(admin::RemoveRequest { node: 2 }).await.unwrap();
+    cluster.clients[0].cluster().remove(admin::RemoveRequest { node: 2 }).await.unwrap();
     until("one member", || first.consensus.status().members.len() == 1).await;
-    drop(calls);
+    drop(clients);
     node.shutdown().await;
     cluster.stop().await;
 }

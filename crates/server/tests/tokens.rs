@@ -5,7 +5,7 @@ use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::types::v1 as types;
 use tonic::{Code, Request, Streaming};
 
-use crate::nodes::{Calls, DEADLINE, config, free_port, product, ready, start};
+use crate::nodes::{Clients, DEADLINE, config, free_port, product, ready, start};
 
 pub fn with_token<T>(message: T, secret: &str) -> Request<T> {
     let mut request = Request::new(message);
@@ -19,49 +19,49 @@ pub fn grant(name: &str, role: types::Role, secret: &str) -> admin::PutTokenRequ
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_first_token_closes_the_door_and_the_last_one_opens_it() {
-    let folder = tempfile::tempdir().unwrap();
+async fn the_first_token_enables_authentication() {
+    let dir = tempfile::tempdir().unwrap();
     let port = free_port();
     let own = format!("127.0.0.1:{port}");
-    let node = start(config(1, folder.path(), port, &[("cluster.bootstrap", &own)])).await;
+    let node = start(config(1, dir.path(), port, &[("cluster.bootstrap", &own)])).await;
     ready(&node).await;
-    let calls = Calls::to(&node).await;
-    calls.apply(product(1), "").await.unwrap();
+    let clients = Clients::to(&node).await;
+    clients.apply(product(1), "").await.unwrap();
 
     let short = admin::PutTokenRequest { sha256: vec![1; 31].into(), ..grant("root", types::Role::Admin, "s1") };
-    assert_eq!(calls.cluster().put_token(short).await.unwrap_err().code(), Code::InvalidArgument);
-    let made = calls.cluster().put_token(grant("root", types::Role::Admin, "s1")).await.unwrap().into_inner();
+    assert_eq!(clients.cluster().put_token(short).await.unwrap_err().code(), Code::InvalidArgument);
+    let made = clients.cluster().put_token(grant("root", types::Role::Admin, "s1")).await.unwrap().into_inner();
     assert_eq!(made.version, 1);
     let granted = with_token(grant("viewer", types::Role::Read, "s2"), "s1");
-    calls.cluster().put_token(granted).await.unwrap();
+    clients.cluster().put_token(granted).await.unwrap();
 
-    let nobody = calls.cluster().get_status(admin::GetStatusRequest {}).await.unwrap_err();
+    let nobody = clients.cluster().get_status(admin::GetStatusRequest {}).await.unwrap_err();
     assert_eq!(nobody.code(), Code::Unauthenticated);
-    calls.cluster().get_status(with_token(admin::GetStatusRequest {}, "s2")).await.unwrap();
+    clients.cluster().get_status(with_token(admin::GetStatusRequest {}, "s2")).await.unwrap();
     let apply = admin::ApplyRequest::default();
-    assert_eq!(calls.objects().apply(with_token(apply.clone(), "s2")).await.unwrap_err().code(), Code::PermissionDenied);
+    assert_eq!(clients.objects().apply(with_token(apply.clone(), "s2")).await.unwrap_err().code(), Code::PermissionDenied);
     let documents = product(1).into_iter().map(|spec| types::Document { expected_version: None, spec: Some(spec) });
     let apply = admin::ApplyRequest { documents: documents.collect(), ..apply };
-    calls.objects().apply(with_token(apply, "s1")).await.unwrap();
+    clients.objects().apply(with_token(apply, "s1")).await.unwrap();
 
     // Checks of devices need no token.
-    assert_eq!(calls.check("r0").await.reason, "UP_TO_DATE");
+    assert_eq!(clients.check("r0").await.reason, "UP_TO_DATE");
 
     // A replaced secret is rejected immediately.
-    calls.cluster().put_token(with_token(grant("viewer", types::Role::Read, "s3"), "s1")).await.unwrap();
-    let old = calls.cluster().get_status(with_token(admin::GetStatusRequest {}, "s2")).await.unwrap_err();
+    clients.cluster().put_token(with_token(grant("viewer", types::Role::Read, "s3"), "s1")).await.unwrap();
+    let old = clients.cluster().get_status(with_token(admin::GetStatusRequest {}, "s2")).await.unwrap_err();
     assert_eq!(old.code(), Code::Unauthenticated);
     let list = admin::ListTokensRequest::default();
-    let tokens = calls.cluster().list_tokens(with_token(list, "s1")).await.unwrap().into_inner().tokens;
+    let tokens = clients.cluster().list_tokens(with_token(list, "s1")).await.unwrap().into_inner().tokens;
     assert_eq!(tokens.iter().map(|token| token.name.as_str()).collect::<Vec<_>>(), ["root", "viewer"]);
 
     // The audit names who did what.
-    let mut audits = admin::audit_service_client::AuditServiceClient::new(calls.channel.clone());
+    let mut audits = admin::audit_service_client::AuditServiceClient::new(clients.channel.clone());
     let request = admin::ListAuditRequest { principal: Some("root".into()), ..Default::default() };
     let rows = audits.list_audit(with_token(request, "s3")).await.unwrap().into_inner().rows;
     assert_eq!(rows.len(), 3, "{rows:?}");
     assert!(rows.windows(2).all(|pair| pair[0].index > pair[1].index));
-    drop((audits, calls));
+    drop((audits, clients));
     node.shutdown().await;
 }
 
@@ -78,14 +78,14 @@ async fn end_of<T>(mut stream: Streaming<T>) -> Code {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn streams_end_with_their_token_and_no_other() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let port = free_port();
-    let node = start(config(1, folder.path(), port, &[("cluster.bootstrap", &format!("127.0.0.1:{port}"))])).await;
+    let node = start(config(1, dir.path(), port, &[("cluster.bootstrap", &format!("127.0.0.1:{port}"))])).await;
     ready(&node).await;
-    let calls = Calls::to(&node).await;
-    let put = async |name, role, secret| calls.cluster().put_token(with_token(grant(name, role, secret), "s1")).await.unwrap();
+    let clients = Clients::to(&node).await;
+    let put = async |name, role, secret| clients.cluster().put_token(with_token(grant(name, role, secret), "s1")).await.unwrap();
     let tail = async |secret| {
-        let mut audits = admin::audit_service_client::AuditServiceClient::new(calls.channel.clone());
+        let mut audits = admin::audit_service_client::AuditServiceClient::new(clients.channel.clone());
         audits.tail_audit(with_token(admin::TailAuditRequest::default(), secret)).await.unwrap().into_inner()
     };
 
@@ -104,10 +104,10 @@ async fn streams_end_with_their_token_and_no_other() {
     }
 
     put("second", types::Role::Admin, "s4").await;
-    let mut watches = admin::watch_service_client::WatchServiceClient::new(calls.channel.clone());
+    let mut watches = admin::watch_service_client::WatchServiceClient::new(clients.channel.clone());
     let watch = watches.watch(with_token(admin::WatchRequest::default(), "s4")).await.unwrap().into_inner();
     let revoke = admin::RevokeTokenRequest { name: "second".into(), request_id: String::new() };
-    calls.cluster().revoke_token(with_token(revoke, "s4")).await.expect("a token can revoke itself");
+    clients.cluster().revoke_token(with_token(revoke, "s4")).await.expect("a token can revoke itself");
     assert_eq!(end_of(watch).await, Code::Unauthenticated);
     while unaffected.message().await.unwrap().unwrap().row.unwrap().action != "revoke token second" {}
     node.shutdown().await;

@@ -8,17 +8,17 @@ use tidegate_server::Node;
 use tokio_stream::StreamExt as _;
 use tonic::{Code, Streaming};
 
-use crate::nodes::{Calls, DEADLINE, config, free_port, product, ready, release, start};
+use crate::nodes::{Clients, DEADLINE, config, free_port, product, ready, release, start};
 
 type Stream = Streaming<admin::WatchResponse>;
 
-fn alone(folder: &std::path::Path, peer_port: u16, more: &[(&str, &str)]) -> tidegate_server::Config {
+fn single_node(dir: &std::path::Path, peer_port: u16, more: &[(&str, &str)]) -> tidegate_server::Config {
     let own = format!("127.0.0.1:{peer_port}");
-    config(1, folder, peer_port, &[&[("cluster.bootstrap", own.as_str())], more].concat())
+    config(1, dir, peer_port, &[&[("cluster.bootstrap", own.as_str())], more].concat())
 }
 
-async fn watch(calls: &Calls, from_config_version: u64) -> Stream {
-    let mut watches = admin::watch_service_client::WatchServiceClient::new(calls.channel.clone());
+async fn watch(clients: &Clients, from_config_version: u64) -> Stream {
+    let mut watches = admin::watch_service_client::WatchServiceClient::new(clients.channel.clone());
     let request = admin::WatchRequest { from_config_version, ..Default::default() };
     watches.watch(request).await.unwrap().into_inner()
 }
@@ -28,8 +28,8 @@ async fn next(stream: &mut Stream) -> Result<admin::WatchResponse, tonic::Status
 }
 
 /// All objects of a node, and the config version that they belong to.
-async fn base(calls: &Calls) -> (u64, BTreeMap<String, types::Object>) {
-    let mut applies = admin::apply_service_client::ApplyServiceClient::new(calls.channel.clone());
+async fn base(clients: &Clients) -> (u64, BTreeMap<String, types::Object>) {
+    let mut applies = admin::apply_service_client::ApplyServiceClient::new(clients.channel.clone());
     let mut stream = applies.export(admin::ExportRequest::default()).await.unwrap().into_inner();
     let (mut at, mut objects) = (0, BTreeMap::new());
     while let Some(message) = stream.next().await {
@@ -45,7 +45,7 @@ fn name(object: &types::Object) -> String {
     format!("{:?}", model.reference())
 }
 
-fn take_in(objects: &mut BTreeMap<String, types::Object>, changes: Vec<types::Change>) {
+fn apply_changes(objects: &mut BTreeMap<String, types::Object>, changes: Vec<types::Change>) {
     for change in changes {
         match change.kind.unwrap() {
             types::change::Kind::Put(object) => {
@@ -62,20 +62,20 @@ fn take_in(objects: &mut BTreeMap<String, types::Object>, changes: Vec<types::Ch
 /// An export during writes, plus a watch from its config version on any node, yields the final catalog.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_base_and_a_watch_from_its_version_have_no_gap_and_no_duplicate() {
-    let folders: Vec<_> = (0..3).map(|_| tempfile::tempdir().unwrap()).collect();
+    let dirs: Vec<_> = (0..3).map(|_| tempfile::tempdir().unwrap()).collect();
     let ports: Vec<u16> = (0..3).map(|_| free_port()).collect();
     let peers = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect::<Vec<_>>().join(",");
     let mut nodes: Vec<Node> = Vec::new();
-    for ((id, folder), port) in (1..).zip(&folders).zip(&ports) {
-        nodes.push(start(config(id, folder.path(), *port, &[("cluster.bootstrap", peers.as_str())])).await);
+    for ((id, dir), port) in (1..).zip(&dirs).zip(&ports) {
+        nodes.push(start(config(id, dir.path(), *port, &[("cluster.bootstrap", peers.as_str())])).await);
     }
-    let mut calls = Vec::new();
+    let mut clients = Vec::new();
     for node in &nodes {
         ready(node).await;
-        calls.push(Calls::to(node).await);
+        clients.push(Clients::to(node).await);
     }
-    calls[0].apply(product(1), "").await.unwrap();
-    let writer = calls[0].clone();
+    clients[0].apply(product(1), "").await.unwrap();
+    let writer = clients[0].clone();
     let writing = tokio::spawn(async move {
         for number in 100..160 {
             writer.apply(release(number), "").await.unwrap();
@@ -87,8 +87,8 @@ async fn a_base_and_a_watch_from_its_version_have_no_gap_and_no_duplicate() {
     // Exports at different times, each watched on the next node.
     let mut followers = Vec::new();
     for round in 0..12 {
-        let (at, objects) = base(&calls[round % 3]).await;
-        let stream = watch(&calls[(round + 1) % 3], at).await;
+        let (at, objects) = base(&clients[round % 3]).await;
+        let stream = watch(&clients[(round + 1) % 3], at).await;
         followers.push((at, objects, stream));
     }
     let last = writing.await.unwrap();
@@ -96,7 +96,7 @@ async fn a_base_and_a_watch_from_its_version_have_no_gap_and_no_duplicate() {
         nodes.iter().all(|node| node.services().replica.snapshots.load().state.config_version() >= last)
     })
     .await;
-    let (end, expected) = base(&calls[2]).await;
+    let (end, expected) = base(&clients[2]).await;
     for (from, mut objects, mut stream) in followers {
         let begin = next(&mut stream).await.unwrap();
         assert_eq!((begin.config_version, begin.changes.len()), (from, 0));
@@ -105,11 +105,11 @@ async fn a_base_and_a_watch_from_its_version_have_no_gap_and_no_duplicate() {
             let message = next(&mut stream).await.unwrap();
             assert!(message.config_version > at, "each config version once, in order");
             at = message.config_version;
-            take_in(&mut objects, message.changes);
+            apply_changes(&mut objects, message.changes);
         }
         assert_eq!(objects, expected, "from {from}");
     }
-    drop(calls);
+    drop(clients);
     for node in nodes {
         node.shutdown().await;
     }
@@ -117,39 +117,39 @@ async fn a_base_and_a_watch_from_its_version_have_no_gap_and_no_duplicate() {
 
 /// Compacted versions are not skipped silently.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_watch_from_before_what_is_kept_is_told_so() {
-    let folder = tempfile::tempdir().unwrap();
+async fn a_watch_from_a_compacted_version_fails() {
+    let dir = tempfile::tempdir().unwrap();
     let port = free_port();
     let more = [("storage.snapshot_entries", "8"), ("storage.log_entries_kept", "0")];
-    let node = start(alone(folder.path(), port, &more)).await;
+    let node = start(single_node(dir.path(), port, &more)).await;
     ready(&node).await;
-    let calls = Calls::to(&node).await;
+    let clients = Clients::to(&node).await;
     let change = types::SettingsChange { history_versions_max: Some(2), ..Default::default() };
     let request = admin::UpdateSettingsRequest { change: Some(change), request_id: String::new() };
-    calls.cluster().update_settings(request).await.unwrap();
-    let first = calls.apply(product(2), "").await.unwrap().config_version;
-    calls.publish("r1").await;
+    clients.cluster().update_settings(request).await.unwrap();
+    let first = clients.apply(product(2), "").await.unwrap().config_version;
+    clients.publish("r1").await;
     for _ in 0..10 {
-        calls.transition("r1", types::transition::Verb::Disable(types::Unit {})).await.unwrap();
-        calls.transition("r1", types::transition::Verb::Enable(types::Unit {})).await.unwrap();
+        clients.transition("r1", types::transition::Verb::Disable(types::Unit {})).await.unwrap();
+        clients.transition("r1", types::transition::Verb::Enable(types::Unit {})).await.unwrap();
     }
     crate::nodes::until("a snapshot", || node.services().replica.consensus.status().snapshot_index > 8).await;
-    let last = calls.status().await.config_version;
-    drop(calls);
+    let last = clients.status().await.config_version;
+    drop(clients);
     node.shutdown().await;
 
-    let node = start(alone(folder.path(), port, &more)).await;
+    let node = start(single_node(dir.path(), port, &more)).await;
     ready(&node).await;
-    let calls = Calls::to(&node).await;
-    let mut stream = watch(&calls, first).await;
+    let clients = Clients::to(&node).await;
+    let mut stream = watch(&clients, first).await;
     assert_eq!(next(&mut stream).await.unwrap().config_version, first);
-    let told = next(&mut stream).await.unwrap_err();
-    assert_eq!(told.code(), Code::OutOfRange, "{told:?}");
-    assert!(told.message().contains("no longer kept"), "{told:?}");
-    let mut stream = watch(&calls, last).await;
+    let error = next(&mut stream).await.unwrap_err();
+    assert_eq!(error.code(), Code::OutOfRange, "{error:?}");
+    assert!(error.message().contains("no longer retained"), "{error:?}");
+    let mut stream = watch(&clients, last).await;
     assert_eq!(next(&mut stream).await.unwrap().config_version, last, "from here on everything is kept");
-    calls.transition("r1", types::transition::Verb::Disable(types::Unit {})).await.unwrap();
+    clients.transition("r1", types::transition::Verb::Disable(types::Unit {})).await.unwrap();
     assert!(next(&mut stream).await.unwrap().config_version > last);
-    drop((calls, stream));
+    drop((clients, stream));
     node.shutdown().await;
 }

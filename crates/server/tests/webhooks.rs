@@ -13,23 +13,23 @@ use tidegate_proto::storage::v1::WebhookState;
 use tidegate_proto::types::v1 as types;
 use tidegate_server::Node;
 
-use crate::nodes::{Calls, config, free_port, product, ready, start, until};
+use crate::nodes::{Clients, config, free_port, product, ready, start, until};
 
 /// A receiver that fails its first requests and records the rest.
 #[derive(Clone, Default)]
 struct Receiver {
     refusals: Arc<Mutex<u32>>,
-    told: Arc<Mutex<Vec<(String, String)>>>,
+    received: Arc<Mutex<Vec<(String, String)>>>,
 }
 
-async fn hear(State(receiver): State<Receiver>, headers: HeaderMap, body: String) -> StatusCode {
+async fn receive(State(receiver): State<Receiver>, headers: HeaderMap, body: String) -> StatusCode {
     let mut refusals = receiver.refusals.lock().unwrap();
     if *refusals > 0 {
         *refusals -= 1;
         return StatusCode::SERVICE_UNAVAILABLE;
     }
     assert!(headers["webhook-signature"].to_str().unwrap().starts_with("v1,"));
-    receiver.told.lock().unwrap().push((headers["webhook-id"].to_str().unwrap().to_owned(), body));
+    receiver.received.lock().unwrap().push((headers["webhook-id"].to_str().unwrap().to_owned(), body));
     StatusCode::NO_CONTENT
 }
 
@@ -39,34 +39,34 @@ impl Receiver {
         let receiver = Self { refusals: Arc::new(Mutex::new(refusals)), ..Self::default() };
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/hook?key=1", listener.local_addr().unwrap());
-        let routes = Router::new().route("/hook", post(hear)).with_state(receiver.clone());
+        let routes = Router::new().route("/hook", post(receive)).with_state(receiver.clone());
         tokio::spawn(async move { axum::serve(listener, routes).await.unwrap() });
         (receiver, url)
     }
 
     /// Waits for `count` messages and returns all received.
-    async fn told(&self, count: usize) -> Vec<(String, String)> {
-        until("the messages", || self.told.lock().unwrap().len() >= count).await;
-        self.told.lock().unwrap().clone()
+    async fn received(&self, count: usize) -> Vec<(String, String)> {
+        until("the messages", || self.received.lock().unwrap().len() >= count).await;
+        self.received.lock().unwrap().clone()
     }
 }
 
-async fn started(folder: &std::path::Path, port: u16) -> Node {
+async fn started(dir: &std::path::Path, port: u16) -> Node {
     let peer = format!("127.0.0.1:{port}");
-    let file = folder.join("webhooks.toml");
+    let file = dir.join("webhooks.toml");
     let more = [("cluster.bootstrap", peer.as_str()), ("webhooks.file", file.to_str().unwrap())];
-    let node = start(config(1, &folder.join("data"), port, &more)).await;
+    let node = start(config(1, &dir.join("data"), port, &more)).await;
     ready(&node).await;
     node
 }
 
 /// Waits until the state of the first webhook satisfies `is`.
 async fn status(node: &Node, is: impl Fn(&WebhookState) -> bool) -> (admin::WebhookStatus, WebhookState) {
-    let calls = Calls::to(node).await;
+    let clients = Clients::to(node).await;
     let found = async {
         loop {
-            let answer = calls.cluster().list_webhooks(admin::ListWebhooksRequest {}).await;
-            let status = answer.unwrap().into_inner().webhooks.remove(0);
+            let response = clients.cluster().list_webhooks(admin::ListWebhooksRequest {}).await;
+            let status = response.unwrap().into_inner().webhooks.remove(0);
             if let Some(state) = status.state.clone().filter(|state| is(state)) {
                 return (status, state);
             }
@@ -77,30 +77,30 @@ async fn status(node: &Node, is: impl Fn(&WebhookState) -> bool) -> (admin::Webh
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn receivers_hear_of_rollouts_and_devices_in_order_and_once() {
+async fn rollout_and_device_events_are_delivered_in_order_and_once() {
     let (receiver, url) = Receiver::listen(1).await;
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
+    let (dir, port) = (tempfile::tempdir().unwrap(), free_port());
     let secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
     let file = format!(
         "allow = [\"127.0.0.1\"]\n[[webhook]]\nid = \"ops\"\nurl = \"{url}\"\nsecret = \"{secret}\"\nevents = [\"rollout.*\", \"device.events\"]\n"
     );
-    std::fs::write(folder.path().join("webhooks.toml"), file).unwrap();
-    let node = started(folder.path(), port).await;
-    let calls = Calls::to(&node).await;
-    calls.apply(product(2), "").await.unwrap();
+    std::fs::write(dir.path().join("webhooks.toml"), file).unwrap();
+    let node = started(dir.path(), port).await;
+    let clients = Clients::to(&node).await;
+    clients.apply(product(2), "").await.unwrap();
     // A webhook receives only what happens after its registration.
     status(&node, |_| true).await;
-    calls.publish("r1").await;
-    receiver.told(1).await;
+    clients.publish("r1").await;
+    receiver.received(1).await;
     // A gate quotes device text in the same way as this reason.
     let (verb, reason) = (Some(types::transition::Verb::Pause(types::Unit {})), Some("<!channel>\n".to_owned()));
     let transition = Some(types::Transition { release: "r1".to_owned(), verb, reason, expected_version: None });
-    let mut rollouts = admin::rollout_service_client::RolloutServiceClient::new(calls.channel.clone());
+    let mut rollouts = admin::rollout_service_client::RolloutServiceClient::new(clients.channel.clone());
     rollouts
         .transition_rollout_state(admin::TransitionRolloutStateRequest { transition, request_id: String::new() })
         .await
         .unwrap();
-    let paused: serde_json::Value = serde_json::from_str(&receiver.told(2).await[1].1).unwrap();
+    let paused: serde_json::Value = serde_json::from_str(&receiver.received(2).await[1].1).unwrap();
     assert!(paused["data"]["text"].as_str().unwrap().ends_with(r"(&lt;!channel&gt;\n)"), "{paused}");
     assert_eq!(paused["data"]["reason"], "<!channel>\n");
     let failed = InstallEvent {
@@ -112,21 +112,21 @@ async fn receivers_hear_of_rollouts_and_devices_in_order_and_once() {
         code: "wifi".to_owned(),
         ..InstallEvent::default()
     };
-    calls.record(vec![failed]).await.unwrap();
-    let told = receiver.told(3).await;
+    clients.record(vec![failed]).await.unwrap();
+    let received = receiver.received(3).await;
     let kinds = ["\"type\":\"rollout.published\"", "\"type\":\"rollout.paused\"", "\"type\":\"device.events\""];
-    for ((_, body), kind) in told.iter().zip(kinds) {
+    for ((_, body), kind) in received.iter().zip(kinds) {
         assert!(body.contains(kind), "{body}");
     }
-    assert!(told[2].1.contains("\"event_id\":\"e1\"") && told[2].1.contains("\"code\":\"wifi\""), "{}", told[2].1);
+    assert!(received[2].1.contains("\"event_id\":\"e1\"") && received[2].1.contains("\"code\":\"wifi\""), "{}", received[2].1);
 
     // Wait until the delivery position is stored.
     status(&node, |state| state.event_position > 0 && state.failing_since_ms.is_none()).await;
     node.shutdown().await;
-    let node = started(folder.path(), port).await;
-    Calls::to(&node).await.transition("r1", types::transition::Verb::Resume(types::Resume::default())).await.unwrap();
-    let told = receiver.told(4).await;
-    assert!(told[3].1.contains("\"type\":\"rollout.resumed\""), "{}", told[3].1);
+    let node = started(dir.path(), port).await;
+    Clients::to(&node).await.transition("r1", types::transition::Verb::Resume(types::Resume::default())).await.unwrap();
+    let received = receiver.received(4).await;
+    assert!(received[3].1.contains("\"type\":\"rollout.resumed\""), "{}", received[3].1);
     let (shown, _) = status(&node, |_| true).await;
     assert_eq!(shown.receiver, "http://127.0.0.1", "the rest of the address may be a secret");
     node.shutdown().await;
@@ -135,17 +135,17 @@ async fn receivers_hear_of_rollouts_and_devices_in_order_and_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn addresses_that_no_file_allows_are_not_reached() {
     let (receiver, url) = Receiver::listen(0).await;
-    let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
+    let (dir, port) = (tempfile::tempdir().unwrap(), free_port());
     let secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
     let file = format!("[[webhook]]\nid = \"ops\"\nurl = \"{url}\"\nsecret = \"{secret}\"\n");
-    std::fs::write(folder.path().join("webhooks.toml"), file).unwrap();
-    let node = started(folder.path(), port).await;
-    let calls = Calls::to(&node).await;
-    calls.apply(product(2), "").await.unwrap();
+    std::fs::write(dir.path().join("webhooks.toml"), file).unwrap();
+    let node = started(dir.path(), port).await;
+    let clients = Clients::to(&node).await;
+    clients.apply(product(2), "").await.unwrap();
     status(&node, |_| true).await;
-    calls.publish("r1").await;
+    clients.publish("r1").await;
     let (_, WebhookState { error, .. }) = status(&node, |state| !state.error.is_empty()).await;
     assert!(error.ends_with("127.0.0.1 is not an allowed address"), "{error}");
-    assert!(receiver.told.lock().unwrap().is_empty());
+    assert!(receiver.received.lock().unwrap().is_empty());
     node.shutdown().await;
 }

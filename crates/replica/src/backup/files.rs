@@ -10,6 +10,7 @@ use tidegate_model::{Bundle, BundleId, BundleState, Catalog};
 use tidegate_store::ContentId;
 
 /// Name of the piece store in a backup directory.
+// RENAME: FILES_DIR
 pub const FILES_FOLDER: &str = "tidegate-files";
 
 /// An uploaded file that devices may download.

@@ -6,20 +6,20 @@ mod result;
 mod rows;
 mod state;
 
-pub use result::{outcome_out, rejection_out, result_in, result_out};
-pub use rows::{audit_row, history_row};
-pub use state::{FrozenState, read_state};
-pub use state::{role_out, settings_out};
+pub(crate) use result::result_out;
+pub(crate) use rows::{audit_row, history_row};
+pub(crate) use state::read_state;
+pub use state::{FrozenState, role_out, settings_out};
 
 use bytes::Bytes;
 use prost::Message;
 use tidegate_model::{Command, Document, Entry, Object, ObjectRef, Operation};
+use tidegate_proto::peer::v1::{Answer, Question, Refused, answer, question};
 use tidegate_proto::types::v1 as types;
 use tidegate_proto::{EntryError, LogEntry, Malformed};
 
 use crate::error::{RequestError, Result};
 use crate::limits::GROUP;
-use tidegate_proto::peer::v1::{Answer, Question, Refused, answer, question};
 
 /// Encodes a command's log entry.
 #[must_use]
@@ -33,8 +33,7 @@ pub fn decode_entry(payload: &[u8]) -> Result<LogEntry, EntryError> {
 }
 
 /// Encodes an operation's log entry.
-#[must_use]
-pub fn encode_operation(operation: &Operation) -> Bytes {
+pub(crate) fn encode_operation(operation: &Operation) -> Bytes {
     tidegate_proto::encode_operation(GROUP, operation).into()
 }
 
@@ -56,15 +55,15 @@ pub fn command_in(command: types::Command) -> Result<Command> {
 
 /// Converts the documents of an apply. The error lists the index and first malformed field of each bad document.
 pub fn documents_in(documents: Vec<types::Document>) -> Result<Vec<Document>> {
-    let mut read = Vec::with_capacity(documents.len());
+    let mut converted = Vec::with_capacity(documents.len());
     let mut violations = Vec::new();
     for (number, document) in (0_u32..).zip(documents) {
         match Document::try_from(document) {
-            Ok(document) => read.push(document),
+            Ok(document) => converted.push(document),
             Err(error) => violations.push(violation(Some(number), error)),
         }
     }
-    if violations.is_empty() { Ok(read) } else { Err(RequestError::Invalid(violations)) }
+    if violations.is_empty() { Ok(converted) } else { Err(RequestError::Invalid(violations)) }
 }
 
 /// An object as answers show it.
@@ -98,26 +97,30 @@ fn violation(document: Option<u32>, error: Malformed) -> types::FieldViolation {
 
 /// Encodes a peer request.
 #[must_use]
+// RENAME: encode_request
 pub fn encode_question(kind: question::Kind) -> Bytes {
     Question { kind: Some(kind) }.encode_to_vec().into()
 }
 
 /// Decodes a peer response; `None` if it is malformed or of an unknown kind.
 #[must_use]
-pub fn decode_answer(answer: &[u8]) -> Option<answer::Kind> {
-    Answer::decode(answer).ok()?.kind
+// RENAME: decode_response
+pub fn decode_answer(response: &[u8]) -> Option<answer::Kind> {
+    Answer::decode(response).ok()?.kind
 }
 
 /// Converts an error for the forwarding node. Rejections travel as results instead.
 #[must_use]
-pub fn refusal_out(refusal: RequestError) -> Refused {
-    let (code, message, grpc) = (refusal.code().to_owned(), refusal.to_string(), refusal.class().into());
-    let fields = if let RequestError::Invalid(fields) = refusal { fields } else { Vec::new() };
+// RENAME: error_out
+pub fn refusal_out(error: RequestError) -> Refused {
+    let (code, message, grpc) = (error.code().to_owned(), error.to_string(), error.class().into());
+    let fields = if let RequestError::Invalid(fields) = error { fields } else { Vec::new() };
     Refused { code, message, grpc, fields }
 }
 
 /// Converts the error that a peer returned for `request_id`.
 #[must_use]
+// RENAME: error_in
 pub fn refusal_in(refused: Refused, request_id: &str) -> RequestError {
     match refused.code.as_str() {
         "NO_LEADER" => RequestError::NoLeader,

@@ -4,8 +4,7 @@ use tidegate_machine::{Code, Effect, FieldError, ObjectOutcome, Outcome, Rejecti
 use tidegate_model::{Invalid, ObjectRef};
 use tidegate_proto::types::v1 as types;
 
-#[must_use]
-pub fn result_out(result: &Result<Outcome, Rejection>) -> types::Result {
+pub(crate) fn result_out(result: &Result<Outcome, Rejection>) -> types::Result {
     let kind = match result {
         Ok(outcome) => types::result::Kind::Outcome(outcome_out(outcome)),
         Err(rejection) => types::result::Kind::Rejection(rejection_out(rejection)),
@@ -14,16 +13,15 @@ pub fn result_out(result: &Result<Outcome, Rejection>) -> types::Result {
 }
 
 /// Fails on a part that this build does not know.
-pub fn result_in(result: types::Result) -> Result<Result<Outcome, Rejection>, String> {
+pub(crate) fn result_in(result: types::Result) -> Result<Result<Outcome, Rejection>, String> {
     match result.kind {
         Some(types::result::Kind::Outcome(outcome)) => Ok(Ok(outcome_in(outcome)?)),
         Some(types::result::Kind::Rejection(rejection)) => Ok(Err(rejection_in(rejection)?)),
-        None => Err("result of a kind that this build does not know".to_owned()),
+        None => Err("unknown kind of result".to_owned()),
     }
 }
 
-#[must_use]
-pub fn outcome_out(outcome: &Outcome) -> types::Outcome {
+fn outcome_out(outcome: &Outcome) -> types::Outcome {
     types::Outcome {
         config_version: outcome.config_version,
         objects: outcome.objects.iter().map(object_outcome_out).collect(),
@@ -75,8 +73,7 @@ fn warning_in(warning: types::Warning) -> Result<Warning, String> {
     Ok(Warning { code, subject, text: warning.message })
 }
 
-#[must_use]
-pub fn rejection_out(rejection: &Rejection) -> types::Rejection {
+fn rejection_out(rejection: &Rejection) -> types::Rejection {
     types::Rejection {
         code: rejection.code.as_str().to_owned(),
         object: rejection.subject.as_ref().map(Into::into),

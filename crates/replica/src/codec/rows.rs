@@ -6,8 +6,12 @@ use tidegate_model::CatalogChange;
 use tidegate_proto::storage::v1 as storage;
 
 /// The history row of one changed object. `version` is its revision, or its last revision if it was removed.
-#[must_use]
-pub fn history_row(record: &AuditRecord, config_version: u64, change: &CatalogChange, version: u64) -> storage::HistoryRow {
+pub(crate) fn history_row(
+    record: &AuditRecord,
+    config_version: u64,
+    change: &CatalogChange,
+    version: u64,
+) -> storage::HistoryRow {
     storage::HistoryRow {
         index: record.index,
         config_version,
@@ -20,8 +24,7 @@ pub fn history_row(record: &AuditRecord, config_version: u64, change: &CatalogCh
 }
 
 /// The audit row of one entry.
-#[must_use]
-pub fn audit_row(record: &AuditRecord) -> storage::AuditRow {
+pub(crate) fn audit_row(record: &AuditRecord) -> storage::AuditRow {
     let result = match &record.result {
         AuditResult::Started => None,
         AuditResult::Done(config_version) => Some(storage::audit_row::Result::ConfigVersion(*config_version)),

@@ -47,8 +47,8 @@ impl Frozen for FrozenState {
         for object in parts.catalog.objects() {
             write(Kind::Object((&object).into()))?;
         }
-        for answer in &parts.requests {
-            write(Kind::Request(request_out(answer)))?;
+        for request in &parts.requests {
+            write(Kind::Request(request_out(request)))?;
         }
         for (config_version, names) in &parts.changes {
             let objects = names.iter().map(Into::into).collect();
@@ -59,17 +59,20 @@ impl Frozen for FrozenState {
 }
 
 /// Reads a state of cluster `cluster_id` that [`FrozenState`] wrote.
-pub fn read_state(records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>, cluster_id: u128) -> Result<State, InstallError> {
+pub(crate) fn read_state(
+    records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>,
+    cluster_id: u128,
+) -> Result<State, InstallError> {
     let mut reader = Reader { cluster_id, parts: None, digest: None, has_settings: false };
-    let mut pieces = RecordReader::new();
-    for (number, piece) in (0_u64..).zip(records) {
-        let piece = piece.map_err(InstallError::Read)?;
-        let broken = |reason: String| InstallError::Record { number, reason };
-        if let Some(kind) = pieces.read(&piece).map_err(|error| broken(error.to_string()))? {
-            reader.keep(kind).map_err(broken)?;
+    let mut reassembler = RecordReader::new();
+    for (number, record) in (0_u64..).zip(records) {
+        let record = record.map_err(InstallError::Read)?;
+        let invalid = |reason: String| InstallError::Record { number, reason };
+        if let Some(kind) = reassembler.read(&record).map_err(|error| invalid(error.to_string()))? {
+            reader.add(kind).map_err(invalid)?;
         }
     }
-    pieces.finish().map_err(|error| InstallError::State { reason: error.to_string() })?;
+    reassembler.finish().map_err(|error| InstallError::State { reason: error.to_string() })?;
     reader.finish().map_err(|reason| InstallError::State { reason })
 }
 
@@ -81,19 +84,19 @@ struct Reader {
 }
 
 impl Reader {
-    fn keep(&mut self, kind: Kind) -> Result<(), String> {
+    fn add(&mut self, kind: Kind) -> Result<(), String> {
         if let Kind::Meta(meta) = kind {
             if self.parts.is_some() {
-                return Err("a second meta record".to_owned());
+                return Err("duplicate meta record".to_owned());
             }
             self.digest = Some(Digest(array("catalog_digest", &meta.catalog_digest)?));
             self.parts = Some(meta_in(&meta, self.cluster_id)?);
             return Ok(());
         }
-        let parts = self.parts.as_mut().ok_or("no meta record came before it")?;
+        let parts = self.parts.as_mut().ok_or("the meta record must come first")?;
         match kind {
             Kind::Meta(_) | Kind::Part(_) => {
-                unreachable!("a meta record is handled above, and the reader never gives out a part")
+                unreachable!("a meta record is handled above, and the reader never returns a part")
             }
             Kind::Settings(settings) => {
                 parts.settings = settings_in(&settings);
@@ -106,7 +109,7 @@ impl Reader {
             Kind::Object(object) => {
                 let object = Object::try_from(object).map_err(|error| error.to_string())?;
                 if parts.catalog.apply(&CatalogChange::Put(object)).is_some() {
-                    return Err("an object that came before".to_owned());
+                    return Err("duplicate object".to_owned());
                 }
             }
             Kind::Request(request) => parts.requests.push(Arc::new(request_in(request)?)),
@@ -153,7 +156,7 @@ fn meta_out(parts: &StateParts, cluster_id: u128) -> storage::StateMeta {
 fn meta_in(meta: &storage::StateMeta, cluster_id: u128) -> Result<StateParts, String> {
     if meta.format == 0 || meta.min_reader > FORMAT {
         return Err(format!(
-            "state of format {} asks for a reader of {}, this build reads {FORMAT}",
+            "state of format {} needs reader version {}, this build supports {FORMAT}",
             meta.format, meta.min_reader
         ));
     }

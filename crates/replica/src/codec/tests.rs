@@ -11,6 +11,7 @@ use tidegate_model::{
 };
 use tidegate_proto::types::v1 as types;
 
+use super::result::result_in;
 use super::*;
 
 const CLUSTER: u128 = 7;
@@ -110,36 +111,36 @@ fn p_03_a_state_survives_its_snapshot() {
 
 #[test]
 fn incomplete_and_foreign_snapshots_are_refused_by_name() {
-    let whole = records(&state(3));
+    let complete = records(&state(3));
     let check = |records: Vec<Vec<u8>>, expected: &str| {
         let error = read(records).unwrap_err();
         assert!(error.contains(expected), "{error}");
     };
     check(Vec::new(), "no meta record");
-    check(whole[1..].to_vec(), "no meta record came before it");
-    check([&whole[..1], &whole[..1]].concat(), "a second meta record");
-    check(whole[..1].to_vec(), "there are no settings");
+    check(complete[1..].to_vec(), "the meta record must come first");
+    check([&complete[..1], &complete[..1]].concat(), "duplicate meta record");
+    check(complete[..1].to_vec(), "there are no settings");
     // A missing object changes the digest; a duplicate is rejected immediately.
-    let object = whole.iter().position(|record| record[0] == 4 << 3 | 2).unwrap();
-    let without: Vec<_> = [&whole[..object], &whole[object + 1..]].concat();
+    let object = complete.iter().position(|record| record[0] == 4 << 3 | 2).unwrap();
+    let without: Vec<_> = [&complete[..object], &complete[object + 1..]].concat();
     check(without, "the objects have digest");
-    check([&whole[..=object], &whole[object..]].concat(), "an object that came before");
+    check([&complete[..=object], &complete[object..]].concat(), "duplicate object");
     check(vec![vec![0xff; 9]], "record 0 cannot be decoded");
-    let foreign = read_state(&mut whole.into_iter().map(Ok), CLUSTER + 1).unwrap_err();
+    let foreign = read_state(&mut complete.into_iter().map(Ok), CLUSTER + 1).unwrap_err();
     assert!(foreign.to_string().contains("another cluster"), "{foreign}");
 }
 
 #[test]
-fn results_survive_bytes() {
+fn results_round_trip() {
     let state = state(2);
     let mut outcomes = 0;
-    for answer in state.requests().iter() {
-        let (_, record) = answer.as_ref();
+    for request in state.requests().iter() {
+        let (_, record) = request.as_ref();
         let bytes = prost::Message::encode_to_vec(&result_out(&record.result));
         assert_eq!(result_in(decode_result(&bytes).unwrap()).unwrap(), record.result);
         outcomes += usize::from(record.result.is_ok());
     }
-    assert!(outcomes > 0 && outcomes < state.requests().len(), "both kinds of results are looked at");
+    assert!(outcomes > 0 && outcomes < state.requests().len(), "covers outcomes and rejections");
 }
 
 proptest! {
@@ -157,9 +158,9 @@ proptest! {
     }
 
     #[test]
-    fn arbitrary_entries_and_answers_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
+    fn decoding_arbitrary_bytes_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
         let _entry = decode_entry(&bytes).is_ok();
-        let _answer = decode_answer(&bytes).is_some();
+        let _response = decode_answer(&bytes).is_some();
         let _result = decode_result(&bytes).map(result_in).is_ok();
         let _state = read(vec![bytes]).is_ok();
     }

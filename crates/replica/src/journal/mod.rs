@@ -7,7 +7,7 @@
 //! A failing disk loses no rows, even on a single node: they stay in memory, and the log is not compacted until they are durable.
 
 mod queue;
-mod recorded;
+mod snapshot_gate;
 mod writer;
 
 use std::borrow::Cow;
@@ -19,18 +19,18 @@ use prost::Message as _;
 use tidegate_machine::{Applied, AuditRecord, Replaced, Settings};
 use tidegate_model::{CatalogChange, ObjectRef};
 use tidegate_platform::Spawner;
+use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::storage::v1 as storage;
 use tidegate_store::journal::{Order, Query, Row, RowKey, Rows as RowsOf};
 use tidegate_store::{Journal, JournalError};
 use tokio::sync::{broadcast, watch};
 
 use crate::codec;
-use crate::error::RequestError;
+use crate::error::{RequestError, Result};
 use crate::limits::{AUDIT_TAIL_MAX, HISTORY_SCAN_MAX, PAGE_BYTES_MAX, ROWS_PER_PAGE_MAX};
-use tidegate_proto::peer::v1 as wire;
 
 use queue::{Sender, queue};
-use recorded::Recorded;
+use snapshot_gate::SnapshotGate;
 use writer::Writer;
 
 /// What one entry adds to the journal.
@@ -38,7 +38,7 @@ use writer::Writer;
 pub struct Rows {
     content: Content,
     /// The retention settings after the entry; `None` for backfilled and audit-only rows.
-    bounds: Option<Bounds>,
+    retention: Option<Retention>,
 }
 
 /// Where the rows come from.
@@ -53,7 +53,7 @@ enum Content {
 
 /// The journal's retention, from the replicated settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Bounds {
+struct Retention {
     history_versions_max: u64,
     audit_records_max: u64,
 }
@@ -68,16 +68,17 @@ impl Rows {
             CatalogChange::Remove(_) => replaced.version,
         };
         let versions = changes.iter().zip(&replaced).map(version).collect();
-        let bounds =
-            Bounds { history_versions_max: settings.history_versions_max.into(), audit_records_max: settings.audit_records_max };
-        Self { content: Content::Applied { audit, changes, versions, config_version }, bounds: Some(bounds) }
+        let retention = Retention {
+            history_versions_max: settings.history_versions_max.into(),
+            audit_records_max: settings.audit_records_max,
+        };
+        Self { content: Content::Applied { audit, changes, versions, config_version }, retention: Some(retention) }
     }
 
     /// The rows of an entry that changed no object.
-    #[must_use]
-    pub fn audit_only(audit: AuditRecord) -> Self {
+    pub(crate) fn audit_only(audit: AuditRecord) -> Self {
         let content = Content::Applied { audit, changes: Arc::new([]), versions: Vec::new(), config_version: 0 };
-        Self { content, bounds: None }
+        Self { content, retention: None }
     }
 
     fn index(&self) -> u64 {
@@ -99,18 +100,18 @@ impl Rows {
         let mut rows: Vec<Row> = match &self.content {
             Content::Applied { audit, changes, versions, config_version } => {
                 let row = |(change, version): (&CatalogChange, &u64)| {
-                    stored_version(&change.reference(), &codec::history_row(audit, *config_version, change, *version))
+                    stored_revision(&change.reference(), &codec::history_row(audit, *config_version, change, *version))
                 };
                 changes.iter().zip(versions).map(row).collect()
             }
-            Content::Received { history, .. } => history.iter().map(|(object, row)| stored_version(object, row)).collect(),
+            Content::Received { history, .. } => history.iter().map(|(object, row)| stored_revision(object, row)).collect(),
         };
         rows.push(Row { key: RowKey::Audit { index: self.index(), seq: 0 }, body: self.audit().encode_to_vec().into() });
         rows
     }
 }
 
-fn stored_version(object: &ObjectRef, row: &storage::HistoryRow) -> Row {
+fn stored_revision(object: &ObjectRef, row: &storage::HistoryRow) -> Row {
     let (kind, id) = (object.kind().as_str().to_owned(), object.id());
     Row { key: RowKey::History { kind, id, version: row.version, index: row.index }, body: row.encode_to_vec().into() }
 }
@@ -124,20 +125,20 @@ pub(super) enum Message {
     /// Rows from a peer that fill the gap, or part of it.
     Page(wire::RowsAnswer),
     /// No peer has the rows of the current gap: continue without them.
-    GiveUp,
+    SkipGap,
     /// A reader is waiting: write the queued rows now.
-    Hurry,
+    Flush,
 }
 
 impl Message {
     /// Whether it ends the batching delay.
     fn is_urgent(&self) -> bool {
-        matches!(self, Self::Hurry | Self::Page(_) | Self::GiveUp)
+        matches!(self, Self::Flush | Self::Page(_) | Self::SkipGap)
     }
 
     /// Whether a full queue may drop it. The backfill task waits for the effect of its messages.
-    fn can_go(&self) -> bool {
-        !matches!(self, Self::Page(_) | Self::GiveUp)
+    fn is_droppable(&self) -> bool {
+        !matches!(self, Self::Page(_) | Self::SkipGap)
     }
 }
 
@@ -154,7 +155,7 @@ pub(super) struct Shared {
     /// Rows are complete up to here.
     pub(super) through: watch::Sender<u64>,
     pub(super) gap: watch::Sender<Option<Gap>>,
-    pub(super) news: broadcast::Sender<Arc<storage::AuditRow>>,
+    pub(super) audit_tail: broadcast::Sender<Arc<storage::AuditRow>>,
 }
 
 #[derive(Clone)]
@@ -167,12 +168,12 @@ enum WriterHandle {
 
 impl WriterHandle {
     /// Never waits for queue space. Returns whether older rows were dropped; they are backfilled later.
-    fn give(&self, message: Message) -> bool {
+    fn send(&self, message: Message) -> bool {
         match self {
             Self::Queue(sender) => sender.send(message),
             Self::Inline(writer) => {
                 let mut writer = writer.lock().expect("no panic happens under this lock");
-                writer.take(message);
+                writer.process(message);
                 writer.commit();
                 false
             }
@@ -199,49 +200,49 @@ pub struct JournalWriter {
 /// Opens both sides of `journal` and starts its thread, which ends with the [`JournalWriter`] and all [`JournalReader`].
 #[must_use]
 pub fn open(journal: Journal, spawner: &dyn Spawner) -> (JournalWriter, JournalReader) {
-    let shared = Arc::new(Shared::over(journal));
+    let shared = Arc::new(Shared::new(journal));
     let (sender, receiver) = queue();
     let writing = Arc::clone(&shared);
     spawner.spawn_blocking("journal", Box::new(move || writer::run(writing, &receiver)));
-    both_sides(shared, WriterHandle::Queue(sender))
+    handles(shared, WriterHandle::Queue(sender))
 }
 
 /// Opens both sides without a thread, so writes block the caller. For the simulation and for offline tools: a serving node must
 /// not wait for a disk while it applies entries.
 #[must_use]
 pub fn open_inline(journal: Journal) -> (JournalWriter, JournalReader) {
-    let shared = Arc::new(Shared::over(journal));
+    let shared = Arc::new(Shared::new(journal));
     let writer = Writer::new(Arc::clone(&shared));
-    both_sides(shared, WriterHandle::Inline(Arc::new(Mutex::new(writer))))
+    handles(shared, WriterHandle::Inline(Arc::new(Mutex::new(writer))))
 }
 
-fn both_sides(shared: Arc<Shared>, writer: WriterHandle) -> (JournalWriter, JournalReader) {
+fn handles(shared: Arc<Shared>, writer: WriterHandle) -> (JournalWriter, JournalReader) {
     let reader = JournalReader { shared: Arc::clone(&shared), writer: writer.clone() };
     (JournalWriter { shared, writer, last: 0, dropped: AtomicU64::new(0) }, reader)
 }
 
 impl Shared {
     /// Whether the rows up to `index` would survive a power loss. Blocks on the disk.
-    fn has_on_disk(&self, index: u64) -> bool {
+    fn is_durable(&self, index: u64) -> bool {
         *self.through.borrow() >= index && self.journal.sync().is_ok()
     }
 
-    fn over(journal: Journal) -> Self {
+    fn new(journal: Journal) -> Self {
         let through = journal.applied_to().unwrap_or(0);
         Self {
             journal,
             through: watch::Sender::new(through),
             gap: watch::Sender::new(None),
-            news: broadcast::Sender::new(AUDIT_TAIL_MAX),
+            audit_tail: broadcast::Sender::new(AUDIT_TAIL_MAX),
         }
     }
 }
 
 impl JournalWriter {
     /// Wraps the state at `index`, so that its snapshot is not written before the rows up to there are durable.
-    pub(crate) fn recorded<F>(&self, frozen: F, index: u64) -> Recorded<F> {
-        self.writer.give(Message::Hurry);
-        Recorded::new(frozen, index, Arc::downgrade(&self.shared))
+    pub(crate) fn gate_snapshot<F>(&self, frozen: F, index: u64) -> SnapshotGate<F> {
+        self.writer.send(Message::Flush);
+        SnapshotGate::new(frozen, index, Arc::downgrade(&self.shared))
     }
 
     /// Queues the rows of an entry. If the queue is full, the oldest are dropped and backfilled later.
@@ -251,7 +252,7 @@ impl JournalWriter {
     }
 
     /// Records that all entries up to `index` were applied.
-    pub fn reached(&mut self, index: u64) {
+    pub(crate) fn reached(&mut self, index: u64) {
         if index > self.last {
             let previous = std::mem::replace(&mut self.last, index);
             self.send(Message::Reached { previous, index });
@@ -259,19 +260,19 @@ impl JournalWriter {
     }
 
     /// Records that a snapshot replaced the state, so that missing rows up to `index` must be backfilled.
-    pub fn jumped(&mut self, index: u64) {
+    pub fn snapshot_installed(&mut self, index: u64) {
         self.last = index;
         self.send(Message::Reached { previous: index, index });
     }
 
     /// Continues without the rows that are missing now.
-    pub fn give_up(&self) {
-        self.send(Message::GiveUp);
+    pub fn skip_gap(&self) {
+        self.send(Message::SkipGap);
     }
 
     fn send(&self, message: Message) {
-        if self.writer.give(message) && self.dropped.fetch_add(1, Ordering::Relaxed).is_power_of_two() {
-            tracing::warn!(index = self.last, "the journal is too slow, its rows will be fetched later");
+        if self.writer.send(message) && self.dropped.fetch_add(1, Ordering::Relaxed).is_power_of_two() {
+            tracing::warn!(index = self.last, "journal queue is full; dropped rows will be backfilled");
         }
     }
 }
@@ -284,7 +285,7 @@ impl JournalReader {
 
     /// Passes the result of such a fetch to the writer.
     pub(crate) fn backfill(&self, message: Message) {
-        self.writer.give(message);
+        self.writer.send(message);
     }
 
     /// Rows are complete up to this log index.
@@ -294,33 +295,25 @@ impl JournalReader {
     }
 
     /// Waits for the rows of all entries up to `index`. Fails with [`RequestError::Rebuilding`] after `timeout`.
-    pub async fn wait_for(&self, index: u64, timeout: Duration) -> Result<(), RequestError> {
+    pub async fn wait_for(&self, index: u64, timeout: Duration) -> Result<()> {
         let mut through = self.shared.through.subscribe();
         if *through.borrow() < index {
-            self.writer.give(Message::Hurry);
+            self.writer.send(Message::Flush);
         }
         let reached = tokio::time::timeout(timeout, through.wait_for(|through| *through >= index)).await;
-        match reached {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) | Err(_) => Err(RequestError::Rebuilding),
-        }
+        if matches!(reached, Ok(Ok(_))) { Ok(()) } else { Err(RequestError::Rebuilding) }
     }
 
     /// Syncs the journal. An inline writer first retries its pending rows.
     pub fn flush(&self) -> Result<(), JournalError> {
         if let WriterHandle::Inline(writer) = &self.writer {
-            writer.lock().expect("no panic happens under this lock").settle()?;
+            writer.lock().expect("no panic happens under this lock").retry_blocked()?;
         }
         self.shared.journal.sync()
     }
 
     /// Revisions of one object from entries before `below`, newest first. Blocks on the disk.
-    pub fn history(
-        &self,
-        reference: &ObjectRef,
-        below: Option<u64>,
-        limit: usize,
-    ) -> Result<Vec<storage::HistoryRow>, RequestError> {
+    pub fn history(&self, reference: &ObjectRef, below: Option<u64>, limit: usize) -> Result<Vec<storage::HistoryRow>> {
         let (kind, id) = (reference.kind().as_str().to_owned(), reference.id());
         // The store orders rows by revision, which restarts when an object is recreated. There are few, so sort them by log
         // index.
@@ -332,7 +325,7 @@ impl JournalReader {
     }
 
     /// Audit records of entries before `below`, newest first. Blocks on the disk.
-    pub fn audit(&self, below: Option<u64>, limit: usize) -> Result<Vec<storage::AuditRow>, RequestError> {
+    pub fn audit(&self, below: Option<u64>, limit: usize) -> Result<Vec<storage::AuditRow>> {
         let last = below.map_or(u64::MAX, |below| below.saturating_sub(1));
         if below == Some(0) {
             return Ok(Vec::new());
@@ -340,13 +333,7 @@ impl JournalReader {
         self.scan(RowsOf::Audit { first: 0, last }, below, Order::Descending, limit)
     }
 
-    fn scan<R: prost::Message + Default>(
-        &self,
-        rows: RowsOf,
-        below: Option<u64>,
-        order: Order,
-        limit: usize,
-    ) -> Result<Vec<R>, RequestError> {
+    fn scan<R: prost::Message + Default>(&self, rows: RowsOf, below: Option<u64>, order: Order, limit: usize) -> Result<Vec<R>> {
         let index_max = below.map_or(u64::MAX, |below| below.saturating_sub(1));
         let found = self.shared.journal.scan(&Query { rows, index_max, order, limit });
         let found = found.map_err(|error| unreadable(&error))?;
@@ -356,13 +343,13 @@ impl JournalReader {
     /// Subscribes to audit records as this node stores them.
     #[must_use]
     pub fn subscribe(&self) -> broadcast::Receiver<Arc<storage::AuditRow>> {
-        self.shared.news.subscribe()
+        self.shared.audit_tail.subscribe()
     }
 
     /// One page of the rows of entries `from..=to`, oldest first. Blocks on the disk.
-    pub(crate) fn rows(&self, from: u64, to: u64) -> Result<wire::RowsAnswer, RequestError> {
+    pub(crate) fn rows(&self, from: u64, to: u64) -> Result<wire::RowsAnswer> {
         let applied_to = self.applied_to();
-        let mut answer = wire::RowsAnswer { applied_to, ..wire::RowsAnswer::default() };
+        let mut page = wire::RowsAnswer { applied_to, ..wire::RowsAnswer::default() };
         let audits: Vec<storage::AuditRow> = {
             let rows = RowsOf::Audit { first: from, last: to.min(applied_to) };
             self.scan(rows, None, Order::Ascending, ROWS_PER_PAGE_MAX)?
@@ -380,24 +367,24 @@ impl JournalReader {
             }
             let size = audit.encoded_len() + history.iter().map(prost::Message::encoded_len).sum::<usize>();
             if bytes + size > PAGE_BYTES_MAX / 2 && bytes > 0 {
-                answer.next_index = index;
-                return Ok(answer);
+                page.next_index = index;
+                return Ok(page);
             }
             bytes += size;
             if size <= PAGE_BYTES_MAX / 2 {
-                answer.history.extend(history);
+                page.history.extend(history);
             }
-            answer.audit.push(audit);
+            page.audit.push(audit);
         }
         if is_full_page {
-            answer.next_index = answer.audit.last().map_or(0, |audit| audit.index + 1);
+            page.next_index = page.audit.last().map_or(0, |audit| audit.index + 1);
         }
-        Ok(answer)
+        Ok(page)
     }
 }
 
 fn unreadable(error: &JournalError) -> RequestError {
-    tracing::debug!(%error, "history and audit cannot be read");
+    tracing::debug!(%error, "cannot read the journal");
     RequestError::Journal
 }
 

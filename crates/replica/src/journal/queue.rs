@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::Message;
 use crate::limits::{JOURNAL_BATCH_MAX, JOURNAL_QUEUE_MAX};
@@ -41,11 +41,11 @@ impl Shared {
 
 /// The sending side. Dropping the last clone closes the queue.
 #[derive(Clone)]
-pub(super) struct Sender(Arc<Ending>);
+pub(super) struct Sender(Arc<CloseOnDrop>);
 
-struct Ending(Arc<Shared>);
+struct CloseOnDrop(Arc<Shared>);
 
-impl Drop for Ending {
+impl Drop for CloseOnDrop {
     fn drop(&mut self) {
         self.0.lock().is_closed = true;
         self.0.ready.notify_one();
@@ -58,7 +58,7 @@ pub(super) struct Receiver(Arc<Shared>);
 pub(super) fn queue() -> (Sender, Receiver) {
     let inner = Inner { messages: VecDeque::new(), is_urgent: false, is_closed: false, waiting: Waiting::No };
     let shared = Arc::new(Shared { inner: Mutex::new(inner), ready: Condvar::new() });
-    (Sender(Arc::new(Ending(Arc::clone(&shared)))), Receiver(shared))
+    (Sender(Arc::new(CloseOnDrop(Arc::clone(&shared)))), Receiver(shared))
 }
 
 impl Sender {
@@ -67,7 +67,7 @@ impl Sender {
         let shared = &self.0.0;
         let mut inner = shared.lock();
         let is_full = inner.messages.len() >= JOURNAL_QUEUE_MAX;
-        if is_full && let Some(oldest) = inner.messages.iter().position(Message::can_go) {
+        if is_full && let Some(oldest) = inner.messages.iter().position(Message::is_droppable) {
             inner.messages.remove(oldest);
         }
         inner.is_urgent |= message.is_urgent();
@@ -89,19 +89,13 @@ impl Receiver {
     /// Waits for a message, then batches until `linger` has passed, a message is urgent or the batch is full. Returns `None` once
     /// the queue is closed and empty.
     pub(super) fn receive(&self, linger: Duration) -> Option<Vec<Message>> {
-        const FREE: &str = "no panic happens under this lock";
+        const NOT_POISONED: &str = "no panic happens under this lock";
         let mut inner = self.0.lock();
         inner.waiting = Waiting::ForAny;
-        inner = self.0.ready.wait_while(inner, |inner| inner.messages.is_empty() && !inner.is_closed).expect(FREE);
-        let until = Instant::now() + linger;
+        inner = self.0.ready.wait_while(inner, |inner| inner.messages.is_empty() && !inner.is_closed).expect(NOT_POISONED);
         inner.waiting = Waiting::ForMore;
-        while !inner.is_urgent && !inner.is_closed && inner.messages.len() < JOURNAL_BATCH_MAX {
-            let left = until.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                break;
-            }
-            inner = self.0.ready.wait_timeout(inner, left).expect(FREE).0;
-        }
+        let is_batching = |inner: &mut Inner| !inner.is_urgent && !inner.is_closed && inner.messages.len() < JOURNAL_BATCH_MAX;
+        inner = self.0.ready.wait_timeout_while(inner, linger, is_batching).expect(NOT_POISONED).0;
         inner.waiting = Waiting::No;
         let count = inner.messages.len().min(JOURNAL_BATCH_MAX);
         let batch: Vec<Message> = inner.messages.drain(..count).collect();
@@ -110,8 +104,8 @@ impl Receiver {
     }
 
     /// Sleeps without consuming messages. Returns early, with `true`, if the queue is closed.
-    pub(super) fn pause(&self, length: Duration) -> bool {
-        let waited = self.0.ready.wait_timeout_while(self.0.lock(), length, |inner| !inner.is_closed);
+    pub(super) fn wait_closed(&self, timeout: Duration) -> bool {
+        let waited = self.0.ready.wait_timeout_while(self.0.lock(), timeout, |inner| !inner.is_closed);
         waited.expect("no panic happens under this lock").0.is_closed
     }
 }
@@ -136,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn what_came_within_the_moment_comes_together_and_in_order() {
+    fn queued_messages_are_batched_in_order() {
         let (sender, receiver) = queue();
         (1..=3).for_each(|index| assert!(!sender.send(reached(index))));
         assert_eq!(indexes(&receiver.receive(Duration::ZERO).unwrap()), [1, 2, 3]);
@@ -152,7 +146,7 @@ mod tests {
             }
         });
         sender.send(reached(1));
-        sender.send(Message::Hurry);
+        sender.send(Message::Flush);
         assert_eq!(indexes(&received.recv().unwrap()), [1]);
         let full = JOURNAL_BATCH_MAX as u64;
         (1..=full).for_each(|index| assert!(!sender.send(reached(index))));
@@ -165,25 +159,25 @@ mod tests {
     }
 
     #[test]
-    fn a_full_queue_forgets_its_oldest_rows_and_no_answer() {
+    fn a_full_queue_drops_its_oldest_rows_but_no_backfill_message() {
         let (sender, receiver) = queue();
-        sender.send(Message::GiveUp);
+        sender.send(Message::SkipGap);
         let max = JOURNAL_QUEUE_MAX as u64;
         (1..max).for_each(|index| assert!(!sender.send(reached(index))));
         assert!(sender.send(reached(max)));
         let first = receiver.receive(FOR_EVER).unwrap();
-        assert!(matches!(first[0], Message::GiveUp));
+        assert!(matches!(first[0], Message::SkipGap));
         assert_eq!(indexes(&first)[0], 2);
         assert!(!sender.send(reached(max + 1)));
     }
 
     #[test]
-    fn a_pause_takes_nothing_and_ends_with_the_queue() {
+    fn waiting_for_the_queue_to_close_consumes_no_message() {
         let (sender, receiver) = queue();
         sender.send(reached(1));
-        assert!(!receiver.pause(Duration::from_millis(1)));
+        assert!(!receiver.wait_closed(Duration::from_millis(1)));
         drop(sender);
-        assert!(receiver.pause(FOR_EVER));
+        assert!(receiver.wait_closed(FOR_EVER));
         assert_eq!(indexes(&receiver.receive(FOR_EVER).unwrap()), [1]);
     }
 }

@@ -87,7 +87,7 @@ fn versions(journal: &JournalReader) -> Vec<(u64, u64)> {
 }
 
 #[tokio::test]
-async fn history_and_audit_are_newest_first_and_outlive_a_name() {
+async fn history_and_audit_are_newest_first_and_survive_deletion() {
     let (mut writer, journal) = journal(Journal::in_memory(JournalBounds::initial()));
     for rows in entries() {
         writer.write(rows);
@@ -102,7 +102,7 @@ async fn history_and_audit_are_newest_first_and_outlive_a_name() {
 }
 
 #[tokio::test]
-async fn the_cluster_says_how_many_versions_are_kept() {
+async fn history_retention_follows_the_cluster_settings() {
     let (mut writer, journal) = open_inline(Journal::in_memory(JournalBounds::initial()));
     let mut log = Log::new();
     let keep = |count| Command::Settings(SettingsChange { history_versions_max: Some(count), ..SettingsChange::default() });
@@ -137,7 +137,7 @@ async fn a_replayed_log_changes_nothing() {
 }
 
 #[tokio::test]
-async fn missing_rows_are_asked_for_and_taken_in_order() {
+async fn missing_rows_are_backfilled_in_order() {
     let (mut full_writer, full) = journal(Journal::in_memory(JournalBounds::initial()));
     for rows in entries() {
         full_writer.write(rows);
@@ -146,7 +146,7 @@ async fn missing_rows_are_asked_for_and_taken_in_order() {
 
     // A snapshot brought this node to entry 4; it has the rows of what came after.
     let (mut writer, journal) = journal(Journal::in_memory(JournalBounds::initial()));
-    writer.jumped(4);
+    writer.snapshot_installed(4);
     for rows in entries().split_off(4) {
         writer.write(rows);
     }
@@ -155,7 +155,7 @@ async fn missing_rows_are_asked_for_and_taken_in_order() {
     assert_eq!(gap, Gap { from: 1, to: 4 });
     assert_eq!(journal.applied_to(), 0);
 
-    journal.writer.give(Message::Page(full.rows(gap.from, gap.to).unwrap()));
+    journal.writer.send(Message::Page(full.rows(gap.from, gap.to).unwrap()));
     journal.wait_for(6, WAIT).await.unwrap();
     assert_eq!(versions(&journal), versions(&full));
     assert_eq!(journal.audit(None, 100).unwrap(), full.audit(None, 100).unwrap());
@@ -163,54 +163,54 @@ async fn missing_rows_are_asked_for_and_taken_in_order() {
 }
 
 #[tokio::test]
-async fn rows_that_nobody_has_are_given_up() {
+async fn a_gap_that_no_peer_can_fill_is_skipped() {
     let (mut writer, journal) = journal(Journal::in_memory(JournalBounds::initial()));
-    writer.jumped(4);
+    writer.snapshot_installed(4);
     for rows in entries().split_off(4) {
         writer.write(rows);
     }
-    journal.writer.give(Message::GiveUp);
+    journal.writer.send(Message::SkipGap);
     journal.wait_for(6, WAIT).await.unwrap();
     assert_eq!(versions(&journal), [(6, 1), (5, 3)]);
 }
 
 #[tokio::test]
-async fn waiting_for_rows_ends() {
+async fn waiting_for_rows_times_out() {
     let (_writer, journal) = journal(Journal::in_memory(JournalBounds::initial()));
     let refused = journal.wait_for(1, Duration::from_millis(5)).await.unwrap_err();
     assert_eq!(refused.code(), "REBUILDING");
 }
 
 /// An empty state.
-struct Nothing;
+struct EmptyState;
 
-impl tidegate_consensus::Frozen for Nothing {
+impl tidegate_consensus::Frozen for EmptyState {
     fn write(&self, _sink: &mut dyn FnMut(&[u8]) -> std::io::Result<()>) -> std::io::Result<()> {
         Ok(())
     }
 }
 
 fn written(writer: &JournalWriter, index: u64) -> std::io::Result<()> {
-    writer.recorded(Nothing, index).write(&mut |_| Ok(()))
+    writer.gate_snapshot(EmptyState, index).write(&mut |_| Ok(()))
 }
 
 /// Without peers, the writer itself must restore the rows that the database lost.
 #[tokio::test]
-async fn rows_that_a_failing_disk_does_not_take_are_stored_when_it_does() {
-    for mood in [DiskMode::HasNoRoom, DiskMode::Refuses] {
+async fn rows_are_stored_after_the_disk_recovers() {
+    for mode in [DiskMode::HasNoRoom, DiskMode::Refuses] {
         let disk = FlakyDisk::default();
         let (mut writer, journal) = journal(disk.journal());
         let mut entries = entries().into_iter();
         (0..3).for_each(|_| writer.write(entries.next().unwrap()));
         journal.wait_for(3, WAIT).await.unwrap();
-        disk.becomes(mood);
+        disk.becomes(mode);
         entries.for_each(|rows| writer.write(rows));
         journal.wait_for(6, Duration::from_millis(100)).await.unwrap_err();
-        assert_eq!(journal.audit(None, 100).unwrap().len(), 3, "{mood:?}: what was there is read");
-        assert!(written(&writer, 6).is_err(), "{mood:?}: no snapshot goes ahead of its rows");
+        assert_eq!(journal.audit(None, 100).unwrap().len(), 3, "{mode:?}: what was there is read");
+        assert!(written(&writer, 6).is_err(), "{mode:?}: no snapshot goes ahead of its rows");
         disk.becomes(DiskMode::Works);
         journal.wait_for(6, WAIT).await.unwrap();
-        assert_eq!(versions(&journal), [(6, 1), (5, 3), (4, 3), (3, 2), (2, 1)], "{mood:?}");
+        assert_eq!(versions(&journal), [(6, 1), (5, 3), (4, 3), (3, 2), (2, 1)], "{mode:?}");
         assert_eq!(journal.audit(None, 100).unwrap().len(), 6);
         written(&writer, 6).unwrap();
         assert_eq!(disk.asides(), 0);
@@ -230,7 +230,7 @@ async fn a_damaged_journal_is_filled_again() {
         journal.flush().unwrap();
     }
     let (mut writer, journal) = journal(disk.journal());
-    writer.jumped(5);
+    writer.snapshot_installed(5);
     journal.wait_for(5, WAIT).await.unwrap();
     disk.becomes(DiskMode::IsUnreadable);
     assert!(journal.audit(None, 100).is_err());
@@ -238,7 +238,7 @@ async fn a_damaged_journal_is_filled_again() {
     let mut gaps = journal.shared.gap.subscribe();
     let gap = tokio::time::timeout(WAIT, gaps.wait_for(Option::is_some)).await.unwrap().unwrap().unwrap();
     assert_eq!((gap, disk.asides()), (Gap { from: 1, to: 5 }, 1));
-    journal.writer.give(Message::Page(full.rows(gap.from, gap.to).unwrap()));
+    journal.writer.send(Message::Page(full.rows(gap.from, gap.to).unwrap()));
     journal.wait_for(6, WAIT).await.unwrap();
     assert_eq!((versions(&journal), journal.audit(None, 100).unwrap().len()), (versions(&full), 6));
 }

@@ -3,38 +3,39 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use tidegate_model::ObjectRef;
+use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::storage::v1 as storage;
 use tidegate_store::JournalError;
 use tidegate_store::journal::{JournalBounds, Row};
 use tidegate_store::limits::PURGE_SLICE_MAX;
 
 use super::queue::Receiver;
-use super::{Bounds, Content, Gap, Message, Rows, Shared};
-use crate::limits::{JOURNAL_HELD_MAX, JOURNAL_LINGER, JOURNAL_PAUSE, JOURNAL_RECENT_BYTES_MAX, JOURNAL_RECENT_MAX};
-use tidegate_proto::peer::v1 as wire;
+use super::{Content, Gap, Message, Retention, Rows, Shared};
+use crate::limits::{
+    JOURNAL_BUFFERED_MAX, JOURNAL_LINGER, JOURNAL_RETRY_DELAY, JOURNAL_UNFLUSHED_BYTES_MAX, JOURNAL_UNFLUSHED_MAX,
+};
 
 /// Appends until the queue closes. Rows are batched, because a batch costs little more than one entry. Waiting readers end the
 /// batching delay with [`Message::Flush`].
 pub(super) fn run(shared: Arc<Shared>, receiver: &Receiver) {
     let mut writer = Writer::new(Arc::clone(&shared));
     loop {
-        if writer.waits_for.is_some() {
+        if writer.blocked_by.is_some() {
             // New messages stay in the bounded queue meanwhile.
-            let has_ended = receiver.pause(JOURNAL_PAUSE);
-            writer.try_again();
-            if has_ended && writer.waits_for.is_some() {
+            let is_closed = receiver.wait_closed(JOURNAL_RETRY_DELAY);
+            writer.retry();
+            if is_closed && writer.blocked_by.is_some() {
                 break;
             }
             continue;
         }
         let Some(batch) = receiver.receive(JOURNAL_LINGER) else { break };
-        batch.into_iter().for_each(|message| writer.take(message));
+        batch.into_iter().for_each(|message| writer.process(message));
         writer.commit();
     }
     // If this fails, the next start rebuilds the missing rows from the log.
     if let Err(error) = shared.journal.sync() {
-        tracing::warn!(%error, "the journal was not written out at the end");
+        tracing::warn!(%error, "cannot sync the journal at shutdown");
     }
 }
 
@@ -48,17 +49,17 @@ pub(super) struct Writer {
     /// Entries whose rows are still to be stored.
     batch: Entries,
     /// Entries that are stored but not flushed. The database loses them if the disk fails.
-    recent: Entries,
-    recent_bytes: usize,
+    unflushed: Entries,
+    unflushed_bytes: usize,
     /// Rows are flushed up to here.
-    written_to: u64,
+    flushed_to: u64,
     /// The error that blocks writes, until a retry succeeds.
-    waits_for: Option<JournalError>,
+    blocked_by: Option<JournalError>,
     /// The most recent retention settings.
-    bounds: Option<Bounds>,
+    retention: Option<Retention>,
     gap: Option<Gap>,
     /// Messages after the gap, in order.
-    held: VecDeque<Message>,
+    buffered: VecDeque<Message>,
 }
 
 impl Writer {
@@ -67,17 +68,17 @@ impl Writer {
         let mut writer = Self {
             through,
             batch: Vec::new(),
-            recent: Vec::new(),
-            recent_bytes: 0,
-            written_to: through,
-            waits_for: None,
-            bounds: None,
+            unflushed: Vec::new(),
+            unflushed_bytes: 0,
+            flushed_to: through,
+            blocked_by: None,
+            retention: None,
             gap: None,
-            held: VecDeque::new(),
+            buffered: VecDeque::new(),
             shared,
         };
         if writer.shared.journal.has_failed() {
-            writer.try_again();
+            writer.retry();
         }
         writer
     }
@@ -87,30 +88,30 @@ impl Writer {
     }
 
     /// Retries blocked writes, and returns the error if they are still blocked.
-    pub(super) fn settle(&mut self) -> Result<(), JournalError> {
-        if self.waits_for.is_some() {
-            self.try_again();
+    pub(super) fn retry_blocked(&mut self) -> Result<(), JournalError> {
+        if self.blocked_by.is_some() {
+            self.retry();
         }
-        self.waits_for.clone().map_or(Ok(()), Err)
+        self.blocked_by.clone().map_or(Ok(()), Err)
     }
 
     /// Reopens the journal and resumes after its last stored entry.
-    pub(super) fn try_again(&mut self) {
+    pub(super) fn retry(&mut self) {
         let has_failed = self.shared.journal.has_failed();
         if let Err(error) = self.shared.journal.reopen() {
-            return self.wait_for(error);
+            return self.block(error);
         }
-        self.waits_for = None;
+        self.blocked_by = None;
         if !has_failed {
             // The disk was only full, so all stored rows are intact.
             return self.commit();
         }
         let stored = self.shared.journal.applied_to().unwrap_or(0);
-        let mut entries = std::mem::take(&mut self.recent);
+        let mut entries = std::mem::take(&mut self.unflushed);
         entries.append(&mut self.batch);
-        self.recent_bytes = 0;
-        if stored >= self.written_to {
-            self.written_to = stored;
+        self.unflushed_bytes = 0;
+        if stored >= self.flushed_to {
+            self.flushed_to = stored;
             self.through = self.through.max(stored);
             self.batch = entries;
             if self.batch.is_empty() {
@@ -120,7 +121,7 @@ impl Writer {
             }
             return;
         }
-        let mut previous = std::mem::replace(&mut self.written_to, stored);
+        let mut previous = std::mem::replace(&mut self.flushed_to, stored);
         self.through = stored;
         self.publish();
         if let Some(gap) = &mut self.gap {
@@ -130,7 +131,7 @@ impl Writer {
             return;
         }
         for (index, rows) in entries {
-            self.take(match rows {
+            self.process(match rows {
                 Some(rows) => Message::Entry { previous, rows },
                 None => Message::Reached { previous, index },
             });
@@ -138,45 +139,40 @@ impl Writer {
         }
     }
 
-    fn wait_for(&mut self, error: JournalError) {
-        if self.waits_for.is_none() {
-            tracing::error!(%error, "history and audit of this node wait for the disk");
+    fn block(&mut self, error: JournalError) {
+        if self.blocked_by.is_none() {
+            tracing::error!(%error, "cannot write the history and audit journal; retrying");
         }
-        self.waits_for = Some(error);
+        self.blocked_by = Some(error);
     }
 
     /// Processes a message. The next [`commit`](Self::commit) stores its rows.
-    pub(super) fn take(&mut self, message: Message) {
+    pub(super) fn process(&mut self, message: Message) {
         // Update the retention even during a gap, because backfilled rows carry none.
         if let Message::Entry { rows, .. } = &message
-            && let Some(bounds) = rows.bounds
-            && self.bounds != Some(bounds)
+            && let Some(retention) = rows.retention
+            && self.retention != Some(retention)
         {
             // Earlier rows are stored under the old retention.
             self.commit();
-            self.bounds = Some(bounds);
-            self.shared.journal.set_bounds(JournalBounds { history_versions: bounds.history_versions_max });
+            self.retention = Some(retention);
+            self.shared.journal.set_bounds(JournalBounds { history_versions: retention.history_versions_max });
         }
         match message {
             Message::Page(page) => self.fill(page),
-            Message::GiveUp => self.give_up(),
-            Message::Hurry => {}
-            message @ (Message::Entry { .. } | Message::Reached { .. }) => {
-                if self.gap.is_none() {
-                    self.follow(message);
-                } else {
-                    self.hold(message);
-                }
-            }
+            Message::SkipGap => self.skip_gap(),
+            Message::Flush => {}
+            Message::Entry { .. } | Message::Reached { .. } if self.gap.is_some() => self.buffer(message),
+            Message::Entry { .. } | Message::Reached { .. } => self.append_next(message),
         }
     }
 
     /// Appends the next entry, or opens a gap if its predecessor is missing.
-    fn follow(&mut self, message: Message) {
-        let (previous, index) = bounds(&message);
+    fn append_next(&mut self, message: Message) {
+        let (previous, index) = indexes(&message);
         if previous > self.through {
             self.open_gap(Gap { from: self.through + 1, to: previous });
-            self.hold(message);
+            self.buffer(message);
             return;
         }
         if index <= self.through {
@@ -184,7 +180,7 @@ impl Writer {
         }
         let rows = match message {
             Message::Entry { rows, .. } => Some(rows),
-            Message::Reached { .. } | Message::Page(_) | Message::GiveUp | Message::Hurry => None,
+            Message::Reached { .. } | Message::Page(_) | Message::SkipGap | Message::Flush => None,
         };
         self.append(index, rows);
     }
@@ -196,30 +192,30 @@ impl Writer {
 
     /// Stores the batch and notifies readers. If the write fails, the batch is kept.
     pub(super) fn commit(&mut self) {
-        if self.batch.is_empty() || self.waits_for.is_some() {
+        if self.batch.is_empty() || self.blocked_by.is_some() {
             return;
         }
         let stored = |rows: &Option<Box<Rows>>| rows.as_deref().map_or_else(Vec::new, Rows::stored);
         let entries: Vec<(u64, Vec<Row>)> = self.batch.iter().map(|(index, rows)| (*index, stored(rows))).collect();
         if let Err(error) = self.store(&entries) {
-            return self.wait_for(error);
+            return self.block(error);
         }
-        let told = *self.shared.through.borrow();
+        let published = *self.shared.through.borrow();
         self.publish();
-        if let Some(bounds) = self.bounds {
-            self.purge(bounds.audit_records_max);
+        if let Some(retention) = self.retention {
+            self.purge(retention.audit_records_max);
         }
         // Broadcast after publishing, so that a later subscriber finds the rows in the journal.
-        if self.shared.news.receiver_count() > 0 {
-            for (_, rows) in self.batch.iter().filter(|(index, _)| *index > told) {
+        if self.shared.audit_tail.receiver_count() > 0 {
+            for (_, rows) in self.batch.iter().filter(|(index, _)| *index > published) {
                 // The last subscriber may just have left.
-                let _listeners = rows.as_ref().map(|rows| self.shared.news.send(Arc::new(rows.audit().into_owned())));
+                let _listeners = rows.as_ref().map(|rows| self.shared.audit_tail.send(Arc::new(rows.audit().into_owned())));
             }
         }
-        self.recent.append(&mut self.batch);
-        self.recent_bytes += entries.iter().flat_map(|(_, rows)| rows).map(|row| row.body.len()).sum::<usize>();
-        if let Err(error) = self.write_out() {
-            self.wait_for(error);
+        self.unflushed.append(&mut self.batch);
+        self.unflushed_bytes += entries.iter().flat_map(|(_, rows)| rows).map(|row| row.body.len()).sum::<usize>();
+        if let Err(error) = self.flush_if_due() {
+            self.block(error);
         }
     }
 
@@ -233,7 +229,7 @@ impl Writer {
         for (index, rows) in entries {
             match journal.append(*index, rows) {
                 Err(error @ JournalError::TooLarge { .. }) => {
-                    tracing::error!(index, %error, "rows of an entry cannot be kept");
+                    tracing::error!(index, %error, "skipped oversized journal rows");
                 }
                 stored => stored?,
             }
@@ -242,17 +238,17 @@ impl Writer {
     }
 
     /// Flushes when enough rows have accumulated, or when a rebuild completes.
-    fn write_out(&mut self) -> Result<(), JournalError> {
+    fn flush_if_due(&mut self) -> Result<(), JournalError> {
         let journal = &self.shared.journal;
         let is_rebuilt = self.gap.is_none() && journal.needs_rebuild();
         if is_rebuilt {
             journal.rebuilt()?;
         }
-        if is_rebuilt || self.recent.len() >= JOURNAL_RECENT_MAX || self.recent_bytes >= JOURNAL_RECENT_BYTES_MAX {
+        if is_rebuilt || self.unflushed.len() >= JOURNAL_UNFLUSHED_MAX || self.unflushed_bytes >= JOURNAL_UNFLUSHED_BYTES_MAX {
             journal.flush()?;
-            self.recent.clear();
-            self.recent_bytes = 0;
-            self.written_to = self.through;
+            self.unflushed.clear();
+            self.unflushed_bytes = 0;
+            self.flushed_to = self.through;
         }
         Ok(())
     }
@@ -263,24 +259,24 @@ impl Writer {
         if excess >= u64::try_from(PURGE_SLICE_MAX).expect("a small number")
             && let Err(error) = self.shared.journal.purge_audit(u64::MAX)
         {
-            tracing::warn!(%error, "old audit records were not removed");
+            tracing::warn!(%error, "cannot purge old audit records");
         }
     }
 
     fn open_gap(&mut self, gap: Gap) {
-        tracing::info!(from = gap.from, to = gap.to, "history and audit rows are missing, asking other nodes for them");
+        tracing::info!(from = gap.from, to = gap.to, "history and audit rows are missing; backfilling from peers");
         self.gap = Some(gap);
         self.shared.gap.send_replace(self.gap);
     }
 
     /// Buffers a message that follows the gap. If the buffer is full, extends the gap over it instead.
-    fn hold(&mut self, message: Message) {
-        if self.held.len() < JOURNAL_HELD_MAX {
-            self.held.push_back(message);
+    fn buffer(&mut self, message: Message) {
+        if self.buffered.len() < JOURNAL_BUFFERED_MAX {
+            self.buffered.push_back(message);
             return;
         }
-        let (_, index) = bounds(&message);
-        self.held.clear();
+        let (_, index) = indexes(&message);
+        self.buffered.clear();
         if let Some(gap) = &mut self.gap {
             gap.to = index;
         }
@@ -306,19 +302,19 @@ impl Writer {
         if reached > self.through {
             self.append(reached.min(gap.to), None);
         }
-        self.go_on();
+        self.advance_gap();
     }
 
-    fn give_up(&mut self) {
+    fn skip_gap(&mut self) {
         if let Some(gap) = self.gap {
-            tracing::warn!(from = self.through + 1, to = gap.to, "no node has these history and audit rows any more");
+            tracing::warn!(from = self.through + 1, to = gap.to, "no peer has the missing history and audit rows; skipping them");
             self.append(gap.to, None);
-            self.go_on();
+            self.advance_gap();
         }
     }
 
     /// Shrinks the gap. Once it is filled, processes the buffered messages.
-    fn go_on(&mut self) {
+    fn advance_gap(&mut self) {
         let Some(gap) = self.gap else { return };
         if self.through < gap.to {
             let left = Gap { from: self.through + 1, ..gap };
@@ -330,28 +326,27 @@ impl Writer {
         self.commit();
         self.shared.gap.send_replace(None);
         tracing::info!(through = self.through, "history and audit rows are complete again");
-        for message in std::mem::take(&mut self.held) {
-            self.take(message);
+        for message in std::mem::take(&mut self.buffered) {
+            self.process(message);
         }
     }
 }
 
 /// The previous index and the message's own.
-fn bounds(message: &Message) -> (u64, u64) {
+fn indexes(message: &Message) -> (u64, u64) {
     match message {
         Message::Entry { previous, rows } => (*previous, rows.index()),
         Message::Reached { previous, index } => (*previous, *index),
-        Message::Page(_) | Message::GiveUp | Message::Hurry => (0, 0),
+        Message::Page(_) | Message::SkipGap | Message::Flush => (0, 0),
     }
 }
 
 /// Converts rows from a peer; `None` if they are malformed.
 fn received_rows(audit: storage::AuditRow, history: Vec<storage::HistoryRow>) -> Option<Rows> {
-    let named = |row: storage::HistoryRow| {
+    let with_reference = |row: storage::HistoryRow| {
         let change = tidegate_model::CatalogChange::try_from(row.change.clone()?).ok()?;
-        let reference: ObjectRef = change.reference();
-        Some((reference, row))
+        Some((change.reference(), row))
     };
-    let history = history.into_iter().map(named).collect::<Option<Vec<_>>>()?;
-    Some(Rows { content: Content::Received { audit, history }, bounds: None })
+    let history = history.into_iter().map(with_reference).collect::<Option<Vec<_>>>()?;
+    Some(Rows { content: Content::Received { audit, history }, retention: None })
 }

@@ -21,14 +21,13 @@ impl Fragment {
         let mut reader = Reader { name, text, fragment: Self::default(), problems: Vec::new() };
         if text.len() > CONFIG_BYTES_MAX {
             let rule = format!("file of {} bytes must be <= {CONFIG_BYTES_MAX} bytes", text.len());
-            return Err(vec![reader.problem(0, "", None, rule)]);
+            return Err(vec![reader.problem(0, "", rule)]);
         }
         match DeTable::parse(text) {
             Ok(table) => reader.table("", table.get_ref(), 0),
             Err(error) => {
                 let at = error.span().map_or(0, |span| span.start);
-                let problem = reader.problem(at, "", None, error.message().replace('\n', " "));
-                reader.problems.push(problem);
+                reader.problems.push(reader.problem(at, "", error.message().replace('\n', " ")));
             }
         }
         if reader.problems.is_empty() { Ok(reader.fragment) } else { Err(reader.problems) }
@@ -41,15 +40,14 @@ impl Reader<'_> {
         Origin::File { name: self.name.to_owned(), line }
     }
 
-    fn problem(&self, at: usize, key: &str, value: Option<String>, rule: impl Into<String>) -> Problem {
+    fn problem(&self, at: usize, key: &str, rule: impl Into<String>) -> Problem {
         let setting = if key.is_empty() { "file".to_owned() } else { key.to_owned() };
-        Problem { origin: Some(self.origin(at)), setting, value, rule: rule.into() }
+        Problem { origin: Some(self.origin(at)), setting, value: None, rule: rule.into() }
     }
 
     fn table(&mut self, prefix: &str, table: &DeTable<'_>, depth: usize) {
         if depth > CONFIG_DEPTH_MAX {
-            let problem = self.problem(0, prefix, None, format!("nesting must be <= {CONFIG_DEPTH_MAX} tables"));
-            self.problems.push(problem);
+            self.problems.push(self.problem(0, prefix, format!("nesting must be <= {CONFIG_DEPTH_MAX} tables")));
             return;
         }
         for (name, value) in table {
@@ -72,14 +70,10 @@ impl Reader<'_> {
             return self.problems.push(unknown(key, Some(origin)));
         };
         match raw(value.get_ref()) {
-            Some(raw) => {
-                let origin = self.origin(at);
-                self.fragment.put(setting, raw, origin);
-            }
+            Some(raw) => self.fragment.put(setting, raw, self.origin(at)),
             None => {
                 let rule = format!("must be a value, not {}", value.get_ref().type_str());
-                let problem = self.problem(at, key, None, rule);
-                self.problems.push(problem);
+                self.problems.push(self.problem(at, key, rule));
             }
         }
     }
@@ -91,14 +85,9 @@ fn raw(value: &DeValue<'_>) -> Option<Raw> {
         DeValue::String(text) => Some(Raw::One(text.to_string())),
         DeValue::Integer(number) if number.radix() == 10 => Some(Raw::One(number.as_str().to_owned())),
         DeValue::Boolean(switch) => Some(Raw::One(switch.to_string())),
-        DeValue::Array(items) => items
-            .iter()
-            .map(|item| match item.get_ref() {
-                DeValue::String(text) => Some(text.to_string()),
-                _ => None,
-            })
-            .collect::<Option<Vec<_>>>()
-            .map(Raw::Many),
+        DeValue::Array(items) => {
+            items.iter().map(|item| item.get_ref().as_str().map(str::to_owned)).collect::<Option<_>>().map(Raw::Many)
+        }
         DeValue::Integer(_) | DeValue::Float(_) | DeValue::Datetime(_) | DeValue::Table(_) => None,
     }
 }

@@ -105,8 +105,7 @@ impl Fragment {
     }
 
     pub(super) fn put(&mut self, setting: &Setting, raw: Raw, origin: Origin) {
-        let key = Setting::find(setting.key).expect("settings come from the table").key;
-        self.values.insert(key, Sourced { raw, origin });
+        self.values.insert(setting.key, Sourced { raw, origin });
     }
 
     /// Merges two fragments; `later` takes precedence.
@@ -128,6 +127,12 @@ impl Fragment {
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&Sourced> {
         self.values.get(key)
+    }
+
+    /// A violation of `rule` by the setting `key`, with its value and origin.
+    pub(crate) fn problem(&self, key: &str, rule: String) -> Problem {
+        let (origin, value) = self.get(key).map(|sourced| (sourced.origin.clone(), sourced.raw.to_string())).unzip();
+        Problem { origin, setting: key.to_owned(), value, rule }
     }
 }
 

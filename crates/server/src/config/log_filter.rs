@@ -5,20 +5,22 @@
 
 use tracing_subscriber::EnvFilter;
 
+use super::log_targets;
+
 /// The levels of `tracing`.
 const LEVELS: [&str; 6] = ["error", "warn", "info", "debug", "trace", "off"];
 
 /// Common aliases of those levels.
-const SPELLINGS: [(&str, &str); 4] = [("warning", "warn"), ("information", "info"), ("informational", "info"), ("err", "error")];
+const ALIASES: [(&str, &str); 4] = [("warning", "warn"), ("information", "info"), ("informational", "info"), ("err", "error")];
 
 /// Prefixes of the modules that log in this binary.
 const MODULES: [&str; 9] = ["tidegate", "openraft", "h2", "hyper", "tonic", "tower", "rustls", "sled", "log"];
 
 /// Normalizes `text` to a `tracing` filter. The error names the invalid directive.
 pub fn log_filter(text: &str) -> Result<String, String> {
-    let parts: Vec<String> =
-        text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(part).collect::<Result<_, _>>()?;
-    let filter = parts.join(",");
+    let directives: Vec<String> =
+        text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(directive).collect::<Result<_, _>>()?;
+    let filter = log_targets::expand(directives).join(",");
     let rule = "must be a log filter such as `info` or `info,tidegate_server=debug`";
     match EnvFilter::try_new(&filter) {
         Ok(_) if !filter.is_empty() => Ok(filter),
@@ -28,20 +30,20 @@ pub fn log_filter(text: &str) -> Result<String, String> {
 }
 
 /// Normalizes one directive: a level, a module, or both. Spans and fields in brackets stay unchanged.
-fn part(text: &str) -> Result<String, String> {
+fn directive(text: &str) -> Result<String, String> {
     let after_brackets = text.rfind(']').map_or(0, |at| at + 1);
     if let Some(at) = text[after_brackets..].rfind('=') {
         let (module, word) = text.split_at(after_brackets + at);
         let word = word[1..].trim();
         // As in `tracing`, an empty level enables everything.
-        let level = if word.is_empty() { "trace".to_owned() } else { level(word).ok_or_else(|| no_level(word))? };
+        let level = if word.is_empty() { "trace".to_owned() } else { level(word).ok_or_else(|| unknown_level(word))? };
         return Ok(format!("{}={level}", module.trim_end()));
     }
     let is_module = text.contains('[') || MODULES.iter().any(|module| text.starts_with(module));
     match level(text) {
         Some(level) => Ok(level),
         None if is_module => Ok(text.to_owned()),
-        None => Err(format!("{}; a module is written with its level, as in `{text}=debug`", no_level(text))),
+        None => Err(format!("{}; a module is written with its level, as in `{text}=debug`", unknown_level(text))),
     }
 }
 
@@ -51,11 +53,11 @@ fn level(word: &str) -> Option<String> {
     if is_number || LEVELS.contains(&word.as_str()) {
         return Some(word);
     }
-    SPELLINGS.iter().find(|(spelling, _)| *spelling == word).map(|(_, level)| (*level).to_owned())
+    ALIASES.iter().find(|(alias, _)| *alias == word).map(|(_, level)| (*level).to_owned())
 }
 
-fn no_level(word: &str) -> String {
-    format!("`{word}` is no level: must be one of {}", LEVELS.join(", "))
+fn unknown_level(word: &str) -> String {
+    format!("`{word}` is not a log level: must be one of {}", LEVELS.join(", "))
 }
 
 #[cfg(test)]
@@ -74,14 +76,15 @@ mod tests {
             ("Err", "error"),
             ("off", "off"),
             ("3", "3"),
-            ("Warning, tidegate_server=Information", "warn,tidegate_server=info"),
+            ("Warning, tidegate_gateway=Information", "warn,tidegate_gateway=info"),
             ("info,openraft=warn,openraft::core::heartbeat=error", "info,openraft=warn,openraft::core::heartbeat=error"),
             ("info,", "info"),
-            ("tidegate_server", "tidegate_server"),
+            ("tidegate_server::verify[a]=Err", "tidegate_replica::verify[a]=error,tidegate_server::verify[a]=error"),
+            ("tidegate_gateway", "tidegate_gateway"),
             ("hyper::client,warn", "hyper::client,warn"),
             ("warn,my_module=trace", "warn,my_module=trace"),
             ("info,[check{device=\"a\"}]=debug", "info,[check{device=\"a\"}]=debug"),
-            ("info,tidegate_server[check]", "info,tidegate_server[check]"),
+            ("info,tidegate_gateway[check]", "info,tidegate_gateway[check]"),
             ("info,hyper=", "info,hyper=trace"),
         ] {
             assert_eq!(log_filter(text).as_deref(), Ok(filter), "{text}");
@@ -90,19 +93,19 @@ mod tests {
 
     #[test]
     fn what_would_silence_the_log_by_mistake_is_refused_by_name() {
-        for (text, says) in [
+        for (text, expected) in [
             (
                 "loud",
-                "`loud` is no level: must be one of error, warn, info, debug, trace, off; a module is written with its level",
+                "`loud` is not a log level: must be one of error, warn, info, debug, trace, off; a module is written with its level",
             ),
-            ("info,wran", "`wran` is no level"),
-            ("hyper=loud", "`loud` is no level: must be one of error, warn, info, debug, trace, off"),
-            ("6", "`6` is no level"),
+            ("info,wran", "`wran` is not a log level"),
+            ("hyper=loud", "`loud` is not a log level: must be one of error, warn, info, debug, trace, off"),
+            ("6", "`6` is not a log level"),
             (",", "must be a log filter"),
             ("info,[check", "must be a log filter"),
         ] {
             let rule = log_filter(text).unwrap_err();
-            assert!(rule.starts_with(says), "{text}: {rule}");
+            assert!(rule.starts_with(expected), "{text}: {rule}");
         }
     }
 }

@@ -6,8 +6,10 @@
 mod file;
 mod fragment;
 mod log_filter;
+mod log_targets;
 mod print;
 mod settings;
+mod types;
 mod validate;
 mod value;
 
@@ -15,7 +17,8 @@ pub use fragment::{Fragment, Origin, Raw, Sourced};
 pub use log_filter::log_filter;
 pub use print::{example, print_merged, reference};
 pub use settings::{Kind, SETTINGS, Setting};
-pub use validate::{Advertised, Config, ConfigError, Limits, Listen, Tls, TlsFiles};
+pub use types::{Advertised, Config, Limits, Listen, Tls, TlsFiles};
+pub use validate::ConfigError;
 
 use std::fmt;
 

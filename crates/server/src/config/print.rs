@@ -41,13 +41,13 @@ pub fn print_merged(merged: &Fragment) -> String {
 #[must_use]
 pub fn example(set: &[(&str, &str)]) -> String {
     let mut out = String::from(
-        "# Settings of a Tidegate node. `tidegate config check --config FILE` judges them, `tidegate config print` shows what applies.\n",
+        "# Settings of a Tidegate node. `tidegate config check --config FILE` validates them; `tidegate config print` shows the result.\n",
     );
     for setting in SETTINGS {
         let value = set.iter().find(|(key, _)| *key == setting.key).map(|(_, value)| *value);
         let (mark, value) = match (value, setting.default) {
             (Some(value), _) => ("", value.to_owned()),
-            (None, Some(default)) => ("# ", written(&setting.kind, default)),
+            (None, Some(default)) => ("# ", toml_default(&setting.kind, default)),
             (None, None) => ("# ", String::new()),
         };
         let _ = write!(out, "\n# {}\n{mark}{} = {value}", setting.help, setting.key);
@@ -58,7 +58,7 @@ pub fn example(set: &[(&str, &str)]) -> String {
 }
 
 /// Formats a default as a TOML value.
-fn written(kind: &Kind, text: &str) -> String {
+fn toml_default(kind: &Kind, text: &str) -> String {
     match kind {
         Kind::Number | Kind::Switch => text.to_owned(),
         Kind::HostPorts | Kind::Text | Kind::Path | Kind::SocketAddress | Kind::HostPort | Kind::Duration | Kind::Word(_) => {

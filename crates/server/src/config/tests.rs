@@ -22,7 +22,7 @@ fn refused(file: &str, message: &str) {
 }
 
 #[test]
-fn identity_and_folder_are_all_that_has_to_be_said() {
+fn only_node_id_and_data_dir_are_required() {
     let config = load(MINIMAL, &[], &[]).unwrap();
     assert_eq!(config.listen.device.to_string(), "127.0.0.1:7401");
     assert_eq!(config.listen.admin.to_string(), "127.0.0.1:7501");
@@ -30,7 +30,7 @@ fn identity_and_folder_are_all_that_has_to_be_said() {
     assert_eq!(config.timing, tidegate_consensus::Timing::production());
     assert_eq!(config.retention, tidegate_consensus::Retention::production());
     assert_eq!(config.log_format, LogFormat::Text);
-    refused("", "node.id: has to be set\nnode.data_dir: has to be set");
+    refused("", "node.id: must be set\nnode.data_dir: must be set");
 }
 
 #[test]
@@ -68,17 +68,17 @@ fn every_error_names_source_field_value_and_rule() {
     refused(&format!("{MINIMAL}insecure = 1.5\n"), "node.toml:3: insecure: must be a value, not float");
     assert_eq!(
         load(MINIMAL, &[("TIDEGATE_NODE_ID", "zero")], &[]).unwrap_err(),
-        "TIDEGATE_NODE_ID: node.id = \"zero\": must be a whole number from 1 to 18446744073709551615"
+        "TIDEGATE_NODE_ID: node.id = \"zero\": must be an integer from 1 to 18446744073709551615"
     );
     assert_eq!(
         load(MINIMAL, &[], &[("storage.segment_bytes", "7")]).unwrap_err(),
-        "--storage-segment-bytes: storage.segment_bytes = \"7\": must be a whole number from 1048576 to 1073741824"
+        "--storage-segment-bytes: storage.segment_bytes = \"7\": must be an integer from 1048576 to 1073741824"
     );
     assert!(load("node.id = \n", &[], &[]).unwrap_err().starts_with("node.toml:1: file: "));
 }
 
 #[test]
-fn plain_text_stays_on_loopback_unless_asked_for() {
+fn plaintext_needs_loopback_or_insecure() {
     let open = format!("{MINIMAL}listen.device = \"192.0.2.1:7401\"\n");
     refused(
         &open,
@@ -90,14 +90,14 @@ fn plain_text_stays_on_loopback_unless_asked_for() {
 }
 
 #[test]
-fn certificates_come_with_keys_and_peers_with_authorities() {
+fn certificates_need_keys_and_peers_need_a_ca() {
     refused(
         &format!("{MINIMAL}tls.admin.cert = \"c.pem\"\n"),
-        "node.toml:3: tls.admin.cert = \"c.pem\": needs tls.admin.key beside it",
+        "node.toml:3: tls.admin.cert = \"c.pem\": needs tls.admin.key as well",
     );
     refused(
         &format!("{MINIMAL}tls.peer.cert = \"c.pem\"\ntls.peer.key = \"k.pem\"\n"),
-        "tls.peer.ca: has to be set: client certificates are required",
+        "tls.peer.ca: must be set: client certificates are required",
     );
     refused(
         &format!("{MINIMAL}tls.admin.client_ca = \"ca.pem\"\n"),
@@ -109,11 +109,11 @@ fn certificates_come_with_keys_and_peers_with_authorities() {
 fn addresses_must_be_reachable_and_distinct() {
     refused(
         &format!("{MINIMAL}insecure = true\nlisten.peer = \"0.0.0.0:7601\"\n"),
-        "advertise.peer: has to be set when listening on 0.0.0.0:7601, which others cannot connect to",
+        "advertise.peer: must be set when listening on 0.0.0.0:7601, which others cannot connect to",
     );
     refused(
         &format!("{MINIMAL}listen.peer = \"127.0.0.1:0\"\n"),
-        "advertise.peer: has to be set when listening on 127.0.0.1:0, whose port the system chooses",
+        "advertise.peer: must be set when listening on 127.0.0.1:0, whose port the system chooses",
     );
     refused(
         &format!("{MINIMAL}listen.admin = \"127.0.0.1:7401\"\n"),
@@ -121,7 +121,7 @@ fn addresses_must_be_reachable_and_distinct() {
     );
     refused(
         "node.id = 100\nnode.data_dir = \"d\"\nlisten = {device = \"127.0.0.1:1\", admin = \"127.0.0.1:2\"}",
-        "listen.peer: has to be set for node ids above 99",
+        "listen.peer: must be set for node ids above 99",
     );
     refused(
         &format!("{MINIMAL}cluster.bootstrap = [\"127.0.0.1:9\"]\n"),
@@ -135,7 +135,7 @@ fn addresses_must_be_reachable_and_distinct() {
 }
 
 #[test]
-fn the_home_folder_is_written_as_in_a_shell() {
+fn a_leading_tilde_expands_to_home() {
     let file = "node.id = 1\nnode.data_dir = \"~/tide\"\n";
     let home = [("HOME", "/home/op")];
     assert_eq!(load(file, &home, &[]).unwrap().data_dir.to_str(), Some("/home/op/tide"));
@@ -144,10 +144,10 @@ fn the_home_folder_is_written_as_in_a_shell() {
     let certificates = format!("{MINIMAL}tls.device.cert = \"~/c.pem\"\ntls.device.key = \"k.pem\"\n");
     let files = load(&certificates, &home, &[]).unwrap().tls.device.unwrap();
     assert_eq!((files.cert.to_str(), files.key.to_str()), (Some("/home/op/c.pem"), Some("k.pem")));
-    refused(file, "node.toml:2: node.data_dir = \"~/tide\": must be written in full: ~ stands for HOME, which is not set");
+    refused(file, "node.toml:2: node.data_dir = \"~/tide\": cannot expand ~ because HOME is not set");
     assert_eq!(
         load(MINIMAL, &home, &[("node.data_dir", "~op/tide")]).unwrap_err(),
-        "--node-data-dir: node.data_dir = \"~op/tide\": must be written in full, or as ./~op/tide if a name here begins with ~"
+        "--node-data-dir: node.data_dir = \"~op/tide\": must be an absolute path, or ./~op/tide for a name that starts with ~"
     );
 }
 
@@ -156,7 +156,7 @@ fn a_misspelt_level_is_refused_and_a_usual_one_read() {
     assert_eq!(load(&format!("{MINIMAL}log.level = \"Warning\"\n"), &[], &[]).unwrap().log_level, "warn");
     refused(
         &format!("{MINIMAL}log.level = \"loud\"\n"),
-        "node.toml:3: log.level = \"loud\": `loud` is no level: must be one of error, warn, info, debug, trace, off; a module is \
+        "node.toml:3: log.level = \"loud\": `loud` is not a log level: must be one of error, warn, info, debug, trace, off; a module is \
          written with its level, as in `loud=debug`",
     );
 }
@@ -181,7 +181,7 @@ fn a_status_listener_has_the_rules_of_the_others() {
 }
 
 #[test]
-fn what_differs_between_two_readings_is_told_by_its_setting() {
+fn changed_settings_are_listed_by_key() {
     let read = |text: &str| Config::load([Fragment::from_toml("node.toml", text).unwrap()]).unwrap().1;
     let (before, after) = (read(MINIMAL), read(&format!("# moved\n{MINIMAL}log.level = \"debug\"\nraft.heartbeat = \"90ms\"\n")));
     assert_eq!(before.changed(&after), ["raft.heartbeat", "log.level"]);

@@ -13,128 +13,9 @@ use super::Problem;
 use super::fragment::{Fragment, Raw};
 use super::log_filter::log_filter;
 use super::settings::Setting;
+use super::types::{Advertised, Config, Limits, Listen, Tls, TlsFiles};
 use super::value;
-use crate::limits::CONFIG_ARCHIVE_AGE_MAX;
-
-/// A node's validated settings.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Config {
-    /// Id of this node.
-    pub node: u64,
-    /// The data directory.
-    pub data_dir: PathBuf,
-    /// Name of the cluster.
-    pub cluster_name: String,
-    /// Identity of the cluster, derived from its name.
-    pub cluster_id: u128,
-    /// Epoch of the cluster.
-    pub epoch: u64,
-    /// Peer addresses of the first voters; empty: wait to be initialised or joined.
-    pub bootstrap: Vec<String>,
-    /// Listen addresses.
-    pub listen: Listen,
-    /// Advertised addresses, where they differ from the listen addresses.
-    pub advertise: Advertised,
-    /// Certificates per listener.
-    pub tls: Tls,
-    /// Whether listeners without TLS may bind to non-loopback addresses.
-    pub insecure: bool,
-    /// The maximum age of the snapshot behind a check.
-    pub max_staleness: Duration,
-    /// Intervals of elections and probes.
-    pub timing: Timing,
-    /// Snapshot interval and log retention.
-    pub retention: Retention,
-    /// Retention of the event archive.
-    pub event_archive: ArchiveBounds,
-    /// The S3 bucket for hosted files; absent: the nodes' own disks.
-    pub payload_bucket: Option<String>,
-    /// Size of the local cache of that bucket.
-    pub payload_cache_bytes: u64,
-    /// How long a file must have been unused before it is deleted.
-    pub payload_gc_grace: Duration,
-    /// File with the receivers of webhooks.
-    pub webhooks_file: Option<PathBuf>,
-    /// Whether products without `protocols` are served over all updater protocols.
-    pub speaks_all: bool,
-    /// Directory of the keys that sign Omaha responses.
-    pub cup_keys: Option<PathBuf>,
-    /// Concurrency limits and timeouts.
-    pub limits: Limits,
-    /// A `tracing` filter.
-    pub log_level: String,
-    /// The log format.
-    pub log_format: LogFormat,
-}
-
-/// Addresses to bind.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Listen {
-    /// Devices.
-    pub device: SocketAddr,
-    /// Operators and edges.
-    pub admin: SocketAddr,
-    /// Other nodes.
-    pub peer: SocketAddr,
-    /// Dashboard and metrics; absent: served on the device listener.
-    pub status: Option<SocketAddr>,
-}
-
-/// Advertised addresses; absent: the bound address.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Advertised {
-    /// Devices.
-    pub device: Option<String>,
-    /// Operators and edges.
-    pub admin: Option<String>,
-    /// Other nodes.
-    pub peer: Option<String>,
-}
-
-/// Certificates per listener; absent: plain text.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Tls {
-    /// Devices.
-    pub device: Option<TlsFiles>,
-    /// Operators and edges.
-    pub admin: Option<TlsFiles>,
-    /// Other nodes.
-    pub peer: Option<TlsFiles>,
-    /// Dashboard and metrics.
-    pub status: Option<TlsFiles>,
-}
-
-/// PEM files of one listener.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TlsFiles {
-    /// Certificate chain.
-    pub cert: PathBuf,
-    /// Private key.
-    pub key: PathBuf,
-    /// CA certificates that verify the other side.
-    pub ca: Option<PathBuf>,
-    /// Whether clients must present a certificate.
-    pub is_client_required: bool,
-}
-
-/// Configurable limits; `limits.rs` has the fixed ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
-    /// Concurrent waiting checks.
-    pub device_in_flight: usize,
-    /// Concurrent device connections.
-    pub device_connections: usize,
-    /// Concurrent admin requests.
-    pub admin_in_flight: usize,
-    /// Concurrent admin connections.
-    pub admin_connections: usize,
-    /// Timeout of a write.
-    pub write_timeout: Duration,
-    /// Timeout of a linearizable read.
-    pub read_timeout: Duration,
-    /// How long shutdown waits for requests in flight.
-    pub drain: Duration,
-}
+use crate::limits::{CONFIG_ARCHIVE_AGE_MAX, PAYLOAD_GC_GRACE};
 
 /// An invalid configuration.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -168,13 +49,7 @@ impl Config {
 
 impl Validator<'_> {
     fn problem(&mut self, key: &str, rule: impl Into<String>) {
-        let sourced = self.merged.get(key);
-        let problem = Problem {
-            origin: sourced.map(|s| s.origin.clone()),
-            setting: key.to_owned(),
-            value: sourced.map(|s| s.raw.to_string()),
-            rule: rule.into(),
-        };
+        let problem = self.merged.problem(key, rule.into());
         if !self.problems.contains(&problem) {
             self.problems.push(problem);
         }
@@ -183,19 +58,13 @@ impl Validator<'_> {
     /// Parses an optional setting, recording a problem if it is invalid.
     fn get<T>(&mut self, key: &str, parse: impl FnOnce(&Raw) -> Result<T, String>) -> Option<T> {
         debug_assert!(Setting::find(key).is_some(), "{key} is not in the table");
-        match parse(&self.merged.get(key)?.raw) {
-            Ok(value) => Some(value),
-            Err(rule) => {
-                self.problem(key, rule);
-                None
-            }
-        }
+        parse(&self.merged.get(key)?.raw).map_err(|rule| self.problem(key, rule)).ok()
     }
 
     /// Parses a required setting.
-    fn must<T>(&mut self, key: &str, parse: impl FnOnce(&Raw) -> Result<T, String>) -> Option<T> {
+    fn require<T>(&mut self, key: &str, parse: impl FnOnce(&Raw) -> Result<T, String>) -> Option<T> {
         if self.merged.get(key).is_none() {
-            self.problem(key, "has to be set");
+            self.problem(key, "must be set");
         }
         self.get(key, parse)
     }
@@ -205,29 +74,29 @@ impl Validator<'_> {
         self.get(key, |raw| value::path(raw, home))
     }
 
-    fn bound(&mut self, key: &str, max: u64) -> Option<usize> {
-        self.must(key, |raw| value::number(raw, 1, max)).map(|n| usize::try_from(n).expect("bounds fit usize"))
+    fn limit(&mut self, key: &str, max: u64) -> Option<usize> {
+        self.require(key, |raw| value::number(raw, 1, max)).map(|n| usize::try_from(n).expect("bounds fit usize"))
     }
 
     fn config(&mut self) -> Option<Config> {
-        let node = self.must("node.id", |raw| value::number(raw, 1, u64::MAX));
+        let node = self.require("node.id", |raw| value::number(raw, 1, u64::MAX));
         let home = self.merged.home.as_deref();
-        let data_dir = self.must("node.data_dir", |raw| value::path(raw, home));
-        let cluster_name = self.must("cluster.name", value::text);
-        let epoch = self.must("cluster.epoch", |raw| value::number(raw, 1, u64::from(u32::MAX)));
-        let insecure = self.must("insecure", value::switch);
-        let speaks_all = self.must("protocols.all", value::switch);
+        let data_dir = self.require("node.data_dir", |raw| value::path(raw, home));
+        let cluster_name = self.require("cluster.name", value::text);
+        let epoch = self.require("cluster.epoch", |raw| value::number(raw, 1, u64::from(u32::MAX)));
+        let insecure = self.require("insecure", value::switch);
+        let all_protocols = self.require("protocols.all", value::switch);
         let tls = self.tls();
         let listen = self.listen(node);
         let limits = self.limits();
         let timing = self.timing();
         let retention = self.retention();
         let event_archive = self.event_archive();
-        let payload_cache_bytes = self.must("payloads.cache_bytes", |raw| value::number(raw, 64 << 20, 1 << 50));
+        let payload_cache_bytes = self.require("payloads.cache_bytes", |raw| value::number(raw, 64 << 20, 1 << 50));
         let payload_gc_grace = self.payload_gc_grace();
-        let max_staleness = self.must("freshness.max_staleness", value::duration);
-        let log_level = self.must("log.level", |raw| log_filter(&value::text(raw)?));
-        let log_format = self.must("log.format", |raw| value::word(raw, &["text", "json"]));
+        let max_staleness = self.require("freshness.max_staleness", value::duration);
+        let log_level = self.require("log.level", |raw| log_filter(&value::text(raw)?));
+        let log_format = self.require("log.format", |raw| value::word(raw, &["text", "json"]));
         let advertise = self.advertise(listen);
         let bootstrap = self.bootstrap(node, &advertise, listen);
         let cluster_name = cluster_name?;
@@ -246,18 +115,18 @@ impl Validator<'_> {
             timing: timing?,
             retention: retention?,
             event_archive: event_archive?,
-            payload_bucket: self.get("payloads.bucket", bucket),
+            payload_bucket: self.get("payloads.bucket", value::bucket),
             payload_cache_bytes: payload_cache_bytes?,
             payload_gc_grace: payload_gc_grace?,
             webhooks_file: self.path("webhooks.file"),
-            speaks_all: speaks_all?,
+            speaks_all: all_protocols?,
             cup_keys: self.path("protocols.cup_keys"),
             limits: limits?,
             log_level: log_level?,
             log_format: if log_format?.as_str() == "json" { LogFormat::Json } else { LogFormat::Text },
         };
-        self.exposure(&config);
-        self.intervals(&config);
+        self.check_plaintext(&config);
+        self.check_raft(&config);
         Some(config)
     }
 
@@ -268,7 +137,7 @@ impl Validator<'_> {
             }
             let node = node?;
             if node > DEFAULT_PORT_NODE_MAX {
-                self.problem(key, format!("has to be set for node ids above {DEFAULT_PORT_NODE_MAX}"));
+                self.problem(key, format!("must be set for node ids above {DEFAULT_PORT_NODE_MAX}"));
                 return None;
             }
             let port = u16::try_from(base + node).expect("at most 7600 + 99");
@@ -280,33 +149,33 @@ impl Validator<'_> {
         let listen = Listen { device: device?, admin: admin?, peer: peer?, status };
         let mut taken = vec![("listen.device", listen.device)];
         let others = [("listen.admin", Some(listen.admin)), ("listen.peer", Some(listen.peer)), ("listen.status", status)];
-        for (key, mine) in others.into_iter().filter_map(|(key, address)| Some((key, address?))) {
+        for (key, address) in others.into_iter().filter_map(|(key, address)| Some((key, address?))) {
             for (other, others) in &taken {
-                if mine == *others && mine.port() != 0 {
-                    self.problem(key, format!("{mine} must differ from {other} {others}"));
+                if address == *others && address.port() != 0 {
+                    self.problem(key, format!("{address} must differ from {other} {others}"));
                 }
             }
-            taken.push((key, mine));
+            taken.push((key, address));
         }
         Some(listen)
     }
 
     fn advertise(&mut self, listen: Option<Listen>) -> Advertised {
-        let mut told = |key: &str, bound: Option<SocketAddr>, is_port_needed: bool| {
-            let told = self.get(key, |raw| value::host_port(&value::text(raw)?));
-            if let (None, None, Some(bound)) = (&told, self.merged.get(key), bound) {
+        let mut advertised = |key: &str, bound: Option<SocketAddr>, is_port_needed: bool| {
+            let advertised = self.get(key, |raw| value::host_port(&value::text(raw)?));
+            if let (None, None, Some(bound)) = (&advertised, self.merged.get(key), bound) {
                 if bound.ip().is_unspecified() {
-                    self.problem(key, format!("has to be set when listening on {bound}, which others cannot connect to"));
+                    self.problem(key, format!("must be set when listening on {bound}, which others cannot connect to"));
                 } else if is_port_needed && bound.port() == 0 {
-                    self.problem(key, format!("has to be set when listening on {bound}, whose port the system chooses"));
+                    self.problem(key, format!("must be set when listening on {bound}, whose port the system chooses"));
                 }
             }
-            told
+            advertised
         };
         Advertised {
-            device: told("advertise.device", listen.map(|l| l.device), false),
-            admin: told("advertise.admin", listen.map(|l| l.admin), false),
-            peer: told("advertise.peer", listen.map(|l| l.peer), true),
+            device: advertised("advertise.device", listen.map(|l| l.device), false),
+            admin: advertised("advertise.admin", listen.map(|l| l.admin), false),
+            peer: advertised("advertise.peer", listen.map(|l| l.peer), true),
         }
     }
 
@@ -352,23 +221,23 @@ impl Validator<'_> {
             }
             (cert, _) => {
                 let (has, lacks) = if cert.is_some() { ("cert", "key") } else { ("key", "cert") };
-                self.problem(&key_of(has), format!("needs {} beside it", key_of(lacks)));
+                self.problem(&key_of(has), format!("needs {} as well", key_of(lacks)));
                 return None;
             }
         };
         if is_client_required && ca_path.is_none() {
-            let ca = key_of(ca.expect("only listeners with authorities ask for certificates"));
-            self.problem(&ca, "has to be set: client certificates are required");
+            let ca = key_of(ca.expect("only listeners with a CA require client certificates"));
+            self.problem(&ca, "must be set: client certificates are required");
         }
         Some(TlsFiles { cert, key, ca: ca_path, is_client_required })
     }
 
     fn timing(&mut self) -> Option<Timing> {
-        let heartbeat = self.must("raft.heartbeat", value::duration);
-        let election_min = self.must("raft.election_min", value::duration);
-        let election_max = self.must("raft.election_max", value::duration);
-        let quorum_loss_probe = self.must("raft.quorum_loss_probe", value::duration);
-        let probe = self.must("freshness.probe", value::duration);
+        let heartbeat = self.require("raft.heartbeat", value::duration);
+        let election_min = self.require("raft.election_min", value::duration);
+        let election_max = self.require("raft.election_max", value::duration);
+        let quorum_loss_probe = self.require("raft.quorum_loss_probe", value::duration);
+        let probe = self.require("freshness.probe", value::duration);
         Some(Timing {
             heartbeat: heartbeat?,
             election_min: election_min?,
@@ -379,9 +248,9 @@ impl Validator<'_> {
     }
 
     fn retention(&mut self) -> Option<Retention> {
-        let snapshot_entries = self.must("storage.snapshot_entries", |raw| value::number(raw, 1, u64::MAX));
-        let log_entries_kept = self.must("storage.log_entries_kept", |raw| value::number(raw, 0, u64::MAX));
-        let segment_bytes = self.must("storage.segment_bytes", |raw| value::number(raw, 1 << 20, 1 << 30));
+        let snapshot_entries = self.require("storage.snapshot_entries", |raw| value::number(raw, 1, u64::MAX));
+        let log_entries_kept = self.require("storage.log_entries_kept", |raw| value::number(raw, 0, u64::MAX));
+        let segment_bytes = self.require("storage.segment_bytes", |raw| value::number(raw, 1 << 20, 1 << 30));
         Some(Retention {
             snapshot_entries: snapshot_entries?,
             log_entries_kept: log_entries_kept?,
@@ -390,27 +259,27 @@ impl Validator<'_> {
     }
 
     fn payload_gc_grace(&mut self) -> Option<Duration> {
-        let (min, max) = crate::limits::PAYLOAD_GC_GRACE.into_inner();
-        self.must("payloads.gc_grace", |raw| {
+        let (min, max) = PAYLOAD_GC_GRACE.into_inner();
+        self.require("payloads.gc_grace", |raw| {
             let grace = value::duration_within(raw, max)?;
             if grace < min { Err(format!("must be at least {min:?}")) } else { Ok(grace) }
         })
     }
 
     fn event_archive(&mut self) -> Option<ArchiveBounds> {
-        let bytes_max = self.must("storage.event_archive_bytes", |raw| value::number(raw, 16 << 20, 1 << 40));
-        let age_max = self.must("storage.event_archive_age", |raw| value::duration_within(raw, CONFIG_ARCHIVE_AGE_MAX));
+        let bytes_max = self.require("storage.event_archive_bytes", |raw| value::number(raw, 16 << 20, 1 << 40));
+        let age_max = self.require("storage.event_archive_age", |raw| value::duration_within(raw, CONFIG_ARCHIVE_AGE_MAX));
         Some(ArchiveBounds { bytes_max: bytes_max?, age_max: age_max? })
     }
 
     fn limits(&mut self) -> Option<Limits> {
-        let device_in_flight = self.bound("limits.device_in_flight", 1_000_000);
-        let device_connections = self.bound("limits.device_connections", 1_000_000);
-        let admin_in_flight = self.bound("limits.admin_in_flight", 100_000);
-        let admin_connections = self.bound("limits.admin_connections", 100_000);
-        let write_timeout = self.must("limits.write_timeout", value::duration);
-        let read_timeout = self.must("limits.read_timeout", value::duration);
-        let drain = self.must("limits.drain", value::duration);
+        let device_in_flight = self.limit("limits.device_in_flight", 1_000_000);
+        let device_connections = self.limit("limits.device_connections", 1_000_000);
+        let admin_in_flight = self.limit("limits.admin_in_flight", 100_000);
+        let admin_connections = self.limit("limits.admin_connections", 100_000);
+        let write_timeout = self.require("limits.write_timeout", value::duration);
+        let read_timeout = self.require("limits.read_timeout", value::duration);
+        let drain = self.require("limits.drain", value::duration);
         Some(Limits {
             device_in_flight: device_in_flight?,
             device_connections: device_connections?,
@@ -423,7 +292,7 @@ impl Validator<'_> {
     }
 
     /// Non-loopback listeners need TLS unless `insecure` is set.
-    fn exposure(&mut self, config: &Config) {
+    fn check_plaintext(&mut self, config: &Config) {
         if config.tls.status.is_some() && config.listen.status.is_none() {
             self.problem("tls.status.cert", "needs listen.status");
         }
@@ -444,7 +313,7 @@ impl Validator<'_> {
     }
 
     /// Attributes the errors of the Raft settings to their keys.
-    fn intervals(&mut self, config: &Config) {
+    fn check_raft(&mut self, config: &Config) {
         if let Err(error) = config.consensus_settings(String::new(), String::new()).validate() {
             let key = match &error {
                 SettingsError::NodeZero => "node.id",
@@ -461,42 +330,8 @@ impl Validator<'_> {
     }
 }
 
-impl Config {
-    /// The Raft settings. The advertised admin and device addresses are known only after binding.
-    #[must_use]
-    pub fn consensus_settings(&self, admin_addr: String, device_addr: String) -> tidegate_consensus::Settings {
-        tidegate_consensus::Settings {
-            cluster_id: self.cluster_id,
-            epoch: self.epoch,
-            group: 0,
-            node: self.node,
-            data_dir: self.data_dir.clone(),
-            listen: self.listen.peer,
-            peer_addr: self.peer_addr(),
-            admin_addr,
-            device_addr,
-            supported_version: tidegate_replica::CommandVersions::of_this_build().supported(),
-            max_staleness: self.max_staleness,
-            timing: self.timing,
-            retention: self.retention,
-        }
-    }
-
-    /// The advertised peer address.
-    #[must_use]
-    pub fn peer_addr(&self) -> String {
-        self.advertise.peer.clone().unwrap_or_else(|| self.listen.peer.to_string())
-    }
-}
-
 fn cluster_id(name: &str) -> u128 {
     let mut bytes = [0; 16];
     bytes.copy_from_slice(&Digest::of("cluster-id", name.as_bytes()).0[..16]);
     u128::from_be_bytes(bytes)
-}
-
-fn bucket(raw: &Raw) -> Result<String, String> {
-    let url = value::text(raw)?;
-    let is_one = url.strip_prefix("s3://").is_some_and(|rest| !rest.starts_with('/') && !rest.is_empty());
-    if is_one { Ok(url) } else { Err("must be s3://BUCKET or s3://BUCKET/PREFIX".to_owned()) }
 }

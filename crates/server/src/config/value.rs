@@ -4,6 +4,8 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use tidegate_model::Span;
+
 use super::fragment::Raw;
 use crate::limits::{CONFIG_DURATION_MAX, CONFIG_LIST_MAX};
 
@@ -20,14 +22,14 @@ pub(super) fn path(raw: &Raw, home: Option<&str>) -> Result<PathBuf, String> {
     let text = text(raw)?;
     let Some(rest) = text.strip_prefix('~') else { return Ok(PathBuf::from(text)) };
     match (rest.strip_prefix('/'), home.filter(|home| !home.is_empty())) {
-        (None, _) if !rest.is_empty() => Err(format!("must be written in full, or as ./{text} if a name here begins with ~")),
-        (_, None) => Err("must be written in full: ~ stands for HOME, which is not set".to_owned()),
+        (None, _) if !rest.is_empty() => Err(format!("must be an absolute path, or ./{text} for a name that starts with ~")),
+        (_, None) => Err("cannot expand ~ because HOME is not set".to_owned()),
         (rest, Some(home)) => Ok(Path::new(home).join(rest.unwrap_or_default().trim_start_matches('/'))),
     }
 }
 
 pub(super) fn number(raw: &Raw, min: u64, max: u64) -> Result<u64, String> {
-    let rule = || format!("must be a whole number from {min} to {max}");
+    let rule = || format!("must be an integer from {min} to {max}");
     let value: u64 = text(raw)?.replace('_', "").parse().map_err(|_| rule())?;
     if (min..=max).contains(&value) { Ok(value) } else { Err(rule()) }
 }
@@ -75,32 +77,12 @@ pub(super) fn duration(raw: &Raw) -> Result<Duration, String> {
 }
 
 pub(super) fn duration_within(raw: &Raw, max: Duration) -> Result<Duration, String> {
-    let rule = || "must be a length of time such as 200ms, 5s or 1m30s".to_owned();
-    let text = text(raw)?;
-    let mut rest = text.as_str();
-    let mut total: u64 = 0;
-    let mut last_unit = u64::MAX;
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit()).ok_or_else(rule)?;
-        let (number, tail) = rest.split_at(digits);
-        let letters = tail.find(|c: char| c.is_ascii_digit()).unwrap_or(tail.len());
-        let (unit, tail) = tail.split_at(letters);
-        let unit = match unit {
-            "ms" => 1,
-            "s" => 1_000,
-            "m" => 60_000,
-            "h" => 3_600_000,
-            "d" => 86_400_000,
-            _ => return Err(rule()),
-        };
-        if unit >= last_unit {
-            return Err(rule());
-        }
-        last_unit = unit;
-        let amount: u64 = number.parse().map_err(|_| rule())?;
-        total = amount.checked_mul(unit).and_then(|ms| total.checked_add(ms)).ok_or_else(rule)?;
-        rest = tail;
-    }
-    let duration = Duration::from_millis(total);
+    let duration = Duration::from(Span::parse(&text(raw)?).ok_or("must be a duration such as 200ms, 5s or 1m30s")?);
     if duration <= max { Ok(duration) } else { Err(format!("must be <= {max:?}")) }
+}
+
+pub(super) fn bucket(raw: &Raw) -> Result<String, String> {
+    let url = text(raw)?;
+    let is_valid = url.strip_prefix("s3://").is_some_and(|rest| !rest.starts_with('/') && !rest.is_empty());
+    if is_valid { Ok(url) } else { Err("must be s3://BUCKET or s3://BUCKET/PREFIX".to_owned()) }
 }

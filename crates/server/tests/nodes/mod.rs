@@ -22,9 +22,9 @@ pub fn free_port() -> u16 {
 }
 
 /// Settings of a node on loopback, overridden by the (key, value) pairs in `more`.
-pub fn config(node: u64, folder: &Path, peer_port: u16, more: &[(&str, &str)]) -> Config {
+pub fn config(node: u64, dir: &Path, peer_port: u16, more: &[(&str, &str)]) -> Config {
     let mut fragment = Fragment::default();
-    let data_dir = folder.display().to_string();
+    let data_dir = dir.display().to_string();
     let (node, peer) = (node.to_string(), format!("127.0.0.1:{peer_port}"));
     let own = [
         ("node.id", node.as_str()),
@@ -47,11 +47,11 @@ pub async fn start(config: Config) -> Node {
 /// Waits until `done`, or fails with what was waited for.
 pub async fn until(what: &str, mut done: impl FnMut() -> bool) {
     let deadline = Instant::now() + DEADLINE;
-    let mut looks = tokio::time::interval(Duration::from_millis(10));
-    looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut polls = tokio::time::interval(Duration::from_millis(10));
+    polls.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     while !done() {
         assert!(Instant::now() < deadline, "{what} did not happen within {DEADLINE:?}");
-        looks.tick().await;
+        polls.tick().await;
     }
 }
 
@@ -65,12 +65,12 @@ pub async fn channel(address: std::net::SocketAddr) -> Channel {
 
 /// Clients of one node's services.
 #[derive(Clone)]
-pub struct Calls {
+pub struct Clients {
     pub channel: Channel,
     pub device: Channel,
 }
 
-impl Calls {
+impl Clients {
     pub async fn to(node: &Node) -> Self {
         Self { channel: channel(node.admin_addr()).await, device: channel(node.device_addr()).await }
     }

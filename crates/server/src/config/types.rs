@@ -1,0 +1,158 @@
+//! The typed configuration of a node.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use tidegate_consensus::{Retention, Timing};
+use tidegate_process::LogFormat;
+use tidegate_store::ArchiveBounds;
+
+/// A node's validated settings.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Config {
+    /// Id of this node.
+    pub node: u64,
+    /// The data directory.
+    pub data_dir: PathBuf,
+    /// Name of the cluster.
+    pub cluster_name: String,
+    /// Identity of the cluster, derived from its name.
+    pub cluster_id: u128,
+    /// Epoch of the cluster.
+    pub epoch: u64,
+    /// Peer addresses of the first voters; empty: wait to be initialised or joined.
+    pub bootstrap: Vec<String>,
+    /// Listen addresses.
+    pub listen: Listen,
+    /// Advertised addresses, where they differ from the listen addresses.
+    pub advertise: Advertised,
+    /// Certificates per listener.
+    pub tls: Tls,
+    /// Whether listeners without TLS may bind to non-loopback addresses.
+    pub insecure: bool,
+    /// The maximum age of the snapshot behind a check.
+    pub max_staleness: Duration,
+    /// Intervals of elections and probes.
+    pub timing: Timing,
+    /// Snapshot interval and log retention.
+    pub retention: Retention,
+    /// Retention of the event archive.
+    pub event_archive: ArchiveBounds,
+    /// The S3 bucket for hosted files; absent: the nodes' own disks.
+    pub payload_bucket: Option<String>,
+    /// Size of the local cache of that bucket.
+    pub payload_cache_bytes: u64,
+    /// How long a file must have been unused before it is deleted.
+    pub payload_gc_grace: Duration,
+    /// File with the receivers of webhooks.
+    pub webhooks_file: Option<PathBuf>,
+    /// Whether products without `protocols` are served over all updater protocols.
+    // RENAME: all_protocols
+    pub speaks_all: bool,
+    /// Directory of the keys that sign Omaha responses.
+    pub cup_keys: Option<PathBuf>,
+    /// Concurrency limits and timeouts.
+    pub limits: Limits,
+    /// A `tracing` filter.
+    pub log_level: String,
+    /// The log format.
+    pub log_format: LogFormat,
+}
+
+/// Addresses to bind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Listen {
+    /// Devices.
+    pub device: SocketAddr,
+    /// Operators and edges.
+    pub admin: SocketAddr,
+    /// Other nodes.
+    pub peer: SocketAddr,
+    /// Dashboard and metrics; absent: served on the device listener.
+    pub status: Option<SocketAddr>,
+}
+
+/// Advertised addresses; absent: the bound address.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Advertised {
+    /// Devices.
+    pub device: Option<String>,
+    /// Operators and edges.
+    pub admin: Option<String>,
+    /// Other nodes.
+    pub peer: Option<String>,
+}
+
+/// Certificates per listener; absent: plain text.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Tls {
+    /// Devices.
+    pub device: Option<TlsFiles>,
+    /// Operators and edges.
+    pub admin: Option<TlsFiles>,
+    /// Other nodes.
+    pub peer: Option<TlsFiles>,
+    /// Dashboard and metrics.
+    pub status: Option<TlsFiles>,
+}
+
+/// PEM files of one listener.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TlsFiles {
+    /// Certificate chain.
+    pub cert: PathBuf,
+    /// Private key.
+    pub key: PathBuf,
+    /// CA certificates that verify the other side.
+    pub ca: Option<PathBuf>,
+    /// Whether clients must present a certificate.
+    pub is_client_required: bool,
+}
+
+/// Configurable limits; `limits.rs` has the fixed ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits {
+    /// Concurrent waiting checks.
+    pub device_in_flight: usize,
+    /// Concurrent device connections.
+    pub device_connections: usize,
+    /// Concurrent admin requests.
+    pub admin_in_flight: usize,
+    /// Concurrent admin connections.
+    pub admin_connections: usize,
+    /// Timeout of a write.
+    pub write_timeout: Duration,
+    /// Timeout of a linearizable read.
+    pub read_timeout: Duration,
+    /// How long shutdown waits for requests in flight.
+    pub drain: Duration,
+}
+
+impl Config {
+    /// The Raft settings. The advertised admin and device addresses are known only after binding.
+    #[must_use]
+    pub fn consensus_settings(&self, admin_addr: String, device_addr: String) -> tidegate_consensus::Settings {
+        tidegate_consensus::Settings {
+            cluster_id: self.cluster_id,
+            epoch: self.epoch,
+            group: tidegate_replica::limits::GROUP,
+            node: self.node,
+            data_dir: self.data_dir.clone(),
+            listen: self.listen.peer,
+            peer_addr: self.peer_addr(),
+            admin_addr,
+            device_addr,
+            supported_version: tidegate_replica::CommandVersions::of_this_build().supported(),
+            max_staleness: self.max_staleness,
+            timing: self.timing,
+            retention: self.retention,
+        }
+    }
+
+    /// The advertised peer address.
+    #[must_use]
+    pub fn peer_addr(&self) -> String {
+        self.advertise.peer.clone().unwrap_or_else(|| self.listen.peer.to_string())
+    }
+}

@@ -197,7 +197,7 @@ async fn a_drained_leader_hands_over_and_no_call_with_one_retry_fails() {
     let outcome = load.stop().await;
     assert_all_offered(&outcome.seen);
     assert!(outcome.refused.is_empty(), "{:?}", outcome.refused);
-    assert!(cluster.nodes[leader].logged().contains("leadership handed over"));
+    assert!(cluster.nodes[leader].logged().contains("leadership transferred"));
     let times = outcome.acknowledged.iter().map(|(_, at)| *at).collect::<std::collections::BTreeSet<_>>();
     let gap = times.iter().zip(times.iter().skip(1)).map(|(one, next)| *next - *one).max().unwrap_or_default();
     report::line(format!(

@@ -106,7 +106,7 @@ fn sighup_reloads_the_settings() {
 
     write(&config, &text("loud"));
     node.signal("-HUP");
-    node.logs("`loud` is no level");
+    node.logs("`loud` is not a log level");
     write(&config, &text("Debug").replace("cluster.bootstrap", "raft.heartbeat = \"90ms\"\ncluster.bootstrap"));
     node.signal("-HUP");
     node.logs("settings=\"raft.heartbeat\"");
@@ -138,7 +138,7 @@ fn a_configuration_is_valid_only_with_the_files_that_it_names() {
     let stderr = String::from_utf8(output.stderr).expect("it is text");
     assert_eq!(output.status.code(), Some(2), "{stderr}");
     for line in [
-        "node.toml:2: node.data_dir = \"file/data\": cannot be made or written to: file",
+        "node.toml:2: node.data_dir = \"file/data\": cannot be created or written to: file",
         "node.toml:3: tls.device.cert = \"missing.pem\": cannot read missing.pem: No such file",
         "node.toml:4: tls.device.key = \"missing.key\": cannot read missing.key: No such file",
         "node.toml:5: tls.admin.cert = \"file\": file holds no certificate in PEM",

@@ -67,7 +67,7 @@ impl Payloads {
         let task = async move {
             let file = list.file();
             if let Err(error) = cache.fetch_file(&list).await {
-                tracing::debug!(%file, %error, "a file is not here yet");
+                tracing::debug!(%file, %error, "cannot fetch a file yet");
             }
         };
         self.replica.platform.spawner.spawn("payload", Box::pin(task));

@@ -22,6 +22,10 @@ use crate::events::Events;
 impl Events {
     /// Replicates admitted install events. Fails if no leader takes them.
     pub(crate) async fn replicate_events(&self, events: Vec<device::InstallEvent>, at: Timestamp) -> Result<wire::TakenIn> {
+        // A lagging node may not know yet that the cluster has an event log. Events that it acknowledged from memory would be lost.
+        if !self.uses_log() {
+            self.replica.read_linearizable().await.map_err(|_| RequestError::NoLeader)?;
+        }
         if self.uses_log() {
             return self.ingest_events(events).await;
         }

@@ -9,18 +9,17 @@ use prost::Message as _;
 use sha2::{Digest as _, Sha256};
 use tidegate_consensus::{Application, Frozen, InstallError};
 use tidegate_machine::State;
+use tidegate_model::BundleState;
 use tidegate_proto::LogEntry;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::ReplicatedState;
 use tidegate_replica::SnapshotStore;
 use tidegate_replica::codec;
+use tidegate_store::ContentId;
 
-use crate::world::{Applied, Position, World};
+use crate::world::{Applied, Digest, Position, World};
 
-/// Names some bytes; equal ones have equal digests.
-pub type Digest = [u8; 32];
-
-/// What became of a command, as digest: what every caller that asks under the same request id has to hear.
+/// The digest of a command's result, which every caller with the same request id must receive.
 pub fn verdict(result: Result<&types::Outcome, &types::Rejection>) -> Digest {
     let (tag, bytes) = match result {
         Ok(outcome) => (0, outcome.encode_to_vec()),
@@ -49,7 +48,7 @@ pub fn position(state: &State) -> Position {
     Position { config_version: state.config_version(), catalog, state: hash.finalize().into() }
 }
 
-/// The real application, with the world looking on.
+/// Reports what the real state machine does to the oracles.
 pub struct Observed {
     pub inner: ReplicatedState,
     pub snapshots: Arc<SnapshotStore>,
@@ -66,9 +65,12 @@ impl Application for Observed {
         self.applied_index = index;
         let response = self.inner.apply(index, payload);
         let (Ok(LogEntry::Command(entry)), Some(verdict)) = (codec::decode_entry(payload), verdict_of(&response)) else {
-            self.world.violated(format!("node {} could not carry out index {index}", self.node));
+            self.world.violated(format!("node {} could not apply index {index}", self.node));
             return response;
         };
+        let bundles = self.inner.state().catalog().bundles().values().map(|bundle| &bundle.body);
+        let artifacts = bundles.filter(|bundle| bundle.state == BundleState::Ready).flat_map(|bundle| &bundle.artifacts);
+        self.world.files_ready(artifacts.filter_map(|artifact| ContentId::parse(&artifact.sha256)));
         let request = format!("{}/{}", entry.principal, entry.request_id);
         self.world.applied(self.node, index, Applied { request, verdict, position: position(self.inner.state()) });
         response

@@ -6,25 +6,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidegate_platform::{Io, Network as _};
-use tokio::time::Instant;
-
-use crate::frontend::{self, Request, Response};
+use crate::connection::Connection;
+use crate::protocol::{Request, Response};
 use crate::script::{DEVICES, Meaning, Order, Script};
-use crate::seams::{Dice, SimNetwork};
+use crate::seams::Dice;
 use crate::trace::Kind;
-use crate::world::World;
+use crate::world::{CLIENTS_END, World};
 
-/// Longest wait for an answer; a check may be stopped for longer than the bound on staleness.
-const ANSWER_MAX: Duration = Duration::from_secs(10);
-const CONNECT_MAX: Duration = Duration::from_millis(500);
+/// Long, because a check may be suspended for longer than the staleness bound.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub struct Client {
     pub number: u64,
-    pub nodes: u64,
     pub world: Arc<World>,
     pub dice: Dice,
-    pub ends_at: Duration,
     pub script: Script,
 }
 
@@ -35,31 +30,14 @@ impl Client {
 
     /// Calls until it is time to end.
     pub async fn run(mut self) {
-        let network = SimNetwork { world: Arc::clone(&self.world), node: self.name() };
-        let mut target = 1 + self.dice.below(self.nodes);
-        let mut connection: Option<(u64, Box<dyn Io>)> = None;
+        let mut connection = Connection::new(self.name(), &self.world, self.dice.clone(), TIMEOUT);
         let mut open: Option<Order> = None;
-        while self.world.now() < self.ends_at {
-            // Callers come at random moments.
-            let pause = Instant::now() + self.dice.between_ms(5, 60);
-            tokio::time::interval_at(pause, ANSWER_MAX).tick().await;
-            if self.dice.below(4) == 0 {
-                target = 1 + self.dice.below(self.nodes);
-            }
+        while self.world.now() < CLIENTS_END {
+            tokio::time::sleep(self.dice.between_ms(5, 60)).await;
             let request = self.request(&mut open);
-            if connection.as_ref().is_none_or(|(node, _)| *node != target) {
-                connection = self.connect(&network, target).await.map(|io| (target, io));
-            }
             let needed = self.world.acknowledged_so_far();
-            let response = match &mut connection {
-                Some((_, io)) => self.call(io, &request).await,
-                None => None,
-            };
-            if response.is_none() {
-                connection = None;
-                target = 1 + self.dice.below(self.nodes);
-            }
-            self.record(target, needed, &request, response.as_ref());
+            let response = connection.send(&request).await;
+            self.record(connection.node, needed, &request, response.as_ref());
             if matches!(request, Request::Write { .. }) {
                 open = open.and_then(|order| self.after(order, response));
             }
@@ -108,26 +86,12 @@ impl Client {
         }
     }
 
-    async fn connect(&self, network: &SimNetwork, node: u64) -> Option<Box<dyn Io>> {
-        let authority = format!("node-{node}:{}", frontend::PORT);
-        let connecting = network.connect(&authority);
-        tokio::time::timeout(CONNECT_MAX, connecting).await.ok()?.ok()
-    }
-
-    async fn call(&self, io: &mut Box<dyn Io>, request: &Request) -> Option<Response> {
-        let exchange = async {
-            frontend::send(io, &request.encode()).await?;
-            frontend::receive(io).await
-        };
-        let answer = tokio::time::timeout(ANSWER_MAX, exchange).await.ok()?.ok()?;
-        Some(Response::decode(&answer))
-    }
-
     fn record(&self, node: u64, needed: u64, request: &Request, response: Option<&Response>) {
         let name = match request {
             Request::Write { request_id, .. } => request_id.as_str(),
             Request::Read => "read",
             Request::Check { .. } => "check",
+            Request::Call(..) => "call",
         };
         self.world.trace(Kind::Client, &self.name(), &format!("{name} at node-{node}: {response:?}"), &[]);
         if let Some(Response::State { config_version, catalog }) = response {

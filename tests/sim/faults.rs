@@ -58,12 +58,12 @@ impl Faults {
             self.draw(now);
             self.next_at = now + self.dice.between_ms(400, 3_500);
         }
-        self.carry_out(sim, |at| at <= now);
+        self.execute(sim, |at| at <= now);
     }
 
     /// Ends all faults: everybody runs, hears everybody, and knows the time.
     pub fn end(&mut self, sim: &mut Sim<'_>) {
-        self.carry_out(sim, |_| true);
+        self.execute(sim, |_| true);
         for node in 0..self.nodes.len() {
             self.take(sim, Step::Heal { node });
             self.take(sim, Step::Release { node });
@@ -72,7 +72,7 @@ impl Faults {
         }
     }
 
-    fn carry_out(&mut self, sim: &mut Sim<'_>, is_due: impl Fn(Duration) -> bool) {
+    fn execute(&mut self, sim: &mut Sim<'_>, is_due: impl Fn(Duration) -> bool) {
         self.planned.sort_by_key(|(at, _)| *at);
         while let Some((at, step)) = self.planned.first().copied()
             && is_due(at)

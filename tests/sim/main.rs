@@ -1,5 +1,5 @@
 //! Runs one seed of the deterministic simulation: three nodes of the real server (consensus, store, state machine,
-//! decisions) on a simulated network, disk, clock and random source, with clients, faults and checks.
+//! decisions, event log, hosted files) on a simulated network, disk, clock and random source, with clients, faults and checks.
 //!
 //! ```text
 //! sim --seed 7 --json                  one line: {seed, simulated_s, crashes, partitions, writes, trace_hash, ok, ...}
@@ -15,11 +15,19 @@
 
 mod app;
 mod arguments;
+mod audit;
+mod broken_peer;
 mod client;
+mod connection;
+mod event_app;
+mod event_clients;
+mod event_oracle;
 mod faults;
+mod file_clients;
 mod frontend;
 mod node;
 mod oracle;
+mod protocol;
 mod run;
 mod script;
 mod seams;

@@ -1,24 +1,28 @@
 //! One simulated node: its disk and clock outlive its processes, each of which runs the real server without its listeners:
 //! consensus, state machine, compiler, the ways of reads and writes, and what runs beside them.
 
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tidegate_consensus::{Handle, Retention, Service, StartError};
 use tidegate_events::EventState;
-use tidegate_platform::{OsRandom, Platform, Random, SeededRandom};
+use tidegate_platform::{OpenMode, OsRandom, Platform, Random, SeededRandom, Vfs as _};
 use tidegate_replica::{CommandVersions, ReplicatedState};
 use tidegate_server::{Config, Fragment, Launcher, RaftGroup, Services, Wiring};
-use tidegate_store::Journal;
 use tidegate_store::journal::JournalBounds;
 use tidegate_store::testing::FaultVfs;
+use tidegate_store::{ContentId, Journal};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::app::Observed;
-use crate::arguments::Broken;
-use crate::frontend::{self, Frontend};
+use crate::arguments::{Broken, Defect};
+use crate::broken_peer::BrokenPeer;
+use crate::event_app::ObservedEvents;
+use crate::frontend::Frontend;
+use crate::protocol;
 use crate::seams::{Dice, SimClock, SimNetwork, SimSpawner, Skew};
 use crate::trace::Kind;
 use crate::world::World;
@@ -71,16 +75,31 @@ impl Node {
         self.disk.lock().expect("no panic happens under this lock").clone()
     }
 
-    /// The handle of the living process.
-    pub fn handle(&self) -> Option<Handle> {
-        let services = self.services.lock().expect("no panic happens under this lock");
-        Some(services.as_ref()?.replica.consensus.clone())
+    /// The services of the running process.
+    pub fn services(&self) -> Option<Arc<Services>> {
+        self.services.lock().expect("no panic happens under this lock").clone()
     }
 
-    /// Whether the living process has found its digest to differ, or met an entry that it cannot carry out.
+    /// Its Raft group of the configuration.
+    pub fn handle(&self) -> Option<Handle> {
+        Some(self.services()?.replica.consensus.clone())
+    }
+
+    /// Whether the process has diverged, or met an entry that it cannot apply.
     pub fn is_unsound(&self) -> bool {
-        let services = self.services.lock().expect("no panic happens under this lock");
-        services.as_ref().is_some_and(|services| !services.replica.snapshots.is_sound())
+        self.services().is_some_and(|services| !services.replica.snapshots.is_sound())
+    }
+
+    /// Whether the disk has the piece list and the intact bytes of a file of one piece. Bypasses the code under test.
+    pub fn stores(&self, file: ContentId) -> bool {
+        let (disk, root, name) = (self.disk(), Path::new("/data/payloads"), file.to_string());
+        let read = || {
+            let piece = disk.open(&root.join("pieces").join(&name[..2]).join(&name), OpenMode::Read).ok()?;
+            let mut data = vec![0; usize::try_from(piece.len().ok()?).ok()?];
+            piece.read_at(0, &mut data).ok()?;
+            Some(ContentId::of(&data))
+        };
+        read() == Some(file) && disk.exists(&root.join("lists").join(&name)).unwrap_or(false)
     }
 
     /// Ends the process; with a power loss, unsynced bytes and names are lost too.
@@ -145,8 +164,9 @@ impl Node {
             fragment.set_flag(key, value).expect("the settings of a run exist");
         }
         let (mut config, _) = Config::load([fragment]).expect("the settings of a run are valid");
-        // Smaller than a deployment may choose, so that a short run meets rotation, snapshots and purges.
+        // Smaller than a deployment may choose, so that a short run meets rotation, snapshots, purges and garbage collection.
         config.retention = Retention { snapshot_entries: 120, log_entries_kept: 60, segment_bytes: 128 * 1024 };
+        config.payload_gc_grace = Duration::from_secs(20);
         config.cluster_id = u128::from(self.seed) + 1;
         config
     }
@@ -176,7 +196,7 @@ impl Node {
         spawner.spawn("hand-over", Box::pin(Arc::clone(&self).hand_over_when_asked(handle.clone())));
         spawner.spawn("frontend", Box::pin(Arc::clone(&self).open_frontend(Arc::clone(&services))));
         if life == 0 && self.id == 1 {
-            self.initialize(&handle).await;
+            self.initialize(&services).await;
         }
         let fault = services.failed().await;
         self.failed(&fault.to_string());
@@ -190,19 +210,19 @@ impl Node {
         }
     }
 
-    async fn initialize(&self, handle: &Handle) {
+    async fn initialize(&self, services: &Services) {
         let mut members = Vec::new();
         for id in 1..=self.nodes {
             let address = format!("node-{id}:{PEER_PORT}");
             let mut attempts = tokio::time::interval(Duration::from_millis(20));
             loop {
                 attempts.tick().await;
-                if let Ok(member) = handle.discover(&address, Instant::now() + Duration::from_secs(1)).await {
+                if let Ok(member) = services.replica.consensus.discover(&address, Instant::now() + Duration::from_secs(1)).await {
                     break members.push(member);
                 }
             }
         }
-        if let Err(error) = handle.initialize(members).await {
+        if let Err(error) = services.membership.initialize_with(members).await {
             self.world.violated(format!("the cluster was not initialized: {error}"));
         }
     }
@@ -221,10 +241,16 @@ impl Node {
     }
 
     async fn open_frontend(self: Arc<Self>, services: Arc<Services>) {
-        let listening = services.replica.platform.network.listen(([0, 0, 0, 0], frontend::PORT).into()).await;
+        let listening = services.replica.platform.network.listen(([0, 0, 0, 0], protocol::PORT).into()).await;
         let mut listener = listening.expect("the port is free on a simulated host");
         let source = Arc::new(services.source());
-        let frontend = Frontend { node: self.id, world: Arc::clone(&self.world), services: Arc::clone(&services), source };
+        let frontend = Frontend {
+            node: self.id,
+            world: Arc::clone(&self.world),
+            services: Arc::clone(&services),
+            source,
+            defect: self.broken.defect,
+        };
         while let Ok(accepted) = listener.accept().await {
             services.replica.platform.spawner.spawn("frontend", Box::pin(frontend.clone().serve(accepted.io)));
         }
@@ -242,6 +268,13 @@ impl Launcher for Node {
     }
 
     async fn start_events(&self, group: RaftGroup<EventState>) -> Result<Service, StartError> {
-        Service::start_simulated(group.settings, group.platform, group.application, group.peers, None, None).await
+        let RaftGroup { mut settings, platform, application: mut inner, peers } = group;
+        // So small that a node needs the leader's snapshot after a few seconds of absence.
+        settings.retention = Retention { snapshot_entries: 16, log_entries_kept: 2, segment_bytes: 128 * 1024 };
+        let Broken { log, defect, .. } = self.broken;
+        inner.counts_duplicates = defect == Some(Defect::EventsCountAgain);
+        let application =
+            ObservedEvents { inner, node: self.id, world: Arc::clone(&self.world), defect, has_published: false, compare_at: 0 };
+        Service::start_simulated(settings, platform, application, Arc::new(BrokenPeer(peers, defect)), None, log).await
     }
 }

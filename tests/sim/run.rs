@@ -6,22 +6,22 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::arguments::Arguments;
+use crate::arguments::{Arguments, Defect};
+use crate::audit::{self, Durability};
 use crate::client::Client;
+use crate::connection::Connection;
 use crate::faults::Faults;
 use crate::node::Node;
 use crate::script::Script;
 use crate::seams::Dice;
 use crate::trace::Trace;
-use crate::world::{RunCounts, World};
+use crate::world::{NODES, RunCounts, World};
+use crate::{event_clients, file_clients};
 
-const NODES: u64 = 3;
 const CLIENTS: u64 = 3;
 
 /// Faults happen until then.
 const FAULTS_END: Duration = Duration::from_secs(32);
-/// Clients go on until then, so that a calm cluster has to serve them again.
-const CLIENTS_END: Duration = Duration::from_secs(38);
 /// All nodes have to agree by then.
 const CALM_MAX: Duration = Duration::from_secs(70);
 
@@ -76,6 +76,11 @@ impl Report {
             "stale_checks": t.stale_checks,
             "snapshots_built": t.snapshots_built,
             "snapshots_installed": t.snapshots_installed,
+            "events": t.events,
+            "duplicate_events": t.duplicate_events,
+            "event_snapshots_received": t.event_snapshots_received,
+            "event_entries_purged": t.event_entries_purged,
+            "files": t.files,
             "trace_lines": self.trace_lines,
             "trace_hash": self.trace_hash,
             "ok": self.is_ok(),
@@ -99,6 +104,11 @@ impl fmt::Display for Report {
             f,
             "  {} writes acknowledged, {} rejected, {} unknown, {} repeated, {} steered, {} reads, {} checks, {} offers, {} stale",
             t.acknowledged, t.rejected, t.unknown, t.repeated, t.steered, t.reads, t.checks, t.offers, t.stale_checks
+        )?;
+        writeln!(
+            f,
+            "  {} events, {} duplicates, {} event log entries purged, {} of its snapshots received, {} hosted files",
+            t.events, t.duplicate_events, t.event_entries_purged, t.event_snapshots_received, t.files
         )?;
         writeln!(
             f,
@@ -145,34 +155,57 @@ pub fn seed(arguments: &Arguments) -> Report {
     for number in 1..=CLIENTS {
         let dice = Dice::new(arguments.seed, 100 + number);
         let script = Script::new(number, Dice::new(arguments.seed, 200 + number));
-        let client = Client { number, nodes: NODES, world: Arc::clone(&world), dice, ends_at: CLIENTS_END, script };
+        let client = Client { number, world: Arc::clone(&world), dice, script };
         sim.client(format!("client-{number}"), async move {
             client.run().await;
             Ok(())
         });
     }
+    sim.client("fleet", fleet(arguments.clone(), nodes.clone(), Arc::clone(&world)));
     let faults = Faults::new(arguments.seed, nodes.clone(), Arc::clone(&world));
     let stepped = steps(&mut sim, faults, &nodes, &world);
-    world.judge_heard();
+    world.check_responses();
     let simulated = sim.elapsed();
     let counts = world.counts();
-    let failure = stepped.err().or_else(|| world.violation());
+    let failure = stepped.err().or_else(|| world.violation()).or_else(|| unexercised(&counts));
     let inconclusive = insufficient(simulated, &counts);
     // What the hosts do when they are torn down is no part of the run.
     let (trace_lines, trace_hash) = world.finish();
     Report { seed: arguments.seed, simulated, counts, trace_lines, trace_hash, failure, inconclusive }
 }
 
+/// Runs the workloads of events and files, then the final audit. They share a host, because each host costs time at every tick.
+async fn fleet(arguments: Arguments, nodes: Vec<Arc<Node>>, world: Arc<World>) -> turmoil::Result {
+    // Shorter than the nodes' own timeouts, so that a retry can race with the original request.
+    let timeout = Duration::from_millis(1_200);
+    let connect =
+        |number: u64| Connection::new(format!("fleet-{number}"), &world, Dice::new(arguments.seed, 300 + number), timeout);
+    if arguments.broken.defect != Some(Defect::Idle) {
+        tokio::join!(
+            event_clients::report(connect(1)),
+            event_clients::report(connect(2)),
+            event_clients::export(connect(3)),
+            file_clients::publish(connect(4))
+        );
+        audit::converge(connect(5), &nodes).await;
+    }
+    Ok(())
+}
+
 fn steps(sim: &mut turmoil::Sim<'_>, mut faults: Faults, nodes: &[Arc<Node>], world: &World) -> Result<(), String> {
-    let step = |sim: &mut turmoil::Sim<'_>| sim.step().map_err(|error| format!("the simulation failed: {error}"));
+    let mut durability = Durability::default();
+    let mut step = |sim: &mut turmoil::Sim<'_>| {
+        durability.check(nodes, world);
+        sim.step().map_err(|error| format!("the simulation failed: {error}"))
+    };
     while sim.elapsed() < FAULTS_END && world.violation().is_none() {
         step(sim)?;
         faults.due(sim);
     }
     faults.end(sim);
     while world.violation().is_none() {
-        step(sim)?;
-        if sim.elapsed() > CLIENTS_END && agree(nodes, world) {
+        let have_clients_ended = step(sim)?;
+        if have_clients_ended && agree(nodes, world) {
             return Ok(());
         }
         if sim.elapsed() > CALM_MAX {
@@ -188,7 +221,7 @@ fn agree(nodes: &[Arc<Node>], world: &World) -> bool {
     let statuses: Vec<_> = nodes.iter().filter_map(|node| node.handle()).map(|handle| handle.status()).collect();
     let leader = statuses.first().and_then(|status| status.leader);
     if let Some(node) = nodes.iter().find(|node| node.is_unsound()) {
-        world.violated(format!("node {} has stopped serving: its digest differs, or an entry could not be carried out", node.id));
+        world.violated(format!("node {} has stopped serving: its digest differs, or an entry could not be applied", node.id));
     }
     statuses.len() == nodes.len()
         && leader.is_some()
@@ -202,6 +235,17 @@ fn positions(nodes: &[Arc<Node>]) -> String {
         Some(s) => format!("node {} {:?} term {} leader {:?} applied {}", s.node, s.role, s.term, s.leader, s.applied_index),
     };
     nodes.iter().map(position).collect::<Vec<_>>().join(", ")
+}
+
+/// The workloads outlast the faults, so a run without any of these has a broken product or a broken workload.
+fn unexercised(counts: &RunCounts) -> Option<String> {
+    let required = [
+        (counts.events, "acknowledged event"),
+        (counts.duplicate_events, "duplicate event"),
+        (counts.event_entries_purged, "purge of the event log"),
+        (counts.files, "ready bundle with a hosted file"),
+    ];
+    required.iter().find(|(count, _)| *count == 0).map(|(_, what)| format!("the run had no {what}"))
 }
 
 fn insufficient(simulated: Duration, counts: &RunCounts) -> Option<String> {

@@ -195,6 +195,15 @@ impl Script {
     }
 }
 
+/// The encoded command for a ready bundle with one hosted file.
+pub fn hosted_bundle(id: &str, data: &[u8]) -> Vec<u8> {
+    let sha256 = tidegate_store::ContentId::of(data).to_string();
+    let url = Some(format!("{}{sha256}", tidegate_model::PAYLOADS));
+    let artifact = types::Artifact { name: "image".into(), size: data.len() as u64, sha256, url, ..types::Artifact::default() };
+    let bundle = types::Bundle { id: id.into(), product: PRODUCT.into(), artifacts: vec![artifact], ..types::Bundle::default() };
+    types::Command { op: Some(apply(vec![Spec::Bundle(bundle)])) }.encode_to_vec()
+}
+
 fn apply(specs: Vec<Spec>) -> types::command::Op {
     let documents = specs.into_iter().map(|spec| types::Document { expected_version: None, spec: Some(spec) }).collect();
     types::command::Op::Apply(types::Apply { documents })

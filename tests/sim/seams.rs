@@ -42,6 +42,10 @@ impl Dice {
         Duration::from_millis(low + self.below(high - low))
     }
 
+    pub fn pick<'a, T>(&self, items: &'a [T]) -> &'a T {
+        &items[usize::try_from(self.below(items.len() as u64)).expect("below a length")]
+    }
+
     pub fn u64(&self) -> u64 {
         self.0.u64()
     }

@@ -33,6 +33,7 @@ fn twice(seed: u64, first: &[&str], second: &[&str]) -> (Value, Value) {
 /// P-01, P-03, P-05, P-07, P-41, and that the runs can be repeated: both processes report the same, trace included.
 #[test]
 fn fixed_seeds_keep_every_law_and_repeat_exactly() {
+    let mut event_snapshots = 0;
     for seed in SEEDS {
         let (first, second) = twice(seed, &[], &[]);
         assert_eq!(first["ok"], true, "seed {seed}: {first}");
@@ -40,7 +41,9 @@ fn fixed_seeds_keep_every_law_and_repeat_exactly() {
         assert!(first["simulated_s"].as_f64().unwrap() >= 30.0 && first["writes"].as_u64().unwrap() >= 100, "{first}");
         assert!(first["steered"].as_u64().unwrap() >= 1 && first["offers"].as_u64().unwrap() >= 1, "{first}");
         assert!(first["crashes"].as_u64().unwrap() >= 1 && first["partitions"].as_u64().unwrap() >= 1, "{first}");
+        event_snapshots += first["event_snapshots_received"].as_u64().unwrap();
     }
+    assert!(event_snapshots > 0, "no node needed a snapshot of the event log with the seeds {SEEDS:?}");
 }
 
 /// A single unseeded draw somewhere shows in the trace.
@@ -63,5 +66,21 @@ fn the_oracle_catches_broken_freshness() {
             report["error"].as_str().is_some_and(|error| error.contains("claimed"))
         });
         assert!(caught, "{sabotage} was not caught by any of the seeds {seeds:?}");
+    }
+}
+
+#[test]
+fn the_oracles_catch_broken_events_and_files() {
+    for (sabotage, expected) in [
+        ("events-count-again", "was recorded twice"),
+        ("events-dropped", "lacks the acknowledged event"),
+        ("snapshot-truncated", "has different evidence"),
+        ("files-not-stored", "is not on a majority"),
+        ("pieces-withheld", "node 3 still lacks file"),
+        ("downloads-corrupted", "served corrupt bytes"),
+        ("idle", "the run had no acknowledged event"),
+    ] {
+        let report = report(SEEDS[0], &["--sabotage", sabotage]);
+        assert!(report["error"].as_str().is_some_and(|error| error.contains(expected)), "{sabotage}: {report}");
     }
 }

@@ -2,7 +2,6 @@
 //!
 //! Two runs of one seed are the same run exactly if their traces are. The dump is for finding where two differ.
 
-use std::fmt::Write as _;
 use std::io::{BufWriter, Write};
 use std::time::Duration;
 
@@ -49,10 +48,7 @@ impl Trace {
             self.hash.update(part);
         }
         if let Some(dump) = &mut self.dump {
-            let hex = bytes.iter().fold(String::new(), |mut hex, byte| {
-                write!(hex, "{byte:02x}").expect("a string takes everything");
-                hex
-            });
+            let hex = hex::encode(bytes);
             writeln!(dump, "{:>12} {kind:?} {who} {text} {hex}", at.as_micros()).expect("the dump can be written");
         }
     }
@@ -62,10 +58,6 @@ impl Trace {
         if let Some(dump) = &mut self.dump {
             dump.flush().expect("the dump can be written");
         }
-        let hex = self.hash.finalize().iter().fold(String::new(), |mut hex, byte| {
-            write!(hex, "{byte:02x}").expect("a string takes everything");
-            hex
-        });
-        (self.lines, hex)
+        (self.lines, hex::encode(self.hash.finalize()))
     }
 }

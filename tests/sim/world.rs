@@ -4,22 +4,34 @@
 //!   (P-03).
 //! - A command has one effect, however often it is sent: a later entry of the same request changes nothing and says what
 //!   the first one said (P-07).
-//! - What a caller heard is what was applied, and stays.
+//! - What a caller received is what was applied, and stays.
 //! - Equal config versions have equal digests, in catalog and compiled snapshot, on every node (P-01).
 //! - Config versions of a process never go down, nor do those that a node answers with, in whichever life of it (P-05).
 //! - One node leads a term.
 //! - A linearizable read sees everything acknowledged before it began.
 //! - No staleness claim is false, and no stopped release is offered past the bound (P-41, `oracle`).
+//!
+//! The invariants of events and files are in `event_oracle` and `audit`.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
 use tidegate_machine::settings::CONTROLLER;
+use tidegate_proto::admin::v1::RecordInstallEventResponse;
+use tidegate_proto::device::v1::InstallEvent;
+use tidegate_store::ContentId;
 
-use crate::app::Digest;
+use crate::event_oracle::EventOracle;
 use crate::oracle::{Claim, Oracle};
 use crate::trace::{Kind, Trace};
+
+pub const NODES: u64 = 3;
+/// Clients outlast the faults, so that the recovered cluster has to serve them again.
+pub const CLIENTS_END: Duration = Duration::from_secs(38);
+
+/// A SHA-256.
+pub type Digest = [u8; 32];
 
 /// Counts that a run has to reach, and its outcome.
 #[derive(Clone, Debug, Default)]
@@ -41,6 +53,13 @@ pub struct RunCounts {
     pub stale_checks: u64,
     pub snapshots_built: u64,
     pub snapshots_installed: u64,
+    /// Install events acknowledged as new.
+    pub events: u64,
+    pub duplicate_events: u64,
+    pub event_snapshots_received: u64,
+    pub event_entries_purged: u64,
+    /// Hosted files of ready bundles.
+    pub files: u64,
 }
 
 /// Where a state stands.
@@ -72,8 +91,8 @@ struct State {
     applied: BTreeMap<u64, Applied>,
     /// Where each request was applied first, and what became of it.
     first_of: BTreeMap<String, (u64, Digest)>,
-    /// What callers heard.
-    heard: BTreeMap<String, Digest>,
+    /// What callers received.
+    responses: BTreeMap<String, Digest>,
     /// Highest config version acknowledged.
     acknowledged: u64,
     /// Digest of the catalog by config version.
@@ -84,6 +103,10 @@ struct State {
     answered: BTreeMap<u64, u64>,
     leaders: BTreeMap<u64, u64>,
     oracle: Oracle,
+    events: EventOracle,
+    /// The device and the release.
+    last_offer: Option<(String, String)>,
+    ready_files: Vec<ContentId>,
 }
 
 /// Shared by everything in a run. Its lock is held for single steps only.
@@ -100,13 +123,16 @@ impl World {
             violation: None,
             applied: BTreeMap::new(),
             first_of: BTreeMap::new(),
-            heard: BTreeMap::new(),
+            responses: BTreeMap::new(),
             acknowledged: 0,
             digests: BTreeMap::new(),
             shown: BTreeMap::new(),
             answered: BTreeMap::new(),
             leaders: BTreeMap::new(),
             oracle: Oracle::default(),
+            events: EventOracle::default(),
+            last_offer: None,
+            ready_files: Vec::new(),
         };
         Self { state: Mutex::new(state) }
     }
@@ -192,10 +218,10 @@ impl World {
         });
     }
 
-    /// A caller heard a definite answer; `config_version` is that of an accepted command.
-    pub fn heard(&self, request: &str, verdict: Digest, config_version: Option<u64>) {
+    /// A caller received a definite response; `config_version` is that of an accepted command.
+    pub fn responded(&self, request: &str, verdict: Digest, config_version: Option<u64>) {
         self.with(|state| {
-            state.heard.insert(request.to_owned(), verdict);
+            state.responses.insert(request.to_owned(), verdict);
             match config_version {
                 None => state.counts.rejected += 1,
                 Some(config_version) => {
@@ -241,6 +267,52 @@ impl World {
         });
     }
 
+    pub fn offered(&self, device: String, release: String) {
+        self.with(|state| state.last_offer = Some((device, release)));
+    }
+
+    /// The device and release of the latest offer.
+    pub fn last_offer(&self) -> Option<(String, String)> {
+        self.with(|state| state.last_offer.clone())
+    }
+
+    /// Runs a check of the event log's oracle, and records its violation.
+    pub fn check_events(&self, check: impl FnOnce(&mut EventOracle) -> Result<(), String>) {
+        self.with(|state| check(&mut state.events).unwrap_or_else(|law| state.violate(law)));
+    }
+
+    pub fn events_acknowledged(&self, events: Vec<InstallEvent>, response: &RecordInstallEventResponse) {
+        self.with(|state| {
+            if (response.accepted + response.duplicates) as usize != events.len() {
+                state.violate(format!("{} events were acknowledged with {response:?}", events.len()));
+            }
+            state.counts.events += u64::from(response.accepted);
+            state.counts.duplicate_events += u64::from(response.duplicates);
+            state.events.acknowledged.extend(events);
+        });
+    }
+
+    pub fn events_acknowledged_so_far(&self) -> usize {
+        self.with(|state| state.events.acknowledged.len())
+    }
+
+    /// A node's catalog has ready bundles with these files.
+    pub fn files_ready(&self, files: impl Iterator<Item = ContentId>) {
+        self.with(|state| {
+            for file in files {
+                if !state.ready_files.contains(&file) {
+                    state.ready_files.push(file);
+                    state.counts.files += 1;
+                }
+            }
+        });
+    }
+
+    /// In the order in which they became ready.
+    pub fn ready_files(&self) -> Vec<ContentId> {
+        self.with(|state| state.ready_files.clone())
+    }
+
     /// A node says that it leads a term.
     pub fn leads(&self, node: u64, term: u64) {
         self.with(|state| {
@@ -253,11 +325,11 @@ impl World {
         });
     }
 
-    /// At the end: whatever callers heard was applied, and is what they heard.
-    pub fn judge_heard(&self) {
+    /// At the end: whatever callers received was applied, and is what they received.
+    pub fn check_responses(&self) {
         self.with(|state| {
             let wrong = state
-                .heard
+                .responses
                 .iter()
                 .find(|(request, verdict)| state.first_of.get(*request).is_none_or(|(_, applied)| applied != *verdict));
             if let Some(request) = wrong.map(|(request, _)| request.clone()) {

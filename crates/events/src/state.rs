@@ -62,6 +62,13 @@ impl EventState {
         }
     }
 
+    /// The evidence after the last applied entry.
+    #[cfg(feature = "testing")]
+    #[must_use]
+    pub fn evidence(&self) -> tidegate_controller::Health {
+        self.records.replicated()
+    }
+
     /// Returns the status bytes, and the total number of events before and after the entry.
     fn execute(&mut self, index: u64, entry: Entry) -> (Bytes, u64, u64) {
         // Log time is monotonic across leaders.

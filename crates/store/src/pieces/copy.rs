@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex};
 
 use sha2::{Digest as _, Sha256};
 use tidegate_platform::Vfs;
@@ -20,7 +20,7 @@ impl PieceStore {
     #[must_use]
     pub fn for_reading(vfs: Arc<dyn Vfs>, directory: &Path) -> Self {
         let files = Files::new(vfs, Build::default());
-        Self { files, directory: directory.to_owned(), next: AtomicU64::new(0), unsynced: Mutex::default() }
+        Self { files, directory: directory.to_owned(), next: AtomicU64::new(0) }
     }
 
     /// The list of a file whose bytes are all here and match its SHA-256; `None` if anything is missing or corrupt.
@@ -56,13 +56,7 @@ impl PieceStore {
     /// # Errors
     /// An I/O error.
     pub fn has_intact(&self, piece: ContentId) -> Result<bool, Fault> {
-        if self.len(piece)?.is_none() || !self.check(piece)? {
-            return Ok(false);
-        }
-        // An interrupted run may have stored it without syncing its name: the next list has to do that.
-        let directory = self.piece_path(piece).parent().map(Path::to_owned);
-        self.unsynced.lock().unwrap_or_else(std::sync::PoisonError::into_inner).extend(directory);
-        Ok(true)
+        Ok(self.len(piece)?.is_some() && self.check(piece)?)
     }
 
     /// Copies a file durably, skipping the pieces that are here already. `false` if `source` has no intact copy.

@@ -14,8 +14,8 @@ mod list;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 use sha2::{Digest as _, Sha256};
 use tidegate_platform::{OpenMode, Vfs};
@@ -66,8 +66,6 @@ pub struct PieceStore {
     directory: PathBuf,
     /// Counter for temporary file names.
     next: AtomicU64,
-    /// Directories with unsynced entries.
-    unsynced: Mutex<BTreeSet<PathBuf>>,
 }
 
 impl PieceStore {
@@ -81,7 +79,7 @@ impl PieceStore {
             }
         }
         SUBDIRECTORIES.iter().try_for_each(|name| files.ensure_dir(&directory.join(name)))?;
-        Ok(Self { files, directory: directory.to_owned(), next: AtomicU64::new(0), unsynced: Mutex::default() })
+        Ok(Self { files, directory: directory.to_owned(), next: AtomicU64::new(0) })
     }
 
     /// Recreates subdirectories that were deleted while the store was open.
@@ -137,7 +135,6 @@ impl PieceStore {
             let _is_removed = self.files.remove(&incoming).is_ok();
         }
         written?;
-        self.unsynced.lock().unwrap_or_else(PoisonError::into_inner).insert(directory.to_owned());
         Ok(())
     }
 
@@ -207,17 +204,12 @@ impl PieceStore {
         Ok(missing)
     }
 
-    /// Durably stores a list, after syncing the names of all pieces stored before.
+    /// Durably stores a list, after syncing the names of its pieces, which must be stored.
     pub fn put_list(&self, list: &PieceList) -> Result<(), Fault> {
-        let unsynced = std::mem::take(&mut *self.unsynced.lock().unwrap_or_else(PoisonError::into_inner));
-        for (number, directory) in unsynced.iter().enumerate() {
-            if let Err(fault) = self.files.sync_dir(directory) {
-                // They are still not durable.
-                let mut left = self.unsynced.lock().unwrap_or_else(PoisonError::into_inner);
-                left.extend(unsynced.iter().skip(number).cloned());
-                return Err(fault);
-            }
-        }
+        // All of them, because a previous process may have stored a piece and died before it synced the name.
+        let directories: BTreeSet<PathBuf> =
+            list.pieces().iter().filter_map(|piece| self.piece_path(*piece).parent().map(Path::to_owned)).collect();
+        directories.iter().chain([&self.directory.join("pieces")]).try_for_each(|directory| self.files.sync_dir(directory))?;
         self.files.replace(&self.list_path(list.file()), &list.encode())
     }
 

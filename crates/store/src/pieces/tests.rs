@@ -148,3 +148,15 @@ fn ids_are_64_hexadecimal_digits() {
         assert_eq!(ContentId::parse(bad), None, "{bad}");
     }
 }
+
+#[test]
+fn a_list_makes_the_pieces_of_a_previous_process_durable() {
+    let bytes = content(1, 500);
+    for seed in 0..32 {
+        let vfs = FaultVfs::new();
+        open(&vfs).unwrap().put(&bytes).unwrap();
+        let vfs = vfs.kill();
+        keep(&open(&vfs).unwrap(), &bytes).unwrap();
+        assert!(open(&vfs.crash(seed)).unwrap().missing(&list(&bytes)).unwrap().is_empty(), "seed {seed}");
+    }
+}

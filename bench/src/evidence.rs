@@ -33,7 +33,7 @@ pub fn measure(devices: u64) -> anyhow::Result<(u64, u64, f64)> {
             runs: Some(former.clone()),
             offered: None,
         };
-        health.sight(&sighting, Timestamp::from_secs(1));
+        health.record_sighting(&sighting, Timestamp::from_secs(1));
     }
     let seen = resident()?;
     let began = std::time::Instant::now();

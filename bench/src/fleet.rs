@@ -159,8 +159,8 @@ impl Look {
     fn run(&self, failing: Ppm, seed: u64) -> Run {
         let group = Group { devices: self.devices, failing: Some(failing), ..Group::default() };
         let (ask_every, install_in) = (Span::from_secs(3_600), Span::from_secs(600));
-        let fleet = Fleet { groups: vec![group], ask_every, install_in, failure: Failure::Reported };
-        Run { policy: self.policy.clone(), fleet, unlucky: self.unlucky, seed }
+        let fleet = Fleet { groups: vec![group], check_interval: ask_every, install_in, failure: Failure::Reported };
+        Run { policy: self.policy.clone(), fleet, background_failures: self.unlucky, seed }
     }
 }
 
@@ -194,7 +194,7 @@ fn pairs(look: &Look, arguments: &Arguments) -> anyhow::Result<Value> {
         let seed = arguments.seed + 2 * pair;
         let runs = [look.run(Ppm::new(broken(0) * 10_000)?, seed), look.run(Ppm::new(broken(1) * 10_000)?, seed + 1)];
         for (report, is_bad) in play_together(&runs)?.iter().zip(is_bad) {
-            let is_through = report.ending == Ending::Everybody && report.by_hand.is_empty();
+            let is_through = report.ending == Ending::Everybody && report.manual_actions.is_empty();
             if is_bad {
                 bad += 1;
                 bad_stopped += u64::from(is_stopped(report));

@@ -10,13 +10,13 @@ fuzz_target!(|bytes: &[u8]| {
         let _address = ddi::address(path);
     }
     let offer = tidegate_check::Offer::sample(&[]);
-    let wanted = action::Wanted { offer: &offer, needs_consent: false, has_failed: true, is_retried: false };
+    let wanted = action::CurrentOffer { offer: &offer, needs_consent: false, has_failed: true, is_retried: false };
     let mut device = DdiDevice::default();
     for part in bytes.split(|byte| *byte == 0) {
         action::decide(&mut device, Some(&wanted).filter(|_| part.len() % 2 == 0));
         let id = device.action.as_ref().map_or(0, |action| action.id);
         if let Ok(feedback) = Feedback::read(part) {
-            let hear = if part.len() % 3 == 0 { action::hear_of_cancel } else { action::hear };
+            let hear = if part.len() % 3 == 0 { action::apply_cancel_feedback } else { action::apply_feedback };
             let _heard = hear(&mut device, id, &feedback);
         }
         if let Ok(told) = ConfigData::read(part) {

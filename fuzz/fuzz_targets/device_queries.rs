@@ -6,17 +6,17 @@ use libfuzzer_sys::fuzz_target;
 use tidegate_dialects::{cincinnati, electron, openfeature, segments, tauri};
 
 fuzz_target!(|text: &str| {
-    if let Ok(asked) = cincinnati::ask(text) {
+    if let Ok(asked) = cincinnati::parse_request(text) {
         let _check = asked.to_check("app").is_ok();
-        assert!(serde_json::from_str::<serde_json::Value>(&asked.answer(None, None)).is_ok());
+        assert!(serde_json::from_str::<serde_json::Value>(&asked.response(None, None)).is_ok());
     }
     if let Some(parts) = segments(text)
-        && let Ok(check) = tauri::ask(parts, None)
+        && let Ok(check) = tauri::parse_request(parts, None)
     {
         assert!((1..=128).contains(&check.product.len()));
     }
-    if let Some(Some(Ok(check))) = segments(text).map(|parts| electron::ask(parts, None, None)) {
+    if let Some(Some(Ok(check))) = segments(text).map(|parts| electron::parse_request(parts, None, None)) {
         assert!((1..=128).contains(&check.product.len()));
     }
-    let _context = openfeature::subject(text.as_bytes()).is_ok();
+    let _context = openfeature::parse_context(text.as_bytes()).is_ok();
 });

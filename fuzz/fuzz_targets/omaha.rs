@@ -2,16 +2,16 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use tidegate_dialects::omaha::{AppAnswer, CupQuery, Form};
+use tidegate_dialects::omaha::{AppResponse, CupQuery, Form};
 
 fuzz_target!(|bytes: &[u8]| {
     let _query = std::str::from_utf8(bytes).ok().and_then(CupQuery::of);
     for form in [Form::Xml, Form::Json] {
         let Ok(request) = form.read(bytes) else { continue };
         request.apps.iter().for_each(|app| {
-            let _check = (app.to_check("app").is_ok(), app.happened());
+            let _check = (app.to_check("app").is_ok(), app.update_events());
         });
-        let answers = vec![AppAnswer::Nothing { retry_after_s: 7 }; request.apps.len()];
+        let answers = vec![AppResponse::NoUpdate { retry_after_s: 7 }; request.apps.len()];
         let answer = form.write(&request, &answers);
         if form == Form::Json {
             let read: serde_json::Value = serde_json::from_str(&answer).expect("an answer is JSON");

@@ -27,7 +27,7 @@ fn defaults() -> Config {
         tls_admin: None,
         tls_status: None,
         is_insecure: false,
-        speaks_all: false,
+        serves_all_protocols: false,
         cup_keys: None,
         payload_bytes: 1 << 30,
         max_staleness: Duration::from_secs(5),
@@ -79,7 +79,7 @@ pub async fn run(words: impl Iterator<Item = String>, platform: Platform, end: o
     logging::start("info", LogFormat::Text);
     let upstream = std::sync::Arc::new(TcpNetwork);
     let mut edge = if is_careless {
-        Edge::start_careless(config, platform, upstream).await?
+        Edge::start_without_verification(config, platform, upstream).await?
     } else {
         Edge::start(config, platform, upstream).await?
     };

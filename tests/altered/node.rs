@@ -55,7 +55,7 @@ pub async fn run(mut words: impl Iterator<Item = String>, platform: Platform, en
     let file = Fragment::from_toml(&path, &text).map_err(|problems| anyhow::anyhow!("{problems:?}"))?;
     let (config, _) = Config::load([file])?;
     logging::start(&config.log_level, config.log_format);
-    let mut node = Node::start_altered(config, platform, altered).await?;
+    let mut node = Node::start_with_overrides(config, platform, altered).await?;
     tokio::select! {
         failure = node.failed() => bail!(failure),
         _ = end => node.shutdown().await,

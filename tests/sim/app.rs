@@ -76,8 +76,8 @@ impl Application for Observed {
         response
     }
 
-    fn is_publishing_long(&self) -> bool {
-        self.inner.is_publishing_long()
+    fn is_publish_slow(&self) -> bool {
+        self.inner.is_publish_slow()
     }
 
     fn publish(&mut self, applied_index: u64) {

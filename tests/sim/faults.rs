@@ -91,7 +91,7 @@ impl Faults {
     }
 
     fn leader(&self) -> Option<usize> {
-        self.nodes.iter().position(|node| node.handle().is_some_and(|handle| handle.leadership().borrow().is_here))
+        self.nodes.iter().position(|node| node.handle().is_some_and(|handle| handle.leadership().borrow().is_local))
     }
 
     /// The leader as often as not.

@@ -87,7 +87,7 @@ impl Node {
 
     /// Whether the process has diverged, or met an entry that it cannot apply.
     pub fn is_unsound(&self) -> bool {
-        self.services().is_some_and(|services| !services.replica.snapshots.is_sound())
+        self.services().is_some_and(|services| !services.replica.snapshots.is_servable())
     }
 
     /// Whether the disk has the piece list and the intact bytes of a file of one piece. Bypasses the code under test.
@@ -231,7 +231,7 @@ impl Node {
         let mut leadership = handle.leadership();
         loop {
             let seen = *leadership.borrow_and_update();
-            if seen.is_here {
+            if seen.is_local {
                 self.world.leads(self.id, seen.term);
             }
             if leadership.changed().await.is_err() {

@@ -65,7 +65,7 @@ impl Sink for Mark {
 
     fn stopped(&mut self, _stops: Vec<Stop>) {}
 
-    fn happened(&mut self, _event: Event<'_>) {}
+    fn on_event(&mut self, _event: Event<'_>) {}
 }
 
 impl Crowd {

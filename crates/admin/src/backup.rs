@@ -19,7 +19,7 @@ impl Admin {
         let Backends { replica, backups, .. } = self.authorize(caller, Action::Backup)?;
         let slot = Arc::clone(&backups.slots).try_acquire_owned().map_err(|_| RequestError::Busy)?;
         replica.read_linearizable().await?;
-        let state = replica.whole().await?.state;
+        let state = replica.published_with_requests().await?.state;
         let action = format!("backup config version {} from node {}", state.config_version(), replica.config.node);
         replica.audit(&caller.principal, &action, OperationStatus::Started).await;
         let mut chunks = tidegate_replica::backup::encode_chunks(replica, state);

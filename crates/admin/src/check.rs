@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidegate_check::{BadRequest, BorrowedRequest, CheckRequest, Held, NoDecision, Stop, decide};
+use tidegate_check::{BadRequest, BorrowedRequest, CheckRequest, NoDecision, SnapshotGuard, Stop, decide};
 use tidegate_eligibility::Snapshot;
 use tidegate_model::{Span, Timestamp};
 use tidegate_platform::Freshness;
@@ -25,7 +25,7 @@ struct ProvenSnapshot {
     max_staleness: Option<Duration>,
 }
 
-impl Held for ProvenSnapshot {
+impl SnapshotGuard for ProvenSnapshot {
     fn snapshot(&self) -> &Snapshot {
         &self.published.snapshot
     }
@@ -89,7 +89,7 @@ impl Admin {
         let decided = decide(&held, &BorrowedRequest::from(&check).as_request(), now, check.explain);
         let node = node.replica.config.node.to_string();
         let retry_after_s = |after: Span| after.as_millis().div_ceil(1_000);
-        let answer = decided.answer(&node, check.nonce.as_deref(), retry_after_s);
+        let answer = decided.response(&node, check.nonce.as_deref(), retry_after_s);
         let answer = answer.map_err(|none| no_decision_error(none, &check.product))?;
         Ok(admin::CheckForUpdateResponse {
             decision: Some((&answer).into()),

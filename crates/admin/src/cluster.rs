@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use tidegate_check::whole_ms;
-use tidegate_consensus::{AskError, Member, MemberKind, MemberStatus, NotDelivered, Presence, Role, Target};
+use tidegate_check::ceil_ms;
+use tidegate_consensus::{Member, MemberKind, MemberStatus, NotDelivered, Presence, Role, RpcError, Target};
 use tidegate_model::{Command, Digest, OperationStatus, Principal, SettingsChange, TokenChange};
 use tidegate_platform::access;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::convert;
 use tidegate_proto::peer::v1::{self as wire, change};
-use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::limits::PEER_TIMEOUT;
 use tidegate_replica::{RequestError, Result, codec};
 use tokio::time::Instant;
 
@@ -78,7 +78,7 @@ impl Admin {
         // An unhealthy node responds too: this is how operators find the cause.
         let published = node.replica.snapshots.load();
         let expiries = (node.certificates)();
-        let room = access::room(&node.payloads.config.data_dir).ok();
+        let room = access::disk_space(&node.payloads.config.data_dir).ok();
         let role = match status.role {
             Role::Leader => admin::NodeRole::Leader,
             Role::Follower => admin::NodeRole::Follower,
@@ -104,19 +104,19 @@ impl Admin {
             clock_ahead_ms: status.clock_alarm.map(|alarm| alarm.ahead_ms),
             config_version: published.state.config_version(),
             digest: published.snapshot.digest().to_string(),
-            staleness_ms: node.replica.staleness().map(whole_ms),
+            staleness_ms: node.replica.staleness().map(ceil_ms),
             ready: node.replica.is_ready(),
             build: env!("CARGO_PKG_VERSION").to_owned(),
             has_diverged: node.replica.snapshots.has_diverged(),
             poison: node.replica.snapshots.poison_reason().unwrap_or_default().to_owned(),
-            unready: node.replica.unready().unwrap_or_default(),
+            unready: node.replica.not_ready_reason().unwrap_or_default(),
             certificates: expiries
                 .into_iter()
                 .map(|(listener, expires_at_ms)| admin::CertificateExpiry { listener: listener.to_owned(), expires_at_ms })
                 .collect(),
             backup_sent_at_ms: node.backups.last_sent_ms(),
             disk_free_bytes: room.map(|room| room.free),
-            disk_bytes: room.map(|room| room.whole),
+            disk_bytes: room.map(|room| room.total),
             discarded_reports: node.events.recent_discards(),
             supported_version: node.replica.config.command_versions.supported(),
             cluster_version: published.state.settings().cluster_version,
@@ -228,22 +228,22 @@ impl Backends {
     }
 
     async fn digest_of(&self, node: u64, config_version: u64) -> Result<wire::DigestAnswer, String> {
-        let deadline = Instant::now() + PEER_QUESTION_MAX;
+        let deadline = Instant::now() + PEER_TIMEOUT;
         let handle = &self.replica.consensus;
         let mut has_broken = false;
         // A lagging node has until the deadline to reach the version.
         loop {
             let question = wire::DigestQuestion { config_version };
-            let request = codec::encode_question(wire::question::Kind::Digest(question));
-            let answer = match handle.ask(Target::Node(node), request, deadline).await {
+            let request = codec::encode_request(wire::question::Kind::Digest(question));
+            let answer = match handle.call(Target::Node(node), request, deadline).await {
                 // A broken connection may be an old one: retry once on a new one.
-                Err(AskError::Unknown { .. }) if !has_broken && Instant::now() < deadline => {
+                Err(RpcError::Unknown { .. }) if !has_broken && Instant::now() < deadline => {
                     has_broken = true;
                     continue;
                 }
                 answer => answer.map_err(|error| describe_failure(&error))?,
             };
-            let Some(wire::answer::Kind::Digest(answer)) = codec::decode_answer(&answer) else {
+            let Some(wire::answer::Kind::Digest(answer)) = codec::decode_response(&answer) else {
                 return Err("sent an unexpected response".to_owned());
             };
             if !answer.digest.is_empty() || Instant::now() + VERIFY_RETRY_DELAY >= deadline {
@@ -255,11 +255,11 @@ impl Backends {
 }
 
 /// Describes a failed read-only request, for which an unknown outcome is just a missing response.
-fn describe_failure(error: &AskError) -> String {
+fn describe_failure(error: &RpcError) -> String {
     match error {
-        AskError::Unknown { .. } => "does not respond".to_owned(),
-        AskError::NotDelivered { reason: NotDelivered::Unreachable { .. } } => "cannot be reached".to_owned(),
-        AskError::NotDelivered { .. } | AskError::Refused { .. } => error.to_string(),
+        RpcError::Unknown { .. } => "does not respond".to_owned(),
+        RpcError::NotDelivered { reason: NotDelivered::Unreachable { .. } } => "cannot be reached".to_owned(),
+        RpcError::NotDelivered { .. } | RpcError::Refused { .. } => error.to_string(),
     }
 }
 
@@ -296,12 +296,12 @@ fn member_status_out(status: &MemberStatus) -> admin::Member {
     admin::Member {
         state: state.into(),
         away_since_ms,
-        why: status.why.clone().unwrap_or_default(),
+        why: status.reason.clone().unwrap_or_default(),
         matched_index: status.matched_index,
         lag: status.lag,
         supported_version: status.supported_version,
         wall_offset_ms: status.wall_offset_ms,
-        heard_ago_ms: status.heard_ago.map(whole_ms),
+        heard_ago_ms: status.last_contact_age.map(ceil_ms),
         ..member_out(&status.member, kind)
     }
 }

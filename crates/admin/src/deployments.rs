@@ -63,10 +63,10 @@ impl Admin {
             parts.try_next().await?.ok_or_else(|| RequestError::field("service", "", "must be set in the first message"))?;
         let admin::UploadNewPayloadsRequest { service, version, name, data } = first;
         let bundle = bundle_id(&service, &version)?;
-        let mut upload = node.payloads.receive().await?;
-        upload.take(data).await?;
+        let mut upload = node.payloads.begin_streamed_upload().await?;
+        upload.append(data).await?;
         while let Some(part) = parts.try_next().await? {
-            upload.take(part.data).await?;
+            upload.append(part.data).await?;
         }
         let list = upload.finish().await?;
         let (size, sha256) = (list.size(), list.file().to_string());

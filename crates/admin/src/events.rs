@@ -36,7 +36,7 @@ impl Admin {
         let (events, slot) = (Arc::clone(&node.events), node.replica.watcher_slot()?);
         let mut at = request.after.unwrap_or(events.newest_position()?);
         Ok(spawn_stream(&*node.replica.platform.spawner, "events tail", EVENTS_TAIL_BUFFER_MAX, move |responses| async move {
-            let (_slot, mut newest) = (slot, events.archive.follow());
+            let (_slot, mut newest) = (slot, events.archive.subscribe());
             loop {
                 let page = events.events_after(Some(at), &filter, PAGE_OBJECTS_MAX).await?;
                 if page.next == at {

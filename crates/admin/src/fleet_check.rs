@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_check::{BorrowedRequest, CheckRequest, told};
+use tidegate_check::{BorrowedRequest, CheckRequest, public_decision};
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_model::{ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
@@ -55,7 +55,7 @@ fn instant(snapshot: &Snapshot, devices: &[Request<'_>], at_ms: i64) -> Result<a
     let mut known: BTreeMap<Answer<'_>, u32> = BTreeMap::new();
     let mut answer_of_device = Vec::with_capacity(devices.len());
     for request in devices {
-        let decision = told(tidegate_eligibility::decide_plain(snapshot, request, now));
+        let decision = public_decision(tidegate_eligibility::decide_plain(snapshot, request, now));
         let decision = decision.map_err(|none| no_decision_error(none, request.product))?;
         let release = decision.target.and_then(|target| target.release).map(ReleaseId::as_str);
         let bundle = decision.target.map(|target| target.bundle.id.as_str());

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidegate_consensus::{AskRefused, ChangeError, Handle, Member, Target};
+use tidegate_consensus::{ChangeError, Handle, Member, RpcRejection, Target};
 use tidegate_events::Events;
 use tidegate_proto::peer::v1::{self as wire, change};
-use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::limits::PEER_TIMEOUT;
 use tidegate_replica::peer::Router;
 use tidegate_replica::{Replica, RequestError, Result, codec};
 use tokio::time::Instant;
@@ -48,7 +48,7 @@ impl Membership {
         if handle.status().is_member() {
             return Err(ChangeError::AlreadyInitialized { node: handle.node() }.into());
         }
-        let deadline = Instant::now() + PEER_QUESTION_MAX;
+        let deadline = Instant::now() + PEER_TIMEOUT;
         let mut members: Vec<Member> = Vec::new();
         let own = self.peer_addr.clone();
         for peer_addr in std::iter::once(&own).chain(peer_addrs.iter().filter(|addr| **addr != own)) {
@@ -66,7 +66,7 @@ impl Membership {
         members.sort();
         handle.initialize(members.clone()).await?;
         tracing::info!(voters = members.len(), "cluster initialized");
-        self.events.found(handle).await;
+        self.events.initialize_log(handle).await;
         Ok(members)
     }
 
@@ -105,33 +105,33 @@ impl Membership {
     async fn change_on_leader(&self, caller: &Caller, kind: change::Kind) -> Result<u64> {
         let handle = &self.replica.consensus;
         let deadline = Instant::now() + MEMBERSHIP_TIMEOUT;
-        if handle.leadership().borrow().is_here {
+        if handle.leadership().borrow().is_local {
             return self.execute_on_leader(handle, &kind, deadline).await;
         }
         let question = wire::Change { principal: caller.principal.to_string(), kind: Some(kind) };
-        let request = codec::encode_question(wire::question::Kind::Change(question));
-        let answer = handle.ask(Target::Leader, request, deadline).await.map_err(|error| {
-            let error = RequestError::of_ask(&error, "");
+        let request = codec::encode_request(wire::question::Kind::Change(question));
+        let answer = handle.call(Target::Leader, request, deadline).await.map_err(|error| {
+            let error = RequestError::from_peer_error(&error, "");
             if error.code() == "UNKNOWN_OUTCOME" { RequestError::UnknownChange } else { error }
         })?;
-        match codec::decode_answer(&answer) {
+        match codec::decode_response(&answer) {
             Some(wire::answer::Kind::Changed(node)) => Ok(node),
-            Some(wire::answer::Kind::Refused(refused)) => Err(codec::refusal_in(refused, "")),
+            Some(wire::answer::Kind::Refused(refused)) => Err(codec::error_in(refused, "")),
             Some(_) | None => Err(RequestError::UnknownChange),
         }
     }
 
     /// Executes a change that another node forwarded.
-    pub(crate) async fn change_forwarded(&self, change: wire::Change) -> Result<wire::answer::Kind, AskRefused> {
-        let kind = change.kind.ok_or_else(|| AskRefused::Invalid { reason: "no change".to_owned() })?;
+    pub(crate) async fn change_forwarded(&self, change: wire::Change) -> Result<wire::answer::Kind, RpcRejection> {
+        let kind = change.kind.ok_or_else(|| RpcRejection::Invalid { reason: "no change".to_owned() })?;
         let handle = &self.replica.consensus;
         match self.execute_on_leader(handle, &kind, Instant::now() + MEMBERSHIP_TIMEOUT).await {
             Ok(node) => Ok(wire::answer::Kind::Changed(node)),
             Err(RequestError::NoLeader) => {
                 let leader = handle.leadership().borrow().leader;
-                Err(AskRefused::NotLeader { leader })
+                Err(RpcRejection::NotLeader { leader })
             }
-            Err(error) => Ok(wire::answer::Kind::Refused(codec::refusal_out(error))),
+            Err(error) => Ok(wire::answer::Kind::Refused(codec::error_out(error))),
         }
     }
 
@@ -142,13 +142,13 @@ impl Membership {
             && !log.has_voters_of(handle, *node)
         {
             let sentence = "the event log has not applied the last membership change yet".to_owned();
-            return Err(RequestError::Membership { code: "CHANGE_IN_PROGRESS", sentence });
+            return Err(RequestError::Membership { code: "CHANGE_IN_PROGRESS", message: sentence });
         }
         let changed = execute_change(handle, kind, deadline).await?;
         match (log, kind) {
             (Some(log), change::Kind::Promote(node)) if !log.has_voter(*node) => {
                 let sentence = format!("node {node} is a voter, but has not joined the event log yet");
-                Err(RequestError::Membership { code: "NOT_CAUGHT_UP", sentence })
+                Err(RequestError::Membership { code: "NOT_CAUGHT_UP", message: sentence })
             }
             (Some(log), change::Kind::Remove(node)) => {
                 log.remove_member(*node, deadline).await;
@@ -162,7 +162,7 @@ impl Membership {
 async fn execute_change(handle: &Handle, kind: &change::Kind, deadline: Instant) -> Result<u64> {
     match kind {
         change::Kind::AddLearner(peer_addr) => {
-            let member = handle.discover(peer_addr, Instant::now() + PEER_QUESTION_MAX).await?;
+            let member = handle.discover(peer_addr, Instant::now() + PEER_TIMEOUT).await?;
             let node = member.id;
             handle.add_learner(member, deadline).await?;
             tracing::info!(node, %peer_addr, "learner added");

@@ -53,7 +53,7 @@ impl Backends {
     async fn reboots(&self) -> Result<Vec<admin::RebootGroup>> {
         self.events.sync_registers().await?;
         let registers = self.events.records.registers();
-        let groups = registers.beginning(KEY_PREFIX).filter_map(|(key, value)| {
+        let groups = registers.with_prefix(KEY_PREFIX).filter_map(|(key, value)| {
             let group = RebootGroup::decode(value.clone()).ok()?;
             let slots = u32::try_from(fleet_lock::slots(&group)).unwrap_or(u32::MAX);
             let reboots = group.holders.into_iter().map(|holder| admin::Reboot { id: holder.id, since_ms: holder.since_ms });
@@ -94,7 +94,7 @@ impl Backends {
         let key = format!("{KEY_PREFIX}{name}");
         for _ in 0..ATTEMPTS_MAX {
             self.events.sync_registers().await?;
-            let (expected_revision, value) = self.events.records.look_at_registers(|registers| registers.get(&key));
+            let (expected_revision, value) = self.events.records.with_registers(|registers| registers.get(&key));
             let mut group = RebootGroup::decode(value).map_err(|_| RequestError::NotConfirmed)?;
             change(&mut group)?;
             let write = RegisterWrite { key: key.clone(), expected_revision, value: group.encode_to_vec().into() };

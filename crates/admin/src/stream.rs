@@ -17,7 +17,7 @@ pub(crate) struct Responses<T>(mpsc::Sender<T>);
 impl<T> Responses<T> {
     /// Fails if the reader leaves the buffer full for [`STREAM_STALL_TIMEOUT`].
     pub(crate) async fn send(&self, response: T) -> Result<()> {
-        let stalled = |_| RequestError::NotServing { why: "the client stopped reading the stream".to_owned() };
+        let stalled = |_| RequestError::NotServing { reason: "the client stopped reading the stream".to_owned() };
         self.0.send_timeout(response, STREAM_STALL_TIMEOUT).await.map_err(stalled)
     }
 }

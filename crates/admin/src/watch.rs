@@ -94,7 +94,7 @@ impl Cursor {
         let mut versions = self.feed.snapshots.versions();
         loop {
             let (epoch, config_version) = *versions.borrow_and_update();
-            if epoch != self.epoch || !self.feed.snapshots.is_sound() {
+            if epoch != self.epoch || !self.feed.snapshots.is_servable() {
                 return Err(RequestError::Compacted { from: self.at, floor: config_version });
             }
             let batches = self.feed.since(self.at).await?;

@@ -33,8 +33,7 @@ const SAVE_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// A message to a running agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: Control
-pub enum Nudge {
+pub enum Control {
     /// Reload the user's choices.
     Reload,
     /// Stop the payload and exit.
@@ -91,7 +90,7 @@ struct Agent {
 ///
 /// # Errors
 /// The directory is locked or unwritable, or the CA or token file cannot be read.
-pub async fn run(settings: Settings, platform: Platform, mut controls: mpsc::Receiver<Nudge>) -> Result<(), AgentError> {
+pub async fn run(settings: Settings, platform: Platform, mut controls: mpsc::Receiver<Control>) -> Result<(), AgentError> {
     let mut agent = Agent::start(settings, platform).await?;
     loop {
         let is_saved = agent.save();
@@ -106,7 +105,7 @@ pub async fn run(settings: Settings, platform: Platform, mut controls: mpsc::Rec
         if is_saved && agent.is_changed() {
             continue;
         }
-        if agent.wait(&mut controls, is_saved, now).await == Some(Nudge::Stop) {
+        if agent.wait(&mut controls, is_saved, now).await == Some(Control::Stop) {
             agent.stop().await;
             return Ok(());
         }
@@ -387,7 +386,7 @@ impl Agent {
 
     /// Waits for the next event and passes it to the machine. Work due at `ticked_ms` has started; if more has fallen due since,
     /// this returns at once.
-    async fn wait(&mut self, controls: &mut mpsc::Receiver<Nudge>, is_saved: bool, ticked_ms: i64) -> Option<Nudge> {
+    async fn wait(&mut self, controls: &mut mpsc::Receiver<Control>, is_saved: bool, ticked_ms: i64) -> Option<Control> {
         let now = self.now();
         let due = self.machine.due_ms(ticked_ms).saturating_sub(now).max(0);
         let due = Duration::from_millis(due.unsigned_abs());
@@ -398,7 +397,7 @@ impl Agent {
             control = controls.recv() => {
                 let now = self.now();
                 self.apply_choices(now);
-                return Some(control.unwrap_or(Nudge::Stop));
+                return Some(control.unwrap_or(Control::Stop));
             }
             (number, exit) = first_exit(&mut self.payloads) => {
                 let (sha256, running) = self.payloads.swap_remove(number);

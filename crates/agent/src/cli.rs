@@ -14,7 +14,7 @@ use tidegate_platform::Platform;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use crate::agent::{self, Nudge};
+use crate::agent::{self, Control};
 use crate::commands::UserCommand;
 use crate::data_dir::DataDir;
 use crate::error::Error;
@@ -182,9 +182,9 @@ async fn run_agent(run: &RunArguments, arguments: &Arguments, platform: Platform
     let signals = async {
         loop {
             let message = tokio::select! {
-                _ = terminate.recv() => Nudge::Stop,
-                _ = interrupt.recv() => Nudge::Stop,
-                _ = hangup.recv() => Nudge::Reload,
+                _ = terminate.recv() => Control::Stop,
+                _ = interrupt.recv() => Control::Stop,
+                _ = hangup.recv() => Control::Reload,
             };
             if control.send(message).await.is_err() {
                 std::future::pending::<()>().await;

@@ -203,7 +203,7 @@ mod tests {
             signature: None,
             platform: None,
         }];
-        let sent = tidegate_check::CheckAnswer {
+        let sent = tidegate_check::CheckResponse {
             eligible: true,
             reason: tidegate_eligibility::Reason::OfferLatest,
             target_release: Some("r2"),
@@ -234,7 +234,7 @@ mod tests {
         assert_eq!((response.next_eligible_ms(), response.retry_after_s), (Some(1_000), 300));
         assert_eq!((response.artifacts[0].size, response.artifacts[0].url.as_deref()), (3, Some("/app")));
         let nothing =
-            tidegate_check::CheckAnswer { target_release: None, target_bundle: None, version: None, artifacts: &[], ..sent };
+            tidegate_check::CheckResponse { target_release: None, target_bundle: None, version: None, artifacts: &[], ..sent };
         assert_eq!(serde_json::from_str::<CheckResponse>(&nothing.to_json()).unwrap().target(), None);
     }
 

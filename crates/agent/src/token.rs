@@ -30,7 +30,7 @@ pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<HeaderValue, TokenError> {
 }
 
 fn parse(content: &[u8]) -> Option<HeaderValue> {
-    let content = text::of_utf16(content).or_else(|| String::from_utf8(content.to_vec()).ok())?;
+    let content = text::decode_utf16(content).or_else(|| String::from_utf8(content.to_vec()).ok())?;
     let token = content.trim_start_matches('\u{feff}').trim();
     if !token.is_ascii() || !(1..=TOKEN_BYTES_MAX).contains(&token.len()) {
         return None;

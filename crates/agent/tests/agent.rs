@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use tempfile::TempDir;
-use tidegate_agent::agent::{self, AgentError, Nudge};
+use tidegate_agent::agent::{self, AgentError, Control};
 use tidegate_agent::commands::{UserCommand, write};
 use tidegate_agent::data_dir::{DataDir, DataDirError};
 use tidegate_agent::download::Downloads;
@@ -31,7 +31,7 @@ use upstream::{Upstream, nothing};
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The control channel and task of a running agent.
-type Agent = (mpsc::Sender<Nudge>, JoinHandle<Result<(), AgentError>>);
+type Agent = (mpsc::Sender<Control>, JoinHandle<Result<(), AgentError>>);
 
 struct Device {
     temp: TempDir,
@@ -78,12 +78,12 @@ impl Device {
     }
 
     async fn control(&self) {
-        self.agent.as_ref().unwrap().0.send(Nudge::Reload).await.unwrap();
+        self.agent.as_ref().unwrap().0.send(Control::Reload).await.unwrap();
     }
 
     async fn stop(&mut self) {
         let (control, agent) = self.agent.take().unwrap();
-        control.send(Nudge::Stop).await.unwrap();
+        control.send(Control::Stop).await.unwrap();
         agent.await.unwrap().unwrap();
     }
 
@@ -420,7 +420,7 @@ async fn a_full_disk_is_named() {
     let platform = Platform { vfs: Arc::new(vfs.clone()), ..Platform::system() };
     let agent = tokio::spawn(agent::run(device.settings.clone(), platform, controls));
     device.until("it is reported", |device| device.upstream.events().contains(&"failed 1 DISK_FULL".to_owned())).await;
-    control.send(Nudge::Stop).await.unwrap();
+    control.send(Control::Stop).await.unwrap();
     agent.await.unwrap().unwrap();
     assert!(vfs.used() < CAPACITY, "half a file is still there");
 }

@@ -55,7 +55,7 @@ impl Origin for EdgeOrigin {
         &self.scope
     }
 
-    fn present(&self) -> Result<StampedCatalog, FollowError> {
+    fn current_catalog(&self) -> Result<StampedCatalog, FollowError> {
         let published = self.replica.read_local().map_err(refused)?;
         let state = &published.state;
         let stamp = Stamp { config_version: state.config_version(), epoch: state.epoch(), applied_index: state.applied_index() };
@@ -103,7 +103,7 @@ impl Origin for EdgeOrigin {
     }
 
     async fn relay(&self, request: RelayRequest) -> Result<RelayResponse, Status> {
-        Ok(self.gateway.answer_relayed(request.into()).await.into())
+        Ok(self.gateway.handle_relayed(request.into()).await.into())
     }
 
     async fn piece_list(&self, request: FetchPieceListRequest) -> Result<FetchPieceListResponse, Status> {
@@ -127,7 +127,7 @@ impl Origin for EdgeOrigin {
         let message = refused.to_string();
         to_status(match refused {
             FollowError::NotReady => self.replica.not_ready_error(),
-            FollowError::Behind { .. } => RequestError::NotServing { why: message },
+            FollowError::Behind { .. } => RequestError::NotServing { reason: message },
             FollowError::Busy => RequestError::Busy,
             FollowError::Gone { from, floor } => RequestError::Compacted { from, floor },
             FollowError::Field { field, value, rule } => RequestError::field(field, value, rule),

@@ -11,7 +11,7 @@ use http::{HeaderValue, StatusCode};
 use tidegate_admin::limits::PAGE_OBJECTS_MAX;
 use tidegate_admin::{Admin, Caller};
 use tidegate_check::{Problem, json_writer as json};
-use tidegate_events::limits::EVENT_PAGE_DEFAULT;
+use tidegate_events::limits::PAGE_SIZE_DEFAULT;
 use tidegate_events::{Page, write_event_json};
 use tidegate_proto::admin::v1::{Consistency, EventFilter, ListEventsRequest};
 use tidegate_proto::device::v1::InstallEventKind;
@@ -51,7 +51,7 @@ struct EventQuery {
 impl EventQuery {
     fn read(parameters: &[(String, String)]) -> Result<Self> {
         let consistency = Consistency::Linearizable;
-        let mut query = Self { after: None, limit: EVENT_PAGE_DEFAULT, filter: EventFilter::default(), consistency };
+        let mut query = Self { after: None, limit: PAGE_SIZE_DEFAULT, filter: EventFilter::default(), consistency };
         for (name, value) in parameters {
             let wrong = |rule: &str| RequestError::field(name.as_str(), value.as_str(), rule);
             match name.as_str() {

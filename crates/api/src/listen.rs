@@ -61,6 +61,6 @@ pub fn serve(
     let dispatch = Arc::new(Dispatch { admin, metrics, table: routes::table(), services, slots: Semaphore::new(requests_max) });
     let service = tower::service_fn(move |request| Arc::clone(&dispatch).respond(request).map(Ok));
     let shutdown = ShutdownLayer { endless: ENDLESS, closing: stop.clone(), status: || to_status(RequestError::NotReady) };
-    incoming::serve(listener, AdminCalls::new(shutdown.layer(service)), Protocols::Http1Too, connections_max, spawner, stop)
+    incoming::serve(listener, AdminCalls::new(shutdown.layer(service)), Protocols::GrpcAndHttp1, connections_max, spawner, stop)
         .boxed()
 }

@@ -61,7 +61,7 @@ fn bad_field(violation: &FieldViolation) -> pb::bad_request::FieldViolation {
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
-    use tidegate_consensus::{AskError, AskRefused, ChangeError, NotDelivered, ProposeError, ReadError};
+    use tidegate_consensus::{ChangeError, NotDelivered, ProposeError, ReadError, RpcError, RpcRejection};
     use tidegate_machine::Code as MachineCode;
     use tidegate_model::Role;
     use tidegate_proto::types::v1::Rejection;
@@ -138,25 +138,33 @@ mod tests {
     #[test]
     fn what_consensus_says_keeps_definite_apart_from_unknown() {
         let cases: Vec<(RequestError, Code, &str)> = vec![
-            (RequestError::of_proposal(&ProposeError::NotLeader { leader: None }, "q"), Code::Unavailable, "NO_LEADER"),
-            (RequestError::of_proposal(&ProposeError::UnknownOutcome, "q"), Code::Unknown, "UNKNOWN_OUTCOME"),
-            (RequestError::of_proposal(&ProposeError::TooLarge { bytes: 2, max: 1 }, "q"), Code::InvalidArgument, "TOO_LARGE"),
-            (RequestError::of_proposal(&ProposeError::Busy { in_flight: 1, max: 1 }, "q"), Code::ResourceExhausted, "BUSY"),
-            (RequestError::of_proposal(&ProposeError::DiskLow, "q"), Code::ResourceExhausted, "DISK_LOW"),
+            (RequestError::from_propose_error(&ProposeError::NotLeader { leader: None }, "q"), Code::Unavailable, "NO_LEADER"),
+            (RequestError::from_propose_error(&ProposeError::UnknownOutcome, "q"), Code::Unknown, "UNKNOWN_OUTCOME"),
             (
-                RequestError::of_proposal(&ProposeError::ClockSkewed { ahead_ms: 3_000, max_ms: 2_000 }, "q"),
+                RequestError::from_propose_error(&ProposeError::TooLarge { bytes: 2, max: 1 }, "q"),
+                Code::InvalidArgument,
+                "TOO_LARGE",
+            ),
+            (
+                RequestError::from_propose_error(&ProposeError::Busy { in_flight: 1, max: 1 }, "q"),
+                Code::ResourceExhausted,
+                "BUSY",
+            ),
+            (RequestError::from_propose_error(&ProposeError::DiskLow, "q"), Code::ResourceExhausted, "DISK_LOW"),
+            (
+                RequestError::from_propose_error(&ProposeError::ClockSkewed { ahead_ms: 3_000, max_ms: 2_000 }, "q"),
                 Code::Unavailable,
                 "CLOCK_SKEWED",
             ),
-            (RequestError::of_proposal(&ProposeError::Stopped, "q"), Code::Unavailable, "NOT_READY"),
+            (RequestError::from_propose_error(&ProposeError::Stopped, "q"), Code::Unavailable, "NOT_READY"),
             (
-                RequestError::of_ask(&AskError::NotDelivered { reason: NotDelivered::NoLeader }, "q"),
+                RequestError::from_peer_error(&RpcError::NotDelivered { reason: NotDelivered::NoLeader }, "q"),
                 Code::Unavailable,
                 "NO_LEADER",
             ),
-            (RequestError::of_ask(&AskError::Unknown { node: 2 }, "q"), Code::Unknown, "UNKNOWN_OUTCOME"),
+            (RequestError::from_peer_error(&RpcError::Unknown { node: 2 }, "q"), Code::Unknown, "UNKNOWN_OUTCOME"),
             (
-                RequestError::of_ask(&AskError::Refused { node: 2, refused: AskRefused::Busy }, "q"),
+                RequestError::from_peer_error(&RpcError::Refused { node: 2, refused: RpcRejection::Busy }, "q"),
                 Code::ResourceExhausted,
                 "BUSY",
             ),

@@ -10,12 +10,11 @@ use tidegate_model::{ReleaseId, Span, Timestamp, VersionText};
 
 use crate::limits::RETRY_SOON_MS;
 use crate::offer::Offer;
-use crate::response::CheckAnswer;
+use crate::response::CheckResponse;
 use crate::trace::{Trace, TraceLine};
 
 /// Pins a snapshot for one check, with its stop list and proof of freshness.
-// RENAME: SnapshotGuard
-pub trait Held {
+pub trait SnapshotGuard {
     /// The snapshot to decide on.
     fn snapshot(&self) -> &Snapshot;
 
@@ -75,7 +74,7 @@ pub struct Verdict<'s> {
 }
 
 /// Decides one check at `now`.
-pub fn decide<'s>(guard: &'s (impl Held + ?Sized), request: &Request<'_>, now: Timestamp, explain: bool) -> Decided<'s> {
+pub fn decide<'s>(guard: &'s (impl SnapshotGuard + ?Sized), request: &Request<'_>, now: Timestamp, explain: bool) -> Decided<'s> {
     let snapshot = guard.snapshot();
     let mut trace = Trace::default();
     let decision = if explain {
@@ -88,7 +87,12 @@ pub fn decide<'s>(guard: &'s (impl Held + ?Sized), request: &Request<'_>, now: T
 }
 
 /// Decides a query of another updater's protocol at `now`. This is the only source of an [`Offer`].
-pub fn decide_query<'s>(guard: &'s (impl Held + ?Sized), request: &Request<'_>, query: Query<'_>, now: Timestamp) -> Verdict<'s> {
+pub fn decide_query<'s>(
+    guard: &'s (impl SnapshotGuard + ?Sized),
+    request: &Request<'_>,
+    query: Query<'_>,
+    now: Timestamp,
+) -> Verdict<'s> {
     let decision = tidegate_eligibility::decide_query(guard.snapshot(), request, query, now);
     let decided = conclude(guard, request.product, decision, Vec::new(), now);
     let decision = decided.stale_refusal().unwrap_or(decided.decision).public();
@@ -101,7 +105,7 @@ pub fn decide_query<'s>(guard: &'s (impl Held + ?Sized), request: &Request<'_>, 
 
 /// Applies the stop list, and then reads the snapshot's age.
 fn conclude<'s>(
-    guard: &(impl Held + ?Sized),
+    guard: &(impl SnapshotGuard + ?Sized),
     product: &str,
     decision: Decision<'s>,
     trace: Vec<Entry<'s>>,
@@ -115,7 +119,7 @@ fn conclude<'s>(
 }
 
 /// The tighter of the process's and the product's staleness bounds.
-pub(crate) fn staleness_bound(guard: &(impl Held + ?Sized), product: &str) -> Option<Duration> {
+pub(crate) fn staleness_bound(guard: &(impl SnapshotGuard + ?Sized), product: &str) -> Option<Duration> {
     let product_bound = guard.snapshot().product(product).and_then(|product| product.max_staleness);
     let product_bound = product_bound.map_or(Duration::MAX, |bound| Duration::from_millis(bound.as_millis()));
     guard.max_staleness().map(|bound| bound.min(product_bound))
@@ -127,7 +131,7 @@ pub(crate) fn exceeds(staleness: Option<Duration>, bound: Option<Duration>) -> b
 }
 
 /// Applies the stop list, which can only deny.
-fn apply_stops<'s>(guard: &(impl Held + ?Sized), decision: Decision<'s>) -> Decision<'s> {
+fn apply_stops<'s>(guard: &(impl SnapshotGuard + ?Sized), decision: Decision<'s>) -> Decision<'s> {
     let Some(target) = decision.target else { return decision };
     match guard.stopped(target.release.map(ReleaseId::as_str), target.bundle.id.as_str()) {
         None => decision,
@@ -154,18 +158,17 @@ impl<'s> Decided<'s> {
     ///
     /// # Errors
     /// See [`NoDecision`].
-    // RENAME: response
-    pub fn answer<'a>(
+    pub fn response<'a>(
         &'a self,
         node: &'a str,
         nonce: Option<&'a str>,
         retry_after_s: impl FnOnce(Span) -> u64,
-    ) -> Result<CheckAnswer<'a>, NoDecision> {
+    ) -> Result<CheckResponse<'a>, NoDecision> {
         // The trace of a decision that is withheld would only mislead.
         let (decision, trace) = self.stale_refusal().map_or((self.decision, self.trace.as_slice()), |refusal| (refusal, &[]));
-        let decision = told(decision)?;
+        let decision = public_decision(decision)?;
         let target = decision.target.as_ref();
-        Ok(CheckAnswer {
+        Ok(CheckResponse {
             eligible: decision.is_offer(),
             reason: decision.reason,
             target_release: target.and_then(|target| target.release).map(ReleaseId::as_str),
@@ -177,7 +180,7 @@ impl<'s> Decided<'s> {
             source: decision.source.map(Source::as_str),
             config_version: self.stamp.config_version,
             epoch: self.stamp.epoch,
-            staleness_ms: self.staleness.map(whole_ms),
+            staleness_ms: self.staleness.map(ceil_ms),
             node,
             retry_after_s: retry_after_s(decision.retry_after),
             next_eligible_at: decision.next_eligible_at,
@@ -193,8 +196,7 @@ impl<'s> Decided<'s> {
 ///
 /// # Errors
 /// The reason code is an error, not a decision.
-// RENAME: public_decision
-pub fn told(decision: Decision<'_>) -> Result<Decision<'_>, NoDecision> {
+pub fn public_decision(decision: Decision<'_>) -> Result<Decision<'_>, NoDecision> {
     match decision.reason {
         Reason::InvalidRequest => Err(NoDecision::InvalidRequest),
         Reason::UnknownProduct => Err(NoDecision::UnknownProduct),
@@ -218,7 +220,6 @@ fn denied(decision: Decision<'_>, reason: Reason) -> Decision<'_> {
 
 /// Rounds up to milliseconds, so that a response never understates its age.
 #[must_use]
-// RENAME: ceil_ms
-pub fn whole_ms(age: Duration) -> u64 {
+pub fn ceil_ms(age: Duration) -> u64 {
     u64::try_from(age.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }

@@ -3,7 +3,7 @@
 use tidegate_eligibility::{FeedCandidate, FeedKind, Phasing, Reason, Snapshot};
 use tidegate_model::{Bundle, Cohort, Release, Timestamp};
 
-use crate::decide::{Held, exceeds, staleness_bound};
+use crate::decide::{SnapshotGuard, exceeds, staleness_bound};
 
 /// The releases that a cohort offers to any reader. As with [`crate::Offer`], only a decision creates one.
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ pub struct FeedEntry<'s> {
 
 impl<'s> Feed<'s> {
     /// Decides the feed for one request. It is empty if the snapshot is too old.
-    pub fn decide(guard: &'s (impl Held + ?Sized), cohort: &'s Cohort, now: Timestamp) -> Self {
+    pub fn decide(guard: &'s (impl SnapshotGuard + ?Sized), cohort: &'s Cohort, now: Timestamp) -> Self {
         let mut feed = Self::of(guard.snapshot(), cohort, FeedKind::Live, now);
         feed.entries.retain(|entry| guard.stopped(Some(entry.release.id.as_str()), entry.bundle.id.as_str()).is_none());
         let bound = staleness_bound(guard, cohort.product.as_str());

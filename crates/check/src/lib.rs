@@ -24,13 +24,13 @@ mod value;
 #[cfg(test)]
 mod tests;
 
-pub use decide::{Decided, Held, NoDecision, Stop, Verdict, decide, decide_query, told, whole_ms};
+pub use decide::{Decided, NoDecision, SnapshotGuard, Stop, Verdict, ceil_ms, decide, decide_query, public_decision};
 pub use feed::{Feed, FeedEntry};
 pub use json_request::request_from_json;
 pub use offer::{Offer, absolute_urls};
 pub use problem::{Problem, ProblemField};
 pub use query::request_from_query;
 pub use request::{BadRequest, BorrowedRequest, CheckRequest};
-pub use response::CheckAnswer;
+pub use response::CheckResponse;
 pub use tidegate_eligibility::{Mode, Query, RequiredReleases, is_newer};
 pub use trace::TraceLine;

@@ -8,8 +8,7 @@ use crate::trace::TraceLine;
 
 /// The response to a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: CheckResponse
-pub struct CheckAnswer<'a> {
+pub struct CheckResponse<'a> {
     /// Whether there is an offer.
     pub eligible: bool,
     /// Reason code.
@@ -50,7 +49,7 @@ pub struct CheckAnswer<'a> {
     pub trace: Vec<TraceLine>,
 }
 
-impl CheckAnswer<'_> {
+impl CheckResponse<'_> {
     /// Encodes all fields; `hypothetical` only when true.
     #[must_use]
     pub fn to_json(&self) -> String {

@@ -223,8 +223,8 @@ fn bad_queries_are_refused() {
         INVALID_REQUEST: security_epoch: must not appear twice: "securityEpoch" and "security_epoch" are the same field"#]].assert_eq(&lines.join("\n"));
 }
 
-fn offer(artifacts: &[Artifact], trace: Vec<TraceLine>) -> CheckAnswer<'_> {
-    CheckAnswer {
+fn offer(artifacts: &[Artifact], trace: Vec<TraceLine>) -> CheckResponse<'_> {
+    CheckResponse {
         eligible: true,
         reason: Reason::OfferLatest,
         target_release: Some("r5"),
@@ -306,12 +306,12 @@ fn answers_are_json_with_all_fields() {
     .assert_eq(&format!("{json:#}\n"));
     assert_eq!(json["nonce"], "q\"1\n\u{1}ü");
     let hypothetical: Value =
-        serde_json::from_str(&CheckAnswer { hypothetical: true, ..answer.clone() }.to_json()).expect("an answer is JSON");
+        serde_json::from_str(&CheckResponse { hypothetical: true, ..answer.clone() }.to_json()).expect("an answer is JSON");
     assert_eq!(hypothetical["hypothetical"], true);
     let mut decision = String::new();
     answer.write_decision(&mut decision);
     let mut elsewhere = String::new();
-    CheckAnswer { node: "3", staleness_ms: None, retry_after_s: 311, nonce: None, ..answer }.write_decision(&mut elsewhere);
+    CheckResponse { node: "3", staleness_ms: None, retry_after_s: 311, nonce: None, ..answer }.write_decision(&mut elsewhere);
     assert_eq!(decision, elsewhere, "the decision's bytes do not depend on who answers when");
 }
 

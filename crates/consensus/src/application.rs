@@ -18,8 +18,7 @@ pub trait Application: Send + 'static {
 
     /// Whether the next publication may take tens of milliseconds or more. It then runs on its own thread, so that heartbeats
     /// continue.
-    // RENAME: is_publish_slow
-    fn is_publishing_long(&self) -> bool {
+    fn is_publish_slow(&self) -> bool {
         false
     }
 

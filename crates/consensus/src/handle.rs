@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::recovery::{Recovering, Recovery};
-use crate::rpc::{AskError, Target};
+use crate::rpc::{RpcError, Target};
 use crate::status::{Counters, Leadership, Member, Status};
 
 /// How a proposal is treated when the disk is nearly full, and how soon the others learn that it is committed.
@@ -163,8 +163,7 @@ pub enum ChangeError {
     UnknownOutcome,
     /// The transfer did not take place before the deadline; this node may still lead.
     #[error("the leadership transfer timed out")]
-    // RENAME: TransferFailed
-    NotTakenOver,
+    TransferFailed,
     /// The node is shutting down or has failed.
     #[error("the node has stopped")]
     Stopped,
@@ -205,7 +204,7 @@ pub(crate) trait Port: Send + Sync + 'static {
         deadline: Instant,
     ) -> BoxFuture<'static, Result<Proposed, ProposeError>>;
     fn read_index(&self, deadline: Instant) -> BoxFuture<'static, Result<u64, ReadError>>;
-    fn call(&self, target: Target, request: Bytes, deadline: Instant) -> BoxFuture<'static, Result<Bytes, AskError>>;
+    fn call(&self, target: Target, request: Bytes, deadline: Instant) -> BoxFuture<'static, Result<Bytes, RpcError>>;
     fn discover(&self, peer_addr: String, deadline: Instant) -> BoxFuture<'static, Result<Member, DiscoverError>>;
     fn initialize(&self, members: Vec<Member>) -> BoxFuture<'static, Result<(), ChangeError>>;
     fn add_learner(&self, member: Member, deadline: Instant) -> BoxFuture<'static, Result<(), ChangeError>>;
@@ -227,7 +226,7 @@ impl Handle {
     }
 
     /// Proposes `payload` as one log entry and waits until it is committed, applied and published here. Works on the
-    /// leader only; elsewhere use [`ask`](Self::ask) to hand the request to the leader's server.
+    /// leader only; elsewhere use [`call`](Self::call) to hand the request to the leader's server.
     ///
     /// # Errors
     /// See [`ProposeError`]; after [`ProposeError::UnknownOutcome`] only an idempotent request may be sent again.
@@ -244,12 +243,11 @@ impl Handle {
         self.port.read_index(deadline).await
     }
 
-    /// Sends `request` once to the [`AskHandler`](crate::AskHandler) of a node.
+    /// Sends `request` once to the [`RpcHandler`](crate::RpcHandler) of a node.
     ///
     /// # Errors
-    /// [`AskError`] distinguishes "not executed" from "unknown".
-    // RENAME: call
-    pub async fn ask(&self, target: Target, request: Bytes, deadline: Instant) -> Result<Bytes, AskError> {
+    /// [`RpcError`] distinguishes "not executed" from "unknown".
+    pub async fn call(&self, target: Target, request: Bytes, deadline: Instant) -> Result<Bytes, RpcError> {
         self.port.call(target, request, deadline).await
     }
 
@@ -327,8 +325,7 @@ impl Handle {
     }
 
     /// Sets the reason why this node serves no checks, which peers show in their status. `None` means ready.
-    // RENAME: set_unready
-    pub fn declare(&self, unready: Option<String>) {
+    pub fn set_unready(&self, unready: Option<String>) {
         self.port.declare(unready);
     }
 

@@ -25,7 +25,7 @@ pub use application::{Application, Frozen, InstallError};
 pub use fault::Fault;
 pub use handle::{ChangeError, DiscoverError, Handle, Priority, ProposeError, Proposed, ReadError};
 pub use recovery::Recovering;
-pub use rpc::{AskError, AskHandler, AskRefused, NotDelivered, Target};
+pub use rpc::{NotDelivered, RpcError, RpcHandler, RpcRejection, Target};
 pub use service::{Service, StartError, Starting};
 pub use settings::{Retention, Settings, SettingsError, Timing};
 pub use status::{ClockAlarm, Counters, Leadership, Member, MemberKind, MemberStatus, Presence, Role, Status};

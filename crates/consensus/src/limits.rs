@@ -14,8 +14,7 @@ pub const REPLICATION_BYTES_MAX: u64 = 1024 * 1024;
 pub const PEER_MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Largest application RPC message. A larger request is not delivered; a larger response becomes an error.
-// RENAME: RPC_BYTES_MAX
-pub const ASK_BYTES_MAX: usize = 2 * 1024 * 1024;
+pub const RPC_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 /// Retired member ids, which are never reused. At the limit no member can be removed.
 pub const RETIRED_MAX: usize = 10_000;
@@ -24,8 +23,7 @@ pub const RETIRED_MAX: usize = 10_000;
 pub const PROPOSALS_IN_FLIGHT_MAX: usize = 4_096;
 
 /// Application RPCs in flight per node, in each direction. More are rejected as `Busy`.
-// RENAME: RPCS_IN_FLIGHT_MAX
-pub const ASKS_IN_FLIGHT_MAX: usize = 1_024;
+pub const RPCS_IN_FLIGHT_MAX: usize = 1_024;
 
 /// Read barriers waiting on one node. Beyond it they are refused as `Busy`.
 pub const READS_IN_FLIGHT_MAX: usize = 4_096;
@@ -92,8 +90,7 @@ pub const PEER_CONNECTIONS_MAX: usize = 256;
 pub const PEER_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Longest wait for tasks to end in a shutdown; then they are abandoned.
-// RENAME: SHUTDOWN_TIMEOUT
-pub const SHUTDOWN_MAX: Duration = Duration::from_secs(10);
+pub const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Consecutive calls without a response after which a link reconnects.
 pub const LINK_MISSES_MAX: u32 = 3;
@@ -142,5 +139,4 @@ pub const PROBE_TIMEOUT: Duration = Duration::from_millis(800);
 pub const SNAPSHOT_INSTALL_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// Timeout of the leadership transfer at shutdown. Then the others hold an election.
-// RENAME: HANDOVER_TIMEOUT
-pub const HANDOVER_MAX: Duration = Duration::from_secs(2);
+pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);

@@ -1,6 +1,6 @@
 //! Offline access to a data directory: replaying it, and bootstrapping a new epoch.
 //!
-//! Start with [`Folder::open`] and [`found`]. A new epoch has one voter and a snapshot, after which its log starts. Terms
+//! Start with [`OfflineStore::open`] and [`bootstrap`]. A new epoch has one voter and a snapshot, after which its log starts. Terms
 //! restart, because calls from earlier epochs are rejected.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,8 +43,7 @@ pub enum OfflineError {
     Install(#[from] InstallError),
     /// The log or a snapshot holds something that this build cannot read.
     #[error("{what} cannot be decoded: {reason}")]
-    // RENAME: Undecodable
-    NotUnderstood {
+    Undecodable {
         /// Which part.
         what: String,
         /// What is wrong with it.
@@ -78,14 +77,13 @@ pub struct OfflineState {
 
 /// The locked data directory of a stopped node.
 #[derive(Debug)]
-// RENAME: OfflineStore
-pub struct Folder {
+pub struct OfflineStore {
     data_dir: store::DataDir,
     identity: store::Identity,
     epoch: u64,
 }
 
-impl Folder {
+impl OfflineStore {
     /// Opens and locks the directory.
     ///
     /// # Errors
@@ -186,7 +184,7 @@ fn replay_log(
 
 fn undecodable(what: &impl std::fmt::Display) -> impl FnOnce(CodecError) -> OfflineError {
     let what = what.to_string();
-    move |error| OfflineError::NotUnderstood { what, reason: error.to_string() }
+    move |error| OfflineError::Undecodable { what, reason: error.to_string() }
 }
 
 /// Initializes the empty data directory of `settings` as the only voter of its epoch, with `state` at `index`. After a crash the
@@ -194,8 +192,7 @@ fn undecodable(what: &impl std::fmt::Display) -> impl FnOnce(CodecError) -> Offl
 ///
 /// # Errors
 /// The directory is already initialized, or a write failed.
-// RENAME: bootstrap
-pub fn found(settings: &Settings, platform: &Platform, index: u64, state: &dyn Frozen) -> Result<Member, OfflineError> {
+pub fn bootstrap(settings: &Settings, platform: &Platform, index: u64, state: &dyn Frozen) -> Result<Member, OfflineError> {
     settings.validate()?;
     let mut uuid = [0; 16];
     platform.random.fill(&mut uuid);

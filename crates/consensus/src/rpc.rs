@@ -1,21 +1,19 @@
-//! Application RPCs between nodes: opaque bytes, served by an [`AskHandler`].
+//! Application RPCs between nodes: opaque bytes, served by an [`RpcHandler`].
 //!
 //! Used for forwarding to the leader and for peer queries. Delivery is at most once.
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
-/// Serves requests sent with [`Handle::ask`](crate::Handle::ask).
-// RENAME: RpcHandler
-pub trait AskHandler: Send + Sync + 'static {
+/// Serves requests sent with [`Handle::call`](crate::Handle::call).
+pub trait RpcHandler: Send + Sync + 'static {
     /// Handles a request from member `from`. The future is dropped if the caller cancels.
-    fn handle(&self, from: u64, request: Bytes) -> BoxFuture<'static, Result<Bytes, AskRefused>>;
+    fn handle(&self, from: u64, request: Bytes) -> BoxFuture<'static, Result<Bytes, RpcRejection>>;
 }
 
 /// The handler definitely did not execute the request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-// RENAME: RpcRejection
-pub enum AskRefused {
+pub enum RpcRejection {
     /// This node is not (or no longer) the leader and nothing was done.
     #[error("not the leader")]
     NotLeader {
@@ -44,8 +42,7 @@ pub enum Target {
 
 /// Why an RPC has no response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-// RENAME: RpcError
-pub enum AskError {
+pub enum RpcError {
     /// The request was definitely not delivered.
     #[error("the request was not delivered: {reason}")]
     NotDelivered {
@@ -59,7 +56,7 @@ pub enum AskError {
         node: u64,
         /// Why.
         #[source]
-        refused: AskRefused,
+        refused: RpcRejection,
     },
     /// The connection broke or the deadline passed after the request had left: it may have been executed.
     #[error("no response from node {node}: the request may or may not have been executed")]

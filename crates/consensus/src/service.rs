@@ -39,7 +39,7 @@ use crate::peer::peers::Peers;
 use crate::peer::route::{Gate, Identity};
 use crate::peer::server;
 use crate::recovery::{Recovery, StartupLog};
-use crate::rpc::AskHandler;
+use crate::rpc::RpcHandler;
 use crate::runtime::{Production, Runtime};
 use crate::settings::{Settings, SettingsError};
 use crate::status::Member;
@@ -122,7 +122,7 @@ impl Service {
     ///
     /// # Errors
     /// See [`StartError`]; nothing keeps running.
-    pub fn start(settings: Settings, platform: Platform, application: impl Application, rpcs: Arc<dyn AskHandler>) -> Starting {
+    pub fn start(settings: Settings, platform: Platform, application: impl Application, rpcs: Arc<dyn RpcHandler>) -> Starting {
         let (faults, log_options) = (Faults::default(), store::LogOptions::production());
         Startup { settings, platform, rpcs, faults, log_options }.in_production(Box::new(application))
     }
@@ -133,7 +133,7 @@ impl Service {
         settings: Settings,
         platform: Platform,
         application: impl Application,
-        rpcs: Arc<dyn AskHandler>,
+        rpcs: Arc<dyn RpcHandler>,
         freshness: Option<crate::freshness::Sabotage>,
         log: Option<store::Sabotage>,
     ) -> Starting {
@@ -150,7 +150,7 @@ impl Service {
         settings: Settings,
         platform: Platform,
         application: impl Application,
-        rpcs: Arc<dyn AskHandler>,
+        rpcs: Arc<dyn RpcHandler>,
         freshness: Option<crate::freshness::Sabotage>,
         log: Option<store::Sabotage>,
     ) -> Result<Self, StartError> {
@@ -181,12 +181,12 @@ impl Service {
     }
 
     /// Stops: hands leadership over if it is here, refuses new calls, ends all tasks. What was acknowledged is durable
-    /// already. Takes at most [`SHUTDOWN_MAX`](limits::SHUTDOWN_MAX).
+    /// already. Takes at most [`SHUTDOWN_TIMEOUT`](limits::SHUTDOWN_TIMEOUT).
     pub async fn shutdown(self) {
-        let deadline = Instant::now() + limits::SHUTDOWN_MAX;
-        if self.handle.leadership().borrow().is_here && !self.health.is_stopped() {
+        let deadline = Instant::now() + limits::SHUTDOWN_TIMEOUT;
+        if self.handle.leadership().borrow().is_local && !self.health.is_stopped() {
             // Without a successor this node leads until it is gone.
-            let _ = self.handle.transfer_leader(None, Instant::now() + limits::HANDOVER_MAX).await;
+            let _ = self.handle.transfer_leader(None, Instant::now() + limits::HANDOVER_TIMEOUT).await;
         }
         self.health.stop();
         let mut log_ended = self.log_ended;
@@ -206,7 +206,7 @@ impl Service {
 struct Startup {
     settings: Settings,
     platform: Platform,
-    rpcs: Arc<dyn AskHandler>,
+    rpcs: Arc<dyn RpcHandler>,
     faults: Faults,
     log_options: store::LogOptions,
 }
@@ -382,7 +382,7 @@ impl Startup {
             slots: Slots {
                 proposals: Semaphore::new(limits::PROPOSALS_IN_FLIGHT_MAX),
                 reads: Semaphore::new(limits::READS_IN_FLIGHT_MAX),
-                rpcs: Semaphore::new(limits::ASKS_IN_FLIGHT_MAX),
+                rpcs: Semaphore::new(limits::RPCS_IN_FLIGHT_MAX),
             },
             election_max: self.settings.timing.election_max,
             supported_version: self.settings.supported_version,
@@ -401,7 +401,7 @@ impl Startup {
             receiver: Arc::new(Receiver::new(files, Arc::clone(spawner))),
             rpcs: Arc::clone(&self.rpcs),
             installer: Installer::new(core.raft.clone()),
-            rpc_slots: Semaphore::new(limits::ASKS_IN_FLIGHT_MAX),
+            rpc_slots: Semaphore::new(limits::RPCS_IN_FLIGHT_MAX),
             random: Arc::clone(&self.platform.random),
             supported_version: self.settings.supported_version,
         });
@@ -448,7 +448,7 @@ async fn persist_commits<Rt: Runtime>(core: Arc<Core<Rt>>) {
             is_there = publication => if !is_there { return },
         }
         if let Some(log) = core.log.load().as_ref() {
-            log.store().write_waiting();
+            log.store().flush_queued();
         }
     }
 }

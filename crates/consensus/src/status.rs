@@ -71,13 +71,11 @@ pub struct MemberStatus {
     /// How far its wall clock is ahead of this node's, from its last probe.
     pub wall_offset_ms: Option<i64>,
     /// Time since the last probe or probe response from it.
-    // RENAME: last_contact_age
-    pub heard_ago: Option<Duration>,
+    pub last_contact_age: Option<Duration>,
     /// Its reachability.
     pub presence: Presence,
     /// Why it is away, or up but not serving checks.
-    // RENAME: reason
-    pub why: Option<String>,
+    pub reason: Option<String>,
 }
 
 /// One node's view of the cluster.
@@ -138,8 +136,7 @@ pub struct Leadership {
     /// Leader of that term, where known.
     pub leader: Option<u64>,
     /// Whether that is this node.
-    // RENAME: is_local
-    pub is_here: bool,
+    pub is_local: bool,
 }
 
 /// Counters since start. They only grow; names and help texts belong to the server's metric list.

@@ -7,7 +7,7 @@ use crate::support;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tidegate_consensus::{AskError, ChangeError, MemberKind, NotDelivered, Priority, ProposeError, Retention, Target, limits};
+use tidegate_consensus::{ChangeError, MemberKind, NotDelivered, Priority, ProposeError, Retention, RpcError, Target, limits};
 use tidegate_platform::{Clock as _, SystemClock};
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::peer::v1::peer_service_client::PeerServiceClient;
@@ -271,16 +271,16 @@ async fn rpcs_are_delivered_or_fail_as_not_delivered() {
     let caller = cluster.handle(others[0]);
     // Two of three may agree on a leader before the third has heard of it.
     eventually("the asker knows the leader", 10, async || (caller.status().leader == Some(leader)).then_some(())).await;
-    let response = caller.ask(Target::Leader, Bytes::from_static(b"hello"), in_secs(5)).await.unwrap();
+    let response = caller.call(Target::Leader, Bytes::from_static(b"hello"), in_secs(5)).await.unwrap();
     assert_eq!(response, format!("{leader} heard {}: hello", others[0]));
-    let here = caller.ask(Target::Node(others[0]), Bytes::from_static(b"me"), in_secs(5)).await.unwrap();
+    let here = caller.call(Target::Node(others[0]), Bytes::from_static(b"me"), in_secs(5)).await.unwrap();
     assert_eq!(here, format!("{0} heard {0}: me", others[0]));
-    let stranger = caller.ask(Target::Node(9), Bytes::new(), in_secs(5)).await.unwrap_err();
-    assert_eq!(stranger, AskError::NotDelivered { reason: NotDelivered::NoMember { node: 9 } });
+    let stranger = caller.call(Target::Node(9), Bytes::new(), in_secs(5)).await.unwrap_err();
+    assert_eq!(stranger, RpcError::NotDelivered { reason: NotDelivered::NoMember { node: 9 } });
     cluster.stop(others[1]).await;
     let down = eventually("the connection is gone", 10, async || {
-        match caller.ask(Target::Node(others[1]), Bytes::new(), in_secs(2)).await {
-            Err(AskError::NotDelivered { reason }) => Some(reason),
+        match caller.call(Target::Node(others[1]), Bytes::new(), in_secs(2)).await {
+            Err(RpcError::NotDelivered { reason }) => Some(reason),
             Ok(_) | Err(_) => None,
         }
     })
@@ -349,9 +349,9 @@ async fn nodes_that_connected_to_the_wrong_peers_recover_when_the_names_are_corr
     for id in 1..=3 {
         cluster.start(id).await;
     }
-    let ask = async |from: u64| cluster.handle(from).ask(Target::Node(from % 3 + 1), numbered(0), in_secs(5)).await;
+    let ask = async |from: u64| cluster.handle(from).call(Target::Node(from % 3 + 1), numbered(0), in_secs(5)).await;
     for id in 1..=3 {
-        assert_eq!(ask(id).await, Err(AskError::NotDelivered { reason: NotDelivered::Identity { node: id % 3 + 1 } }));
+        assert_eq!(ask(id).await, Err(RpcError::NotDelivered { reason: NotDelivered::Identity { node: id % 3 + 1 } }));
         eventually("misdirected votes", 15, async || (cluster.handle(id).counters().peer_calls_refused > 2).then_some(())).await;
     }
     cluster.wires.redirect([]);

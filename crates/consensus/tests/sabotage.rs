@@ -25,7 +25,7 @@ async fn alone(log_sabotage: Option<Sabotage>) -> (Cluster, Disk) {
     cluster.add(1).await;
     let member = cluster.discover(cluster.nodes[&1].port).await;
     cluster.handle(1).initialize(vec![member]).await.unwrap();
-    eventually("it leads", 15, async || cluster.handle(1).leadership().borrow().is_here.then_some(())).await;
+    eventually("it leads", 15, async || cluster.handle(1).leadership().borrow().is_local.then_some(())).await;
     (cluster, disk)
 }
 

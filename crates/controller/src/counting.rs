@@ -168,7 +168,7 @@ impl<'a> Counting<'a> {
     /// Counts a failure for the device's site; true if that exceeds the hourly cap.
     fn exceeds_site_cap(&mut self, known: &Known<'_>, trial: &Trial) -> bool {
         let site = self.gate.and_then(|gate| gate.site.as_deref()).and_then(|name| known.attribute(name));
-        let Some((site, at)) = site.zip(trial.heard_at) else { return false };
+        let Some((site, at)) = site.zip(trial.reported_at) else { return false };
         let hour = at.since(Timestamp::from_millis(0)).as_millis() / 3_600_000;
         let failures = self.site_failures.entry((site.to_owned(), hour)).or_default();
         *failures += 1;

@@ -92,7 +92,7 @@ fn counter<'c>(counts: &'c mut OutcomeCounts, trial: Option<&Trial>, is_silent: 
         Some(Ending::Failed) => &mut counts.failed,
         Some(Ending::RolledBack) => &mut counts.rolled_back,
         None if is_silent => &mut counts.silent,
-        None => match trial.filter(|trial| trial.heard_at.is_some()) {
+        None => match trial.filter(|trial| trial.reported_at.is_some()) {
             None => &mut counts.offered,
             Some(trial) if trial.is_downloading => &mut counts.downloading,
             Some(_) => &mut counts.installing,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tidegate_machine::State;
-use tidegate_machine::settings::KEPT_EVIDENCE;
+use tidegate_machine::settings::STORED_EVIDENCE;
 use tidegate_model::{
     Catalog, CohortId, Command, ProductId, Release, RolloutState, StageState, StepAction, Stored, Timestamp, Version,
 };
@@ -88,7 +88,7 @@ impl<'a> Round<'a> {
             reports,
             now,
             freezes: Freezes::of(state.catalog(), state.log_time()),
-            stores_evidence: state.settings().cluster_version >= KEPT_EVIDENCE,
+            stores_evidence: state.settings().cluster_version >= STORED_EVIDENCE,
         }
     }
 

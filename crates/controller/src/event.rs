@@ -175,8 +175,7 @@ impl Ending {
 
 /// The result of ingesting an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: IngestResult
-pub enum Intake {
+pub enum IngestResult {
     /// It counts for the stage that is open.
     Counted,
     /// It was already ingested.

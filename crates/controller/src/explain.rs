@@ -10,7 +10,7 @@ use crate::due::Round;
 use crate::fleet::Fleets;
 use crate::gate::{Failure, Verdict};
 use crate::gate_counts::{Counts, GateCounts, StageCounts};
-use crate::health::{Health, Troubles};
+use crate::health::{CrashStats, Health};
 use crate::isolation;
 use crate::judge::{self, MORE_CRASHES, MORE_SILENT, NEW_PROBLEM};
 use crate::rollout_view::RolloutView;
@@ -44,8 +44,7 @@ pub struct Progress {
     /// Current outcomes, by the stage in which each device started.
     pub stages: Vec<StageProgress>,
     /// Reported crashes, restarts and uptime.
-    // RENAME: crash_stats
-    pub troubles: Troubles,
+    pub crash_stats: CrashStats,
 }
 
 /// The outcomes of a stage.
@@ -100,7 +99,7 @@ pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timesta
         next_at,
         waits: Vec::new(),
         stages: stages(health, &view),
-        troubles: health.troubles(release).cloned().unwrap_or_default(),
+        crash_stats: health.crash_stats(release).cloned().unwrap_or_default(),
     };
     progress.waits = waits(&round, health, &view, &progress, &counted.stage);
     progress.waits.extend(

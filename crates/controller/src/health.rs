@@ -25,12 +25,12 @@ use tidegate_model::{
 };
 
 pub use self::attribution::Attribution;
-pub use self::crashes::Troubles;
-pub use self::running::ToldRelease;
+pub use self::crashes::CrashStats;
+pub use self::running::ReportedRelease;
 pub(crate) use self::seen::{Seen, SeenFacts};
 pub use self::version_counts::VersionChange;
 
-use crate::event::{Event, EventKind, Intake, Sighting};
+use crate::event::{Event, EventKind, IngestResult, Sighting};
 use crate::health::codes::Reports;
 use crate::health::crashes::CrashComparison;
 use crate::health::ids::SeenIds;
@@ -114,8 +114,7 @@ impl Health {
     }
 
     /// Records a sighting.
-    // RENAME: record_sighting
-    pub fn sight(&mut self, sighting: &Sighting, at: Timestamp) {
+    pub fn record_sighting(&mut self, sighting: &Sighting, at: Timestamp) {
         let facts = SeenFacts::of(sighting);
         self.upsert_seen(&sighting.product, &sighting.device, at, Some(facts), SeenFacts::default);
         self.record_running(&sighting.product, &sighting.device, sighting.runs.as_ref(), at);
@@ -127,8 +126,7 @@ impl Health {
 
     /// Whether a sighting is worth recording: the device is new, has changed, or was not seen for `interval_ms`.
     #[must_use]
-    // RENAME: is_informative
-    pub fn is_news(&self, sighting: &Sighting, at: Timestamp, interval_ms: u64) -> bool {
+    pub fn is_informative(&self, sighting: &Sighting, at: Timestamp, interval_ms: u64) -> bool {
         let known = self.seen.get(&sighting.product).and_then(|devices| devices.get(&sighting.device));
         known.is_none_or(|seen| {
             let runs_another = sighting.runs.is_some() && sighting.runs != seen.runs;
@@ -142,8 +140,7 @@ impl Health {
 
     /// Applies catalog changes, in log order. A registration counts as a sighting, and an acknowledgement is ordered relative to
     /// events of the same instant. Without these calls, registered devices always count as seen and timestamps decide.
-    // RENAME: apply_changes
-    pub fn learn(&mut self, changes: &[CatalogChange], at: Timestamp) {
+    pub fn apply_changes(&mut self, changes: &[CatalogChange], at: Timestamp) {
         for change in changes {
             match change {
                 CatalogChange::Put(Object::Device(device)) => {
@@ -180,8 +177,7 @@ impl Health {
     }
 
     /// Ingests an event for the stage that is open at `at`. Its cell is determined later, from the device's current attributes.
-    // RENAME: ingest
-    pub fn take_in(&mut self, catalog: &Catalog, event: &Event, at: Timestamp) -> Intake {
+    pub fn ingest(&mut self, catalog: &Catalog, event: &Event, at: Timestamp) -> IngestResult {
         if self.is_full() {
             let finished = self.finished(catalog);
             self.forget(&finished);
@@ -190,9 +186,9 @@ impl Health {
     }
 
     /// Ingests an event that is already attributed.
-    pub fn record(&mut self, event: &Event, about: Option<&Attribution>, at: Timestamp) -> Intake {
+    pub fn record(&mut self, event: &Event, about: Option<&Attribution>, at: Timestamp) -> IngestResult {
         if !self.ids.note(&event.product, &event.event_id, at) {
-            return Intake::Duplicate;
+            return IngestResult::Duplicate;
         }
         self.arrivals += 1;
         // A device without a sighting is assumed to be in its release's cohort.
@@ -204,7 +200,7 @@ impl Health {
         self.record_stability(event, about, at);
         if event.kind.is_crash_or_restart() {
             let is_counted = about.is_some_and(|about| about.stage.is_some());
-            return if is_counted { Intake::Counted } else { Intake::NotAttributed };
+            return if is_counted { IngestResult::Counted } else { IngestResult::NotAttributed };
         }
         let bundle = about.map(|about| &about.bundle).or(event.bundle.as_ref());
         if let Some(bundle) = bundle.filter(|_| event.kind == EventKind::RolledBackLocally)
@@ -217,7 +213,7 @@ impl Health {
         if matches!(event.kind, EventKind::Succeeded | EventKind::Running) {
             self.record_running(&event.product, &event.device, about.map(|about| &about.release), at);
         }
-        if is_counted { Intake::Counted } else { Intake::NotAttributed }
+        if is_counted { IngestResult::Counted } else { IngestResult::NotAttributed }
     }
 
     /// Number of ingested events.
@@ -227,8 +223,7 @@ impl Health {
     }
 
     /// Removes a batch of expired event ids. Ingestion also removes a few per event.
-    // RENAME: expire_ids
-    pub fn forget_old_ids(&mut self, at: Timestamp) {
+    pub fn expire_ids(&mut self, at: Timestamp) {
         self.ids.sweep(at, limits::EVENT_IDS_SWEPT_AT_ONCE);
     }
 
@@ -313,8 +308,7 @@ impl Health {
 
     /// Reported crashes, restarts and uptime of a release.
     #[must_use]
-    // RENAME: crash_stats
-    pub fn troubles(&self, release: &ReleaseId) -> Option<&Troubles> {
+    pub fn crash_stats(&self, release: &ReleaseId) -> Option<&CrashStats> {
         self.crashes.of(release)
     }
 

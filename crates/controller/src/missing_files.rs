@@ -30,7 +30,7 @@ pub fn missing_file_holds(catalog: &Catalog, presence: impl Fn(&Artifact) -> Opt
         }
     };
     let bundles = catalog.bundles().values().map(|stored| &stored.body);
-    bundles.filter(|bundle| bundle.artifacts.iter().any(Artifact::is_kept)).filter_map(change).collect()
+    bundles.filter(|bundle| bundle.artifacts.iter().any(Artifact::is_hosted)).filter_map(change).collect()
 }
 
 fn hold(bundle: &Bundle) -> Command {
@@ -60,6 +60,6 @@ impl Health {
             return Some(about);
         }
         let trial = self.trials(&about.release).and_then(|trials| trials.devices.get(&event.device));
-        trial.is_some_and(|trial| trial.heard_at.is_some() && !trial.is_downloading).then_some(about)
+        trial.is_some_and(|trial| trial.reported_at.is_some() && !trial.is_downloading).then_some(about)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use tidegate_controller::health::rows::HealthRow;
 use tidegate_controller::{
-    Attribution, DeviceFilter, Event, EventKind, Health, Intake, Sighting, ToldRelease, count_versions, known_devices,
+    Attribution, DeviceFilter, Event, EventKind, Health, IngestResult, ReportedRelease, Sighting, count_versions, known_devices,
 };
 use tidegate_model::{Gate, Outcomes, ReleaseId, Span, Spec, Timestamp};
 
@@ -36,11 +36,11 @@ fn say(runner: &Runner, health: &mut Health, (id, device, release, kind, code, a
             runs: None,
             offered: None,
         };
-        return health.sight(&sighting, at);
+        return health.record_sighting(&sighting, at);
     }
     let reported = event(&format!("e{id}"), &device, &format!("r{release}"), EventKind::ALL[kind], at);
     let reported = Event { code: ["", "wifi", "modem"][code].to_owned(), ..reported };
-    health.take_in(runner.state.catalog(), &reported, at);
+    health.ingest(runner.state.catalog(), &reported, at);
 }
 
 proptest! {
@@ -98,7 +98,7 @@ fn owes(runner: &Runner, runs: &str) -> Option<tidegate_controller::Event> {
     let runs = Some(release_id(runs));
     let sighting =
         Sighting { product: os(), device: key("d1"), attributes: BTreeMap::new(), tags: BTreeSet::new(), runs, offered: None };
-    runner.health.owed(runner.state.catalog(), &sighting, runner.now)
+    runner.health.implied_event(runner.state.catalog(), &sighting, runner.now)
 }
 
 #[test]
@@ -112,7 +112,7 @@ fn a_check_from_the_previous_release_implies_a_rollback() {
     assert_eq!((event.kind, event.release.as_ref()), (EventKind::RolledBackLocally, Some(&release_id("r1"))));
     runner.take_in(&event);
     assert_eq!(owes(&runner, "r0"), None, "it is known");
-    assert_eq!(runner.take_in(&event), Intake::Duplicate);
+    assert_eq!(runner.take_in(&event), IngestResult::Duplicate);
 }
 
 #[test]
@@ -127,19 +127,19 @@ fn repeated_checks_from_a_release_imply_success() {
         offered: None,
     };
     let seen = runner.now;
-    runner.health.sight(&runs("r1"), seen);
+    runner.health.record_sighting(&runs("r1"), seen);
     assert_eq!(owes(&runner, "r1"), None, "it may be about to tell");
     runner.at(600);
     let event = owes(&runner, "r1").expect("it runs it");
     assert_eq!(event.kind, EventKind::Succeeded);
-    assert_eq!(runner.take_in(&event), Intake::Counted);
+    assert_eq!(runner.take_in(&event), IngestResult::Counted);
     assert_eq!(owes(&runner, "r1"), None, "it is known");
     assert_eq!(owes(&runner, "r0"), None, "a check may be told of late");
     runner.at(1_200).reports(1, "r1", EventKind::Failed, "");
     assert_eq!(owes(&runner, "r1"), None, "the failure may be the newer word");
     runner.at(1_800);
     assert_eq!(owes(&runner, "r1").map(|event| event.kind), Some(EventKind::Succeeded), "it has succeeded after all");
-    runner.health.sight(&runs("r0"), runner.now);
+    runner.health.record_sighting(&runs("r0"), runner.now);
     runner.at(2_400);
     assert_eq!(owes(&runner, "r0"), None, "no stage of r0 is open");
 }
@@ -212,7 +212,7 @@ fn totals_survive_the_eviction_of_attempts() {
 #[test]
 fn a_reported_release_resolves_by_id_bundle_or_version() {
     let runner = Runner::with(canary("r1", Gate::default()));
-    let found = |release, bundle, version| ToldRelease { release, bundle, version }.find(runner.state.catalog(), &os());
+    let found = |release, bundle, version| ReportedRelease { release, bundle, version }.find(runner.state.catalog(), &os());
     assert_eq!(found("r0", "", ""), Some(release_id("r0")));
     assert_eq!(found("gone", "b1", ""), Some(release_id("r1")));
     assert_eq!(found("", "", "1.0.0"), Some(release_id("r1")));

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use tidegate_controller::EventKind::{Downloading, Failed, RolledBackLocally, Succeeded};
-use tidegate_controller::{EventKind, Intake, Verdict};
+use tidegate_controller::{EventKind, IngestResult, Verdict};
 use tidegate_model::{Basis, Exposure, Gate, HoldKind, HoldScope, OnGateFail, Ramp, Span, Spec, StageState, Verb};
 
 use crate::support::{ADVANCE, HOUR, Runner, after, canary, event, percent, share, stage, staged};
@@ -119,7 +119,7 @@ fn g_75_a_new_problem_is_reported_and_an_acknowledged_failure_resumes_at_the_sam
     let before = runner.offered(40, "r1");
     let mut crash = event("x", "d1", "r1", Failed, runner.now);
     crash.code = "SIGSEGV in modem".to_owned();
-    assert_eq!(runner.take_in(&crash), Intake::Counted);
+    assert_eq!(runner.take_in(&crash), IngestResult::Counted);
     runner.settle();
     runner.expect("r1", "Paused some - GATE_FAILED");
     assert_eq!(runner.explain("r1").new_codes, [("SIGSEGV in modem".to_owned(), 1)]);
@@ -243,8 +243,8 @@ fn g_95_a_repeated_event_counts_once() {
     let gate = Gate { max_failures: Some(2), bake: minutes(1), ..Gate::default() };
     let mut runner = Runner::with(canary("r1", gate));
     let failed = event("same", "d1", "r1", Failed, runner.now);
-    assert_eq!(runner.take_in(&failed), Intake::Counted);
-    assert_eq!(runner.take_in(&failed), Intake::Duplicate);
+    assert_eq!(runner.take_in(&failed), IngestResult::Counted);
+    assert_eq!(runner.take_in(&failed), IngestResult::Duplicate);
     runner.settle();
     assert_eq!(runner.explain("r1").counts.failed, 1);
 }

@@ -45,8 +45,7 @@ pub fn error(kind: &str, value: &str) -> String {
 ///
 /// # Errors
 /// The parameter that is missing.
-// RENAME: parse_request
-pub fn ask(query: &str) -> Result<GraphRequest, String> {
+pub fn parse_request(query: &str) -> Result<GraphRequest, String> {
     let given = |name: &str| parameter(query, name);
     if let Some(cohort) = given("channel") {
         let attributes = vec![("arch".to_owned(), given("arch").unwrap_or_else(|| "amd64".to_owned()))];
@@ -95,8 +94,7 @@ impl GraphRequest {
 
     /// The device's node, and an edge to the offer if there is one. `dead_end` is the reason why there will never be one.
     #[must_use]
-    // RENAME: response
-    pub fn answer(&self, offer: Option<&Offer<'_>>, dead_end: Option<&str>) -> String {
+    pub fn response(&self, offer: Option<&Offer<'_>>, dead_end: Option<&str>) -> String {
         let Some(version) = self.version.as_deref() else { return self.graph("", "") };
         let mut nodes = String::with_capacity(512);
         self.node(&mut nodes, version, &self.payload, "0", dead_end);
@@ -151,13 +149,13 @@ mod tests {
 
     #[test]
     fn a_machine_finds_itself_by_payload_and_one_edge() {
-        let request = ask(ZINCATI).unwrap();
+        let request = parse_request(ZINCATI).unwrap();
         let check = request.to_check("fcos").unwrap();
         assert_eq!(
             (check.version.as_deref(), check.attribute("cohort"), check.attribute("arch")),
             (Some("41.1.0"), Some("stable"), Some("x86_64"))
         );
-        let graph: Value = serde_json::from_str(&request.answer(Some(&offer(&[artifact()])), None)).unwrap();
+        let graph: Value = serde_json::from_str(&request.response(Some(&offer(&[artifact()])), None)).unwrap();
         let node = |version: &str, payload: &str, age: &str| {
             json!({"version": version, "payload": payload, "metadata": {
                 "org.fedoraproject.coreos.releases.age_index": age, "org.fedoraproject.coreos.scheme": "checksum"}})
@@ -165,19 +163,19 @@ mod tests {
         let expected =
             json!({"nodes": [node("41.1.0", "c0ffee", "0"), node("2.0.0", &artifact().sha256, "1")], "edges": [[0, 1]]});
         assert_eq!(graph, expected);
-        let alone: Value = serde_json::from_str(&request.answer(None, Some("gone"))).unwrap();
+        let alone: Value = serde_json::from_str(&request.response(None, Some("gone"))).unwrap();
         assert_eq!((alone["nodes"].as_array().unwrap().len(), alone["edges"].as_array().unwrap().len()), (1, 0));
         assert_eq!(alone["nodes"][0]["metadata"]["org.fedoraproject.coreos.updates.deadend_reason"], "gone");
     }
 
     #[test]
     fn a_cluster_gets_its_own_form() {
-        let request = ask("channel=stable-4.10&arch=arm64&version=4.10.1&id=u1").unwrap();
+        let request = parse_request("channel=stable-4.10&arch=arm64&version=4.10.1&id=u1").unwrap();
         assert_eq!((request.form, request.cohort.as_str()), (Form::OpenShift, "stable-4.10"));
-        let graph: Value = serde_json::from_str(&request.answer(None, None)).unwrap();
+        let graph: Value = serde_json::from_str(&request.response(None, None)).unwrap();
         let node = json!({"version": "4.10.1", "payload": "", "metadata": {}});
         assert_eq!(graph, json!({"version": 1, "nodes": [node], "edges": [], "conditionalEdges": []}));
-        assert_eq!(ask("basearch=x86_64").unwrap_err(), "stream must be given");
-        assert_eq!(ask("stream=stable").unwrap_err(), "basearch must be given");
+        assert_eq!(parse_request("basearch=x86_64").unwrap_err(), "stream must be given");
+        assert_eq!(parse_request("stream=stable").unwrap_err(), "basearch must be given");
     }
 }

@@ -18,8 +18,7 @@ const NO_UPDATE: &str = "version: \"0.0.0\"\nfiles: []\nstagingPercentage: 0\n";
 ///
 /// # Errors
 /// A part is over its limit.
-// RENAME: parse_request
-pub fn ask(
+pub fn parse_request(
     [product, cohort, file]: [String; 3],
     device: Option<&str>,
     version: Option<&str>,
@@ -87,11 +86,11 @@ mod tests {
             ("latest-linux-arm64.yml", "linux", Some("arm64")),
             ("latest-mac.yml", "mac", None),
         ] {
-            let request = ask(segments(&format!("app/stable/{file}")).unwrap(), None, None).unwrap().unwrap();
+            let request = parse_request(segments(&format!("app/stable/{file}")).unwrap(), None, None).unwrap().unwrap();
             assert_eq!((request.attribute("platform"), request.attribute("arch")), (Some(platform), arch), "{file}");
             assert_eq!(request.attribute("cohort"), Some("stable"));
         }
-        assert!(ask(segments("app/stable/app.exe").unwrap(), None, None).is_none());
+        assert!(parse_request(segments("app/stable/app.exe").unwrap(), None, None).is_none());
     }
 
     #[test]

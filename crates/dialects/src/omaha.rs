@@ -39,13 +39,11 @@ pub struct App {
 
 /// The response for one app.
 #[derive(Clone, Copy, Debug)]
-// RENAME: AppResponse
-pub enum AppAnswer<'a> {
+pub enum AppResponse<'a> {
     /// No product with this id serves Omaha.
     Unknown,
     /// Nothing to install now.
-    // RENAME: NoUpdate
-    Nothing {
+    NoUpdate {
         /// Seconds until the next check.
         retry_after_s: u64,
     },
@@ -82,7 +80,7 @@ impl Form {
 
     /// Encodes the response.
     #[must_use]
-    pub fn write(self, request: &OmahaRequest, responses: &[AppAnswer<'_>]) -> String {
+    pub fn write(self, request: &OmahaRequest, responses: &[AppResponse<'_>]) -> String {
         let pairs = || request.apps.iter().zip(responses);
         match self {
             Self::Xml => xml::write(pairs()),
@@ -149,8 +147,7 @@ impl App {
 
     /// The events that concern an update. Others are only acknowledged.
     #[must_use]
-    // RENAME: update_events
-    pub fn happened(&self) -> Vec<UpdateEvent> {
+    pub fn update_events(&self) -> Vec<UpdateEvent> {
         self.events.iter().enumerate().filter_map(|(number, event)| event.update_event(&self.session, number)).collect()
     }
 

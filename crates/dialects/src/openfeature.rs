@@ -48,8 +48,7 @@ impl OfrepError {
 ///
 /// # Errors
 /// The body has no valid context.
-// RENAME: parse_context
-pub fn subject(body: &[u8]) -> Result<EvaluationContext, OfrepError> {
+pub fn parse_context(body: &[u8]) -> Result<EvaluationContext, OfrepError> {
     let Ok(Value::Object(mut body)) = serde_json::from_slice(body) else { return Err(OfrepError::Parse) };
     let Some(Value::Object(context)) = body.remove("context") else { return Err(OfrepError::Context) };
     let device = text(context.get("targetingKey")).ok_or(OfrepError::TargetingKey)?;
@@ -116,14 +115,14 @@ mod tests {
     #[test]
     fn a_context_becomes_a_check_request() {
         let body = br#"{"context":{"targetingKey":"d1","region":"eu","beta":true,"seats":3,"nested":{"a":1}}}"#;
-        let request = subject(body).unwrap().to_check("app", Some("r1")).unwrap();
+        let request = parse_context(body).unwrap().to_check("app", Some("r1")).unwrap();
         assert_eq!(
             (request.device.as_deref(), request.release.as_deref(), request.version.as_deref()),
             (Some("d1"), Some("r1"), None)
         );
         assert_eq!(request.attributes.len(), 3);
         assert_eq!((request.attribute("beta"), request.attribute("seats")), (Some("true"), Some("3")));
-        assert_eq!(subject(body).unwrap().to_check("app", None).unwrap().version.as_deref(), Some("0"));
+        assert_eq!(parse_context(body).unwrap().to_check("app", None).unwrap().version.as_deref(), Some("0"));
     }
 
     #[test]
@@ -131,7 +130,7 @@ mod tests {
         for (body, error) in
             [("[", OfrepError::Parse), ("{}", OfrepError::Context), (r#"{"context":{"a":"b"}}"#, OfrepError::TargetingKey)]
         {
-            assert_eq!(subject(body.as_bytes()), Err(error), "{body}");
+            assert_eq!(parse_context(body.as_bytes()), Err(error), "{body}");
         }
         let (status, body) = OfrepError::FlagNotFound.response(Some("r9"));
         assert_eq!(status, 404);

@@ -11,8 +11,7 @@ use crate::select_artifact;
 ///
 /// # Errors
 /// A part is over its limit.
-// RENAME: parse_request
-pub fn ask([product, target, arch, version]: [String; 4], device: Option<&str>) -> Result<CheckRequest, BadRequest> {
+pub fn parse_request([product, target, arch, version]: [String; 4], device: Option<&str>) -> Result<CheckRequest, BadRequest> {
     let attributes = vec![("arch".to_owned(), arch), ("platform".to_owned(), target)];
     CheckRequest { product, device: device.map(str::to_owned), version: Some(version), attributes, ..Default::default() }.finish()
 }
@@ -57,7 +56,7 @@ mod tests {
 
     #[test]
     fn the_path_becomes_a_check_request() {
-        let request = ask(segments("app/linux/x86_64/v1.0.0").unwrap(), Some("d1")).unwrap();
+        let request = parse_request(segments("app/linux/x86_64/v1.0.0").unwrap(), Some("d1")).unwrap();
         assert_eq!(
             (request.product.as_str(), request.version.as_deref(), request.device.as_deref()),
             ("app", Some("v1.0.0"), Some("d1"))
@@ -83,7 +82,7 @@ mod tests {
         };
         let files = [artifact(), file("linux-x86_64"), file("darwin-aarch64")];
         let url = |path: &str, files: &[tidegate_model::Artifact]| {
-            let request = ask(segments(path).unwrap(), None).unwrap();
+            let request = parse_request(segments(path).unwrap(), None).unwrap();
             let response: serde_json::Value = serde_json::from_str(&response(&request, &offer(files))?).unwrap();
             Some(response["url"].as_str().unwrap().to_owned())
         };

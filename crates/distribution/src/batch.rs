@@ -51,8 +51,8 @@ impl Batch {
         let replaced: Vec<Option<ProductId>> = changes.iter().map(old).collect();
         let mut roots = roots.clone();
         let mut batch = Self::after(config_version, changes, &replaced, after);
-        roots.bring_to(after, replaced.iter().chain(batch.products()));
-        batch.vouch(roots.clone());
+        roots.update(after, replaced.iter().chain(batch.products()));
+        batch.set_roots(roots.clone());
         (batch, roots)
     }
 
@@ -62,8 +62,7 @@ impl Batch {
     }
 
     /// Sets the root hashes against which followers verify this batch.
-    // RENAME: set_roots
-    pub fn vouch(&mut self, roots: Roots) {
+    pub fn set_roots(&mut self, roots: Roots) {
         self.roots = Some(roots);
     }
 
@@ -92,8 +91,7 @@ impl Batch {
 ///
 /// Roots are several times larger than a change, so only the newest batch and one in [`ROOTS_EVERY`] retain them.
 #[derive(Debug, Default)]
-// RENAME: RecentBatches
-pub struct Recent {
+pub struct RecentBatches {
     batches: VecDeque<Batch>,
     changes: usize,
     /// Batches since the last one that retained its roots.
@@ -102,7 +100,7 @@ pub struct Recent {
     floor: u64,
 }
 
-impl Recent {
+impl RecentBatches {
     /// An empty buffer that starts at this config version.
     #[must_use]
     pub fn from(floor: u64) -> Self {
@@ -156,19 +154,19 @@ mod tests {
     use super::*;
 
     /// Config versions from 1 on, each added with roots unless it is `bare`.
-    fn recent(count: u64, bare: impl Fn(u64) -> bool) -> Recent {
-        let mut recent = Recent::from(0);
+    fn recent(count: u64, bare: impl Fn(u64) -> bool) -> RecentBatches {
+        let mut recent = RecentBatches::from(0);
         for config_version in 1..=count {
             let mut batch = Batch::bare(config_version, Arc::new([]));
             if !bare(config_version) {
-                batch.vouch(Roots::default());
+                batch.set_roots(Roots::default());
             }
             recent.extend([batch]);
         }
         recent
     }
 
-    fn with_roots(recent: &Recent) -> Vec<u64> {
+    fn with_roots(recent: &RecentBatches) -> Vec<u64> {
         let all = recent.since(0).into_iter().flatten();
         all.filter(|batch| batch.roots().is_some()).map(|batch| batch.config_version).collect()
     }

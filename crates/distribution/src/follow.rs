@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::time::Duration;
 
-use tidegate_platform::freshness::Question;
+use tidegate_platform::freshness::ProbeStart;
 use tidegate_platform::{BootTime, Freshness, Platform};
 use tidegate_proto::edge::v1 as edge;
 use tidegate_proto::edge::v1::follow_response::Message;
@@ -32,8 +32,7 @@ pub trait Sink: Send + 'static {
     fn stopped(&mut self, stops: Vec<Stop>);
 
     /// An event to log or count.
-    // RENAME: on_event
-    fn happened(&mut self, event: Event<'_>);
+    fn on_event(&mut self, event: Event<'_>);
 }
 
 /// A connection event.
@@ -103,7 +102,7 @@ struct Session {
     responses: Streaming<edge::FollowResponse>,
     opened: BootTime,
     /// Probes in flight, by nonce.
-    probes: BTreeMap<u64, Question>,
+    probes: BTreeMap<u64, ProbeStart>,
     received_at: Instant,
 }
 
@@ -129,7 +128,7 @@ impl<S: Sink> Following<S> {
             let kind = if matches!(ended, StreamError::Lagging { .. }) { StreamEnd::Lagging } else { StreamEnd::Broken };
             let delay = backoff.ended(kind, ages.was_proven, self.platform.random.u64());
             let upstream = self.upstreams.addresses[number].as_str();
-            self.sink.happened(Event::Disconnected { upstream, reason: &ended, delay });
+            self.sink.on_event(Event::Disconnected { upstream, reason: &ended, delay });
             let is_same = matches!(&ended, StreamError::Refused(refused) if refused.recovery() == Recovery::FullSnapshot);
             if !is_same {
                 number = (number + 1) % self.upstreams.addresses.len();
@@ -152,7 +151,7 @@ impl<S: Sink> Following<S> {
             Err(_) => return StreamError::Connect { reason: format!("no response within {open_timeout:?}") },
         };
         let upstream = self.upstreams.addresses[number].as_str();
-        self.sink.happened(Event::Connected { upstream });
+        self.sink.on_event(Event::Connected { upstream });
         let mut ticks = tokio::time::interval(self.probe_interval);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
@@ -180,7 +179,7 @@ impl<S: Sink> Following<S> {
                     session.received_at = Instant::now();
                 }
                 _ = ticks.tick() => self.probe(&mut session),
-                () = self.freshness.wanted() => self.probe(&mut session),
+                () = self.freshness.probe_requested() => self.probe(&mut session),
                 () = tokio::time::sleep_until(silent_at) => return StreamError::Silent,
             }
         }
@@ -203,7 +202,7 @@ impl<S: Sink> Following<S> {
         }
         let nonce = self.platform.random.u64();
         // Read the clock first: the response covers everything acknowledged before then.
-        let sent = self.freshness.ask();
+        let sent = self.freshness.start_probe();
         let probe = edge::FollowRequest { message: Some(edge::follow_request::Message::Probe(edge::FollowProbe { nonce })) };
         if session.requests.try_send(probe).is_ok() {
             session.probes.insert(nonce, sent);
@@ -235,8 +234,8 @@ impl<S: Sink> Following<S> {
                 let staleness = staleness_ms.map(Duration::from_millis);
                 self.freshness.note_time(&sent, decision_time_ms);
                 let is_proven = staleness.is_some_and(|age| self.freshness.prove(&sent, age));
-                self.freshness.answered();
-                self.sink.happened(Event::Probed { is_proven });
+                self.freshness.probe_succeeded();
+                self.sink.on_event(Event::Probed { is_proven });
                 if staleness.is_some_and(|age| age <= lagging_age(self.freshness.max_staleness())) {
                     ages.was_proven |= is_proven;
                     ages.lagging_since = None;

@@ -11,7 +11,7 @@ use tidegate_proto::edge::v1 as edge;
 use tidegate_proto::edge::v1::follow_response::Message;
 use tidegate_proto::types::v1 as types;
 
-use tidegate_platform::freshness::whole_ms_up;
+use tidegate_platform::freshness::millis_ceil;
 
 use crate::limits::{STREAM_BYTES_MAX, STREAM_OBJECTS_MAX};
 use crate::origin::StampedCatalog;
@@ -38,7 +38,7 @@ impl FullSnapshot {
     #[must_use]
     pub fn with_freshness(mut self, staleness: Option<Duration>, decision_time_ms: i64) -> Self {
         if let Some(header) = &mut self.header {
-            header.staleness_ms = staleness.map(whole_ms_up);
+            header.staleness_ms = staleness.map(millis_ceil);
             header.decision_time_ms = decision_time_ms;
         }
         self

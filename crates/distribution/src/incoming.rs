@@ -75,8 +75,7 @@ pub enum Protocols {
     /// gRPC alone.
     Grpc,
     /// Also HTTP/1.1, for clients without gRPC.
-    // RENAME: GrpcAndHttp1
-    Http1Too,
+    GrpcAndHttp1,
 }
 
 /// Replaces tonic's routes, so that all callers share one server type.
@@ -105,7 +104,7 @@ pub async fn serve(
     mut stop: watch::Receiver<bool>,
 ) -> std::io::Result<()> {
     let server = Server::builder()
-        .accept_http1(protocols == Protocols::Http1Too)
+        .accept_http1(protocols == Protocols::GrpcAndHttp1)
         .max_concurrent_streams(ADMIN_STREAMS_MAX)
         .http2_keepalive_interval(Some(ADMIN_PING))
         .http2_keepalive_timeout(Some(ADMIN_PING));

@@ -25,7 +25,7 @@ pub mod stops;
 mod upstream;
 mod upstream_backoff;
 
-pub use batch::{Batch, Recent};
+pub use batch::{Batch, RecentBatches};
 pub use follow::{Event, Following, Sink};
 pub use follow_error::FollowError;
 pub use full_snapshot::FullSnapshot;

@@ -14,11 +14,10 @@ pub const STREAM_OBJECTS_MAX: usize = 500;
 /// Bytes of objects in one message of a snapshot, unless one object alone has more. Small, so that a stop that happens
 /// while a snapshot is under way overtakes what is left of it.
 pub const STREAM_BYTES_MAX: usize = 256 * 1024;
-/// Messages buffered for one follower. Beyond it the sender waits, for [`STALL_MAX`] at most.
+/// Messages buffered for one follower. Beyond it the sender waits, for [`STALL_TIMEOUT`] at most.
 pub const FOLLOW_BUFFER_MAX: usize = 4;
 /// How long a follower's buffer may stay full; then its stream ends.
-// RENAME: STALL_TIMEOUT
-pub const STALL_MAX: Duration = Duration::from_secs(10);
+pub const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Deltas up to this size get no stop list ahead of them: it would arrive hardly earlier.
 pub const STOP_AHEAD_BYTES: usize = 16 * 1024;
 /// Entries per stop list. Further stops take effect with the catalog changes.

@@ -43,8 +43,7 @@ pub trait Origin: Send + Sync + 'static {
     ///
     /// # Errors
     /// The origin is not ready.
-    // RENAME: current_catalog
-    fn present(&self) -> Result<StampedCatalog, FollowError>;
+    fn current_catalog(&self) -> Result<StampedCatalog, FollowError>;
 
     /// The newest changes after `config_version`, oldest first, if all of them are in memory. Does not wait.
     fn recent(&self, config_version: u64) -> Option<Vec<Batch>>;

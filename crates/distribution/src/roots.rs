@@ -24,8 +24,7 @@ impl Roots {
 
     /// Updates the roots of the `touched` products, which must be the only changed ones. It rehashes every changed branch, so
     /// call it once for many changes.
-    // RENAME: update
-    pub fn bring_to<'a>(&mut self, catalog: &Catalog, touched: impl IntoIterator<Item = &'a Option<ProductId>>) {
+    pub fn update<'a>(&mut self, catalog: &Catalog, touched: impl IntoIterator<Item = &'a Option<ProductId>>) {
         let empty = Catalog::default().product_root(None);
         for product in touched {
             let root = Some(catalog.product_root(product.as_ref())).filter(|root| *root != empty);

@@ -182,7 +182,7 @@ impl<O: Origin> Follower<O> {
         if (have.epoch, have.config_version) > (now.epoch, now.config_version) {
             // With our version and staleness, the follower can distinguish a lagging node from a diverged cluster.
             let header = full_snapshot::header(self.origin.cluster_id(), now, 0);
-            let staleness_ms = staleness.map(tidegate_platform::freshness::whole_ms_up);
+            let staleness_ms = staleness.map(tidegate_platform::freshness::millis_ceil);
             self.send(Message::Header(edge::SnapshotHeader { staleness_ms, ..header })).await?;
             return Err(FollowError::Behind { epoch: now.epoch, here: now.config_version });
         }
@@ -213,7 +213,7 @@ impl<O: Origin> Follower<O> {
     /// Sends changes up to at least `until`. If they are large, their stops go first.
     async fn send_changes(&mut self, until: u64) -> Result<(), FollowError> {
         loop {
-            let current = self.origin.present()?;
+            let current = self.origin.current_catalog()?;
             if current.stamp.epoch != self.epoch {
                 return Err(FollowError::Gone { from: self.sent, floor: current.stamp.config_version });
             }
@@ -272,7 +272,7 @@ impl<O: Origin> Follower<O> {
 
     /// The stops in these batches. The catalog is loaded afterwards, so it includes them all.
     fn stops_in(&self, batches: &[Batch]) -> Result<Vec<Stop>, FollowError> {
-        Ok(stops::ahead_of(batches, &self.origin.present()?.catalog, self.epoch))
+        Ok(stops::ahead_of(batches, &self.origin.current_catalog()?.catalog, self.epoch))
     }
 
     async fn forward_stops(&mut self) -> Result<(), FollowError> {
@@ -292,14 +292,14 @@ impl<O: Origin> Follower<O> {
     async fn respond_to_probe(&mut self, probe: edge::FollowProbe) -> Result<(), FollowError> {
         // The proof of age before the catalog that it is about.
         let staleness = self.origin.staleness();
-        let known = self.origin.present()?.stamp;
+        let known = self.origin.current_catalog()?.stamp;
         self.send_changes(known.config_version).await?;
-        let current = self.origin.present()?;
+        let current = self.origin.current_catalog()?;
         let is_current = (current.stamp.epoch, current.stamp.config_version) == (self.epoch, self.sent);
         let response = edge::ProbeAnswer {
             nonce: probe.nonce,
             stamp: Some(encode_stamp(self.origin.cluster_id(), Stamp { epoch: self.epoch, config_version: self.sent, ..known })),
-            staleness_ms: staleness.map(tidegate_platform::freshness::whole_ms_up),
+            staleness_ms: staleness.map(tidegate_platform::freshness::millis_ceil),
             decision_time_ms: self.origin.decision_time_ms(),
             roots: is_current.then(|| self.scope.roots(&current.roots)),
         };
@@ -325,5 +325,5 @@ pub(crate) fn delta(cluster_id: u128, base: u64, batch: &Batch, current: &Stampe
 fn load_with_staleness<O: Origin>(origin: &O) -> Result<(StampedCatalog, Option<Duration>), FollowError> {
     // Staleness first, so that it covers the catalog.
     let staleness = origin.staleness();
-    Ok((origin.present()?, staleness))
+    Ok((origin.current_catalog()?, staleness))
 }

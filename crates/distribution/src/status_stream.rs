@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 use tokio_stream::Stream;
 use tonic::Status;
 
-use crate::limits::STALL_MAX;
+use crate::limits::STALL_TIMEOUT;
 
 /// The response stream.
 pub struct StatusStream<T> {
@@ -34,7 +34,7 @@ pub fn status_stream<T>(buffer: usize) -> (StatusSender<T>, StatusStream<T>) {
 impl<T> StatusSender<T> {
     /// False if the receiver is gone or stalled.
     pub async fn send(&self, message: T) -> bool {
-        self.sender.send_timeout(message, STALL_MAX).await.is_ok()
+        self.sender.send_timeout(message, STALL_TIMEOUT).await.is_ok()
     }
 
     /// Resolves when the other side is gone.

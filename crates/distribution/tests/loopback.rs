@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tidegate_distribution::{
-    Authorization, Batch, Event, FollowError, Following, Origin, Recent, Replica, ReportError, Reporter, Roots, Scope, Sink,
-    Snapshots, StampedCatalog, Stop, StopCode, StreamError, Subject, Upstreams, VerifiedCatalog, incoming,
+    Authorization, Batch, Event, FollowError, Following, Origin, RecentBatches, Replica, ReportError, Reporter, Roots, Scope,
+    Sink, Snapshots, StampedCatalog, Stop, StopCode, StreamError, Subject, Upstreams, VerifiedCatalog, incoming,
 };
 use tidegate_eligibility::Stamp;
 use tidegate_model::{
@@ -52,7 +52,7 @@ struct FakeOrigin {
     scope: Scope,
     platform: Platform,
     present: Mutex<StampedCatalog>,
-    recent: Mutex<Recent>,
+    recent: Mutex<RecentBatches>,
     versions: watch::Sender<(u64, u64)>,
     stops: watch::Sender<Arc<[Stop]>>,
     staleness: Mutex<Option<Duration>>,
@@ -71,7 +71,7 @@ impl FakeOrigin {
             scope: Scope::default(),
             platform: Platform::system(),
             present: Mutex::new(StampedCatalog { stamp, roots: Roots::of(&catalog), catalog }),
-            recent: Mutex::new(Recent::from(1)),
+            recent: Mutex::new(RecentBatches::from(1)),
             versions: watch::Sender::new((epoch, 1)),
             stops: watch::Sender::new(Arc::new([])),
             staleness: Mutex::new(Some(Duration::from_millis(5))),
@@ -98,7 +98,7 @@ impl FakeOrigin {
 
     /// Forgets what led here, as a node does that has just been started.
     fn forget(&self) {
-        *self.recent.lock().unwrap() = Recent::from(self.present.lock().unwrap().stamp.config_version);
+        *self.recent.lock().unwrap() = RecentBatches::from(self.present.lock().unwrap().stamp.config_version);
     }
 }
 
@@ -109,7 +109,7 @@ impl Origin for FakeOrigin {
     fn scope(&self) -> &Scope {
         &self.scope
     }
-    fn present(&self) -> Result<StampedCatalog, FollowError> {
+    fn current_catalog(&self) -> Result<StampedCatalog, FollowError> {
         Ok(self.present.lock().unwrap().clone())
     }
     fn recent(&self, config_version: u64) -> Option<Vec<Batch>> {
@@ -225,7 +225,7 @@ impl Sink for RecordingSink {
     fn stopped(&mut self, stops: Vec<Stop>) {
         self.note(SinkCall::Stopped(stops.len()));
     }
-    fn happened(&mut self, event: Event<'_>) {
+    fn on_event(&mut self, event: Event<'_>) {
         match event {
             Event::Connected { .. } => {}
             Event::Disconnected { reason: StreamError::Refused(refused), .. } => {
@@ -298,7 +298,7 @@ async fn a_follower_gets_everything_once_and_then_what_changes() {
     follower.reaches(2).await;
     let at = origin.commit(vec![hold("h7", "changed")]);
     follower.reaches(at).await;
-    assert_eq!(follower.catalog(), origin.present().unwrap().catalog);
+    assert_eq!(follower.catalog(), origin.current_catalog().unwrap().catalog);
     let notes = follower.notes.borrow().clone();
     assert_eq!(notes.iter().filter(|note| matches!(note, SinkCall::Replaced(_))).count(), 1, "{notes:?}");
 }
@@ -379,7 +379,7 @@ async fn a_restarted_origin_that_forgot_what_led_here_gives_everything_again() {
     origin.forget();
     origin.versions.send_modify(|version| version.1 = 50);
     follower.wait_for("the whole catalog", |note| *note == SinkCall::Replaced(50)).await;
-    assert_eq!(follower.catalog(), origin.present().unwrap().catalog);
+    assert_eq!(follower.catalog(), origin.current_catalog().unwrap().catalog);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -401,7 +401,7 @@ async fn an_upstream_of_another_cluster_is_refused_and_the_right_one_found() {
 async fn a_diverged_cluster_is_distinguished_from_a_lagging_node() {
     for (age, never_had_it) in [(Some(Duration::ZERO), true), (Some(Duration::from_secs(600)), false), (None, false)] {
         let origin = FakeOrigin::new(7, 1);
-        let first = origin.present().unwrap();
+        let first = origin.current_catalog().unwrap();
         let at = origin.commit(vec![hold("a", "first")]);
         let served = serve(&origin).await;
         let mut follower = follow(&[served.address], None, &[]);

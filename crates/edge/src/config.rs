@@ -49,8 +49,7 @@ pub struct Config {
     /// Whether listeners without TLS may be on other addresses than loopback.
     pub is_insecure: bool,
     /// Whether products that list no protocols serve all of them.
-    // RENAME: serves_all_protocols
-    pub speaks_all: bool,
+    pub serves_all_protocols: bool,
     /// Directory of the keys that sign Omaha responses.
     pub cup_keys: Option<PathBuf>,
     /// Size of the LRU cache for hosted files.
@@ -144,7 +143,7 @@ mod tests {
             tls_admin: None,
             tls_status: None,
             is_insecure: false,
-            speaks_all: false,
+            serves_all_protocols: false,
             cup_keys: None,
             payload_bytes: 1 << 30,
             max_staleness: Duration::from_secs(5),

@@ -6,10 +6,12 @@ use std::sync::Arc;
 use prometheus_client::registry::Registry;
 use tidegate_distribution::{Following, Replica, Scope, Upstreams};
 use tidegate_eligibility::Snapshot;
-use tidegate_gateway::gateway::Bounds;
+use tidegate_gateway::gateway::GatewayOptions;
 use tidegate_gateway::{CupKeys, Gateway};
 use tidegate_platform::{Network, Platform, VfsFile};
-use tidegate_process::{ListenerFailure, Listeners, Networks, Process, Shell, read_cup_keys, register_certificates, take_folder};
+use tidegate_process::{
+    ListenerFailure, Listeners, Networks, Process, Supervisor, lock_dir, read_cup_keys, register_certificates,
+};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -30,7 +32,7 @@ pub struct Edge {
     admin_addr: SocketAddr,
     status_addr: Option<SocketAddr>,
     networks: Arc<Networks>,
-    shell: Shell,
+    shell: Supervisor,
     _lock: Arc<dyn VfsFile>,
 }
 
@@ -49,8 +51,11 @@ impl Edge {
     /// # Errors
     /// See [`StartFailure`]; nothing keeps running.
     #[cfg(feature = "testing")]
-    // RENAME: start_without_verification
-    pub async fn start_careless(config: Config, platform: Platform, upstream: Arc<dyn Network>) -> Result<Self, StartFailure> {
+    pub async fn start_without_verification(
+        config: Config,
+        platform: Platform,
+        upstream: Arc<dyn Network>,
+    ) -> Result<Self, StartFailure> {
         Self::start_with(config, platform, upstream, Replica::without_verification).await
     }
 
@@ -85,7 +90,7 @@ impl Edge {
             tracing::info!(config_version = verified.stamp.config_version, objects = verified.catalog.len(), "disk copy read");
             shared.snapshots.replace(verified.clone(), Snapshot::of(&verified.catalog, verified.stamp));
         }
-        let shell = Shell::new(Arc::clone(&shared.platform.spawner));
+        let shell = Supervisor::new(Arc::clone(&shared.platform.spawner));
         let edge = Self { shared, device_addr, admin_addr, status_addr, networks, shell, _lock: lock };
         edge.serve(listeners, registry, cup_keys);
         edge.follow(alter(replica), copy, upstream);
@@ -99,16 +104,19 @@ impl Edge {
         let shared = &self.shared;
         let gateway_metrics = tidegate_gateway::Metrics::register(&mut registry);
         register_certificates(&mut registry, &self.networks);
-        let bounds =
-            Bounds { speaks_all: shared.config.speaks_all, has_tls: shared.config.tls_device.is_some(), ..Bounds::default() };
+        let bounds = GatewayOptions {
+            serves_all_protocols: shared.config.serves_all_protocols,
+            has_tls: shared.config.tls_device.is_some(),
+            ..GatewayOptions::default()
+        };
         let source = Source(Arc::clone(shared));
-        let gateway = Gateway::new(source, &shared.platform, gateway_metrics, Arc::new(registry), bounds).signing(cup_keys);
+        let gateway = Gateway::new(source, &shared.platform, gateway_metrics, Arc::new(registry), bounds).with_cup_keys(cup_keys);
         self.shell.serve_devices(gateway, listeners.device, listeners.status);
 
         let (reporter, health) = tonic_health::server::health_reporter();
         let serving = admin::serve(listeners.admin.listener, Arc::clone(shared), health, self.shell.stopping());
         self.shell.serve("admin", serving);
-        self.shell.keep_current(shared, reporter, |shared| {
+        self.shell.spawn_refresh(shared, reporter, |shared| {
             shared.refresh_metrics();
             shared.is_ready()
         });
@@ -243,6 +251,6 @@ async fn write_disk_copies(
 fn lock(config: &Config, platform: &Platform) -> Result<Arc<dyn VfsFile>, StartFailure> {
     let directory = config.data_dir.display().to_string();
     let failed = |source| StartFailure::Lock { directory: directory.clone(), source };
-    let taken = take_folder(&*platform.vfs, &config.data_dir, "edge.lock").map_err(failed)?;
+    let taken = lock_dir(&*platform.vfs, &config.data_dir, "edge.lock").map_err(failed)?;
     taken.ok_or(StartFailure::InUse { directory })
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidegate_distribution::{Batch, FollowError, Origin, Scope, StampedCatalog, Stop};
-use tidegate_gateway::EventsRefused;
+use tidegate_gateway::EventLogError;
 use tidegate_pieces::Unavailable;
 use tidegate_platform::Spawner;
 use tidegate_proto::edge::v1::{
@@ -35,7 +35,7 @@ impl Origin for EdgeOrigin {
         &self.shared.scope
     }
 
-    fn present(&self) -> Result<StampedCatalog, FollowError> {
+    fn current_catalog(&self) -> Result<StampedCatalog, FollowError> {
         self.shared.snapshots.load().map(|compiled| compiled.verified.stamped()).ok_or(FollowError::NotReady)
     }
 
@@ -69,14 +69,14 @@ impl Origin for EdgeOrigin {
     }
 
     async fn report(&self, mut report: ReportRequest) -> Result<ReportResponse, Status> {
-        self.shared.reports.sightings.pass_on(std::mem::take(&mut report.sightings));
+        self.shared.reports.sightings.enqueue(std::mem::take(&mut report.sightings));
         if report.events.is_empty() {
             return Ok(ReportResponse::default());
         }
         let counts = self.shared.record(report).await.map_err(|refused| match refused {
-            EventsRefused::Invalid { field, rule } => Status::invalid_argument(format!("{field}: {rule}")),
-            EventsRefused::Busy => Status::resource_exhausted("too many events are in flight"),
-            EventsRefused::Unavailable | EventsRefused::NotTaken => Status::unavailable("cannot ingest events now"),
+            EventLogError::Invalid { field, rule } => Status::invalid_argument(format!("{field}: {rule}")),
+            EventLogError::Busy => Status::resource_exhausted("too many events are in flight"),
+            EventLogError::Unavailable | EventLogError::Unsupported => Status::unavailable("cannot ingest events now"),
         })?;
         Ok(counts.into())
     }

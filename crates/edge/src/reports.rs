@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use prost::Message as _;
 use tidegate_distribution::{ReportError, Reporter, Upstreams};
 use tidegate_gateway::limits::{EVENTS_MAX, SIGHTING_WINDOW_TICKS, SIGHTINGS_INTERVAL, SIGHTINGS_PER_BATCH_MAX};
-use tidegate_gateway::{EventsRefused, Sightings, TakenIn};
+use tidegate_gateway::{EventLogError, IngestCounts, Sightings};
 use tidegate_platform::Platform;
 use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportRequest, ReportResponse};
 use tokio::sync::{OnceCell, watch};
@@ -44,16 +44,16 @@ impl Reports {
     }
 
     /// Forwards or queues events.
-    pub(crate) async fn record(&self, report: ReportRequest) -> Result<TakenIn, EventsRefused> {
+    pub(crate) async fn record(&self, report: ReportRequest) -> Result<IngestCounts, EventLogError> {
         if !self.is_offline.load(Ordering::Relaxed) {
             match self.reporter.report(&report).await {
                 Ok(ReportResponse { accepted, duplicates, queued, discarded }) => {
-                    return Ok(TakenIn { accepted, duplicates, queued, discarded });
+                    return Ok(IngestCounts { accepted, duplicates, queued, discarded });
                 }
                 Err(ReportError::Invalid { reason }) => {
-                    return Err(EventsRefused::Invalid { field: "events".to_owned(), rule: reason });
+                    return Err(EventLogError::Invalid { field: "events".to_owned(), rule: reason });
                 }
-                Err(ReportError::Busy) => return Err(EventsRefused::Busy),
+                Err(ReportError::Busy) => return Err(EventLogError::Busy),
                 Err(error @ (ReportError::Unreachable { .. } | ReportError::NotFound)) => {
                     if !self.is_offline.swap(true, Ordering::Relaxed) {
                         tracing::warn!(%error, "queueing events on disk");
@@ -62,21 +62,21 @@ impl Reports {
             }
         }
         self.enqueue(&report).await.map_err(|error| match error {
-            QueueError::Full => EventsRefused::Busy,
+            QueueError::Full => EventLogError::Busy,
             QueueError::Disk { .. } => {
                 tracing::error!(%error, "events were refused");
-                EventsRefused::Unavailable
+                EventLogError::Unavailable
             }
         })?;
         let queued = report.events.len().try_into().unwrap_or(u32::MAX);
-        Ok(TakenIn { queued, ..TakenIn::default() })
+        Ok(IngestCounts { queued, ..IngestCounts::default() })
     }
 
     /// Relays a device request to a node.
-    pub(crate) async fn relay(&self, request: &RelayRequest) -> Result<RelayResponse, EventsRefused> {
+    pub(crate) async fn relay(&self, request: &RelayRequest) -> Result<RelayResponse, EventLogError> {
         self.reporter.relay(request).await.map_err(|error| {
             tracing::debug!(%error, "cannot relay a device request");
-            EventsRefused::Unavailable
+            EventLogError::Unavailable
         })
     }
 
@@ -231,7 +231,7 @@ mod tests {
         for _ in 0..2 {
             let before = network.0.load(Ordering::Relaxed);
             while network.0.load(Ordering::Relaxed) == before {
-                assert_eq!(reports.record(ReportRequest::default()).await, Err(EventsRefused::Unavailable));
+                assert_eq!(reports.record(ReportRequest::default()).await, Err(EventLogError::Unavailable));
             }
         }
         delivering.abort();

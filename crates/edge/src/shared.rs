@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use tidegate_distribution::replica::ReplicaError;
 use tidegate_distribution::{Authorization, Scope, Upstreams};
-use tidegate_gateway::{EventsRefused, TakenIn, event_rules};
+use tidegate_gateway::{EventLogError, IngestCounts, event_rules};
 use tidegate_pieces::PieceCache;
 use tidegate_platform::{Freshness, Network, Platform};
 use tidegate_proto::edge::v1::ReportRequest;
@@ -75,9 +75,9 @@ impl Shared {
     }
 
     /// Forwards or queues install events. The node that receives them verifies their device tokens.
-    pub(crate) async fn record(&self, report: ReportRequest) -> Result<TakenIn, EventsRefused> {
+    pub(crate) async fn record(&self, report: ReportRequest) -> Result<IngestCounts, EventLogError> {
         // Validation needs a catalog.
-        let compiled = self.snapshots.load().ok_or(EventsRefused::Unavailable)?;
+        let compiled = self.snapshots.load().ok_or(EventLogError::Unavailable)?;
         event_rules::check_senders(&compiled.verified.catalog, &report.events)?;
         drop(compiled);
         self.reports.record(report).await

@@ -34,7 +34,7 @@ impl Sink for CatalogSink {
         self.0.snapshots.stop(stops);
     }
 
-    fn happened(&mut self, event: Event<'_>) {
+    fn on_event(&mut self, event: Event<'_>) {
         match event {
             Event::Connected { upstream } => {
                 self.0.metrics.connects.inc();

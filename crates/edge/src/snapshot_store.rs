@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use tidegate_distribution::limits::STOPS_MAX;
-use tidegate_distribution::{Batch, Recent, Stop, StopCode, Subject, VerifiedCatalog};
+use tidegate_distribution::{Batch, RecentBatches, Stop, StopCode, Subject, VerifiedCatalog};
 use tidegate_eligibility::{Snapshot, Stamp, compile};
 use tidegate_model::CatalogChange;
 use tokio::sync::watch;
@@ -21,7 +21,7 @@ type StopMap = BTreeMap<Subject, Stop>;
 /// Holds the newest [`CompiledCatalog`]. The follower is the only writer, and reads are lock-free.
 pub(crate) struct SnapshotStore {
     compiled: ArcSwapOption<CompiledCatalog>,
-    recent: Mutex<Recent>,
+    recent: Mutex<RecentBatches>,
     version: watch::Sender<(u64, u64)>,
     /// For lookups by checks.
     stops: ArcSwap<StopMap>,
@@ -33,7 +33,7 @@ impl SnapshotStore {
     pub(crate) fn new() -> Self {
         Self {
             compiled: ArcSwapOption::empty(),
-            recent: Mutex::new(Recent::default()),
+            recent: Mutex::new(RecentBatches::default()),
             version: watch::Sender::new((0, 0)),
             stops: ArcSwap::from_pointee(StopMap::new()),
             downstream_stops: watch::Sender::new(Arc::new([])),
@@ -47,7 +47,7 @@ impl SnapshotStore {
 
     /// Publishes a full snapshot. Downstream edges then need one too.
     pub(crate) fn replace(&self, verified: VerifiedCatalog, snapshot: Snapshot) {
-        *self.recent() = Recent::from(verified.stamp.config_version);
+        *self.recent() = RecentBatches::from(verified.stamp.config_version);
         self.publish(verified, snapshot);
     }
 
@@ -127,7 +127,7 @@ impl SnapshotStore {
         self.downstream_stops.subscribe()
     }
 
-    fn recent(&self) -> std::sync::MutexGuard<'_, Recent> {
+    fn recent(&self) -> std::sync::MutexGuard<'_, RecentBatches> {
         self.recent.lock().expect("no panic happens under this lock")
     }
 }

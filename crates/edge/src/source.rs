@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use tidegate_check::{Held, Stop};
+use tidegate_check::{SnapshotGuard, Stop};
 use tidegate_distribution::StopCode;
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_gateway::{
-    DeviceToken, EventsRefused, HeldSnapshot, Payload, PayloadUnavailable, Relayed, SnapshotSource, Status, TakenIn,
+    DeviceToken, EventLogError, IngestCounts, Payload, PayloadUnavailable, PinnedSnapshot, Relayed, SnapshotSource, Status,
 };
 use tidegate_model::Timestamp;
 use tidegate_platform::freshness::Proof;
@@ -29,7 +29,7 @@ struct CatalogGuard<'a> {
     compiled: Arc<CompiledCatalog>,
 }
 
-impl Held for CatalogGuard<'_> {
+impl SnapshotGuard for CatalogGuard<'_> {
     fn snapshot(&self) -> &Snapshot {
         &self.compiled.snapshot
     }
@@ -52,7 +52,7 @@ impl Held for CatalogGuard<'_> {
 }
 
 impl SnapshotSource for Source {
-    fn current(&self) -> Option<HeldSnapshot<'_>> {
+    fn current(&self) -> Option<PinnedSnapshot<'_>> {
         let shared = &*self.0;
         // The proof first: a snapshot that is loaded after it covers it.
         let proof = shared.freshness.proof();
@@ -75,16 +75,16 @@ impl SnapshotSource for Source {
         })
     }
 
-    fn seen(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken) {
-        self.0.reports.sightings.note(request, offered, token);
+    fn record_sighting(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken) {
+        self.0.reports.sightings.record(request, offered, token);
     }
 
-    fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
+    fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> BoxFuture<'_, Result<IngestCounts, EventLogError>> {
         let authorizations = vec![token.expose().to_owned(); events.len()];
         Box::pin(self.0.record(ReportRequest { events, authorizations, sightings: Vec::new() }))
     }
 
-    fn relay(&self, request: Relayed) -> Option<BoxFuture<'_, Result<Relayed, EventsRefused>>> {
+    fn relay(&self, request: Relayed) -> Option<BoxFuture<'_, Result<Relayed, EventLogError>>> {
         Some(Box::pin(async move { self.0.reports.relay(&request.into()).await.map(Relayed::from) }))
     }
 
@@ -104,7 +104,7 @@ impl SnapshotSource for Source {
         self.0.is_open()
     }
 
-    fn unready(&self) -> Option<String> {
+    fn unready_reason(&self) -> Option<String> {
         self.0.unready()
     }
 

@@ -3,7 +3,7 @@
 
 use tidegate_controller::health::Attribution;
 use tidegate_gateway::admission::{Discard, Sender, admit};
-use tidegate_gateway::{DeviceToken, TakenIn, event_rules};
+use tidegate_gateway::{DeviceToken, IngestCounts, event_rules};
 use tidegate_proto::admin::v1::RecordInstallEventResponse;
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::Sighting;
@@ -19,7 +19,7 @@ impl Events {
         &self,
         events: Vec<InstallEvent>,
         token_of: impl Fn(usize) -> &'t DeviceToken,
-    ) -> Result<TakenIn> {
+    ) -> Result<IngestCounts> {
         // Devices forget acknowledged events, so they need the durable log, and must not be judged by outdated tokens.
         if !self.uses_log() || self.replica.consensus.freshness().ensure_fresh(self.replica.config.max_staleness).await.is_err() {
             return Err(RequestError::NoLeader);
@@ -27,7 +27,7 @@ impl Events {
         event_rules::check_senders(self.replica.published()?.state.catalog(), &events)?;
         let RecordInstallEventResponse { accepted, duplicates, discarded, .. } =
             self.record_events(events, |index| Sender::Device(token_of(index))).await?;
-        Ok(TakenIn { accepted, duplicates, discarded, queued: 0 })
+        Ok(IngestCounts { accepted, duplicates, discarded, queued: 0 })
     }
 
     /// Records the admitted events and counts the others. One malformed event refuses all.

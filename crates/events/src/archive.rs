@@ -139,7 +139,7 @@ impl EventArchive {
     /// Appends a block, deleting the oldest events if the disk is full.
     fn append(&self, block: &Block) {
         while let Err(fault) = self.store.append(block) {
-            if fault.is_full() && self.store.give_room() {
+            if fault.is_full() && self.store.free_space() {
                 tracing::warn!(%fault, "disk full: deleted the oldest archived events");
                 continue;
             }
@@ -154,14 +154,13 @@ impl EventArchive {
     }
 
     /// Watches [`newest`](Self::newest).
-    // RENAME: subscribe
-    pub fn follow(&self) -> watch::Receiver<u64> {
+    pub fn subscribe(&self) -> watch::Receiver<u64> {
         self.newest.subscribe()
     }
 
     /// Waits until `arrivals` events have been processed; `false` after `timeout`.
     pub(crate) async fn wait_for(&self, arrivals: u64, timeout: Duration) -> bool {
-        let (mut newest, wanted) = (self.follow(), self.base + arrivals);
+        let (mut newest, wanted) = (self.subscribe(), self.base + arrivals);
         tokio::time::timeout(timeout, newest.wait_for(|newest| *newest >= wanted)).await.is_ok()
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tidegate_consensus::Target;
 use tidegate_proto::peer::v1::{EventsAnswer, EventsQuestion, answer, question};
 use tidegate_proto::storage::v1::EventBlock;
-use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::limits::PEER_TIMEOUT;
 use tidegate_replica::peer;
 use tokio::time::Instant;
 
@@ -64,7 +64,7 @@ impl EventArchive {
     /// The first position worth fetching. Events before the oldest stored one may have been deleted for disk space.
     fn backfill_start(&self) -> u64 {
         let has_space = self.store.bytes() < self.store.bounds().bytes_max / 2;
-        let oldest = self.store.first_kept(0).filter(|_| !has_space);
+        let oldest = self.store.first_retained(0).filter(|_| !has_space);
         oldest.unwrap_or(self.base + 1).max(self.base + 1)
     }
 
@@ -87,7 +87,7 @@ impl Events {
         let mut found = if is_alone { Found::Nothing } else { Found::Unreachable };
         for node in peers {
             let request = question::Kind::Events(EventsQuestion { after });
-            let response = peer::request(&self.log, Target::Node(node), request, Instant::now() + PEER_QUESTION_MAX).await;
+            let response = peer::request(&self.log, Target::Node(node), request, Instant::now() + PEER_TIMEOUT).await;
             let Some(answer::Kind::Events(EventsAnswer { blocks })) = response else { continue };
             let Some(first) = blocks.first().map(|block| block.first) else {
                 found = if matches!(found, Found::Unreachable) { Found::Nothing } else { found };

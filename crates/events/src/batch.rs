@@ -1,7 +1,7 @@
 //! Batching: queued requests travel together, and the response has a byte for each event, then one for each register.
 
 use bytes::Bytes;
-use tidegate_consensus::AskRefused;
+use tidegate_consensus::RpcRejection;
 use tidegate_proto::peer::v1::{Evidence, TakenIn};
 use tidegate_replica::Result;
 use tokio::sync::{mpsc, oneshot};
@@ -17,7 +17,7 @@ pub(crate) struct Outgoing {
 /// A request that waits on the leader to be proposed.
 pub(crate) struct Incoming {
     pub(crate) evidence: Evidence,
-    pub(crate) reply: oneshot::Sender<Result<TakenIn, AskRefused>>,
+    pub(crate) reply: oneshot::Sender<Result<TakenIn, RpcRejection>>,
 }
 
 /// Batches queued requests up to `bytes_max`, which the last one may exceed.

@@ -26,7 +26,7 @@ impl Events {
             Err(RequestError::Rejected(_)) => return Ok(()),
             result => result?,
         };
-        if self.replica.whole().await?.state.requests().get(&write.principal, &write.request_id).is_none() {
+        if self.replica.published_with_requests().await?.state.requests().get(&write.principal, &write.request_id).is_none() {
             self.ingest(Evidence { clearances, ..Evidence::default() }).await?;
         }
         Ok(())

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use tidegate_consensus::{Frozen, InstallError};
 use tidegate_controller::health::rows::{CodeRow, HealthRow, Moment, Outcome, SeenRow, Trial};
-use tidegate_controller::{Attribution, Ending, Event, Finished, Health, Sighting, Troubles, VersionChange};
+use tidegate_controller::{Attribution, CrashStats, Ending, Event, Finished, Health, Sighting, VersionChange};
 use tidegate_model::{BundleId, CohortId, DeviceKey, Invalid, Outcomes, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::device::v1::InstallEventKind;
 use tidegate_proto::storage::v1 as storage;
@@ -280,7 +280,7 @@ fn rows_in(kind: Kind) -> Result<Vec<HealthRow>, String> {
             let release = ReleaseId::new(&row.release).map_err(describe)?;
             let storage::ReleaseTroubles { crashes, restarts, run_minutes, compared, hours, millionths, .. } = row;
             let hours = hours.into_iter().zip(millionths).collect();
-            HealthRow::Troubles(release, Troubles { crashes, restarts, run_minutes, compared, hours })
+            HealthRow::Troubles(release, CrashStats { crashes, restarts, run_minutes, compared, hours })
         }
         Kind::Forgotten(forgotten) => {
             let counted = Outcomes {
@@ -385,7 +385,7 @@ fn attempt_out(release: &ReleaseId, device: &DeviceKey, trial: Trial) -> storage
         }
         .into(),
         at_ms: outcome.at.as_millis(),
-        taken_in: moment_out(outcome.taken_in),
+        taken_in: moment_out(outcome.ingested),
         stage: outcome.stage,
     };
     storage::Attempt {
@@ -395,7 +395,7 @@ fn attempt_out(release: &ReleaseId, device: &DeviceKey, trial: Trial) -> storage
         attempted_in: trial.attempted_in,
         outcomes: trial.outcomes.into_iter().map(outcome).collect(),
         failures_ms: trial.failures.into_iter().map(Timestamp::as_millis).collect(),
-        heard_at_ms: trial.heard_at.map(Timestamp::as_millis),
+        heard_at_ms: trial.reported_at.map(Timestamp::as_millis),
         before: release_out(trial.before.as_ref()),
         is_downloading: trial.is_downloading,
     }
@@ -410,14 +410,14 @@ fn trial_in(attempt: storage::Attempt) -> Result<Trial, String> {
             Ok(_) | Err(_) => return Err(format!("an attempt cannot end with {}", outcome.ending)),
         };
         let at = Timestamp::from_millis(outcome.at_ms);
-        Ok(Outcome { ending, at, taken_in: moment_in(outcome.taken_in)?, stage: outcome.stage })
+        Ok(Outcome { ending, at, ingested: moment_in(outcome.taken_in)?, stage: outcome.stage })
     };
     Ok(Trial {
         first_in: attempt.first_in,
         attempted_in: attempt.attempted_in,
         outcomes: attempt.outcomes.into_iter().map(outcome).collect::<Result<_, String>>()?,
         failures: attempt.failures_ms.into_iter().map(Timestamp::from_millis).collect(),
-        heard_at: attempt.heard_at_ms.map(Timestamp::from_millis),
+        reported_at: attempt.heard_at_ms.map(Timestamp::from_millis),
         before: release_in(&attempt.before)?,
         is_downloading: attempt.is_downloading,
     })

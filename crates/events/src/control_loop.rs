@@ -19,7 +19,7 @@ pub(crate) async fn run(service: Arc<Events>) {
     let (mut leadership, mut versions) = (service.replica.consensus.leadership(), service.replica.snapshots.versions());
     let mut backoff = Backoff::new(STEP_BACKOFF_MIN, STEP_BACKOFF_MAX);
     loop {
-        if !leadership.borrow_and_update().is_here {
+        if !leadership.borrow_and_update().is_local {
             if leadership.changed().await.is_err() {
                 return;
             }

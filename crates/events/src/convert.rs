@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use tidegate_controller::{CellProgress, Counts, Event, EventKind, Progress, Sighting, StageProgress, ToldRelease};
+use tidegate_controller::{CellProgress, Counts, Event, EventKind, Progress, ReportedRelease, Sighting, StageProgress};
 use tidegate_gateway::event_rules;
 use tidegate_model::{BundleId, Catalog, CellState, DeviceKey, Invalid, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
@@ -97,7 +97,7 @@ pub(crate) fn sightings_in(sightings: Vec<wire::Sighting>, catalog: &Catalog) ->
         let wire::Sighting { release, bundle, version, .. } = &sighting;
         let runs = match found.entry((product.clone(), release.clone(), bundle.clone(), version.clone())) {
             Entry::Occupied(known) => known.get().clone(),
-            Entry::Vacant(new) => new.insert(ToldRelease { release, bundle, version }.find(catalog, &product)).clone(),
+            Entry::Vacant(new) => new.insert(ReportedRelease { release, bundle, version }.find(catalog, &product)).clone(),
         };
         Some(Sighting {
             product,
@@ -123,9 +123,9 @@ pub(crate) fn progress_out(progress: &Progress, discarded: &DiscardedReports, no
         next_at_ms: progress.next_at.map(Timestamp::as_millis),
         node: node.to_string(),
         stages: progress.stages.iter().map(stage_out).collect(),
-        crashes: progress.troubles.crashes,
-        restarts: progress.troubles.restarts,
-        run_minutes: progress.troubles.run_minutes,
+        crashes: progress.crash_stats.crashes,
+        restarts: progress.crash_stats.restarts,
+        run_minutes: progress.crash_stats.run_minutes,
         discarded_unauthenticated: discarded.unauthenticated,
         discarded_decommissioned: discarded.decommissioned,
     }

@@ -28,12 +28,12 @@ impl Events {
 
     fn all_discards(&self) -> Vec<DiscardedReports> {
         let registers = self.records.registers();
-        registers.beginning(KEY_PREFIX).filter_map(|(_, value)| DiscardedReports::decode(value.clone()).ok()).collect()
+        registers.with_prefix(KEY_PREFIX).filter_map(|(_, value)| DiscardedReports::decode(value.clone()).ok()).collect()
     }
 
     /// Revision and content of a register.
     fn stored_discards(&self, key: &str) -> (u64, DiscardedReports) {
-        let (revision, value) = self.records.look_at_registers(|registers| registers.get(key));
+        let (revision, value) = self.records.with_registers(|registers| registers.get(key));
         (revision, DiscardedReports::decode(value).unwrap_or_default())
     }
 

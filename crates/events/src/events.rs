@@ -9,7 +9,7 @@ use tidegate_gateway::Sightings;
 use tidegate_machine::settings::{EVENT_LOG, PROTOCOLS};
 use tidegate_proto::peer::v1::Evidence;
 use tidegate_proto::storage::v1::RegisterWrite;
-use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::limits::PEER_TIMEOUT;
 use tidegate_replica::{Replica, RequestError, Result};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -66,7 +66,7 @@ impl Events {
     /// Waits until the registers have every write that was acknowledged before the call.
     pub async fn sync_registers(&self) -> Result<()> {
         self.replica.require_version(PROTOCOLS)?;
-        self.log.read_index(Instant::now() + PEER_QUESTION_MAX).await?;
+        self.log.read_index(Instant::now() + PEER_TIMEOUT).await?;
         Ok(())
     }
 

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use prost::Message as _;
-use tidegate_consensus::{AskError, AskRefused, Target};
+use tidegate_consensus::{RpcError, RpcRejection, Target};
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::peer::v1::{Evidence, Sighting, TakenIn, answer, question};
-use tidegate_replica::codec::{decode_answer, encode_question};
-use tidegate_replica::limits::LEADER_WAIT_MAX;
+use tidegate_replica::codec::{decode_response, encode_request};
+use tidegate_replica::limits::LEADER_TIMEOUT;
 use tidegate_replica::{RequestError, Result};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
@@ -35,28 +35,28 @@ impl Events {
     /// Commits evidence to the event log. Fails if no leader accepts it in time, or a queue is full.
     pub(crate) async fn ingest(&self, evidence: Evidence) -> Result<TakenIn> {
         let (reply, response) = oneshot::channel();
-        let deadline = Instant::now() + LEADER_WAIT_MAX;
+        let deadline = Instant::now() + LEADER_TIMEOUT;
         self.outgoing.try_send(Outgoing { evidence, deadline, reply }).map_err(|_| RequestError::Busy)?;
         timeout_at(deadline, response).await.ok().and_then(Result::ok).unwrap_or(Err(RequestError::NoLeader))
     }
 
     /// Retries until a leader accepts the evidence or the deadline passes. That is safe because events are deduplicated.
     async fn send_to_leader(&self, evidence: Evidence, deadline: Instant) -> Result<TakenIn> {
-        let request = encode_question(question::Kind::Evidence(evidence));
+        let request = encode_request(question::Kind::Evidence(evidence));
         loop {
-            let error = match self.log.ask(Target::Leader, request.clone(), deadline).await {
-                Ok(response) => match decode_answer(&response) {
+            let error = match self.log.call(Target::Leader, request.clone(), deadline).await {
+                Ok(response) => match decode_response(&response) {
                     Some(answer::Kind::TakenIn(ingested)) => return Ok(ingested),
                     Some(_) | None => return Err(RequestError::NoLeader),
                 },
                 Err(error) => error,
             };
             match error {
-                AskError::Refused { refused: AskRefused::Busy, .. } => return Err(RequestError::Busy),
-                AskError::Refused { refused: AskRefused::Invalid { reason }, .. } => {
+                RpcError::Refused { refused: RpcRejection::Busy, .. } => return Err(RequestError::Busy),
+                RpcError::Refused { refused: RpcRejection::Invalid { reason }, .. } => {
                     return Err(RequestError::field("events", "", reason));
                 }
-                AskError::NotDelivered { .. } | AskError::Refused { .. } | AskError::Unknown { .. } => {}
+                RpcError::NotDelivered { .. } | RpcError::Refused { .. } | RpcError::Unknown { .. } => {}
             }
             let retry_at = Instant::now() + RETRY_DELAY;
             if retry_at >= deadline {

@@ -65,11 +65,9 @@ pub const READ_BYTES: usize = 512 * 1024;
 /// Bytes of events per page. The last event may exceed this.
 pub const PAGE_BYTES: usize = 1024 * 1024;
 /// Events scanned for one page. With a filter, the page may contain few of them or none.
-// RENAME: PAGE_SCAN_MAX
-pub const EVENT_PAGE_SCAN_MAX: u64 = 20_000;
+pub const PAGE_SCAN_MAX: u64 = 20_000;
 /// Default number of events per page.
-// RENAME: PAGE_SIZE_DEFAULT
-pub const EVENT_PAGE_DEFAULT: usize = 500;
+pub const PAGE_SIZE_DEFAULT: usize = 500;
 /// Delay between backfill attempts while no peer responds.
 pub const BACKFILL_RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Backfill retries. After them, it waits until the next gap is detected.

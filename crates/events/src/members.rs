@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use tidegate_consensus::{ChangeError, Handle, Member, MemberKind, MemberStatus, Target};
 use tidegate_proto::peer::v1::{Change, change, question};
-use tidegate_replica::codec::encode_question;
-use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::codec::encode_request;
+use tidegate_replica::limits::PEER_TIMEOUT;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::events::Events;
@@ -30,7 +30,7 @@ pub(crate) async fn run(service: Arc<Events>, growth: Arc<Growth>) {
         }
         leads_since = service.replica.is_leader().then(|| leads_since.unwrap_or_else(Instant::now));
         if service.log.status().is_member() {
-            if !service.log.leadership().borrow().is_here {
+            if !service.log.leadership().borrow().is_local {
                 continue;
             }
             // Attributing events needs a fresh catalog, which another node may have.
@@ -39,12 +39,12 @@ pub(crate) async fn run(service: Arc<Events>, growth: Arc<Growth>) {
                 tracing::warn!("transferring leadership of the event log: this node's catalog is stale");
                 stale_checks = 0;
                 // If the transfer fails, this node remains the leader.
-                drop(service.log.transfer_leader(None, Instant::now() + PEER_QUESTION_MAX).await);
+                drop(service.log.transfer_leader(None, Instant::now() + PEER_TIMEOUT).await);
             } else {
                 service.sync_members(&mut absent).await;
             }
         } else if leads_since.is_some_and(|since| since.elapsed() > INITIALIZE_DELAY) && service.uses_log() {
-            service.found(&service.replica.consensus).await;
+            service.initialize_log(&service.replica.consensus).await;
         }
     }
 }
@@ -52,9 +52,8 @@ pub(crate) async fn run(service: Arc<Events>, growth: Arc<Growth>) {
 impl Events {
     /// Initializes the event log with the cluster's voters, unless it exists. After a failure the leader retries in the
     /// background.
-    // RENAME: initialize_log
-    pub async fn found(&self, cluster: &Handle) {
-        let deadline = Instant::now() + PEER_QUESTION_MAX;
+    pub async fn initialize_log(&self, cluster: &Handle) {
+        let deadline = Instant::now() + PEER_TIMEOUT;
         if cluster.read_index(deadline).await.is_err() {
             return;
         }
@@ -85,7 +84,7 @@ impl Events {
 
     /// On the log's leader: adds the nodes that joined the cluster and removes those that left.
     async fn sync_members(&self, absent: &mut BTreeMap<u64, u32>) {
-        let (cluster, deadline) = (&self.replica.consensus, Instant::now() + PEER_QUESTION_MAX);
+        let (cluster, deadline) = (&self.replica.consensus, Instant::now() + PEER_TIMEOUT);
         let (wanted, present) = (cluster.status().members, self.log.status().members);
         for line in &wanted {
             let node = line.member.id;
@@ -136,9 +135,9 @@ impl Events {
     /// Removes a node that left the cluster at once, while it may still be running and count for the quorum.
     pub async fn remove_member(&self, node: u64, deadline: Instant) {
         let change = Change { principal: String::new(), kind: Some(change::Kind::Remove(node)) };
-        let request = encode_question(question::Kind::Change(change));
+        let request = encode_request(question::Kind::Change(change));
         while self.log.status().members.iter().any(|line| line.member.id == node) {
-            let response = self.log.ask(Target::Leader, request.clone(), deadline).await;
+            let response = self.log.call(Target::Leader, request.clone(), deadline).await;
             if Instant::now() + RETRY_DELAY >= deadline {
                 return tracing::warn!(node, ?response, "the event log still has a node that has left the cluster");
             }
@@ -156,4 +155,4 @@ impl Events {
 }
 
 const _: () =
-    assert!(INITIALIZE_DELAY.as_millis() > PEER_QUESTION_MAX.as_millis(), "one initialization times out before the next starts");
+    assert!(INITIALIZE_DELAY.as_millis() > PEER_TIMEOUT.as_millis(), "one initialization times out before the next starts");

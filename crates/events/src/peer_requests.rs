@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use tidegate_consensus::{AskRefused, ChangeError};
+use tidegate_consensus::{ChangeError, RpcRejection};
 use tidegate_model::ReleaseId;
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::peer::v1::{answer, question};
-use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::limits::PEER_TIMEOUT;
 use tidegate_replica::peer::{self, Handled};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -19,12 +19,12 @@ pub(crate) async fn handle_log_group(events: Arc<Events>, request: question::Kin
     Ok(match request {
         question::Kind::Evidence(evidence) => {
             let (reply, response) = oneshot::channel();
-            events.incoming.try_send(Incoming { evidence, reply }).map_err(|_| AskRefused::Busy)?;
-            answer::Kind::TakenIn(response.await.unwrap_or(Err(AskRefused::Busy))?)
+            events.incoming.try_send(Incoming { evidence, reply }).map_err(|_| RpcRejection::Busy)?;
+            answer::Kind::TakenIn(response.await.unwrap_or(Err(RpcRejection::Busy))?)
         }
         question::Kind::Change(wire::Change { kind: Some(wire::change::Kind::Remove(node)), .. }) => {
-            events.log.remove(node, Instant::now() + PEER_QUESTION_MAX).await.map_err(|error| match error {
-                ChangeError::NotLeader { leader } => AskRefused::NotLeader { leader },
+            events.log.remove(node, Instant::now() + PEER_TIMEOUT).await.map_err(|error| match error {
+                ChangeError::NotLeader { leader } => RpcRejection::NotLeader { leader },
                 other => peer::invalid(other),
             })?;
             answer::Kind::Changed(node)
@@ -32,9 +32,9 @@ pub(crate) async fn handle_log_group(events: Arc<Events>, request: question::Kin
         question::Kind::Events(request) => {
             let archive = Arc::clone(&events.archive);
             let read = events.replica.blocking("events read", move || {
-                archive.store.first_kept(request.after.saturating_add(1)).map(|first| archive.read_blocks(first))
+                archive.store.first_retained(request.after.saturating_add(1)).map(|first| archive.read_blocks(first))
             });
-            answer::Kind::Events(wire::EventsAnswer { blocks: read.await.map_err(|_| AskRefused::Busy)?.unwrap_or_default() })
+            answer::Kind::Events(wire::EventsAnswer { blocks: read.await.map_err(|_| RpcRejection::Busy)?.unwrap_or_default() })
         }
         other => return Err(other.into()),
     })
@@ -47,7 +47,7 @@ pub(crate) async fn handle_config_group(events: Arc<Events>, request: question::
         question::Kind::Progress(request) => {
             let (own, release) = (Arc::clone(&events), ReleaseId::new(&request.release).map_err(peer::invalid)?);
             let progress = events.replica.blocking("progress", move || own.local_progress(&release));
-            answer::Kind::Progress(progress.await.map_err(|_| AskRefused::Busy)?.unwrap_or_default())
+            answer::Kind::Progress(progress.await.map_err(|_| RpcRejection::Busy)?.unwrap_or_default())
         }
         other => return Err(other.into()),
     })

@@ -6,7 +6,7 @@ use tidegate_consensus::Target;
 use tidegate_model::ReleaseId;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::peer::v1 as wire;
-use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::limits::PEER_TIMEOUT;
 use tidegate_replica::peer;
 use tokio::time::Instant;
 
@@ -21,8 +21,7 @@ impl Events {
             return self.replica.blocking("progress", move || here.local_progress(&release)).await.ok()?;
         }
         let request = wire::question::Kind::Progress(wire::ProgressQuestion { release: release.to_string() });
-        let response =
-            peer::request(&self.replica.consensus, Target::Leader, request, Instant::now() + PEER_QUESTION_MAX).await?;
+        let response = peer::request(&self.replica.consensus, Target::Leader, request, Instant::now() + PEER_TIMEOUT).await?;
         let wire::answer::Kind::Progress(progress) = response else { return None };
         Some(progress).filter(|progress| !progress.node.is_empty())
     }

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use prost::Message as _;
-use tidegate_consensus::{AskRefused, Priority, ProposeError};
+use tidegate_consensus::{Priority, ProposeError, RpcRejection};
 use tidegate_controller::{Attribution, Event, Health, Sighting};
 use tidegate_model::{Catalog, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_replica::Result;
-use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::limits::PEER_TIMEOUT;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 
@@ -41,7 +41,7 @@ struct Draft<'a> {
     health: &'a Health,
     attributions: Vec<Attribution>,
     bytes: usize,
-    waiters: Waiters<AskRefused>,
+    waiters: Waiters<RpcRejection>,
     /// Events inferred for devices that checked with a different release than they last reported.
     inferred: Vec<Event>,
 }
@@ -67,7 +67,7 @@ impl<'a> Draft<'a> {
         }
         for sighting in sightings_in(evidence.sightings, self.catalog) {
             if self.should_log(&sighting) {
-                self.inferred.extend(self.health.owed(self.catalog, &sighting, self.at));
+                self.inferred.extend(self.health.implied_event(self.catalog, &sighting, self.at));
                 self.entry.sightings.push(codec::sighting_out(sighting));
             }
         }
@@ -101,11 +101,11 @@ impl<'a> Draft<'a> {
     fn should_log(&self, sighting: &Sighting) -> bool {
         let window = self.catalog.products().get(&sighting.product).map(|product| product.body.active_window);
         let quarter = window.map_or(0, |window| window.as_millis() / 4);
-        self.health.is_news(sighting, self.at, quarter.min(SIGHTING_REFRESH_MS_MAX))
+        self.health.is_informative(sighting, self.at, quarter.min(SIGHTING_REFRESH_MS_MAX))
     }
 }
 
-type Proposal = (storage::EventLogEntry, Waiters<AskRefused>);
+type Proposal = (storage::EventLogEntry, Waiters<RpcRejection>);
 
 /// Builds entries of bounded size, all before the first is proposed: holding `health` while they are applied would force copies.
 fn build_entries(batch: Vec<Incoming>, at: Timestamp, catalog: &Catalog, health: &Health) -> Vec<Proposal> {
@@ -123,14 +123,14 @@ fn build_entries(batch: Vec<Incoming>, at: Timestamp, catalog: &Catalog, health:
 
 impl Events {
     async fn propose_batch(&self, mut batch: Vec<Incoming>) {
-        let no_leader = || AskRefused::NotLeader { leader: None };
+        let no_leader = || RpcRejection::NotLeader { leader: None };
         let (Ok(published), true) = (self.replica.published(), self.replica.is_fresh()) else {
             return batch.into_iter().for_each(|request| drop(request.reply.send(Err(no_leader()))));
         };
         let at = self.replica.decision_time();
         if self.records.replicated().ids_remembered() >= IDS_MAX {
             let with_events = batch.extract_if(.., |request| !request.evidence.events.is_empty());
-            let refused = with_events.map(|request| drop(request.reply.send(Err(AskRefused::Busy)))).count();
+            let refused = with_events.map(|request| drop(request.reply.send(Err(RpcRejection::Busy)))).count();
             if refused > 0 {
                 tracing::warn!(max = IDS_MAX, "rejected events: the deduplication window is full");
                 // An entry without events expires old ids, which frees capacity.
@@ -149,26 +149,26 @@ impl Events {
     }
 
     /// Commits the delivery position of a webhook. Only the leader of the event log can.
-    pub async fn write_webhook_state(&self, state: storage::WebhookState) -> Result<(), AskRefused> {
+    pub async fn write_webhook_state(&self, state: storage::WebhookState) -> Result<(), RpcRejection> {
         // The time of the log never goes back, so it must not follow one clock alone.
         let entry = storage::EventLogEntry { webhooks: vec![state], ..codec::new_entry(self.replica.decision_time()) };
         self.propose(&entry).await.map(drop)
     }
 
     /// An unknown outcome is returned as a refusal: the caller retries, and events are deduplicated.
-    async fn propose(&self, entry: &storage::EventLogEntry) -> Result<bytes::Bytes, AskRefused> {
-        let deadline = Instant::now() + PEER_QUESTION_MAX;
+    async fn propose(&self, entry: &storage::EventLogEntry) -> Result<bytes::Bytes, RpcRejection> {
+        let deadline = Instant::now() + PEER_TIMEOUT;
         let proposed = self.log.propose(entry.encode_to_vec().into(), Priority::Ordinary, deadline).await;
         proposed.map(|proposed| proposed.response).map_err(|error| match error {
-            ProposeError::NotLeader { leader } => AskRefused::NotLeader { leader },
-            ProposeError::UnknownOutcome | ProposeError::Stopped => AskRefused::NotLeader { leader: None },
+            ProposeError::NotLeader { leader } => RpcRejection::NotLeader { leader },
+            ProposeError::UnknownOutcome | ProposeError::Stopped => RpcRejection::NotLeader { leader: None },
             // The batch is too large, not the request: return Busy so that callers retry.
             ProposeError::TooLarge { .. }
             | ProposeError::Busy { .. }
             | ProposeError::DiskLow
             | ProposeError::ClockSkewed { .. } => {
                 tracing::warn!(%error, "events refused");
-                AskRefused::Busy
+                RpcRejection::Busy
             }
         })
     }

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::backfill::Found;
 use crate::events::Events;
-use crate::limits::{EVENT_PAGE_SCAN_MAX, PAGE_BYTES};
+use crate::limits::{PAGE_BYTES, PAGE_SCAN_MAX};
 
 /// A page of events.
 #[derive(Debug, Default)]
@@ -85,7 +85,7 @@ impl Events {
             None => self.before_oldest().await?,
         };
         let (mut page, begin, mut bytes) = (Page { events: Vec::new(), next }, next, 0);
-        while page.next < self.archive.newest() && page.next - begin < EVENT_PAGE_SCAN_MAX {
+        while page.next < self.archive.newest() && page.next - begin < PAGE_SCAN_MAX {
             for block in self.event_blocks(page.next).await? {
                 if !page.add(block, filter, events_max, &mut bytes) {
                     return Ok(page);
@@ -103,12 +103,12 @@ impl Events {
             return Ok(local);
         }
         self.archive.gaps.notify_one();
-        let local_oldest = self.archive.store.first_kept(after + 1);
+        let local_oldest = self.archive.store.first_retained(after + 1);
         let oldest = match self.fetch_from_peers(after).await {
             Found::Blocks(blocks) if blocks[0].first <= after + 1 => return Ok(blocks),
             Found::Blocks(blocks) => local_oldest.map_or(blocks[0].first, |local| local.min(blocks[0].first)),
             Found::Nothing => local_oldest.unwrap_or(self.archive.newest() + 1),
-            Found::Unreachable => return Err(RequestError::EventsElsewhere { after }),
+            Found::Unreachable => return Err(RequestError::EventsUnavailable { after }),
         };
         Err(RequestError::EventsCompacted { after, oldest })
     }

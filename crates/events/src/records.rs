@@ -2,7 +2,7 @@
 
 use std::sync::{Mutex, MutexGuard};
 
-use tidegate_controller::{Event, Health, Intake, Sighting};
+use tidegate_controller::{Event, Health, IngestResult, Sighting};
 use tidegate_model::{BundleId, Catalog, CatalogChange, DeviceKey, ProductId, Timestamp};
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::storage::v1::WebhookState;
@@ -60,14 +60,12 @@ impl Records {
     }
 
     /// Reads the event log's evidence under its lock, without a clone.
-    // RENAME: with_replicated
-    pub fn look_at_replicated<T>(&self, read: impl FnOnce(&Health) -> T) -> T {
+    pub fn with_replicated<T>(&self, read: impl FnOnce(&Health) -> T) -> T {
         read(&lock(&self.replicated))
     }
 
     /// Reads the registers under their lock.
-    // RENAME: with_registers
-    pub fn look_at_registers<T>(&self, read: impl FnOnce(&Registers) -> T) -> T {
+    pub fn with_registers<T>(&self, read: impl FnOnce(&Registers) -> T) -> T {
         read(&lock(&self.registers))
     }
 
@@ -86,13 +84,13 @@ impl Records {
         {
             let mut health = lock(&self.in_memory);
             for sighting in sightings {
-                health.sight(sighting, at);
+                health.record_sighting(sighting, at);
             }
             for event in events {
-                match health.take_in(catalog, event, at) {
-                    Intake::Counted => counts.accepted += 1,
-                    Intake::Duplicate => counts.duplicates += 1,
-                    Intake::NotAttributed => {
+                match health.ingest(catalog, event, at) {
+                    IngestResult::Counted => counts.accepted += 1,
+                    IngestResult::Duplicate => counts.duplicates += 1,
+                    IngestResult::NotAttributed => {
                         counts.accepted += 1;
                         counts.unattributed += 1;
                     }
@@ -105,7 +103,7 @@ impl Records {
 
     /// Applies catalog changes to the in-memory evidence. A registration counts as a sighting.
     pub(crate) fn learn(&self, changes: &[CatalogChange], at: Timestamp) {
-        lock(&self.in_memory).learn(changes, at);
+        lock(&self.in_memory).apply_changes(changes, at);
     }
 
     /// Forgets a device's failures and local roll-back of a bundle.

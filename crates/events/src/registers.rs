@@ -37,8 +37,7 @@ impl Registers {
     }
 
     /// The registers whose keys have a prefix, in key order.
-    // RENAME: with_prefix
-    pub fn beginning<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a Bytes)> {
+    pub fn with_prefix<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a Bytes)> {
         let from = self.rows.range(prefix.to_owned()..);
         from.take_while(move |(key, _)| key.starts_with(prefix)).map(|(key, (_, value))| (key.as_str(), value))
     }
@@ -107,6 +106,6 @@ mod tests {
         assert_eq!(written, (REGISTERS_BYTES_MAX / REGISTER_BYTES_MAX) as u64);
         assert_eq!(write(&mut registers, 900_000, "00000000", 1, b"small"), WRITTEN, "shrinking is always allowed");
         assert_eq!(write(&mut registers, 900_001, "x", 0, &vec![0; REGISTER_BYTES_MAX]), FULL);
-        assert_eq!(registers.beginning("0000000").count(), 10);
+        assert_eq!(registers.with_prefix("0000000").count(), 10);
     }
 }

@@ -6,13 +6,13 @@
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use tidegate_consensus::{AskError, AskRefused, Target};
+use tidegate_consensus::{RpcError, RpcRejection, Target};
 use tidegate_gateway::limits::{SIGHTING_WINDOW_TICKS, SIGHTINGS_INTERVAL, SIGHTINGS_PER_BATCH_MAX};
 use tidegate_model::Timestamp;
 use tidegate_proto::device::v1 as device;
 use tidegate_proto::peer::v1 as wire;
-use tidegate_replica::codec::{decode_answer, encode_question};
-use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::codec::{decode_response, encode_request};
+use tidegate_replica::limits::PEER_TIMEOUT;
 use tidegate_replica::{RequestError, Result};
 use tokio::time::{Instant, MissedTickBehavior};
 
@@ -57,8 +57,8 @@ impl Events {
     }
 
     async fn broadcast(&self, evidence: &wire::Evidence) -> Vec<(u64, Result<wire::TakenIn>)> {
-        let request = encode_question(wire::question::Kind::Evidence(evidence.clone()));
-        let deadline = Instant::now() + PEER_QUESTION_MAX;
+        let request = encode_request(wire::question::Kind::Evidence(evidence.clone()));
+        let deadline = Instant::now() + PEER_TIMEOUT;
         let status = self.replica.consensus.status();
         let responses = status.members.iter().map(|member| member.member.id).map(|node| {
             let request = request.clone();
@@ -66,26 +66,26 @@ impl Events {
                 if node == status.node {
                     return (node, self.ingest_in_memory(evidence.clone()));
                 }
-                let response = self.replica.consensus.ask(Target::Node(node), request, deadline).await;
-                (node, response.map_err(|error| refusal(&error)).and_then(|response| decode_response(&response)))
+                let response = self.replica.consensus.call(Target::Node(node), request, deadline).await;
+                (node, response.map_err(|error| refusal(&error)).and_then(|response| decode_ingested(&response)))
             }
         });
         join_all(responses).await
     }
 }
 
-fn decode_response(response: &[u8]) -> Result<wire::TakenIn> {
-    match decode_answer(response) {
+fn decode_ingested(response: &[u8]) -> Result<wire::TakenIn> {
+    match decode_response(response) {
         Some(wire::answer::Kind::TakenIn(ingested)) => Ok(ingested),
         Some(_) | None => Err(RequestError::NoLeader),
     }
 }
 
 /// Every failure is retryable, because events are deduplicated by id.
-fn refusal(error: &AskError) -> RequestError {
+fn refusal(error: &RpcError) -> RequestError {
     match error {
-        AskError::Refused { refused: AskRefused::Busy, .. } => RequestError::Busy,
-        AskError::Refused { .. } | AskError::NotDelivered { .. } | AskError::Unknown { .. } => RequestError::NoLeader,
+        RpcError::Refused { refused: RpcRejection::Busy, .. } => RequestError::Busy,
+        RpcError::Refused { .. } | RpcError::NotDelivered { .. } | RpcError::Unknown { .. } => RequestError::NoLeader,
     }
 }
 

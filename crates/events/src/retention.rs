@@ -22,7 +22,7 @@ pub(crate) async fn run(service: Arc<Events>) {
             if is_time {
                 archive.store.trim(now_ms);
             }
-            is_disk_low && archive.store.give_room()
+            is_disk_low && archive.store.free_space()
         };
         if service.replica.blocking("event retention", work).await == Ok(true) {
             tracing::warn!("low disk space: deleted the oldest archived events");

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use tidegate_consensus::{Application, Frozen, InstallError};
-use tidegate_controller::Intake;
+use tidegate_controller::IngestResult;
 use tidegate_model::Timestamp;
 use tidegate_replica::{Result, SnapshotStore};
 
@@ -88,15 +88,15 @@ impl EventState {
             }
             health.forget(&finished);
             if events.is_empty() {
-                health.forget_old_ids(at);
+                health.expire_ids(at);
             }
             for sighting in &sightings {
-                health.sight(sighting, at);
+                health.record_sighting(sighting, at);
             }
             let statuses = events.iter().map(|(event, about)| match health.record(event, about.as_ref(), at) {
-                Intake::Counted => status::COUNTED,
-                Intake::Duplicate => status::DUPLICATE,
-                Intake::NotAttributed => status::NOT_ATTRIBUTED,
+                IngestResult::Counted => status::COUNTED,
+                IngestResult::Duplicate => status::DUPLICATE,
+                IngestResult::NotAttributed => status::NOT_ATTRIBUTED,
             });
             (statuses.collect::<Vec<u8>>(), before, health.arrivals())
         });

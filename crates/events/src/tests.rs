@@ -51,7 +51,7 @@ fn evidence(events: u32) -> Health {
     }
     let attributes = [("region".to_owned(), "eu".to_owned())].into();
     let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("seen").unwrap());
-    health.sight(
+    health.record_sighting(
         &Sighting {
             product,
             device,
@@ -213,7 +213,7 @@ fn without_offers(row: HealthRow) -> HealthRow {
 fn as_first_written(row: HealthRow) -> Option<HealthRow> {
     Some(match without_offers(row) {
         HealthRow::Seen(seen) => HealthRow::Seen(SeenRow { runs: None, ..seen }),
-        HealthRow::Trial(release, device, trial) => HealthRow::Trial(release, device, Trial { heard_at: None, ..trial }),
+        HealthRow::Trial(release, device, trial) => HealthRow::Trial(release, device, Trial { reported_at: None, ..trial }),
         HealthRow::Version(_) | HealthRow::Forgotten(..) | HealthRow::Troubles(..) => return None,
         other => other, // These are as they were.
     })

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Either};
 use tidegate_check::limits::RETRY_SOON_MS;
-use tidegate_check::{BorrowedRequest, CheckAnswer, CheckRequest, Decided, NoDecision};
+use tidegate_check::{BorrowedRequest, CheckRequest, CheckResponse, Decided, NoDecision};
 use tidegate_eligibility::{Request, Stamp};
 use tidegate_model::{Digest, Span};
 use tidegate_platform::{BootTime, Clock, Platform};
@@ -15,7 +15,7 @@ use crate::admission::DeviceToken;
 use crate::jitter::Jitter;
 use crate::metrics::Metrics;
 use crate::problem::Refusal;
-use crate::source::{HeldSnapshot, SnapshotSource};
+use crate::source::{PinnedSnapshot, SnapshotSource};
 
 /// A check that is decided, or waits for a fresher snapshot. Waiting is rare and boxed, because the future is moved several
 /// times.
@@ -58,7 +58,7 @@ impl CheckService {
         &'a self,
         request: CheckRequest,
         token: DeviceToken,
-        write: impl Fn(&CheckAnswer<'_>) -> T + Send + 'a,
+        write: impl Fn(&CheckResponse<'_>) -> T + Send + 'a,
     ) -> CheckFuture<'a, T> {
         let first_try =
             self.with_decision(&request, |decided, borrowed| match decided.max_staleness.filter(|_| decided.is_stale()) {
@@ -96,9 +96,9 @@ impl CheckService {
         request: &CheckRequest,
         borrowed: &Request<'_>,
         token: &DeviceToken,
-        write: impl FnOnce(&CheckAnswer<'_>) -> T,
+        write: impl FnOnce(&CheckResponse<'_>) -> T,
     ) -> Result<T, Refusal> {
-        let response = decided.answer(self.source.node(), request.nonce.as_deref(), |after| self.retry_after_s(after));
+        let response = decided.response(self.source.node(), request.nonce.as_deref(), |after| self.retry_after_s(after));
         let response = response.map_err(|error| match error {
             NoDecision::InvalidRequest => {
                 Refusal::InvalidRequest { field: None, rule: "a field of the request is over its limit".to_owned() }
@@ -107,13 +107,13 @@ impl CheckService {
             NoDecision::NotReady => self.not_ready(),
         })?;
         let written = write(&response);
-        self.source.seen(borrowed, response.target_release.filter(|_| response.eligible), token);
+        self.source.record_sighting(borrowed, response.target_release.filter(|_| response.eligible), token);
         Ok(written)
     }
 
     /// Pins a snapshot for protocols that need several decisions per response. If it is stale, waits for one shared probe; if it
     /// stays stale, all decisions are negative. Also returns the start time, for the latency metric.
-    pub(crate) async fn pin_snapshot(&self) -> Result<(HeldSnapshot<'_>, BootTime), Refusal> {
+    pub(crate) async fn pin_snapshot(&self) -> Result<(PinnedSnapshot<'_>, BootTime), Refusal> {
         let started = self.clock.boot();
         let bound = self.source.max_staleness();
         let is_old = self.source.current().is_some_and(|guard| guard.staleness().is_none_or(|age| age > bound));
@@ -135,7 +135,7 @@ impl CheckService {
     }
 
     pub(crate) fn not_ready(&self) -> Refusal {
-        Refusal::NotReady { why: self.source.unready(), retry_after_s: self.retry_soon_s() }
+        Refusal::NotReady { why: self.source.unready_reason(), retry_after_s: self.retry_soon_s() }
     }
 
     /// The retry delay after a transient error.

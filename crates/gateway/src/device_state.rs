@@ -5,11 +5,9 @@ use tidegate_model::{BundleId, DeviceKey, ProductId, ReleaseId};
 use tidegate_proto::edge::v1::{RelayRequest, RelayResponse};
 
 /// A point-in-time view of per-device state.
-// RENAME: DeviceStateView
-pub trait Memory: Send + Sync {
+pub trait DeviceStateView: Send + Sync {
     /// The last reported release of a device.
-    // RENAME: running_release
-    fn runs(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId>;
+    fn running_release(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId>;
 
     /// Whether the device failed to install the bundle, and the failure was not cleared.
     fn has_failed(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool;
@@ -20,13 +18,11 @@ pub trait Memory: Send + Sync {
 
 /// The consistency of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: ReadConsistency
-pub enum Recall {
+pub enum ReadConsistency {
     /// May be slightly stale, which is enough for polling devices.
     Recent,
     /// Includes every acknowledged write.
-    // RENAME: Linearizable
-    Exact,
+    Linearizable,
 }
 
 /// A compare-and-set on a register.

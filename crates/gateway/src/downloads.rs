@@ -71,7 +71,7 @@ fn names(catalog: &Catalog) -> Names {
     let bundles = catalog.bundles().values().map(|bundle| &bundle.body).filter(|bundle| bundle.state != BundleState::Recalled);
     let mut names = Names::new();
     for bundle in bundles {
-        for artifact in bundle.artifacts.iter().filter(|artifact| artifact.is_kept()) {
+        for artifact in bundle.artifacts.iter().filter(|artifact| artifact.is_hosted()) {
             let is_held =
                 missing_files::is_held(catalog, &bundle.id) && names.get(&artifact.sha256).is_none_or(|file| file.is_held);
             let file = NamedFile { name: artifact.name.clone(), is_delta: artifact.base_sha256.is_some(), is_held };

@@ -10,7 +10,7 @@ use crate::check_service::CheckService;
 use crate::event_rules;
 use crate::limits::EVENTS_IN_FLIGHT_MAX;
 use crate::problem::Refusal;
-use crate::source::{EventsRefused, TakenIn};
+use crate::source::{EventLogError, IngestCounts};
 
 pub(crate) struct EventService {
     check_service: Arc<CheckService>,
@@ -24,11 +24,11 @@ impl EventService {
 
     /// Admits one request. Call it before reading the body.
     pub(crate) fn permit(&self) -> Result<SemaphorePermit<'_>, Refusal> {
-        self.permits.try_acquire().map_err(|_| self.refused(EventsRefused::Busy))
+        self.permits.try_acquire().map_err(|_| self.refused(EventLogError::Busy))
     }
 
     /// Validates and ingests the events.
-    pub(crate) async fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> Result<TakenIn, Refusal> {
+    pub(crate) async fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> Result<IngestCounts, Refusal> {
         if let Err(invalid) = event_rules::check(&events) {
             return Err(self.refused(invalid.into()));
         }
@@ -36,13 +36,13 @@ impl EventService {
         recorded.inspect(|counts| self.check_service.metrics().events_ingested(*counts)).map_err(|refused| self.refused(refused))
     }
 
-    fn refused(&self, refused: EventsRefused) -> Refusal {
+    fn refused(&self, refused: EventLogError) -> Refusal {
         let retry_after_s = self.check_service.retry_soon_s();
         let refusal = match refused {
-            EventsRefused::Invalid { field, rule } => Refusal::InvalidRequest { field: Some(field), rule },
-            EventsRefused::Busy => Refusal::TooManyEvents { retry_after_s },
-            EventsRefused::Unavailable => Refusal::EventsUnavailable { retry_after_s },
-            EventsRefused::NotTaken => Refusal::NotFound,
+            EventLogError::Invalid { field, rule } => Refusal::InvalidRequest { field: Some(field), rule },
+            EventLogError::Busy => Refusal::TooManyEvents { retry_after_s },
+            EventLogError::Unavailable => Refusal::EventsUnavailable { retry_after_s },
+            EventLogError::Unsupported => Refusal::NotFound,
         };
         self.check_service.metrics().events_refused(refusal.code());
         refusal

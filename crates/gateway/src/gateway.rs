@@ -15,7 +15,7 @@ use http_body_util::{BodyExt as _, Full};
 use prometheus_client::registry::Registry;
 use tidegate_dialects::{Endpoint, Route};
 
-use tidegate_platform::limits::TOLD_INTERVAL;
+use tidegate_platform::limits::WARNING_INTERVAL;
 use tidegate_platform::{Clock, Platform, RateLimit};
 use tidegate_proto::device::v1::device_service_server::DeviceServiceServer;
 use tower::Service;
@@ -41,25 +41,23 @@ use crate::{exposition, install_events, limits, pages, response};
 
 /// Gateway settings; see [`limits`] for what happens at each limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: GatewayOptions
-pub struct Bounds {
+pub struct GatewayOptions {
     /// Concurrent waiting checks.
     pub checks_in_flight_max: usize,
     /// Open connections.
     pub connections_max: usize,
     /// Whether products that list no protocols serve all of them.
-    // RENAME: serves_all_protocols
-    pub speaks_all: bool,
+    pub serves_all_protocols: bool,
     /// Whether devices reach it by `https`.
     pub has_tls: bool,
 }
 
-impl Default for Bounds {
+impl Default for GatewayOptions {
     fn default() -> Self {
         Self {
             checks_in_flight_max: limits::CHECKS_IN_FLIGHT_MAX,
             connections_max: limits::CONNECTIONS_MAX,
-            speaks_all: false,
+            serves_all_protocols: false,
             has_tls: false,
         }
     }
@@ -99,7 +97,7 @@ pub struct Gateway {
     cup_keys: Arc<CupKeys>,
     registry: Arc<Registry>,
     clock: Arc<dyn Clock>,
-    options: Bounds,
+    options: GatewayOptions,
     in_flight: AtomicUsize,
     /// Limits warnings about TLS handshakes on a plaintext listener.
     tls_warnings: RateLimit,
@@ -122,7 +120,7 @@ impl Gateway {
         platform: &Platform,
         metrics: Metrics,
         registry: Arc<Registry>,
-        options: Bounds,
+        options: GatewayOptions,
     ) -> Self {
         let check_service = Arc::new(CheckService::new(Box::new(source), platform, metrics));
         let event_service = Arc::new(EventService::new(Arc::clone(&check_service)));
@@ -148,14 +146,13 @@ impl Gateway {
             clock: Arc::clone(&platform.clock),
             options,
             in_flight: AtomicUsize::new(0),
-            tls_warnings: RateLimit::new(TOLD_INTERVAL),
+            tls_warnings: RateLimit::new(WARNING_INTERVAL),
         }
     }
 
     /// Sets the keys that sign Omaha responses.
     #[must_use]
-    // RENAME: with_cup_keys
-    pub fn signing(self, keys: CupKeys) -> Self {
+    pub fn with_cup_keys(self, keys: CupKeys) -> Self {
         Self { cup_keys: Arc::new(keys), ..self }
     }
 
@@ -173,8 +170,7 @@ impl Gateway {
     }
 
     /// Handles a request that an edge relayed. Only stateful routes are served.
-    // RENAME: handle_relayed
-    pub async fn answer_relayed(&self, relayed: Relayed) -> Relayed {
+    pub async fn handle_relayed(&self, relayed: Relayed) -> Relayed {
         let mut request = Request::builder().method(relayed.method.as_str()).uri(&relayed.path);
         for (name, value) in &relayed.headers {
             request = request.header(name, value);
@@ -208,9 +204,9 @@ impl Gateway {
             cup_keys: Arc::clone(&self.cup_keys),
             registry: Arc::clone(&self.registry),
             clock: Arc::clone(&self.clock),
-            options: Bounds { connections_max: limits::STATUS_CONNECTIONS_MAX, ..self.options },
+            options: GatewayOptions { connections_max: limits::STATUS_CONNECTIONS_MAX, ..self.options },
             in_flight: AtomicUsize::new(0),
-            tls_warnings: RateLimit::new(TOLD_INTERVAL),
+            tls_warnings: RateLimit::new(WARNING_INTERVAL),
         }
     }
 
@@ -311,7 +307,7 @@ impl Gateway {
             events: &self.event_service,
             appcasts: &self.appcasts,
             cup: &self.cup_keys,
-            serves_all_protocols: self.options.speaks_all,
+            serves_all_protocols: self.options.serves_all_protocols,
             has_tls: self.options.has_tls,
         };
         let http = ProtocolRequest {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use http::uri::Authority;
-use tidegate_check::{CheckAnswer, CheckRequest, whole_ms};
+use tidegate_check::{CheckRequest, CheckResponse, ceil_ms};
 use tidegate_platform::Clock;
 use tidegate_proto::device::v1 as wire;
 use tidegate_proto::device::v1::device_service_server::DeviceService;
@@ -15,7 +15,7 @@ use crate::check_service::CheckService;
 use crate::event_service::EventService;
 use crate::problem::Refusal;
 use crate::request_origin::RequestOrigin;
-use crate::source::TakenIn;
+use crate::source::IngestCounts;
 
 /// The device API as gRPC.
 pub(crate) struct DeviceApi {
@@ -34,7 +34,7 @@ impl DeviceService for DeviceApi {
         let headers = metadata.into_headers();
         let authority = extensions.get::<Authority>().map(Authority::as_str);
         let origin = RequestOrigin { has_tls: self.has_tls, authority, headers: &headers, omaha_query: "" };
-        let encode = |check: &CheckAnswer<'_>| (check.reason, origin.with_absolute_urls(check, |check| check.into()));
+        let encode = |check: &CheckResponse<'_>| (check.reason, origin.with_absolute_urls(check, |check| check.into()));
         let decided = match CheckRequest::try_from(request) {
             Ok(request) => self.check_service.check(request, origin.device_token(), encode).await,
             Err(error) => Err(error.into()),
@@ -56,7 +56,8 @@ impl DeviceService for DeviceApi {
             let (metadata, _, request) = request.into_parts();
             self.event_service.record(request.events, DeviceToken::from_headers(&metadata.into_headers())).await
         };
-        let TakenIn { accepted, duplicates, queued, discarded } = recorded.await.map_err(|refusal: Refusal| refusal.to_grpc())?;
+        let IngestCounts { accepted, duplicates, queued, discarded } =
+            recorded.await.map_err(|refusal: Refusal| refusal.to_grpc())?;
         Ok(Response::new(wire::RecordInstallEventResponse { accepted, duplicates, queued, discarded }))
     }
 
@@ -69,7 +70,7 @@ impl DeviceService for DeviceApi {
             config_version: info.stamp.config_version,
             epoch: info.stamp.epoch,
             digest: info.digest.to_string(),
-            staleness_ms: info.staleness.map(whole_ms),
+            staleness_ms: info.staleness.map(ceil_ms),
             node: self.check_service.source().node().to_owned(),
             ready: info.is_ready,
         }))

@@ -6,7 +6,7 @@ use http::header::{CACHE_CONTROL, ETAG};
 use http::{HeaderValue, Response, StatusCode};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 
-use tidegate_check::CheckAnswer;
+use tidegate_check::CheckResponse;
 use tidegate_eligibility::Reason;
 
 use crate::body::{Body, RequestBody};
@@ -101,15 +101,15 @@ pub(crate) fn get<'a>(
     }))
 }
 
-fn to_http(check: &CheckAnswer<'_>, origin: RequestOrigin<'_>) -> Response<Body> {
+fn to_http(check: &CheckResponse<'_>, origin: RequestOrigin<'_>) -> Response<Body> {
     respond(StatusCode::OK, JSON, origin.with_absolute_urls(check, |check| check.to_json()))
 }
 
 /// Adds a weak ETag of the decision, or responds with 304. The tag is equal on all nodes, because it excludes staleness, node,
 /// retry delay and expiry.
-fn conditional(check: &CheckAnswer<'_>, origin: RequestOrigin<'_>) -> Response<Body> {
+fn conditional(check: &CheckResponse<'_>, origin: RequestOrigin<'_>) -> Response<Body> {
     let mut decision = String::with_capacity(512);
-    CheckAnswer { expires_at: None, ..check.clone() }.write_decision(&mut decision);
+    CheckResponse { expires_at: None, ..check.clone() }.write_decision(&mut decision);
     let tag = etag(&decision);
     let mut response = if if_none_match(origin.headers).any(|cached| cached == "*" || cached == tag) {
         let mut response = Response::new(Body::default());

@@ -10,7 +10,7 @@ use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use crate::body::Body;
 use crate::problem::Refusal;
 use crate::response::{JSON, respond};
-use crate::source::TakenIn;
+use crate::source::IngestCounts;
 
 /// Reads the events of a body.
 pub(crate) fn from_json(body: &[u8]) -> Result<Vec<InstallEvent>, Refusal> {
@@ -112,7 +112,7 @@ impl Fields {
 }
 
 /// The 202 response.
-pub(crate) fn accepted(counts: TakenIn) -> Response<Body> {
+pub(crate) fn accepted(counts: IngestCounts) -> Response<Body> {
     let mut body = match counts.queued {
         0 => json!({"accepted": counts.accepted, "duplicates": counts.duplicates}),
         queued => json!({"queued": queued}),

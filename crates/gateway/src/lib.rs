@@ -42,13 +42,13 @@ mod snapshot_view;
 
 pub use admission::DeviceToken;
 pub use body::Body;
-pub use device_state::{Memory, Recall, RegisterWrite, Relayed};
+pub use device_state::{DeviceStateView, ReadConsistency, RegisterWrite, Relayed};
 pub use gateway::Gateway;
 pub use metrics::Metrics;
 pub use payload::{Payload, PayloadUnavailable};
 pub use protocols::CupKeys;
 pub use serve::serve;
 pub use sightings::Sightings;
-pub use source::{EventsRefused, HeldSnapshot, SnapshotSource, TakenIn};
+pub use source::{EventLogError, IngestCounts, PinnedSnapshot, SnapshotSource};
 pub use status::{Member, MemberState, Status};
 pub use tidegate_dialects::omaha::CupKey;

@@ -12,7 +12,7 @@ use prometheus_client::registry::Registry;
 use tidegate_eligibility::Reason;
 
 use crate::check_counters::{CheckCounters, CheckLabels, DurationHistogram, Transport};
-use crate::source::TakenIn;
+use crate::source::IngestCounts;
 
 /// Combines the sharded decision counters with the rare errors.
 #[derive(Debug)]
@@ -91,7 +91,7 @@ impl Metrics {
         self.counters.observe_latency(latency);
     }
 
-    pub(crate) fn events_ingested(&self, counts: TakenIn) {
+    pub(crate) fn events_ingested(&self, counts: IngestCounts) {
         let count = |outcome, events: u32| self.events.get_or_create(&EventOutcome { outcome }).inc_by(events.into());
         count("accepted", counts.accepted);
         count("duplicate", counts.duplicates);

@@ -5,7 +5,7 @@ use std::sync::Mutex;
 
 use bytes::Bytes;
 use serde::Serialize;
-use tidegate_check::whole_ms;
+use tidegate_check::ceil_ms;
 use tidegate_model::{Catalog, Outcomes, Policy, Ppm, ProductId, Release, ReleaseId, RolloutState, Stage, Stored, Timestamp};
 use tidegate_platform::BootTime;
 
@@ -84,7 +84,7 @@ fn overview(source: &dyn SnapshotSource) -> Overview<'_> {
     Overview {
         node: source.node(),
         config_version: snapshot.map(|snapshot| snapshot.stamp().config_version),
-        staleness_ms: staleness.map(whole_ms),
+        staleness_ms: staleness.map(ceil_ms),
         ready: source.is_ready() && staleness.is_some_and(|age| age <= source.max_staleness()),
         cluster: source.status(),
         products: snapshot.map_or(Vec::new(), |snapshot| products(snapshot.catalog())),

@@ -5,7 +5,7 @@ use http::header::{CONTENT_SECURITY_POLICY, HeaderName};
 use http::{HeaderValue, Response, StatusCode};
 
 use serde::Serialize;
-use tidegate_check::whole_ms;
+use tidegate_check::ceil_ms;
 
 use crate::body::Body;
 use crate::check_service::{CheckService, SnapshotInfo};
@@ -59,10 +59,10 @@ fn snapshot_page(check_service: &CheckService, info: &SnapshotInfo) -> Bytes {
         epoch: info.stamp.epoch,
         applied_index: info.stamp.applied_index,
         digest: info.digest.to_string(),
-        staleness_ms: info.staleness.map(whole_ms),
-        max_staleness_ms: whole_ms(info.max_staleness),
+        staleness_ms: info.staleness.map(ceil_ms),
+        max_staleness_ms: ceil_ms(info.max_staleness),
         ready: info.is_ready,
-        why: if info.is_ready { None } else { check_service.source().unready() },
+        why: if info.is_ready { None } else { check_service.source().unready_reason() },
         node: check_service.source().node(),
     })
 }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use http::header::HOST;
 use http::uri::Authority;
 use http::{HeaderMap, Request};
-use tidegate_check::{CheckAnswer, absolute_urls};
+use tidegate_check::{CheckResponse, absolute_urls};
 
 use crate::admission::DeviceToken;
 
@@ -44,10 +44,10 @@ impl<'r> RequestOrigin<'r> {
     }
 
     /// Encodes a response in which the URLs of hosted files are absolute.
-    pub(crate) fn with_absolute_urls<T>(&self, response: &CheckAnswer<'_>, encode: impl FnOnce(&CheckAnswer<'_>) -> T) -> T {
+    pub(crate) fn with_absolute_urls<T>(&self, response: &CheckResponse<'_>, encode: impl FnOnce(&CheckResponse<'_>) -> T) -> T {
         match absolute_urls(response.artifacts, || self.base_url()) {
             Cow::Borrowed(_) => encode(response),
-            Cow::Owned(artifacts) => encode(&CheckAnswer { artifacts: &artifacts, ..response.clone() }),
+            Cow::Owned(artifacts) => encode(&CheckResponse { artifacts: &artifacts, ..response.clone() }),
         }
     }
 }

@@ -33,8 +33,7 @@ impl Default for Sightings {
 
 impl Sightings {
     /// Records a check and the offered release, unless it is a duplicate or the queue is full.
-    // RENAME: record
-    pub fn note(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken) {
+    pub fn record(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken) {
         let Some(device) = request.device.filter(|device| !device.is_empty()) else { return };
         let mut hasher = DefaultHasher::new();
         (self.window.load(Ordering::Relaxed), request.product, device, request.attributes, request.tags).hash(&mut hasher);
@@ -65,8 +64,7 @@ impl Sightings {
     }
 
     /// Queues sightings from downstream, and drops those that do not fit.
-    // RENAME: enqueue
-    pub fn pass_on(&self, sightings: impl IntoIterator<Item = Sighting>) {
+    pub fn enqueue(&self, sightings: impl IntoIterator<Item = Sighting>) {
         let mut queue = self.queue.lock().expect("no panic happens under this lock");
         let capacity = SIGHTINGS_QUEUE_MAX.saturating_sub(queue.len());
         queue.extend(sightings.into_iter().take(capacity));
@@ -107,23 +105,23 @@ mod tests {
         let sightings = Sightings::default();
         let (eu, us) = ([("region", "eu")], [("region", "us")]);
         for _ in 0..3 {
-            sightings.note(&check("d1", &eu), None, &DeviceToken::default());
-            sightings.note(&check("", &eu), None, &DeviceToken::default());
-            sightings.note(&Request { device: None, ..check("d1", &eu) }, None, &DeviceToken::default());
+            sightings.record(&check("d1", &eu), None, &DeviceToken::default());
+            sightings.record(&check("", &eu), None, &DeviceToken::default());
+            sightings.record(&Request { device: None, ..check("d1", &eu) }, None, &DeviceToken::default());
         }
-        sightings.note(&check("d1", &us), None, &DeviceToken::default());
-        sightings.note(&check("d2", &eu), None, &DeviceToken::default());
-        sightings.note(&check("d2", &eu), Some("r2"), &DeviceToken::default());
+        sightings.record(&check("d1", &us), None, &DeviceToken::default());
+        sightings.record(&check("d2", &eu), None, &DeviceToken::default());
+        sightings.record(&check("d2", &eu), Some("r2"), &DeviceToken::default());
         let named = |recorded: Vec<Sighting>| {
             let name = |sighting: Sighting| format!("{} {}", sighting.device, sighting.attributes["region"]);
             recorded.into_iter().map(name).collect::<Vec<_>>()
         };
         assert_eq!(named(sightings.take(2)), ["d1 eu", "d1 us"]);
         assert_eq!(named(sightings.take(2)), ["d2 eu", "d2 eu"], "it was offered something");
-        sightings.note(&check("d2", &eu), None, &DeviceToken::default());
+        sightings.record(&check("d2", &eu), None, &DeviceToken::default());
         assert!(sightings.take(9).is_empty());
         sightings.begin_window();
-        sightings.note(&check("d2", &eu), None, &DeviceToken::default());
+        sightings.record(&check("d2", &eu), None, &DeviceToken::default());
         assert_eq!(named(sightings.take(9)), ["d2 eu"]);
     }
 
@@ -131,9 +129,9 @@ mod tests {
     fn beyond_the_bound_sightings_are_lost_and_noted_later() {
         let sightings = Sightings::default();
         let keys: Vec<String> = (0..SIGHTINGS_QUEUE_MAX + 1).map(|number| format!("d{number}")).collect();
-        keys.iter().for_each(|key| sightings.note(&check(key, &[]), None, &DeviceToken::default()));
+        keys.iter().for_each(|key| sightings.record(&check(key, &[]), None, &DeviceToken::default()));
         assert_eq!(sightings.take(usize::MAX).len(), SIGHTINGS_QUEUE_MAX);
-        sightings.note(&check(&keys[SIGHTINGS_QUEUE_MAX], &[]), None, &DeviceToken::default());
+        sightings.record(&check(&keys[SIGHTINGS_QUEUE_MAX], &[]), None, &DeviceToken::default());
         assert_eq!(sightings.take(usize::MAX).len(), 1);
     }
 }

@@ -8,20 +8,20 @@ use tidegate_platform::BootTime;
 use crate::check_counters::Transport;
 use crate::check_service::CheckService;
 use crate::request_origin::RequestOrigin;
-use crate::source::HeldSnapshot;
+use crate::source::PinnedSnapshot;
 
 /// A snapshot that is held for one request. Adapters cannot reach the snapshot itself, so they cannot skip the stop list or the
 /// staleness bound.
 pub(crate) struct SnapshotView<'a> {
     checks: &'a CheckService,
-    guard: HeldSnapshot<'a>,
+    guard: PinnedSnapshot<'a>,
     origin: RequestOrigin<'a>,
     now: Timestamp,
     started: BootTime,
 }
 
 impl<'a> SnapshotView<'a> {
-    pub(crate) fn new(checks: &'a CheckService, guard: HeldSnapshot<'a>, origin: RequestOrigin<'a>, started: BootTime) -> Self {
+    pub(crate) fn new(checks: &'a CheckService, guard: PinnedSnapshot<'a>, origin: RequestOrigin<'a>, started: BootTime) -> Self {
         Self { checks, guard, origin, now: checks.source().decision_now(), started }
     }
 
@@ -50,7 +50,7 @@ impl<'a> SnapshotView<'a> {
     /// Records the device as seen, and counts the check in the metrics.
     pub(crate) fn record(&self, request: &CheckRequest, verdict: &Verdict<'_>) {
         let offered = verdict.offer.as_ref().and_then(Offer::release);
-        self.checks.source().seen(&BorrowedRequest::from(request).as_request(), offered, &self.origin.device_token());
+        self.checks.source().record_sighting(&BorrowedRequest::from(request).as_request(), offered, &self.origin.device_token());
         self.checks.metrics().check_decided(Transport::Http, verdict.reason, self.checks.elapsed_since(self.started));
     }
 

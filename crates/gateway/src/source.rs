@@ -5,25 +5,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use tidegate_check::Held;
+use tidegate_check::SnapshotGuard;
 use tidegate_eligibility::Request;
 use tidegate_model::{Invalid, Outcomes, ReleaseId, Timestamp};
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::ReportResponse;
 
 use crate::admission::DeviceToken;
-use crate::device_state::{Memory, Recall, RegisterWrite, Relayed};
+use crate::device_state::{DeviceStateView, ReadConsistency, RegisterWrite, Relayed};
 use crate::payload::{Payload, PayloadUnavailable};
 use crate::status::Status;
 
 /// A snapshot pinned for one decision, with its proof of freshness.
-// RENAME: PinnedSnapshot
-pub type HeldSnapshot<'a> = Box<dyn Held + Send + Sync + 'a>;
+pub type PinnedSnapshot<'a> = Box<dyn SnapshotGuard + Send + Sync + 'a>;
 
 /// The result of ingesting install events.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-// RENAME: IngestCounts
-pub struct TakenIn {
+pub struct IngestCounts {
     /// Events that were new.
     pub accepted: u32,
     /// Events that were already ingested.
@@ -34,16 +32,15 @@ pub struct TakenIn {
     pub discarded: u32,
 }
 
-impl From<TakenIn> for ReportResponse {
-    fn from(TakenIn { accepted, duplicates, queued, discarded }: TakenIn) -> Self {
+impl From<IngestCounts> for ReportResponse {
+    fn from(IngestCounts { accepted, duplicates, queued, discarded }: IngestCounts) -> Self {
         Self { accepted, duplicates, queued, discarded }
     }
 }
 
 /// Why install events were not ingested. Retries are deduplicated.
 #[derive(Clone, Debug, PartialEq, Eq)]
-// RENAME: EventLogError
-pub enum EventsRefused {
+pub enum EventLogError {
     /// An event is invalid; none was stored.
     Invalid {
         /// The field, with the index of the event.
@@ -56,11 +53,10 @@ pub enum EventsRefused {
     /// The event log is unavailable.
     Unavailable,
     /// This process does not accept events.
-    // RENAME: Unsupported
-    NotTaken,
+    Unsupported,
 }
 
-impl From<Invalid> for EventsRefused {
+impl From<Invalid> for EventLogError {
     fn from(invalid: Invalid) -> Self {
         Self::Invalid { field: invalid.field, rule: invalid.rule }
     }
@@ -73,7 +69,7 @@ impl From<Invalid> for EventsRefused {
 pub trait SnapshotSource: Send + Sync + 'static {
     /// The newest snapshot; `None` before there is one (`NOT_READY`). The proof of age must be taken **before** the snapshot is
     /// loaded, so that the snapshot covers the proof.
-    fn current(&self) -> Option<HeldSnapshot<'_>>;
+    fn current(&self) -> Option<PinnedSnapshot<'_>>;
 
     /// The time to decide at: the smaller of the local wall clock and the bound that the last probe gave.
     fn decision_now(&self) -> Timestamp;
@@ -86,8 +82,7 @@ pub trait SnapshotSource: Send + Sync + 'static {
     fn ensure_fresh(&self, bound: Duration) -> BoxFuture<'_, ()>;
 
     /// Records a sighting, once per check and after the decision. Must not block; may drop it.
-    // RENAME: record_sighting
-    fn seen(&self, _request: &Request<'_>, _offered: Option<&str>, _token: &DeviceToken) {}
+    fn record_sighting(&self, _request: &Request<'_>, _offered: Option<&str>, _token: &DeviceToken) {}
 
     /// Install outcomes of a release, by the stage in which each attempt began. Empty on edges.
     fn outcomes(&self, _release: &ReleaseId) -> BTreeMap<Option<u32>, Outcomes> {
@@ -95,23 +90,22 @@ pub trait SnapshotSource: Send + Sync + 'static {
     }
 
     /// Ingests install events, and returns once they are durable.
-    fn record(&self, _events: Vec<InstallEvent>, _token: DeviceToken) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
-        Box::pin(std::future::ready(Err(EventsRefused::NotTaken)))
+    fn record(&self, _events: Vec<InstallEvent>, _token: DeviceToken) -> BoxFuture<'_, Result<IngestCounts, EventLogError>> {
+        Box::pin(std::future::ready(Err(EventLogError::Unsupported)))
     }
 
     /// Reads per-device state; `None` if it is unavailable, as on edges.
-    // RENAME: device_state
-    fn memory(&self, _recall: Recall) -> BoxFuture<'_, Option<Box<dyn Memory>>> {
+    fn device_state(&self, _recall: ReadConsistency) -> BoxFuture<'_, Option<Box<dyn DeviceStateView>>> {
         Box::pin(std::future::ready(None))
     }
 
     /// Compare-and-set; false on a conflict.
-    fn write_register(&self, _write: RegisterWrite) -> BoxFuture<'_, Result<bool, EventsRefused>> {
-        Box::pin(std::future::ready(Err(EventsRefused::NotTaken)))
+    fn write_register(&self, _write: RegisterWrite) -> BoxFuture<'_, Result<bool, EventLogError>> {
+        Box::pin(std::future::ready(Err(EventLogError::Unsupported)))
     }
 
     /// Relays a stateful request to a node; `None` if this process is one.
-    fn relay(&self, _request: Relayed) -> Option<BoxFuture<'_, Result<Relayed, EventsRefused>>> {
+    fn relay(&self, _request: Relayed) -> Option<BoxFuture<'_, Result<Relayed, EventLogError>>> {
         None
     }
 
@@ -127,8 +121,7 @@ pub trait SnapshotSource: Send + Sync + 'static {
     fn is_ready(&self) -> bool;
 
     /// Why the process is not ready, if there is a known reason.
-    // RENAME: unready_reason
-    fn unready(&self) -> Option<String> {
+    fn unready_reason(&self) -> Option<String> {
         None
     }
 

@@ -263,7 +263,7 @@ async fn only_stateful_routes_are_relayed() {
             [("host", "edge.example"), ("x-forwarded-proto", "https")].map(|(name, value)| (name.to_owned(), value.to_owned()));
         let request =
             Relayed { method: "GET".to_owned(), path: path.to_owned(), headers: headers.to_vec(), ..Relayed::default() };
-        gateway.answer_relayed(request).await
+        gateway.handle_relayed(request).await
     };
     let poll = round_trip(DEVICE).await;
     let body: Value = serde_json::from_slice(&poll.body).unwrap();

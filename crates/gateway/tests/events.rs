@@ -2,7 +2,7 @@
 
 use http::Method;
 use serde_json::json;
-use tidegate_gateway::{EventsRefused, TakenIn};
+use tidegate_gateway::{EventLogError, IngestCounts};
 
 use crate::support::{Fake, gateway, send, send_with};
 
@@ -14,7 +14,7 @@ fn batch(count: usize) -> String {
 #[tokio::test]
 async fn events_are_answered_with_202_and_counted() {
     let fake = Fake::new();
-    fake.set(|script| script.events = Ok(TakenIn { accepted: 2, duplicates: 1, queued: 0, discarded: 0 }));
+    fake.set(|script| script.events = Ok(IngestCounts { accepted: 2, duplicates: 1, queued: 0, discarded: 0 }));
     let gateway = gateway(&fake);
     let response = send(&gateway, Method::POST, "/v1/events", batch(3)).await;
     assert_eq!((response.status.as_u16(), response.json()), (202, json!({"accepted": 2, "duplicates": 1})));
@@ -32,7 +32,7 @@ async fn events_are_answered_with_202_and_counted() {
 async fn transient_errors_have_retry_after() {
     let fake = Fake::new();
     let gateway = gateway(&fake);
-    for (refused, status, code) in [(EventsRefused::Busy, 429, "BUSY"), (EventsRefused::Unavailable, 503, "NO_LEADER")] {
+    for (refused, status, code) in [(EventLogError::Busy, 429, "BUSY"), (EventLogError::Unavailable, 503, "NO_LEADER")] {
         fake.set(|script| script.events = Err(refused));
         let response = send(&gateway, Method::POST, "/v1/events", batch(1)).await;
         assert_eq!((response.status.as_u16(), response.code().as_str()), (status, code));
@@ -46,7 +46,7 @@ async fn invalid_events_are_refused_by_field() {
     let gateway = gateway(&fake);
     let named = send(&gateway, Method::POST, "/v1/events", r#"{"events":[{"kind":"lost"}]}"#).await;
     assert_eq!((named.status.as_u16(), named.json()["errors"][0]["field"].as_str()), (400, Some("events[0].kind")));
-    fake.set(|script| script.events = Err(EventsRefused::NotTaken));
+    fake.set(|script| script.events = Err(EventLogError::Unsupported));
     assert_eq!(send(&gateway, Method::POST, "/v1/events", batch(1)).await.status, 404);
     assert_eq!(send(&gateway, Method::GET, "/v1/events", "").await.status, 405);
     let long = format!("{{\"events\":[]}}{}", " ".repeat(1024 * 1024));

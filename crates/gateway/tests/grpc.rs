@@ -8,7 +8,7 @@ use http::Request;
 use proptest::prelude::*;
 use serde_json::{Map, Value, json};
 use tidegate_check::Stop;
-use tidegate_gateway::gateway::Bounds;
+use tidegate_gateway::gateway::GatewayOptions;
 use tidegate_gateway::{Body, Gateway};
 use tidegate_proto::device::v1 as wire;
 use tidegate_proto::device::v1::device_service_client::DeviceServiceClient;
@@ -182,7 +182,7 @@ async fn refusals_have_their_grpc_codes() {
     assert!(call(&gateway, huge).await.is_err(), "a message over 128 KiB is refused before it is decoded");
     fake.set(|script| script.snapshot = None);
     assert_eq!(call(&gateway, of("os")).await.unwrap_err().code(), Code::Unavailable);
-    let full = gateway_within(&fake, Bounds { checks_in_flight_max: 0, connections_max: 1, ..Bounds::default() });
+    let full = gateway_within(&fake, GatewayOptions { checks_in_flight_max: 0, connections_max: 1, ..GatewayOptions::default() });
     let shed = call(&full, of("os")).await.unwrap_err();
     assert_eq!((shed.code(), shed.message().starts_with("OVERLOADED")), (Code::ResourceExhausted, true));
 }

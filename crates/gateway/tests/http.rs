@@ -6,7 +6,7 @@ use http::{Method, Request, StatusCode};
 use http_body_util::Full;
 use serde_json::{Value, json};
 use tidegate_check::Stop;
-use tidegate_gateway::gateway::Bounds;
+use tidegate_gateway::gateway::GatewayOptions;
 
 use crate::support::{Fake, TestResponse, gateway, gateway_within, post, send, send_with, snapshot};
 
@@ -425,7 +425,8 @@ async fn one_check_too_many_is_shed_before_its_body_is_read() {
         script.staleness = None;
         script.probe = Some((snapshot(10), Duration::ZERO));
     });
-    let gateway = gateway_within(&fake, Bounds { checks_in_flight_max: 1, connections_max: 1, ..Bounds::default() });
+    let gateway =
+        gateway_within(&fake, GatewayOptions { checks_in_flight_max: 1, connections_max: 1, ..GatewayOptions::default() });
     let first = tokio::spawn({
         let gateway = std::sync::Arc::clone(&gateway);
         async move { post(&gateway, AT_R0).await }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use http::Method;
 use serde_json::{Value, json};
-use tidegate_gateway::gateway::Bounds;
+use tidegate_gateway::gateway::GatewayOptions;
 use tidegate_model::RolloutState::{Completed, Draft};
 
 use crate::support::{Fake, gateway, plain, post, send, send_with, snapshot, snapshot_of, unshared};
@@ -132,7 +132,7 @@ async fn the_status_says_nothing_of_what_is_not_published() {
 #[tokio::test]
 async fn a_node_can_show_itself_on_a_listener_of_its_own() {
     let fake = Fake::new();
-    let (devices, status) = unshared(&fake, Bounds::default()).split();
+    let (devices, status) = unshared(&fake, GatewayOptions::default()).split();
     for (path, for_devices, for_status) in [
         ("/", 404, 200),
         ("/v1/status", 404, 200),

@@ -2,8 +2,8 @@
 
 use http::Method;
 use serde_json::{Value, json};
-use tidegate_gateway::gateway::Bounds;
-use tidegate_gateway::{CupKey, CupKeys, TakenIn};
+use tidegate_gateway::gateway::GatewayOptions;
+use tidegate_gateway::{CupKey, CupKeys, IngestCounts};
 
 use crate::support::{Fake, TestResponse, gateway, send, send_with, unshared, with_all_protocols};
 
@@ -38,7 +38,7 @@ async fn a_machine_with_update_engine_is_offered_what_any_device_is() {
 #[tokio::test]
 async fn omaha_events_are_ingested_before_the_decision() {
     let fake = Fake::new();
-    fake.set(|script| script.events = Ok(TakenIn { accepted: 2, duplicates: 0, queued: 0, discarded: 0 }));
+    fake.set(|script| script.events = Ok(IngestCounts { accepted: 2, duplicates: 0, queued: 0, discarded: 0 }));
     let failed =
         r#"<event eventtype="13" eventresult="1"/><event eventtype="3" eventresult="0" errorcode="37"/><event eventtype="99"/>"#;
     let response = text(&send(&with_all_protocols(&fake), Method::POST, "/v1/update", update_engine("os", failed)).await);
@@ -78,7 +78,7 @@ impl CupKey for Plain {
 async fn every_answer_is_signed_errors_too() {
     let fake = Fake::new();
     let keys = CupKeys(std::collections::BTreeMap::from([(7, Box::new(Plain) as Box<dyn CupKey + Send + Sync>)]));
-    let gateway = unshared(&fake, Bounds { speaks_all: true, ..Bounds::default() }).signing(keys);
+    let gateway = unshared(&fake, GatewayOptions { serves_all_protocols: true, ..GatewayOptions::default() }).with_cup_keys(keys);
     let body = json!({"request": {"app": [{"appid": "os", "version": "1.0.0", "updatecheck": {}}]}}).to_string();
     let round_trip = async |body: &str| send(&gateway, Method::POST, "/service/update2/json?cup2key=7:00", body.to_owned()).await;
     let is_signed =

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
-use tidegate_gateway::gateway::Bounds;
+use tidegate_gateway::gateway::GatewayOptions;
 use tidegate_gateway::{limits, serve};
 use tidegate_platform::net::NetFuture;
 use tidegate_platform::{Accepted, ConnectionWorker, Listener, TokioSpawner};
@@ -59,7 +59,7 @@ impl Running {
     fn start(fake: &Fake, connections_max: usize) -> Self {
         let (connections, accepted) = mpsc::channel(16);
         let (shutdown, receiver) = watch::channel(false);
-        let gateway = gateway_within(fake, Bounds { connections_max, ..Bounds::default() });
+        let gateway = gateway_within(fake, GatewayOptions { connections_max, ..GatewayOptions::default() });
         let served = tokio::spawn(serve(Box::new(InMemory(accepted)), gateway, Arc::new(TokioSpawner), receiver));
         Self { connections, shutdown, served }
     }

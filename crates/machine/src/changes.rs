@@ -11,11 +11,10 @@ use crate::limits;
 
 /// The requested config version is no longer retained.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
-#[error("changes after config version {asked} are not retained, only those after {floor}")]
+#[error("changes after config version {requested} are not retained, only those after {floor}")]
 pub struct Compacted {
     /// The requested config version.
-    // RENAME: requested
-    pub asked: u64,
+    pub requested: u64,
     /// The oldest config version from which changes can be followed.
     pub floor: u64,
 }
@@ -65,7 +64,7 @@ impl ChangeTable {
     /// [`Compacted`] if some of them are no longer kept.
     pub fn since(&self, config_version: u64) -> Result<impl Iterator<Item = (u64, &Arc<[ObjectRef]>)>, Compacted> {
         if config_version < self.floor {
-            return Err(Compacted { asked: config_version, floor: self.floor });
+            return Err(Compacted { requested: config_version, floor: self.floor });
         }
         let range = (Bound::Excluded(config_version), Bound::Unbounded);
         Ok(self.rows.range(range).map(|(config_version, names)| (*config_version, names)))
@@ -109,10 +108,10 @@ mod tests {
             table.push(config_version, names(third));
         }
         assert_eq!(config_versions(&table, 10), Ok(vec![12, 15, 16]));
-        assert_eq!(config_versions(&table, 9), Err(Compacted { asked: 9, floor: 10 }));
+        assert_eq!(config_versions(&table, 9), Err(Compacted { requested: 9, floor: 10 }));
         table.push(20, names(2));
         assert_eq!(config_versions(&table, 12), Ok(vec![15, 16, 20]));
-        assert_eq!(config_versions(&table, 11), Err(Compacted { asked: 11, floor: 12 }));
+        assert_eq!(config_versions(&table, 11), Err(Compacted { requested: 11, floor: 12 }));
         assert_eq!(table.len(), 2 * third + 2);
         assert_eq!(config_versions(&table, 20), Ok(vec![]));
         assert_eq!(config_versions(&table, 99), Ok(vec![]));

@@ -13,7 +13,7 @@ use crate::lifecycle::Action;
 /// It is stored in the request table, text included, so that a retry returns the same response from every build. Reword a message
 /// in the client, not here.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("{}: {sentence}", code.as_str())]
+#[error("{}: {message}", code.as_str())]
 pub struct Rejection {
     /// The stable code.
     pub code: Code,
@@ -24,8 +24,7 @@ pub struct Rejection {
     /// Broken rules, one per field; at most [`crate::limits::FIELD_ERRORS_MAX`].
     pub fields: Vec<FieldError>,
     /// One sentence that names the object, the value and the rule; no code, no full stop.
-    // RENAME: message
-    pub sentence: String,
+    pub message: String,
 }
 
 /// A broken rule in one document of an apply.
@@ -211,7 +210,7 @@ impl Cause {
             if let Self::SettingsConflict { current, .. } = self { Some(current) } else { subject.as_ref().and_then(version_of) };
         let mut fields = if let Self::Invalid(fields) = self { fields } else { Vec::new() };
         fields.truncate(crate::limits::FIELD_ERRORS_MAX);
-        Rejection { code, subject, current_version, fields, sentence }
+        Rejection { code, subject, current_version, fields, message: sentence }
     }
 
     /// A single broken rule of a command that has no documents.

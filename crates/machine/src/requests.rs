@@ -27,14 +27,13 @@ pub struct RequestRecord {
 }
 
 /// An entry of the request table.
-// RENAME: RequestEntry
-pub type Remembered = (RequestKey, RequestRecord);
+pub type RequestEntry = (RequestKey, RequestRecord);
 
 /// The responses of at least the last [`limits::REQUEST_AGE`] of log time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RequestTable {
     /// By log index. Log time never goes back, so index order is age order.
-    by_index: OrdMap<u64, Arc<Remembered>>,
+    by_index: OrdMap<u64, Arc<RequestEntry>>,
     // Invariant: maps (key hash, collision number) to each log index. Collision numbers are dense from 0, oldest first. Integer
     // keys avoid the cache misses of string keys, which cost more than executing a command.
     by_hash: OrdMap<(u64, u32), u64>,
@@ -86,7 +85,7 @@ impl RequestTable {
     }
 
     /// All entries, oldest first.
-    pub fn iter(&self) -> impl Iterator<Item = &Arc<Remembered>> {
+    pub fn iter(&self) -> impl Iterator<Item = &Arc<RequestEntry>> {
         self.by_index.values()
     }
 
@@ -96,7 +95,7 @@ impl RequestTable {
     }
 
     /// Returns false, and stores nothing, if the key or index exists.
-    pub(crate) fn insert(&mut self, response: Arc<Remembered>) -> bool {
+    pub(crate) fn insert(&mut self, response: Arc<RequestEntry>) -> bool {
         let (key, record) = response.as_ref();
         let (hash, index) = (hash_of(&key.0, &key.1), record.index);
         if self.by_index.contains_key(&index) {

@@ -9,8 +9,7 @@ pub const IDENTIFYING_VERSIONS: u32 = 2;
 /// The cluster version from which versions in manifests are normalized.
 pub const NORMALIZED_VERSIONS: u32 = 2;
 /// The cluster version from which rollouts store gate evidence.
-// RENAME: STORED_EVIDENCE
-pub const KEPT_EVIDENCE: u32 = 2;
+pub const STORED_EVIDENCE: u32 = 2;
 /// The cluster version from which policies support sequential tests, deadlines, isolation and `proven` exposure.
 pub const PROVEN_ROLLOUTS: u32 = 4;
 /// The cluster version from which cohorts may have a default policy.

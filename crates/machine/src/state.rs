@@ -149,8 +149,7 @@ impl State {
     /// A read-only view without the request table's entries, so that readers do not force copy-on-write of it. Apply entries to
     /// it only as a dry run.
     #[must_use]
-    // RENAME: without_requests
-    pub fn without_answers(&self) -> Self {
+    pub fn without_requests(&self) -> Self {
         // Field by field: a clone of everything would share the table, if only for a moment.
         Self {
             catalog: self.catalog.clone(),
@@ -164,8 +163,7 @@ impl State {
 
     /// Recombines such a view with the request table of the same log index.
     #[must_use]
-    // RENAME: with_requests
-    pub fn with_answers(self, requests: RequestTable) -> Self {
+    pub fn with_requests(self, requests: RequestTable) -> Self {
         Self { requests, ..self }
     }
 

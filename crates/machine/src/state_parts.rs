@@ -9,7 +9,7 @@ use tidegate_model::{Catalog, ObjectRef, Principal, Timestamp};
 use crate::audit::AuditHead;
 use crate::changes::ChangeTable;
 use crate::index::{Index, cohort_of};
-use crate::requests::{Remembered, RequestTable};
+use crate::requests::{RequestEntry, RequestTable};
 use crate::settings::{Settings, Token};
 use crate::state::{Genesis, State};
 
@@ -35,7 +35,7 @@ pub struct StateParts {
     /// All objects. To make one, put the objects in the order in which [`Catalog::objects`] gives them.
     pub catalog: Catalog,
     /// The request table, oldest first.
-    pub requests: Vec<Arc<Remembered>>,
+    pub requests: Vec<Arc<RequestEntry>>,
     /// The oldest config version from which changes can be followed.
     pub changes_floor: u64,
     /// The change table: config versions, ascending, with the objects that changed.
@@ -162,7 +162,7 @@ impl State {
     }
 }
 
-fn requests_of(responses: Vec<Arc<Remembered>>) -> Result<RequestTable, InvalidState> {
+fn requests_of(responses: Vec<Arc<RequestEntry>>) -> Result<RequestTable, InvalidState> {
     let mut table = RequestTable::default();
     let mut previous = None;
     for response in responses {

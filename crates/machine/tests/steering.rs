@@ -228,7 +228,7 @@ fn lively_histories_are_lively() {
         }
         let refused = |text: &str| {
             let rejections = steps.iter().filter_map(|(_, applied)| applied.result.as_ref().err());
-            rejections.filter(|rejection| rejection.sentence.contains(text)).count()
+            rejections.filter(|rejection| rejection.message.contains(text)).count()
         };
         *seen.entry("exclusions keep cells closed").or_insert(0) += refused("an exclusion keeps");
         *seen.entry("slots run out").or_insert(0) += refused("would be on the roster");

@@ -82,8 +82,7 @@ pub fn encoding(head: &[u8]) -> Result<Option<&'static Encoding>, NotText> {
 
 /// Unicode NFKC, for comparison only.
 #[must_use]
-// RENAME: normalize_nfkc
-pub fn plain_letters(text: &str) -> String {
+pub fn normalize_nfkc(text: &str) -> String {
     text.nfkc().collect()
 }
 

@@ -5,7 +5,7 @@ use tidegate_consensus::MemberKind;
 use tidegate_controller::FilePresence;
 use tidegate_model::{BundleState, Command, PAYLOADS, Spec};
 use tidegate_proto::peer::v1::{PayloadQuestion, answer, question};
-use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::limits::PEER_TIMEOUT;
 use tidegate_replica::{Precondition, RequestError, Result};
 use tidegate_store::ContentId;
 use tokio::time::Instant;
@@ -59,7 +59,7 @@ impl Payloads {
         if let Some((bucket, file)) = self.bucket.as_ref().zip(parse_id(&request.file)) {
             return Ok(if bucket.is_complete(file).await? { voters } else { Holders { nodes: Vec::new(), ..voters } });
         }
-        let deadline = Instant::now() + PEER_QUESTION_MAX;
+        let deadline = Instant::now() + PEER_TIMEOUT;
         let query = async |node: u64| {
             let response = if node == self.replica.config.node {
                 self.handle_file_request(request.clone()).await
@@ -111,7 +111,7 @@ impl Payloads {
                     };
                     for (number, artifact) in bundle.artifacts.iter().enumerate() {
                         let url = artifact.url.as_deref().filter(|url| url.starts_with(PAYLOADS));
-                        if let Some(url) = url.filter(|_| !artifact.is_kept()) {
+                        if let Some(url) = url.filter(|_| !artifact.is_hosted()) {
                             let rule = format!("must be {PAYLOADS}{}, the artifact's own sha256", artifact.sha256);
                             return Err(RequestError::field(format!("artifacts[{number}].url"), url, rule));
                         }

@@ -9,7 +9,7 @@ use tidegate_store::{ContentId, PieceList, PieceStore};
 
 use crate::bucket::Bucket;
 use crate::monitor::held_files;
-use crate::payloads::{Payloads, STORE_FOLDER};
+use crate::payloads::{Payloads, STORE_DIR};
 
 impl Payloads {
     /// The Unix time that lies `quarters` quarters of the grace period back. Objects written since then are not deleted soon.
@@ -60,7 +60,7 @@ impl Payloads {
         wanted: &BTreeSet<ContentId>,
         copied: &mut BTreeSet<(ContentId, bool)>,
     ) -> Result<()> {
-        let (vfs, directory) = (Arc::clone(&self.replica.platform.vfs), self.config.data_dir.join(STORE_FOLDER));
+        let (vfs, directory) = (Arc::clone(&self.replica.platform.vfs), self.config.data_dir.join(STORE_DIR));
         if !vfs.exists(&directory).unwrap_or(false) {
             return Ok(());
         }

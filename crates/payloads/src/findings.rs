@@ -21,7 +21,7 @@ pub(crate) struct Findings {
 
 impl Findings {
     pub(crate) fn presence_of(&self, artifact: &Artifact) -> Option<FilePresence> {
-        self.presence.get(&ContentId::parse(&artifact.sha256).filter(|_| artifact.is_kept())?).copied()
+        self.presence.get(&ContentId::parse(&artifact.sha256).filter(|_| artifact.is_hosted())?).copied()
     }
 
     pub(crate) fn is_missing(&self, file: ContentId) -> bool {

@@ -17,7 +17,7 @@ pub struct Inventory {
 impl Inventory {
     /// Scans a local directory. Blocks on the disk.
     pub fn of_disk(store: &PieceStore) -> Result<Self, Fault> {
-        store.recreate_folders()?;
+        store.recreate_directories()?;
         let mut inventory = Self::default();
         for file in store.lists()? {
             inventory.lists.insert(file, store.list(file).ok().flatten().map(Arc::new));

@@ -27,7 +27,7 @@ mod streamed;
 mod transport;
 mod upload;
 
-pub use payloads::{Payloads, PayloadsConfig, STORE_FOLDER};
+pub use payloads::{Payloads, PayloadsConfig, STORE_DIR};
 pub use service::OpenError;
 pub use status::FileMetrics;
 pub use streamed::StreamedUpload;

@@ -24,8 +24,7 @@ use crate::limits::{PIECE_PART_BYTES, SCAN_INTERVAL_PER_PIECE};
 use crate::transport::Transport;
 
 /// The directory of the files that a node stores, within its data directory.
-// RENAME: STORE_DIR
-pub const STORE_FOLDER: &str = "payloads";
+pub const STORE_DIR: &str = "payloads";
 
 /// Settings of the payloads service.
 #[derive(Clone, Debug)]
@@ -62,7 +61,7 @@ pub struct Payloads {
 /// The files that bundles of a catalog name, unless they are recalled.
 pub(crate) fn wanted(catalog: &Catalog) -> BTreeSet<ContentId> {
     let bundles = catalog.bundles().values().map(|bundle| &bundle.body).filter(|bundle| bundle.state != BundleState::Recalled);
-    let hosted = bundles.flat_map(|bundle| &bundle.artifacts).filter(|artifact| artifact.is_kept());
+    let hosted = bundles.flat_map(|bundle| &bundle.artifacts).filter(|artifact| artifact.is_hosted());
     hosted.filter_map(|artifact| ContentId::parse(&artifact.sha256)).collect()
 }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use tidegate_consensus::AskRefused;
+use tidegate_consensus::RpcRejection;
 use tidegate_proto::peer::v1::{PayloadAnswer, PayloadQuestion, PieceAnswer, PieceOffer, PieceQuestion, answer, question};
 use tidegate_replica::peer::Handled;
 use tidegate_store::PieceList;
@@ -15,7 +15,7 @@ pub(crate) async fn handle(payloads: Arc<Payloads>, request: question::Kind) -> 
     Ok(match request {
         question::Kind::Piece(request) => answer::Kind::Piece(payloads.handle_piece_request(request).await),
         question::Kind::PieceOffer(offer) => {
-            answer::Kind::Payload(payloads.handle_piece_offer(offer).await.ok_or(AskRefused::Busy)?)
+            answer::Kind::Payload(payloads.handle_piece_offer(offer).await.ok_or(RpcRejection::Busy)?)
         }
         question::Kind::Payload(request) => answer::Kind::Payload(payloads.handle_file_request(request).await),
         question::Kind::RecheckFile(request) => answer::Kind::Payload(payloads.recheck_file(request).await),

@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use tidegate_consensus::Handle;
 use tidegate_pieces::{Source, Unavailable};
 use tidegate_proto::peer::v1::{PayloadAnswer, PieceAnswer, PieceQuestion, answer, question};
-use tidegate_replica::limits::{PEER_QUESTION_MAX, WRITE_RETRY_PAUSE};
+use tidegate_replica::limits::{PEER_TIMEOUT, WRITE_RETRY_DELAY};
 use tidegate_store::{ContentId, PieceList};
 use tokio::time::Instant;
 
@@ -41,7 +41,7 @@ impl PeerSource {
         // A node serves devices as soon as it has joined the cluster. It joins the group that carries files moments later.
         let deadline = Instant::now() + JOIN_TIMEOUT;
         while self.transport.peers().is_none() && self.cluster.status().members.len() > 1 && Instant::now() < deadline {
-            tokio::time::sleep(WRITE_RETRY_PAUSE).await;
+            tokio::time::sleep(WRITE_RETRY_DELAY).await;
         }
         let peers = self.transport.peers().unwrap_or_default();
         let first = self.first.load(Ordering::Relaxed);
@@ -63,7 +63,7 @@ impl Source for PeerSource {
             let answer::Kind::Payload(PayloadAnswer { list }) = response else { return None };
             PieceList::decode(Path::new("response"), &list).ok().filter(|list| list.file() == file)
         };
-        Box::pin(async move { Ok(self.try_peers(question::Kind::Payload(file_request(file)), PEER_QUESTION_MAX, parse).await) })
+        Box::pin(async move { Ok(self.try_peers(question::Kind::Payload(file_request(file)), PEER_TIMEOUT, parse).await) })
     }
 
     fn part(&self, piece: ContentId, from: u64, _piece_bytes: u64) -> BoxFuture<'_, Result<Bytes, Unavailable>> {

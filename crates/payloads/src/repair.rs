@@ -71,7 +71,7 @@ impl Payloads {
             match fetch.await {
                 Ok(bytes) => tracing::info!(%file, bytes, "file fetched from another node"),
                 Err(error @ (Unavailable::Full | Unavailable::Disk(_))) => return Err(error.into()),
-                Err(error @ (Unavailable::Source(_) | Unavailable::Missing(_) | Unavailable::Wrong(_))) => {
+                Err(error @ (Unavailable::Source(_) | Unavailable::Missing(_) | Unavailable::Corrupt(_))) => {
                     tracing::debug!(%file, %error, "no reachable node has the file");
                     delay = delay.min(BUCKET_SCAN_INTERVAL);
                 }

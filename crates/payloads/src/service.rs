@@ -9,13 +9,13 @@ use tidegate_replica::{Replica, Result, TaskGroup};
 use tidegate_store::PieceStore;
 
 use crate::bucket::Bucket;
-use crate::payloads::{Payloads, PayloadsConfig, STORE_FOLDER};
+use crate::payloads::{Payloads, PayloadsConfig, STORE_DIR};
 use crate::peer_source::PeerSource;
 use crate::recheck::Reporting;
 use crate::transport::Transport;
 use crate::{gc_loop, monitor, ownership, peer_requests, repair};
 
-/// The directory that caches a bucket. It is apart from [`STORE_FOLDER`], whose files may exist nowhere else.
+/// The directory that caches a bucket. It is apart from [`STORE_DIR`], whose files may exist nowhere else.
 const CACHE_DIR: &str = "payload-cache";
 
 /// Why the storage cannot be opened.
@@ -48,7 +48,7 @@ impl Payloads {
             }
             None => {
                 let peers = PeerSource::new(replica.consensus.clone(), Arc::clone(&transport));
-                PieceCache::new(open(STORE_FOLDER)?, Arc::new(Reporting(peers, reporter)), spawner)
+                PieceCache::new(open(STORE_DIR)?, Arc::new(Reporting(peers, reporter)), spawner)
             }
         };
         let (checksums, collector, findings, checking, has_claimed, is_bucket_failing) = Default::default();

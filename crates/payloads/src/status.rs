@@ -72,7 +72,7 @@ impl Payloads {
         };
         match timeout(PROBE_TIMEOUT, probe).await {
             Ok(Ok((ownership, others))) => (status.ownership, status.other_clusters) = (ownership.into(), others),
-            Ok(Err(RequestError::NotServing { why })) => status.error = why,
+            Ok(Err(RequestError::NotServing { reason: why })) => status.error = why,
             // The cluster has no quorum, which is no fault of the bucket.
             Ok(Err(_)) => {}
             Err(_) => status.error = format!("no response within {} s", PROBE_TIMEOUT.as_secs()),
@@ -86,7 +86,7 @@ impl Payloads {
         let catalog = published.state.catalog();
         let mut missing = Vec::new();
         for bundle in catalog.bundles().values().map(|stored| &stored.body).filter(|bundle| bundle.state == BundleState::Ready) {
-            for artifact in bundle.artifacts.iter().filter(|artifact| artifact.is_kept()) {
+            for artifact in bundle.artifacts.iter().filter(|artifact| artifact.is_hosted()) {
                 let is_delta = artifact.base_sha256.is_some();
                 let is_missing = match findings.presence_of(artifact) {
                     Some(presence) => presence == FilePresence::Missing,

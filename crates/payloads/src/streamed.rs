@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use sha2::{Digest as _, Sha256};
 use tidegate_proto::peer::v1::PayloadQuestion;
-use tidegate_replica::limits::WRITE_RETRY_PAUSE;
+use tidegate_replica::limits::WRITE_RETRY_DELAY;
 use tidegate_replica::{RequestError, Result};
 use tidegate_store::{ContentId, PieceList};
 use tokio::time::Instant;
@@ -25,8 +25,7 @@ pub struct StreamedUpload {
 
 impl Payloads {
     /// Starts a streamed upload.
-    // RENAME: begin_streamed_upload
-    pub async fn receive(self: &Arc<Self>) -> Result<StreamedUpload> {
+    pub async fn begin_streamed_upload(self: &Arc<Self>) -> Result<StreamedUpload> {
         self.ensure_uploadable().await?;
         let (hash, buffer) = (Sha256::new(), BytesMut::new());
         Ok(StreamedUpload { service: Arc::clone(self), size: 0, hash, pieces: Vec::new(), buffer })
@@ -35,8 +34,7 @@ impl Payloads {
 
 impl StreamedUpload {
     /// Appends bytes to the file.
-    // RENAME: append
-    pub async fn take(&mut self, bytes: Bytes) -> Result<()> {
+    pub async fn append(&mut self, bytes: Bytes) -> Result<()> {
         self.size += bytes.len() as u64;
         if self.size > FILE_BYTES_MAX {
             let rule = format!("must total <= {FILE_BYTES_MAX} bytes");
@@ -77,9 +75,9 @@ impl StreamedUpload {
         let request = PayloadQuestion { list: list.encode().into(), ..file_request(file) };
         while !self.service.holders(request.clone()).await?.is_majority() {
             if Instant::now() > deadline {
-                return Err(RequestError::NotServing { why: format!("file {file} is on too few nodes; send it again") });
+                return Err(RequestError::NotServing { reason: format!("file {file} is on too few nodes; send it again") });
             }
-            tokio::time::sleep(WRITE_RETRY_PAUSE).await;
+            tokio::time::sleep(WRITE_RETRY_DELAY).await;
         }
         self.service.report_upload(file).await;
         Ok(list)

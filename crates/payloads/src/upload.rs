@@ -10,7 +10,7 @@ use tidegate_machine::settings::EVENT_LOG;
 use tidegate_pieces::{Source as _, Unavailable};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::peer::v1::{PayloadQuestion, PieceOffer, question};
-use tidegate_replica::limits::{PEER_QUESTION_MAX, WRITE_RETRY_PAUSE};
+use tidegate_replica::limits::{PEER_TIMEOUT, WRITE_RETRY_DELAY};
 use tidegate_replica::{RequestError, Result};
 use tidegate_store::{ContentId, PieceList};
 use tokio::time::Instant;
@@ -47,7 +47,7 @@ impl Payloads {
     /// Fails unless this node can accept uploads. Files travel on the event log's connections, which exist shortly after a
     /// cluster is initialized or its version is raised.
     pub(crate) async fn ensure_uploadable(&self) -> Result<()> {
-        let deadline = Instant::now() + PEER_QUESTION_MAX;
+        let deadline = Instant::now() + PEER_TIMEOUT;
         while self.transport.peers().is_none() {
             let published = self.replica.snapshots.load();
             let current = published.state.settings().cluster_version;
@@ -56,9 +56,9 @@ impl Payloads {
             }
             drop(published);
             if Instant::now() > deadline {
-                return Err(RequestError::NotServing { why: "the event log is being initialized".to_owned() });
+                return Err(RequestError::NotServing { reason: "the event log is being initialized".to_owned() });
             }
-            tokio::time::sleep(WRITE_RETRY_PAUSE).await;
+            tokio::time::sleep(WRITE_RETRY_DELAY).await;
         }
         if self.replica.consensus.status().is_disk_low { Err(RequestError::DiskLow) } else { self.ensure_claim().await }
     }

@@ -29,8 +29,7 @@ pub enum Unavailable {
     Disk(String),
     /// The piece failed verification repeatedly, or the requested range is invalid.
     #[error("piece {0} does not match its SHA-256")]
-    // RENAME: Corrupt
-    Wrong(ContentId),
+    Corrupt(ContentId),
 }
 
 impl From<Fault> for Unavailable {
@@ -195,7 +194,7 @@ impl PieceCache {
             if let Err(error) = &result {
                 tracing::debug!(%piece, %error, "cannot fetch a piece");
             }
-            if let Err(Unavailable::Missing(_) | Unavailable::Wrong(_)) = result {
+            if let Err(Unavailable::Missing(_) | Unavailable::Corrupt(_)) = result {
                 this.source.report_loss(piece).await;
             }
             lock(&this.in_flight).remove(&piece);
@@ -207,7 +206,7 @@ impl PieceCache {
 
     async fn download(self: &Arc<Self>, piece: ContentId, bytes: u64) -> Result<(), Unavailable> {
         if !(1..=PIECE_BYTES_MAX).contains(&bytes) {
-            return Err(Unavailable::Wrong(piece));
+            return Err(Unavailable::Corrupt(piece));
         }
         let _permit = self.fetches.acquire().await.map_err(|_| shutting_down())?;
         // The piece may have arrived since the cache miss.
@@ -229,7 +228,7 @@ impl PieceCache {
             tracing::warn!(%piece, "a fetched piece does not match its SHA-256");
             self.source.distrust();
         }
-        Err(Unavailable::Wrong(piece))
+        Err(Unavailable::Corrupt(piece))
     }
 
     /// Stores a piece; `false` if the bytes do not match its SHA-256.
@@ -267,7 +266,7 @@ impl PieceCache {
         bytes_max: usize,
         piece_bytes: u64,
     ) -> Result<(Bytes, Fetch), Unavailable> {
-        let left = piece_bytes.checked_sub(from).filter(|left| *left > 0 && bytes_max > 0).ok_or(Unavailable::Wrong(piece))?;
+        let left = piece_bytes.checked_sub(from).filter(|left| *left > 0 && bytes_max > 0).ok_or(Unavailable::Corrupt(piece))?;
         let bytes = usize::try_from(left).unwrap_or(usize::MAX).min(bytes_max);
         let mut fetch = Fetch::NotNeeded;
         loop {

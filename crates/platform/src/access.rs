@@ -9,8 +9,7 @@ use rustix::fs::Access;
 ///
 /// # Errors
 /// The I/O error, with the offending path.
-// RENAME: check_writable
-pub fn can_hold_files(dir: &Path) -> io::Result<()> {
+pub fn check_writable(dir: &Path) -> io::Result<()> {
     for path in dir.ancestors() {
         // The last ancestor of a relative path is empty.
         let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
@@ -29,24 +28,21 @@ pub fn can_hold_files(dir: &Path) -> io::Result<()> {
 
 /// Disk space, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-// RENAME: DiskSpace
-pub struct Room {
+pub struct DiskSpace {
     /// Available to this process.
     pub free: u64,
     /// Total capacity.
-    // RENAME: total
-    pub whole: u64,
+    pub total: u64,
 }
 
 /// The disk space at `dir`, or at its nearest existing ancestor.
 ///
 /// # Errors
 /// An I/O error.
-// RENAME: disk_space
-pub fn room(dir: &Path) -> io::Result<Room> {
+pub fn disk_space(dir: &Path) -> io::Result<DiskSpace> {
     let there = dir.ancestors().find(|path| path.exists()).unwrap_or(Path::new("."));
     let disk = rustix::fs::statvfs(there)?;
-    Ok(Room { free: disk.f_bavail.saturating_mul(disk.f_frsize), whole: disk.f_blocks.saturating_mul(disk.f_frsize) })
+    Ok(DiskSpace { free: disk.f_bavail.saturating_mul(disk.f_frsize), total: disk.f_blocks.saturating_mul(disk.f_frsize) })
 }
 
 #[cfg(test)]
@@ -57,22 +53,22 @@ mod tests {
     #[test]
     fn a_missing_directory_has_the_disk_space_of_its_parent() {
         let temp = tempfile::tempdir().unwrap();
-        let room_here = room(temp.path()).unwrap();
-        assert!(0 < room_here.free && room_here.free <= room_here.whole);
-        assert_eq!(room(&temp.path().join("a/b")).unwrap().whole, room_here.whole);
+        let room_here = disk_space(temp.path()).unwrap();
+        assert!(0 < room_here.free && room_here.free <= room_here.total);
+        assert_eq!(disk_space(&temp.path().join("a/b")).unwrap().total, room_here.total);
     }
 
     #[test]
     fn a_folder_is_judged_by_what_is_there_and_not_made() {
         let temp = tempfile::tempdir().unwrap();
-        can_hold_files(temp.path()).unwrap();
-        can_hold_files(&temp.path().join("a/b/c")).unwrap();
-        can_hold_files(Path::new("no-such-folder/within")).unwrap();
+        check_writable(temp.path()).unwrap();
+        check_writable(&temp.path().join("a/b/c")).unwrap();
+        check_writable(Path::new("no-such-folder/within")).unwrap();
         assert!(!temp.path().join("a").exists() && !Path::new("no-such-folder").exists());
         let file = temp.path().join("file");
         std::fs::write(&file, "").unwrap();
         for path in [file.clone(), file.join("below")] {
-            let refused = can_hold_files(&path).unwrap_err();
+            let refused = check_writable(&path).unwrap_err();
             assert!(refused.to_string().contains(&file.display().to_string()), "{refused}");
         }
     }

@@ -17,7 +17,7 @@ use tokio::sync::{Notify, watch};
 
 use crate::clock::{BootTime, Clock};
 use crate::limits::{
-    CLOCK_SKEW_MAX, CLOCK_STEP_MAX, CLOCK_WAY_MAX, FRESHNESS_FAILURE_MEMORY, FRESHNESS_WAIT_MAX, FRESHNESS_WAITERS_MAX,
+    CLOCK_ROUND_TRIP_MAX, CLOCK_SKEW_MAX, CLOCK_STEP_MAX, FRESHNESS_FAILURE_MEMORY, FRESHNESS_TIMEOUT, FRESHNESS_WAITERS_MAX,
 };
 
 /// A snapshot loaded after this was taken contains everything acknowledged before [`as_of`](Self::as_of).
@@ -34,8 +34,7 @@ pub struct Proof {
 
 /// The clock readings taken before a probe was sent.
 #[derive(Clone, Copy, Debug)]
-// RENAME: ProbeStart
-pub struct Question {
+pub struct ProbeStart {
     at: BootTime,
     offset_ms: i64,
     generation: u64,
@@ -88,7 +87,7 @@ struct Inner {
 struct Reference {
     wall_ms: i64,
     at: BootTime,
-    /// Whether the round trip took at most [`CLOCK_WAY_MAX`].
+    /// Whether the round trip took at most [`CLOCK_ROUND_TRIP_MAX`].
     is_timely: bool,
 }
 
@@ -171,7 +170,7 @@ impl Freshness {
         self.proof().and_then(|proof| self.staleness(&proof))
     }
 
-    /// Returns a proof at most `bound` old, waiting up to [`FRESHNESS_WAIT_MAX`] for a probe. Fails fast if a probe failed
+    /// Returns a proof at most `bound` old, waiting up to [`FRESHNESS_TIMEOUT`] for a probe. Fails fast if a probe failed
     /// recently, no source is reachable, or too many callers wait.
     ///
     /// # Errors
@@ -203,7 +202,7 @@ impl Freshness {
             }
             None
         };
-        let proof = tokio::time::timeout(FRESHNESS_WAIT_MAX, wait).await.ok().flatten();
+        let proof = tokio::time::timeout(FRESHNESS_TIMEOUT, wait).await.ok().flatten();
         proof.or_else(|| self.within(bound)).ok_or_else(|| self.stale(bound))
     }
 
@@ -232,8 +231,7 @@ impl Freshness {
 
     /// Reads the clocks for a probe; every retry needs a new reading. Drops the proof if the clock was stepped.
     #[must_use]
-    // RENAME: start_probe
-    pub fn ask(&self) -> Question {
+    pub fn start_probe(&self) -> ProbeStart {
         if let Some(proof) = self.proof() {
             let (boot, wall_ms) = self.inner.clock.both();
             if is_stepped(proof.offset_ms, offset_ms(wall_ms, boot)) {
@@ -244,14 +242,14 @@ impl Freshness {
         // Read first: the age counts from here.
         let at = self.inner.clock.boot();
         let (boot, wall_ms) = self.inner.clock.both();
-        Question { at, offset_ms: offset_ms(wall_ms, boot), generation }
+        ProbeStart { at, offset_ms: offset_ms(wall_ms, boot), generation }
     }
 
     /// Records the cluster's wall time from a response, and returns whether it was timely. A late response (the process may have
     /// been suspended) is used only if there is no other.
-    pub fn note_time(&self, probe: &Question, wall_ms: i64) -> bool {
+    pub fn note_time(&self, probe: &ProbeStart, wall_ms: i64) -> bool {
         let at = self.inner.clock.boot();
-        let is_timely = at.since(probe.at) <= CLOCK_WAY_MAX;
+        let is_timely = at.since(probe.at) <= CLOCK_ROUND_TRIP_MAX;
         if is_timely || self.inner.reference.load().is_none() {
             self.inner.reference.store(Some(Arc::new(Reference { wall_ms, at, is_timely })));
         }
@@ -260,7 +258,7 @@ impl Freshness {
 
     /// Records that the replica has caught up with a response whose source was `age` stale. Returns `false` if the clock was
     /// stepped meanwhile, or if the age reaches back before boot.
-    pub fn prove(&self, probe: &Question, age: Duration) -> bool {
+    pub fn prove(&self, probe: &ProbeStart, age: Duration) -> bool {
         let Some(as_of) = probe.at.0.checked_sub(age).map(BootTime) else { return false };
         let generation = self.generation();
         if *generation != probe.generation {
@@ -280,14 +278,12 @@ impl Freshness {
     }
 
     /// A probe succeeded: wakes the waiters.
-    // RENAME: probe_succeeded
-    pub fn answered(&self) {
+    pub fn probe_succeeded(&self) {
         self.inner.attempts.send_replace(Attempt::Succeeded);
     }
 
     /// A probe failed: stale checks fail fast for a while.
-    // RENAME: probe_failed
-    pub fn failed(&self) {
+    pub fn probe_failed(&self) {
         self.inner.attempts.send_replace(Attempt::Failed(self.inner.clock.boot()));
     }
 
@@ -297,14 +293,12 @@ impl Freshness {
     }
 
     /// Requests an immediate probe.
-    // RENAME: request_probe
-    pub fn want(&self) {
+    pub fn request_probe(&self) {
         self.inner.wanted.notify_one();
     }
 
     /// Resolves when a probe is requested.
-    // RENAME: probe_requested
-    pub async fn wanted(&self) {
+    pub async fn probe_requested(&self) {
         self.inner.wanted.notified().await;
     }
 
@@ -367,8 +361,7 @@ pub fn padded(time: Duration) -> Duration {
 
 /// Milliseconds, rounded up so that staleness is never understated.
 #[must_use]
-// RENAME: millis_ceil
-pub fn whole_ms_up(age: Duration) -> u64 {
+pub fn millis_ceil(age: Duration) -> u64 {
     u64::try_from(age.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }
 

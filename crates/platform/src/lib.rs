@@ -33,7 +33,7 @@ pub use net::{Accepted, Io, Listener, Network, PeerIdentity, TcpNetwork};
 pub use random::{OsRandom, Random, SeededRandom};
 pub use rate_limit::RateLimit;
 pub use runtime_thread::RuntimeThread;
-pub use spawn::{HomeSpawner, Spawner, TokioSpawner};
+pub use spawn::{RuntimeSpawner, Spawner, TokioSpawner};
 pub use tls::{ClientCertificates, ConnectTls, KeyPair, ListenTls, TlsError, TlsNetwork};
 pub use vfs::{OpenMode, StdVfs, Vfs, VfsFile};
 

@@ -18,8 +18,7 @@ pub const TLS_FILE_BYTES_MAX: u64 = 1024 * 1024;
 pub const PLAINTEXT_DRAIN_BYTES_MAX: usize = 64 * 1024;
 
 /// Minimum interval between warnings about clients on the wrong listener. Suppressed ones are counted.
-// RENAME: WARNING_INTERVAL
-pub const TOLD_INTERVAL: Duration = Duration::from_secs(10);
+pub const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Connections to a shared port that await classification (more wait in the backlog), or the second service (more are closed).
 pub const MARKED_CONNECTIONS_MAX: usize = 256;
@@ -43,8 +42,7 @@ pub const BOTH_CLOCKS_TRIES: usize = 16;
 pub const FRESHNESS_WAITERS_MAX: usize = 1_024;
 
 /// How long a check waits for a probe before it is reported stale.
-// RENAME: FRESHNESS_TIMEOUT
-pub const FRESHNESS_WAIT_MAX: Duration = Duration::from_millis(200);
+pub const FRESHNESS_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// For this long after a failed probe, stale checks do not wait.
 pub const FRESHNESS_FAILURE_MEMORY: Duration = Duration::from_secs(1);
@@ -57,5 +55,4 @@ pub const CLOCK_SKEW_MAX: Duration = Duration::from_secs(2);
 
 /// Longest round trip of a usable remote clock sample; it exceeds every probe timeout. A slower sample means that a process was
 /// suspended, and is ignored.
-// RENAME: CLOCK_ROUND_TRIP_MAX
-pub const CLOCK_WAY_MAX: Duration = Duration::from_secs(1);
+pub const CLOCK_ROUND_TRIP_MAX: Duration = Duration::from_secs(1);

@@ -31,8 +31,7 @@ impl RuntimeThread {
     ///
     /// # Errors
     /// As [`start`](Self::start).
-    // RENAME: start_low_priority
-    pub fn start_behind_others(name: &str) -> io::Result<Self> {
+    pub fn start_low_priority(name: &str) -> io::Result<Self> {
         Self::start_with(name, || {
             // Only Linux applies niceness per thread. Failure leaves the normal priority.
             #[cfg(target_os = "linux")]
@@ -84,7 +83,7 @@ mod tests {
     use futures_util::FutureExt as _;
 
     use super::*;
-    use crate::spawn::said;
+    use crate::spawn::panic_message;
 
     #[tokio::test]
     async fn work_and_what_it_starts_run_on_the_thread_and_end_with_it() {
@@ -110,7 +109,7 @@ mod tests {
         let apart = RuntimeThread::start("unlucky").unwrap();
         let ended = AssertUnwindSafe(apart.run(async { panic!("on purpose") })).catch_unwind().await;
         let payload: Box<dyn std::any::Any + Send> = ended.err().unwrap();
-        assert_eq!(said(payload.as_ref()), "on purpose");
+        assert_eq!(panic_message(payload.as_ref()), "on purpose");
         assert_eq!(apart.run(async { 5 }).await, 5, "the thread is still there");
     }
 }

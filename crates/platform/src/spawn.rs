@@ -50,22 +50,20 @@ impl Spawner for TokioSpawner {
 
 /// Spawns on one fixed runtime, from any thread.
 #[derive(Clone, Debug)]
-// RENAME: RuntimeSpawner
-pub struct HomeSpawner(Handle);
+pub struct RuntimeSpawner(Handle);
 
-impl HomeSpawner {
+impl RuntimeSpawner {
     /// On the current runtime.
     ///
     /// # Panics
     /// Outside of a runtime.
     #[must_use]
-    // RENAME: current
-    pub fn here() -> Self {
+    pub fn current() -> Self {
         Self(Handle::current())
     }
 }
 
-impl Spawner for HomeSpawner {
+impl Spawner for RuntimeSpawner {
     fn spawn(&self, name: &'static str, task: Task) {
         self.0.spawn(log_panic(name, task));
     }
@@ -83,15 +81,14 @@ impl Spawner for HomeSpawner {
 pub(crate) fn log_panic(name: &'static str, task: Task) -> impl Future<Output = ()> + Send + 'static {
     AssertUnwindSafe(task).catch_unwind().map(move |ended| {
         if let Err(payload) = ended {
-            tracing::error!(task = name, error = said(payload.as_ref()), "task panicked");
+            tracing::error!(task = name, error = panic_message(payload.as_ref()), "task panicked");
         }
     })
 }
 
 /// The message of a caught panic.
 #[must_use]
-// RENAME: panic_message
-pub fn said(payload: &(dyn Any + Send)) -> &str {
+pub fn panic_message(payload: &(dyn Any + Send)) -> &str {
     let text = payload.downcast_ref::<&'static str>().copied();
     text.or_else(|| payload.downcast_ref::<String>().map(String::as_str)).unwrap_or("no panic message")
 }
@@ -119,6 +116,6 @@ mod tests {
     #[test]
     fn panic_messages_are_extracted() {
         let payloads: [Box<dyn Any + Send>; 3] = [Box::new("a"), Box::new("b".to_owned()), Box::new(3)];
-        assert_eq!(payloads.each_ref().map(|payload| said(payload.as_ref())), ["a", "b", "no panic message"]);
+        assert_eq!(payloads.each_ref().map(|payload| panic_message(payload.as_ref())), ["a", "b", "no panic message"]);
     }
 }

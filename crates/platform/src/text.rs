@@ -2,8 +2,7 @@
 
 /// Decodes UTF-16, detected by its byte-order mark or zero bytes; `None` for other encodings.
 #[must_use]
-// RENAME: decode_utf16
-pub fn of_utf16(content: &[u8]) -> Option<String> {
+pub fn decode_utf16(content: &[u8]) -> Option<String> {
     let is_little = match content {
         [0xff, 0xfe, ..] | [1..=0xff, 0, ..] => true,
         [0xfe, 0xff, ..] | [0, 1..=0xff, ..] => false,
@@ -22,11 +21,11 @@ mod tests {
     fn either_order_of_bytes_is_told_with_and_without_a_mark() {
         for text in ["a = 1 # \u{1f30a}", "\u{feff}a = 1"] {
             let bytes = |unit: fn(u16) -> [u8; 2]| -> Vec<u8> { text.encode_utf16().flat_map(unit).collect() };
-            assert_eq!(of_utf16(&bytes(u16::to_le_bytes)).as_deref(), Some(text));
-            assert_eq!(of_utf16(&bytes(u16::to_be_bytes)).as_deref(), Some(text));
+            assert_eq!(decode_utf16(&bytes(u16::to_le_bytes)).as_deref(), Some(text));
+            assert_eq!(decode_utf16(&bytes(u16::to_be_bytes)).as_deref(), Some(text));
         }
-        assert_eq!(of_utf16(b"a = 1"), None);
-        assert_eq!(of_utf16("\u{feff}a".as_bytes()), None);
-        assert_eq!(of_utf16(b""), None);
+        assert_eq!(decode_utf16(b"a = 1"), None);
+        assert_eq!(decode_utf16("\u{feff}a".as_bytes()), None);
+        assert_eq!(decode_utf16(b""), None);
     }
 }

@@ -31,7 +31,7 @@ use self::certificate::Certificate;
 use self::config::{ClientSide, Reloaded, ServerSide};
 use crate::causes::causes;
 use crate::clock::Clock;
-use crate::limits::{TLS_HANDSHAKE_TIMEOUT, TLS_HANDSHAKES_PENDING_MAX, TOLD_INTERVAL};
+use crate::limits::{TLS_HANDSHAKE_TIMEOUT, TLS_HANDSHAKES_PENDING_MAX, WARNING_INTERVAL};
 use crate::net::{Accepted, Io, Listener, NetFuture, Network, PeerIdentity};
 use crate::rate_limit::RateLimit;
 use crate::vfs::Vfs;
@@ -160,7 +160,7 @@ impl TlsNetwork {
             None => inner,
             Some(config) => {
                 let (config, clock) = (Arc::clone(config), Arc::clone(&self.clock));
-                let warnings = Arc::new(RateLimit::new(TOLD_INTERVAL));
+                let warnings = Arc::new(RateLimit::new(WARNING_INTERVAL));
                 Box::new(TlsListener { inner, config, clock, warnings, handshakes: FuturesUnordered::new() })
             }
         }

@@ -10,8 +10,7 @@ use tidegate_platform::{OpenMode, Vfs, VfsFile};
 ///
 /// # Errors
 /// An I/O error.
-// RENAME: lock_dir
-pub fn take_folder(vfs: &dyn Vfs, dir: &Path, name: &str) -> io::Result<Option<Arc<dyn VfsFile>>> {
+pub fn lock_dir(vfs: &dyn Vfs, dir: &Path, name: &str) -> io::Result<Option<Arc<dyn VfsFile>>> {
     let path = dir.join(name);
     let mode = if vfs.exists(&path)? { OpenMode::Write } else { OpenMode::CreateNew };
     let file = vfs.open(&path, mode)?;
@@ -28,10 +27,10 @@ mod tests {
     #[test]
     fn a_folder_has_one_process() {
         let dir = tempfile::tempdir().unwrap();
-        let taken = take_folder(&StdVfs, dir.path(), "x.lock").unwrap();
+        let taken = lock_dir(&StdVfs, dir.path(), "x.lock").unwrap();
         assert!(taken.is_some());
-        assert!(take_folder(&StdVfs, dir.path(), "x.lock").unwrap().is_none());
+        assert!(lock_dir(&StdVfs, dir.path(), "x.lock").unwrap().is_none());
         drop(taken);
-        assert!(take_folder(&StdVfs, dir.path(), "x.lock").unwrap().is_some());
+        assert!(lock_dir(&StdVfs, dir.path(), "x.lock").unwrap().is_some());
     }
 }

@@ -1,6 +1,6 @@
 //! The process lifecycle shared by nodes and edges: directory lock, listeners, health, signals and graceful shutdown.
 //!
-//! It must not know what is served. Start with [`Shell`], which runs the listeners, and [`run`], the main loop.
+//! It must not know what is served. Start with [`Supervisor`], which runs the listeners, and [`run`], the main loop.
 
 mod certificate_metrics;
 mod cup_keys;
@@ -15,10 +15,10 @@ mod signals;
 
 pub use certificate_metrics::register_certificates;
 pub use cup_keys::{CupKeyError, read_cup_keys};
-pub use dir_lock::take_folder;
+pub use dir_lock::lock_dir;
 pub use listeners::{BindError, Bound, Listeners, Networks};
 pub use logging::LogFormat;
 pub use payload::open_payload;
 pub use run::{Process, run};
-pub use shell::{ListenerFailure, Shell};
+pub use shell::{ListenerFailure, Supervisor};
 pub use signals::{Signals, StopWith};

@@ -25,7 +25,7 @@ impl Payload for Hosted {
         Box::pin(async move {
             match payload.read(from, bytes_max).await {
                 Ok(bytes) => Ok(Some(bytes)),
-                Err(Unavailable::Missing(_) | Unavailable::Wrong(_)) => Ok(None),
+                Err(Unavailable::Missing(_) | Unavailable::Corrupt(_)) => Ok(None),
                 Err(error) => Err(PayloadUnavailable(error.to_string())),
             }
         })

@@ -24,14 +24,13 @@ pub struct ListenerFailure {
 }
 
 /// The supervisor of the listeners.
-// RENAME: Supervisor
-pub struct Shell {
+pub struct Supervisor {
     spawner: Arc<dyn Spawner>,
     stop: watch::Sender<bool>,
     failed: watch::Sender<Option<ListenerFailure>>,
 }
 
-impl Shell {
+impl Supervisor {
     /// A supervisor without listeners.
     #[must_use]
     pub fn new(spawner: Arc<dyn Spawner>) -> Self {
@@ -71,8 +70,7 @@ impl Shell {
     }
 
     /// Calls `refresh` periodically while `shared` lives, and publishes its result as gRPC health.
-    // RENAME: spawn_refresh
-    pub fn keep_current<T: Send + Sync + 'static>(
+    pub fn spawn_refresh<T: Send + Sync + 'static>(
         &self,
         shared: &Arc<T>,
         health: HealthReporter,
@@ -116,7 +114,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_first_listener_that_fails_is_named_and_the_others_are_waited_for() {
-        let shell = Shell::new(Arc::new(TokioSpawner));
+        let shell = Supervisor::new(Arc::new(TokioSpawner));
         let (stopping, last_call) = (shell.stopping(), Arc::new(Notify::new()));
         let is_over = Arc::clone(&last_call);
         let lasting = async move {

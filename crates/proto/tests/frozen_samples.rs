@@ -199,7 +199,7 @@ fn stages_that_are_judged_by_a_test_are_read() {
     let read: Vec<tidegate_model::Stage> =
         messages.iter().map(|bytes| wire::Stage::decode(bytes.as_slice()).unwrap().try_into().unwrap()).collect();
     check_text("stages-v1", &read);
-    let is_tested = |stage: &tidegate_model::Stage| stage.gate.as_ref().is_some_and(Gate::asks_for_a_judge);
+    let is_tested = |stage: &tidegate_model::Stage| stage.gate.as_ref().is_some_and(Gate::has_analysis_fields);
     assert!(read.iter().any(is_tested) && read.iter().any(|stage| matches!(stage.exposure, tidegate_model::Exposure::Proven(_))));
     for stage in &read {
         assert_eq!(tidegate_model::Stage::try_from(wire::Stage::from(stage)).as_ref(), Ok(stage));

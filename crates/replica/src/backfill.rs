@@ -7,7 +7,7 @@ use tidegate_proto::peer::v1 as wire;
 use tokio::time::Instant;
 
 use crate::journal::{Gap, Message};
-use crate::limits::{BACKFILL_RETRY_DELAY, BACKFILL_ROUNDS_MAX, PEER_QUESTION_MAX};
+use crate::limits::{BACKFILL_RETRY_DELAY, BACKFILL_ROUNDS_MAX, PEER_TIMEOUT};
 use crate::peer;
 use crate::replica::Replica;
 
@@ -45,7 +45,7 @@ async fn fetch(replica: &Replica, gap: Gap) -> Option<Message> {
     let peers: Vec<u64> = status.members.iter().map(|member| member.member.id).filter(|id| *id != status.node).collect();
     for &node in &peers {
         let request = wire::question::Kind::Rows(wire::RowsQuestion { from_index: gap.from, to_index: gap.to });
-        let response = peer::request(&replica.consensus, Target::Node(node), request, Instant::now() + PEER_QUESTION_MAX).await;
+        let response = peer::request(&replica.consensus, Target::Node(node), request, Instant::now() + PEER_TIMEOUT).await;
         if let Some(wire::answer::Kind::Rows(page)) = response
             && page.applied_to >= gap.from
         {

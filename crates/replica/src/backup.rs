@@ -19,7 +19,7 @@ use crate::error::{RequestError, Result};
 use crate::limits::{BACKUP_CHUNK_BYTES, BACKUP_CHUNKS_AHEAD, GROUP};
 use crate::replica::Replica;
 
-pub use self::files::{FILES_FOLDER, RequiredFile, files_of};
+pub use self::files::{FILES_DIR, RequiredFile, files_of};
 pub use tidegate_store::{BackupFile, BackupHeader, BackupReader, ContentId, PieceList, PieceStore};
 
 /// Encodes `state` as a backup file on a thread of its own, which ends when the receiver is dropped.

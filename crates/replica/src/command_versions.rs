@@ -5,7 +5,7 @@
 
 use tidegate_consensus::Status;
 use tidegate_machine::settings::{
-    BACKUP_TOKENS, CLUSTER_VERSION_MAX, DEFAULT_POLICIES, IDENTIFYING_VERSIONS, KEPT_EVIDENCE, PROTOCOLS, PROVEN_ROLLOUTS,
+    BACKUP_TOKENS, CLUSTER_VERSION_MAX, DEFAULT_POLICIES, IDENTIFYING_VERSIONS, PROTOCOLS, PROVEN_ROLLOUTS, STORED_EVIDENCE,
 };
 use tidegate_model::{Artifact, Command, ControllerStep, Document, Exposure, Role, Spec, Stage, StepAction, TokenChange};
 
@@ -107,7 +107,7 @@ fn version_needed(command: &Command) -> u32 {
         Command::ControllerStep(ControllerStep {
             step: StepAction::Pass { evidence, .. } | StepAction::Fail { evidence, .. },
             ..
-        }) if !evidence.is_empty() => KEPT_EVIDENCE,
+        }) if !evidence.is_empty() => STORED_EVIDENCE,
         Command::Apply(_)
         | Command::Transition(_)
         | Command::Delete(_)
@@ -121,7 +121,8 @@ fn version_needed(command: &Command) -> u32 {
 /// Whether the document is a policy with evidence-based stages, which older builds would misread.
 fn uses_evidence(document: &Document) -> bool {
     let needs_evidence = |stage: &Stage| {
-        matches!(stage.exposure, Exposure::Proven(_)) || stage.gate.as_ref().is_some_and(tidegate_model::Gate::asks_for_a_judge)
+        matches!(stage.exposure, Exposure::Proven(_))
+            || stage.gate.as_ref().is_some_and(tidegate_model::Gate::has_analysis_fields)
     };
     matches!(&document.spec, Spec::Policy(policy) if policy.stages.iter().any(needs_evidence))
 }
@@ -155,9 +156,9 @@ mod tests {
             lag: None,
             supported_version,
             wall_offset_ms: None,
-            heard_ago: None,
+            last_contact_age: None,
             presence: Presence::Up,
-            why: None,
+            reason: None,
         };
         Status {
             node: 1,

@@ -1,6 +1,6 @@
 //! The error type of all requests to a node, with its stable codes. Adapters translate it into gRPC statuses and HTTP problems.
 
-use tidegate_consensus::{AskError, AskRefused, ChangeError, DiscoverError, ProposeError, ReadError};
+use tidegate_consensus::{ChangeError, DiscoverError, ProposeError, ReadError, RpcError, RpcRejection};
 use tidegate_model::{Invalid, Role};
 use tidegate_pieces::Unavailable;
 use tidegate_proto::types::v1::{FieldViolation, ObjectRef, Rejection};
@@ -121,8 +121,7 @@ pub enum RequestError {
     },
     /// This node lacks the next events, and the peers that may have them are unreachable.
     #[error("this node does not have the events after position {after}, and no other node responds")]
-    // RENAME: EventsUnavailable
-    EventsElsewhere {
+    EventsUnavailable {
         /// The requested position.
         after: u64,
     },
@@ -136,20 +135,18 @@ pub enum RequestError {
     #[error("this node is not ready")]
     NotReady,
     /// Like [`NotReady`](Self::NotReady), with a reason.
-    #[error("this node is not ready: {why}")]
+    #[error("this node is not ready: {reason}")]
     NotServing {
         /// Why it is not ready.
-        // RENAME: reason
-        why: String,
+        reason: String,
     },
     /// A membership change is not possible.
-    #[error("{sentence}")]
+    #[error("{message}")]
     Membership {
         /// Stable code.
         code: &'static str,
         /// The cause.
-        // RENAME: message
-        sentence: String,
+        message: String,
     },
     /// A node is unreachable or belongs to another cluster.
     #[error("{0}")]
@@ -235,7 +232,7 @@ impl RequestError {
             Self::NoLeader
             | Self::ClockSkewed { .. }
             | Self::Rebuilding
-            | Self::EventsElsewhere { .. }
+            | Self::EventsUnavailable { .. }
             | Self::NotReady
             | Self::NotServing { .. }
             | Self::NotConfirmed => ErrorClass::Unavailable,
@@ -271,7 +268,7 @@ impl RequestError {
             Self::NotAvailable { .. } => "NOT_AVAILABLE",
             Self::NotConfirmed => "NOT_CONFIRMED",
             Self::Compacted { .. } | Self::EventsCompacted { .. } => "COMPACTED",
-            Self::Rebuilding | Self::EventsElsewhere { .. } => "REBUILDING",
+            Self::Rebuilding | Self::EventsUnavailable { .. } => "REBUILDING",
             Self::Journal => "JOURNAL_UNREADABLE",
             Self::NotReady | Self::NotServing { .. } => "NOT_READY",
             Self::Membership { code, .. } => code,
@@ -283,8 +280,7 @@ impl RequestError {
 
     /// The error of a failed proposal.
     #[must_use]
-    // RENAME: from_propose_error
-    pub fn of_proposal(error: &ProposeError, request_id: &str) -> Self {
+    pub fn from_propose_error(error: &ProposeError, request_id: &str) -> Self {
         match error {
             ProposeError::NotLeader { .. } => Self::NoLeader,
             ProposeError::UnknownOutcome => Self::UnknownOutcome { request_id: request_id.to_owned() },
@@ -298,16 +294,15 @@ impl RequestError {
 
     /// The error of a failed attempt to forward a write.
     #[must_use]
-    // RENAME: from_peer_error
-    pub fn of_ask(error: &AskError, request_id: &str) -> Self {
+    pub fn from_peer_error(error: &RpcError, request_id: &str) -> Self {
         match error {
-            AskError::NotDelivered { .. } => Self::NoLeader,
-            AskError::Refused { refused, .. } => match refused {
-                AskRefused::NotLeader { .. } => Self::NoLeader,
-                AskRefused::Busy => Self::Busy,
-                AskRefused::Invalid { reason } => Self::field("request", "", reason.clone()),
+            RpcError::NotDelivered { .. } => Self::NoLeader,
+            RpcError::Refused { refused, .. } => match refused {
+                RpcRejection::NotLeader { .. } => Self::NoLeader,
+                RpcRejection::Busy => Self::Busy,
+                RpcRejection::Invalid { reason } => Self::field("request", "", reason.clone()),
             },
-            AskError::Unknown { .. } => Self::UnknownOutcome { request_id: request_id.to_owned() },
+            RpcError::Unknown { .. } => Self::UnknownOutcome { request_id: request_id.to_owned() },
         }
     }
 }
@@ -322,8 +317,8 @@ impl From<Unavailable> for RequestError {
     fn from(error: Unavailable) -> Self {
         match error {
             Unavailable::Full => Self::DiskLow,
-            Unavailable::Missing(piece) | Unavailable::Wrong(piece) => Self::NotFound(format!("piece {piece}"), None),
-            other => Self::NotServing { why: other.to_string() },
+            Unavailable::Missing(piece) | Unavailable::Corrupt(piece) => Self::NotFound(format!("piece {piece}"), None),
+            other => Self::NotServing { reason: other.to_string() },
         }
     }
 }
@@ -358,9 +353,9 @@ impl From<ChangeError> for RequestError {
             ChangeError::NotCaughtUp { .. } => "NOT_CAUGHT_UP",
             ChangeError::MajorityAtRisk { .. } => "MAJORITY_AT_RISK",
             ChangeError::InProgress => "CHANGE_IN_PROGRESS",
-            ChangeError::NotTakenOver => "NOT_TAKEN_OVER",
+            ChangeError::TransferFailed => "NOT_TAKEN_OVER",
         };
-        Self::Membership { code, sentence: error.to_string() }
+        Self::Membership { code, message: error.to_string() }
     }
 }
 

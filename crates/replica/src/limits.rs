@@ -7,16 +7,13 @@ pub const RECENT_DIGESTS_MAX: usize = 1_024;
 /// Attempts of a write that was certainly not executed. Then it fails with `NO_LEADER`.
 pub const WRITE_ATTEMPTS_MAX: usize = 16;
 /// Delay between those attempts, unless the leader changes first.
-// RENAME: WRITE_RETRY_DELAY
-pub const WRITE_RETRY_PAUSE: Duration = Duration::from_millis(50);
+pub const WRITE_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// How long a write waits for a leader before it fails with `NO_LEADER`. The write timeout applies too.
-// RENAME: LEADER_TIMEOUT
-pub const LEADER_WAIT_MAX: Duration = Duration::from_secs(5);
+pub const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a node waits to apply a write that it forwarded. Then it responds anyway.
 pub const OWN_WRITE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Timeout of a short peer request.
-// RENAME: PEER_TIMEOUT
-pub const PEER_QUESTION_MAX: Duration = Duration::from_secs(2);
+pub const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Bytes of objects in one page of a list; the rest follows in the next page.
 pub const PAGE_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// Consensus group of the configuration.

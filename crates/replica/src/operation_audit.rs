@@ -4,7 +4,7 @@
 //! interrupted, or removes the node that runs it, still leaves the first record. A record that cannot be committed never blocks the
 //! action, which may be what repairs the cluster; it goes to the node's log instead.
 
-use tidegate_consensus::{AskError, AskRefused, Priority, ProposeError, Target};
+use tidegate_consensus::{Priority, ProposeError, RpcError, RpcRejection, Target};
 use tidegate_machine::limits::AUDIT_REASON_CHARS_MAX;
 use tidegate_machine::settings::DETAILED_AUDIT;
 use tidegate_model::{Operation, OperationStatus, Principal};
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use crate::codec;
 use crate::error::Result;
-use crate::limits::{PEER_QUESTION_MAX, WRITE_RETRY_PAUSE};
+use crate::limits::{PEER_TIMEOUT, WRITE_RETRY_DELAY};
 use crate::peer::invalid;
 use crate::replica::Replica;
 
@@ -39,7 +39,7 @@ impl Replica {
     }
 
     /// Commits an operation that another node sent to the leader.
-    pub(crate) async fn operation_forwarded(&self, entry: &[u8]) -> Result<answer::Kind, AskRefused> {
+    pub(crate) async fn operation_forwarded(&self, entry: &[u8]) -> Result<answer::Kind, RpcRejection> {
         let Ok(LogEntry::Operation(operation)) = codec::decode_entry(entry) else {
             return Err(invalid("the entry is not an operation"));
         };
@@ -65,28 +65,28 @@ impl Replica {
     }
 
     /// Retries only while the record was certainly not proposed, as during an election.
-    async fn send_to_leader(&self, operation: &Operation) -> Result<(), AskRefused> {
-        let deadline = Instant::now() + PEER_QUESTION_MAX;
+    async fn send_to_leader(&self, operation: &Operation) -> Result<(), RpcRejection> {
+        let deadline = Instant::now() + PEER_TIMEOUT;
         loop {
             let result = if self.is_leader() {
                 self.propose_operation(operation.clone()).await
             } else {
-                let request = codec::encode_question(question::Kind::Operation(codec::encode_operation(operation)));
-                self.consensus.ask(Target::Leader, request, deadline).await.map(drop).map_err(|error| match error {
-                    AskError::Refused { refused, .. } => refused,
-                    AskError::NotDelivered { .. } => AskRefused::NotLeader { leader: None },
-                    AskError::Unknown { .. } => invalid(error),
+                let request = codec::encode_request(question::Kind::Operation(codec::encode_operation(operation)));
+                self.consensus.call(Target::Leader, request, deadline).await.map(drop).map_err(|error| match error {
+                    RpcError::Refused { refused, .. } => refused,
+                    RpcError::NotDelivered { .. } => RpcRejection::NotLeader { leader: None },
+                    RpcError::Unknown { .. } => invalid(error),
                 })
             };
-            if !matches!(result, Err(AskRefused::NotLeader { .. })) || Instant::now() >= deadline {
+            if !matches!(result, Err(RpcRejection::NotLeader { .. })) || Instant::now() >= deadline {
                 return result;
             }
-            tokio::time::sleep(WRITE_RETRY_PAUSE).await;
+            tokio::time::sleep(WRITE_RETRY_DELAY).await;
         }
     }
 
-    async fn propose_operation(&self, mut operation: Operation) -> Result<(), AskRefused> {
-        let deadline = Instant::now() + PEER_QUESTION_MAX;
+    async fn propose_operation(&self, mut operation: Operation) -> Result<(), RpcRejection> {
+        let deadline = Instant::now() + PEER_TIMEOUT;
         self.set_initial_version(deadline).await;
         if self.cluster_version() < DETAILED_AUDIT {
             return Err(invalid(format!("the record needs cluster version {DETAILED_AUDIT}")));
@@ -95,7 +95,7 @@ impl Replica {
         operation.proposed_at = self.now();
         match self.consensus.propose(codec::encode_operation(&operation), Priority::Emergency, deadline).await {
             Ok(_) => Ok(()),
-            Err(ProposeError::NotLeader { leader }) => Err(AskRefused::NotLeader { leader }),
+            Err(ProposeError::NotLeader { leader }) => Err(RpcRejection::NotLeader { leader }),
             Err(error) => Err(invalid(error)),
         }
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use prost::Message as _;
-use tidegate_consensus::{AskHandler, AskRefused, Handle, Target};
+use tidegate_consensus::{Handle, RpcHandler, RpcRejection, Target};
 use tidegate_platform::Spawner;
 use tidegate_proto::peer::v1::{Answer, Question, answer, question};
 use tokio::sync::oneshot;
@@ -20,13 +20,13 @@ pub type Handled = Result<answer::Kind, Unhandled>;
 /// Why a service has no response.
 pub enum Unhandled {
     /// The service refused the request.
-    Refused(AskRefused),
+    Refused(RpcRejection),
     /// The request belongs to another service.
     Foreign(Box<question::Kind>),
 }
 
-impl From<AskRefused> for Unhandled {
-    fn from(refused: AskRefused) -> Self {
+impl From<RpcRejection> for Unhandled {
+    fn from(refused: RpcRejection) -> Self {
         Self::Refused(refused)
     }
 }
@@ -68,16 +68,16 @@ impl Router {
     }
 }
 
-impl AskHandler for Router {
-    fn handle(&self, _from: u64, request: Bytes) -> BoxFuture<'static, Result<Bytes, AskRefused>> {
+impl RpcHandler for Router {
+    fn handle(&self, _from: u64, request: Bytes) -> BoxFuture<'static, Result<Bytes, RpcRejection>> {
         let (handlers, (done, response)) = (self.handlers.load_full(), oneshot::channel());
         self.spawner.spawn("peer request", Box::pin(async move { drop(done.send(dispatch(&handlers, request).await)) }));
         // The response is lost if the handler panicked, which is logged, or if the node is shutting down.
-        Box::pin(async move { response.await.unwrap_or(Err(AskRefused::Busy)) })
+        Box::pin(async move { response.await.unwrap_or(Err(RpcRejection::Busy)) })
     }
 }
 
-async fn dispatch(handlers: &[Handler], request: Bytes) -> Result<Bytes, AskRefused> {
+async fn dispatch(handlers: &[Handler], request: Bytes) -> Result<Bytes, RpcRejection> {
     let mut request =
         Question::decode(request).map_err(invalid)?.kind.ok_or_else(|| invalid("this build does not know the request"))?;
     for handler in handlers {
@@ -88,16 +88,16 @@ async fn dispatch(handlers: &[Handler], request: Bytes) -> Result<Bytes, AskRefu
         }
     }
     // Its service has not started yet, or has stopped. Nothing was executed, so the sender may retry.
-    Err(AskRefused::NotLeader { leader: None })
+    Err(RpcRejection::NotLeader { leader: None })
 }
 
 /// Refuses a malformed request.
-pub fn invalid(reason: impl ToString) -> AskRefused {
-    AskRefused::Invalid { reason: reason.to_string() }
+pub fn invalid(reason: impl ToString) -> RpcRejection {
+    RpcRejection::Invalid { reason: reason.to_string() }
 }
 
 /// Sends a request; `None` on any failure, including a timeout.
 pub async fn request(group: &Handle, target: Target, request: question::Kind, deadline: Instant) -> Option<answer::Kind> {
-    let response = group.ask(target, codec::encode_question(request), deadline).await;
-    codec::decode_answer(&response.inspect_err(|error| tracing::debug!(?target, %error, "peer request failed")).ok()?)
+    let response = group.call(target, codec::encode_request(request), deadline).await;
+    codec::decode_response(&response.inspect_err(|error| tracing::debug!(?target, %error, "peer request failed")).ok()?)
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tidegate_consensus::AskRefused;
+use tidegate_consensus::RpcRejection;
 use tidegate_proto::peer::v1::{DigestAnswer, DigestQuestion, RowsQuestion, answer, question};
 
 use crate::codec;
@@ -18,7 +18,7 @@ pub(crate) async fn handle(replica: Arc<Replica>, request: question::Kind) -> Ha
         question::Kind::Digest(request) => answer::Kind::Digest(digest(&replica, request)),
         question::Kind::Rows(request) => {
             let journal = replica.journal.clone();
-            replica.blocking("rows read", move || read_rows(&journal, request)).await.map_err(|_| AskRefused::Busy)?
+            replica.blocking("rows read", move || read_rows(&journal, request)).await.map_err(|_| RpcRejection::Busy)?
         }
         other => return Err(other.into()),
     })
@@ -41,6 +41,6 @@ fn digest(replica: &Replica, request: DigestQuestion) -> DigestAnswer {
 fn read_rows(journal: &JournalReader, request: RowsQuestion) -> answer::Kind {
     match journal.rows(request.from_index, request.to_index) {
         Ok(rows) => answer::Kind::Rows(rows),
-        Err(error) => answer::Kind::Refused(codec::refusal_out(error)),
+        Err(error) => answer::Kind::Refused(codec::error_out(error)),
     }
 }

@@ -3,7 +3,7 @@
 //! There is one writer, which readers never block. Every read starts with [`SnapshotStore::load`].
 //!
 //! The request table changes with every entry but is rarely read. If readers always shared it, each entry would pay for
-//! copy-on-write in a table of a million rows. So it is shared only between batches: see [`SnapshotStore::whole`].
+//! copy-on-write in a table of a million rows. So it is shared only between batches: see [`SnapshotStore::load_with_requests`].
 
 use std::collections::VecDeque;
 use std::pin::pin;
@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use arc_swap::ArcSwap;
-use tidegate_distribution::{Batch, Recent, Roots};
+use tidegate_distribution::{Batch, RecentBatches, Roots};
 use tidegate_eligibility::Snapshot;
 use tidegate_machine::{RequestTable, State};
 use tidegate_model::Digest;
@@ -22,7 +22,7 @@ use crate::limits::RECENT_DIGESTS_MAX;
 /// The immutable state at one log index.
 #[derive(Clone)]
 pub struct Published {
-    /// The replicated state, without its request table; see [`SnapshotStore::whole`].
+    /// The replicated state, without its request table; see [`SnapshotStore::load_with_requests`].
     pub state: State,
     /// Its catalog, compiled.
     pub snapshot: Snapshot,
@@ -51,7 +51,7 @@ pub struct SnapshotStore {
     /// Set once this node's digest differed from the leader's at the same config version. Never cleared.
     has_diverged: AtomicBool,
     current: ArcSwap<Published>,
-    recent: Mutex<Recent>,
+    recent: Mutex<RecentBatches>,
     digests: Mutex<VecDeque<(u64, Digest)>>,
     /// The request table and its log index, while it is shared.
     requests: Mutex<Option<(u64, RequestTable)>>,
@@ -70,8 +70,9 @@ pub struct SnapshotStore {
 
 impl SnapshotStore {
     #[must_use]
+    /// A store that shows this initial state.
     pub fn new(state: State, snapshot: Snapshot) -> Self {
-        let recent = Recent::from(state.config_version());
+        let recent = RecentBatches::from(state.config_version());
         let roots = Roots::of(state.catalog());
         Self {
             has_diverged: AtomicBool::new(false),
@@ -80,7 +81,7 @@ impl SnapshotStore {
             requests: Mutex::new(Some((state.applied_index(), state.requests().clone()))),
             requests_shared: Notify::new(),
             waiters: AtomicUsize::new(0),
-            current: ArcSwap::from_pointee(Published { state: state.without_answers(), snapshot, roots }),
+            current: ArcSwap::from_pointee(Published { state: state.without_requests(), snapshot, roots }),
             recent: Mutex::new(recent),
             digests: Mutex::new(VecDeque::new()),
             poison: OnceLock::new(),
@@ -112,7 +113,7 @@ impl SnapshotStore {
     /// Replaces the state after a snapshot install. The changes that led to it are unknown, so the recent ones are discarded.
     pub fn replace(&self, published: Published) {
         let version = (published.state.epoch(), published.state.config_version());
-        *lock(&self.recent) = Recent::from(version.1);
+        *lock(&self.recent) = RecentBatches::from(version.1);
         self.record_digest(version.1, published.snapshot.digest());
         self.store(published);
         self.version.send_replace(version);
@@ -145,8 +146,7 @@ impl SnapshotStore {
     }
 
     /// The newest state with its request table. Waits for the current batch to end; `None` if the store is poisoned first.
-    // RENAME: load_with_requests
-    pub async fn whole(&self) -> Option<Published> {
+    pub async fn load_with_requests(&self) -> Option<Published> {
         let _waiter = Waiter::register(&self.waiters);
         loop {
             let mut requests_shared = pin!(self.requests_shared.notified());
@@ -165,7 +165,7 @@ impl SnapshotStore {
         let requests = lock(&self.requests);
         let (_, table) = requests.as_ref().filter(|(applied_index, _)| *applied_index == published.state.applied_index())?;
         let Published { state, snapshot, roots } = Published::clone(&published);
-        Some(Published { state: state.with_answers(table.clone()), snapshot, roots })
+        Some(Published { state: state.with_requests(table.clone()), snapshot, roots })
     }
 
     fn record_digest(&self, config_version: u64, digest: Digest) {
@@ -229,8 +229,7 @@ impl SnapshotStore {
 
     /// Whether the state may be served at all.
     #[must_use]
-    // RENAME: is_servable
-    pub fn is_sound(&self) -> bool {
+    pub fn is_servable(&self) -> bool {
         !self.has_diverged() && self.poison_reason().is_none()
     }
 

@@ -19,8 +19,7 @@ impl Replica {
 
     /// Why this node serves no checks; `None` if it is ready.
     #[must_use]
-    // RENAME: not_ready_reason
-    pub fn unready(&self) -> Option<String> {
+    pub fn not_ready_reason(&self) -> Option<String> {
         if self.snapshots.has_diverged() {
             return Some("diverged: its digest differs from the leader's at the same config version".to_owned());
         }
@@ -37,7 +36,7 @@ impl Replica {
 
     /// The `NOT_READY` error, with the reason.
     pub fn not_ready_error(&self) -> RequestError {
-        self.unready().map_or(RequestError::NotReady, |why| RequestError::NotServing { why })
+        self.not_ready_reason().map_or(RequestError::NotReady, |why| RequestError::NotServing { reason: why })
     }
 }
 
@@ -72,7 +71,7 @@ fn cause(status: &Status) -> String {
             // The status names the last leader until another is elected.
             match member
                 .filter(|member| matches!(member.presence, Presence::Away { .. }))
-                .and_then(|member| member.why.as_deref())
+                .and_then(|member| member.reason.as_deref())
             {
                 Some(why) => format!("no leader, node {leader} {why}"),
                 None => format!("waiting for the leader, node {leader}"),
@@ -95,15 +94,15 @@ mod tests {
             lag: None,
             supported_version: None,
             wall_offset_ms: None,
-            heard_ago: None,
+            last_contact_age: None,
             presence: Presence::Up,
-            why: None,
+            reason: None,
         }
     }
 
     fn away(id: u64) -> MemberStatus {
         let why = Some("refuses connections".to_owned());
-        MemberStatus { presence: Presence::Away { since_ms: 0 }, why, ..member(id) }
+        MemberStatus { presence: Presence::Away { since_ms: 0 }, reason: why, ..member(id) }
     }
 
     fn status(leader: Option<u64>, applied_index: u64, committed_index: u64) -> Status {

@@ -98,14 +98,13 @@ impl Replica {
 
     /// The newest state, however stale. Fails if the node has diverged or met an entry that it cannot apply.
     pub fn published(&self) -> Result<Arc<Published>> {
-        if self.snapshots.is_sound() { Ok(self.snapshots.load()) } else { Err(self.not_ready_error()) }
+        if self.snapshots.is_servable() { Ok(self.snapshots.load()) } else { Err(self.not_ready_error()) }
     }
 
     /// The newest state, including its request table.
-    // RENAME: published_with_requests
-    pub async fn whole(&self) -> Result<Published> {
+    pub async fn published_with_requests(&self) -> Result<Published> {
         self.published()?;
-        self.snapshots.whole().await.ok_or(RequestError::NotReady)
+        self.snapshots.load_with_requests().await.ok_or(RequestError::NotReady)
     }
 
     /// The cluster version, which decides the features that all members support.
@@ -123,13 +122,13 @@ impl Replica {
     /// Whether this node believes that it is the leader.
     #[must_use]
     pub fn is_leader(&self) -> bool {
-        self.consensus.leadership().borrow().is_here
+        self.consensus.leadership().borrow().is_local
     }
 
     /// Whether this node accepts traffic.
     #[must_use]
     pub fn is_open(&self) -> bool {
-        self.is_open.load(Ordering::Acquire) && self.snapshots.is_sound()
+        self.is_open.load(Ordering::Acquire) && self.snapshots.is_servable()
     }
 
     /// Opens the node for traffic, or closes it.

@@ -81,16 +81,14 @@ impl ReplicatedState {
     /// Simulates another build.
     #[cfg(any(test, feature = "testing"))]
     #[must_use]
-    // RENAME: with_command_versions
-    pub fn knowing(self, command_versions: CommandVersions) -> Self {
+    pub fn with_command_versions(self, command_versions: CommandVersions) -> Self {
         Self { command_versions, ..self }
     }
 
     /// Injects a defect. `clock` is this node's clock.
     #[cfg(any(test, feature = "testing"))]
     #[must_use]
-    // RENAME: with_sabotage
-    pub fn broken(self, sabotage: Option<Sabotage>, clock: Arc<dyn Clock>) -> Self {
+    pub fn with_sabotage(self, sabotage: Option<Sabotage>, clock: Arc<dyn Clock>) -> Self {
         Self { sabotage: sabotage.map(|sabotage| (sabotage, clock)), ..self }
     }
 
@@ -187,7 +185,7 @@ impl Application for ReplicatedState {
         self.try_apply(index, payload).map_err(|reason| self.snapshots.poison(reason)).unwrap_or_default()
     }
 
-    fn is_publishing_long(&self) -> bool {
+    fn is_publish_slow(&self) -> bool {
         // A product change may recompile everything in the product.
         let is_of_product = |change: &CatalogChange| {
             matches!(change, CatalogChange::Put(Object::Product(_)) | CatalogChange::Remove(ObjectRef::Product(_)))
@@ -203,13 +201,13 @@ impl Application for ReplicatedState {
             tidegate_machine::skip(&mut self.state, applied_index);
         }
         let changes = std::mem::take(&mut self.changes);
-        self.roots.bring_to(self.state.catalog(), &std::mem::take(&mut self.touched));
+        self.roots.update(self.state.catalog(), &std::mem::take(&mut self.touched));
         let stamp = stamp(&self.state);
         self.snapshot = tidegate_eligibility::compile(&self.snapshot, self.state.catalog(), &changes, stamp);
-        let (state, snapshot, roots) = (self.state.without_answers(), self.snapshot.clone(), self.roots.clone());
+        let (state, snapshot, roots) = (self.state.without_requests(), self.snapshot.clone(), self.roots.clone());
         let mut batches = std::mem::take(&mut self.batches);
         if let Some(last) = batches.last_mut() {
-            last.vouch(roots.clone());
+            last.set_roots(roots.clone());
         }
         self.snapshots.publish(Published { state, snapshot, roots }, batches);
         self.share_requests();
@@ -232,7 +230,7 @@ impl Application for ReplicatedState {
         self.batches.clear();
         self.touched.clear();
         self.roots = Roots::of(state.catalog());
-        let visible = state.without_answers();
+        let visible = state.without_requests();
         self.snapshots.replace(Published { state: visible, snapshot: snapshot.clone(), roots: self.roots.clone() });
         self.state = state;
         self.snapshot = snapshot;
@@ -301,18 +299,18 @@ mod tests {
     #[tokio::test]
     async fn only_expensive_batches_are_compiled_off_the_raft_thread() {
         let (mut application, _snapshots) = application();
-        assert!(!application.is_publishing_long());
+        assert!(!application.is_publish_slow());
         application.apply(2, &payload("a", product("os")));
-        assert!(application.is_publishing_long(), "a product change may recompile all its objects");
+        assert!(application.is_publish_slow(), "a product change may recompile all its objects");
         application.publish(2);
-        assert!(!application.is_publishing_long());
+        assert!(!application.is_publish_slow());
         application.apply(3, &payload("b", Command::Settings(SettingsChange::default())));
-        assert!(!application.is_publishing_long());
+        assert!(!application.is_publish_slow());
         application.changes = vec![
             CatalogChange::Remove(ObjectRef::Hold(tidegate_model::HoldId::new("h").unwrap()));
             INLINE_COMPILE_CHANGES_MAX + 1
         ];
-        assert!(application.is_publishing_long(), "a large batch");
+        assert!(application.is_publish_slow(), "a large batch");
     }
 
     #[tokio::test]
@@ -341,7 +339,7 @@ mod tests {
         let (principal, first) = (Principal::new("anonymous").unwrap(), RequestId::new("a").unwrap());
         application.apply(1, &payload("a", product("os")));
         // A reader gets the request table only at the end of the batch.
-        let mut waiting = Box::pin(snapshots.whole());
+        let mut waiting = Box::pin(snapshots.load_with_requests());
         assert!((&mut waiting).now_or_never().is_none());
         application.publish(1);
         let complete = waiting.await.unwrap();
@@ -355,10 +353,10 @@ mod tests {
         application.apply(2, &payload("b", product("app")));
         assert_eq!(complete.state.requests().len(), 1, "what was shown does not change");
         application.publish(2);
-        assert_eq!(snapshots.whole().await.unwrap().state.requests().iter().count(), 2);
+        assert_eq!(snapshots.load_with_requests().await.unwrap().state.requests().iter().count(), 2);
 
         application.apply(3, &payload("c", product("other")));
-        let mut waiting = Box::pin(snapshots.whole());
+        let mut waiting = Box::pin(snapshots.load_with_requests());
         assert!((&mut waiting).now_or_never().is_none());
         snapshots.poison("an entry of another build".to_owned());
         assert!(waiting.await.is_none(), "poisoning wakes waiting readers");
@@ -392,9 +390,9 @@ mod tests {
         source.apply(1, &payload("a", product("os")));
         source.publish(1);
         let (target, by_snapshot) = application();
-        target.knowing(earlier).install(&mut records(&source)).unwrap();
+        target.with_command_versions(earlier).install(&mut records(&source)).unwrap();
         let (target, by_log) = application();
-        let mut target = target.knowing(earlier);
+        let mut target = target.with_command_versions(earlier);
         target.apply(1, &payload("a", product("os")));
         target.publish(1);
         for snapshots in [by_snapshot, by_log] {
@@ -403,7 +401,7 @@ mod tests {
         }
 
         let (target, snapshots) = application();
-        let mut target = target.knowing(CommandVersions::of_another_build(1, |_| 2));
+        let mut target = target.with_command_versions(CommandVersions::of_another_build(1, |_| 2));
         assert!(target.apply(7, &payload("a", product("os"))).is_empty());
         let reason = snapshots.poison_reason().unwrap();
         assert_eq!(reason, "this build cannot apply log entry 7: its command is newer than cluster version 1");
@@ -424,7 +422,7 @@ mod tests {
     /// Applies the same request twice. Returns the state digest and both responses.
     fn apply_twice(sabotage: Option<Sabotage>, wall_ms: i64) -> (Digest, [Bytes; 2]) {
         let (application, _snapshots) = application();
-        let mut application = application.broken(sabotage, Arc::new(FixedClock(wall_ms)));
+        let mut application = application.with_sabotage(sabotage, Arc::new(FixedClock(wall_ms)));
         let responses = [1, 2].map(|index| application.apply(index, &payload("a", product("os"))));
         (application.state().digest(), responses)
     }

@@ -20,7 +20,7 @@ impl Sabotage {
     pub(crate) fn inject(self, clock: &dyn Clock, state: &mut State, entry: &mut Entry) {
         match self {
             Self::ApplyReadsClock => entry.proposed_at = Timestamp::from_millis(clock.wall_ms()),
-            Self::RequestIdIgnored => *state = state.clone().with_answers(RequestTable::default()),
+            Self::RequestIdIgnored => *state = state.clone().with_requests(RequestTable::default()),
             Self::EventsCountAgain => {}
         }
     }

@@ -19,7 +19,7 @@ pub(crate) async fn rejection(replica: &Replica, entry: &Entry) -> Result<Option
         return Ok(None);
     }
     // Include the request table, so that a retry of an executed write is not rejected.
-    let Published { state, snapshot: before, .. } = replica.whole().await?;
+    let Published { state, snapshot: before, .. } = replica.published_with_requests().await?;
     Ok(simulate(state, &before, entry))
 }
 

@@ -8,7 +8,7 @@ use tidegate_consensus::Target;
 use tidegate_proto::peer::v1 as wire;
 use tokio::time::Instant;
 
-use crate::limits::{PEER_QUESTION_MAX, VERIFY_INTERVAL};
+use crate::limits::{PEER_TIMEOUT, VERIFY_INTERVAL};
 use crate::peer;
 use crate::replica::Replica;
 
@@ -26,7 +26,7 @@ async fn compare(replica: &Replica) {
     let published = replica.snapshots.load();
     let config_version = published.state.config_version();
     let request = wire::question::Kind::Digest(wire::DigestQuestion { config_version });
-    let response = peer::request(&replica.consensus, Target::Leader, request, Instant::now() + PEER_QUESTION_MAX).await;
+    let response = peer::request(&replica.consensus, Target::Leader, request, Instant::now() + PEER_TIMEOUT).await;
     let Some(wire::answer::Kind::Digest(response)) = response else { return };
     if verdict(&response, published.state.epoch(), config_version, &published.snapshot.digest().0) == Verdict::Differs {
         tracing::error!(

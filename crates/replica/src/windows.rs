@@ -3,7 +3,7 @@
 //! API clients bypass the manifest parser's check. The state machine cannot check either, because the time zone data depends on
 //! the binary. So the receiving node does, before it proposes.
 
-use tidegate_eligibility::window_fault;
+use tidegate_eligibility::window_error;
 use tidegate_machine::Code;
 use tidegate_model::{Command, HoldSpec, Invalid, ObjectRef, Spec};
 use tidegate_proto::types::v1 as types;
@@ -26,7 +26,7 @@ fn invalid_windows(command: &Command) -> Vec<(u32, &HoldSpec, Invalid)> {
                 Spec::Hold(hold) => Some((number, hold)),
                 _ => None, // Other kinds have no window.
             });
-            let error = |hold: &HoldSpec| window_fault(hold.window.as_ref()?).map(|error| error.within("window"));
+            let error = |hold: &HoldSpec| window_error(hold.window.as_ref()?).map(|error| error.within("window"));
             holds.filter_map(|(number, hold)| Some((number, hold, error(hold)?))).collect()
         }
         Command::Batch(commands) => commands.iter().flat_map(invalid_windows).collect(),

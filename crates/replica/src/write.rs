@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tidegate_consensus::limits::PAYLOAD_BYTES_MAX;
-use tidegate_consensus::{AskError, AskRefused, Priority, ProposeError, Target};
+use tidegate_consensus::{Priority, ProposeError, RpcError, RpcRejection, Target};
 use tidegate_machine::settings::CONTROLLER;
 use tidegate_model::{Command, Entry, Principal, RequestId, Seed};
 use tidegate_proto::peer::v1 as wire;
@@ -16,7 +16,7 @@ use tidegate_proto::types::v1 as types;
 use tokio::time::Instant;
 
 use crate::error::{RequestError, Result};
-use crate::limits::{LEADER_WAIT_MAX, OWN_WRITE_TIMEOUT, WRITE_ATTEMPTS_MAX, WRITE_RETRY_PAUSE};
+use crate::limits::{LEADER_TIMEOUT, OWN_WRITE_TIMEOUT, WRITE_ATTEMPTS_MAX, WRITE_RETRY_DELAY};
 use crate::peer::invalid;
 use crate::replica::Replica;
 use crate::{authorship, codec, selectors, windows};
@@ -75,7 +75,7 @@ impl Replica {
         if let Some(rejection) = selectors::rejection(self, &entry).await? {
             return Err(RequestError::Rejected(Box::new(rejection)));
         }
-        let mut state = self.whole().await?.state;
+        let mut state = self.published_with_requests().await?.state;
         let config_version = state.config_version();
         let index = state.applied_index() + 1;
         let applied = tidegate_machine::apply(&mut state, index, &entry);
@@ -100,11 +100,11 @@ impl Replica {
 
     /// Submits the write to the leader, retrying while it was certainly not executed.
     async fn submit(&self, write: &Write, deadline: Instant) -> Result<types::Result> {
-        let retry_deadline = deadline.min(Instant::now() + LEADER_WAIT_MAX);
+        let retry_deadline = deadline.min(Instant::now() + LEADER_TIMEOUT);
         let mut leadership = self.consensus.leadership();
         for _ in 0..WRITE_ATTEMPTS_MAX {
             let leader = *leadership.borrow_and_update();
-            let attempt = if leader.is_here {
+            let attempt = if leader.is_local {
                 self.propose(write, deadline).await
             } else if leader.leader.is_some() {
                 self.forward(write, deadline).await
@@ -120,7 +120,7 @@ impl Replica {
             if Instant::now() >= retry_deadline {
                 break;
             }
-            let delay = if leader.leader.is_some() { WRITE_RETRY_PAUSE } else { LEADER_WAIT_MAX };
+            let delay = if leader.leader.is_some() { WRITE_RETRY_DELAY } else { LEADER_TIMEOUT };
             let until = retry_deadline.min(Instant::now() + delay);
             let is_stopped = tokio::time::timeout_at(until, leadership.changed()).await.is_ok_and(|changed| changed.is_err());
             if is_stopped {
@@ -160,7 +160,7 @@ impl Replica {
         };
         if let Err(error) = allowed {
             // A retry of an executed write gets its stored result, even if the checks fail now.
-            if self.whole().await?.state.requests().get(&write.principal, &write.request_id).is_none() {
+            if self.published_with_requests().await?.state.requests().get(&write.principal, &write.request_id).is_none() {
                 return Err(AttemptError::Final(error));
             }
         }
@@ -175,7 +175,7 @@ impl Replica {
                 AttemptError::Final(write.unknown_outcome())
             }),
             Err(ProposeError::NotLeader { .. }) => Err(AttemptError::NotExecuted),
-            Err(error) => Err(AttemptError::Final(RequestError::of_proposal(&error, write.request_id.as_str()))),
+            Err(error) => Err(AttemptError::Final(RequestError::from_propose_error(&error, write.request_id.as_str()))),
         }
     }
 
@@ -190,28 +190,28 @@ impl Replica {
             command: Some((&write.command).into()),
             timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX),
         };
-        let request = codec::encode_question(wire::question::Kind::Write(forwarded));
+        let request = codec::encode_request(wire::question::Kind::Write(forwarded));
         if request.len() > PAYLOAD_BYTES_MAX {
             // Report `TOO_LARGE` here, because the request may not even reach the leader.
             encode(&self.entry(write.clone()))?;
         }
-        let response = match self.consensus.ask(Target::Leader, request, deadline).await {
+        let response = match self.consensus.call(Target::Leader, request, deadline).await {
             Ok(response) => response,
-            Err(AskError::NotDelivered { .. } | AskError::Refused { refused: AskRefused::NotLeader { .. }, .. }) => {
+            Err(RpcError::NotDelivered { .. } | RpcError::Refused { refused: RpcRejection::NotLeader { .. }, .. }) => {
                 return Err(AttemptError::NotExecuted);
             }
-            Err(error) => return Err(AttemptError::Final(RequestError::of_ask(&error, request_id))),
+            Err(error) => return Err(AttemptError::Final(RequestError::from_peer_error(&error, request_id))),
         };
-        match codec::decode_answer(&response) {
+        match codec::decode_response(&response) {
             Some(wire::answer::Kind::Result(result)) => Ok(result),
-            Some(wire::answer::Kind::Refused(refused)) => Err(AttemptError::Final(codec::refusal_in(refused, request_id))),
+            Some(wire::answer::Kind::Refused(refused)) => Err(AttemptError::Final(codec::error_in(refused, request_id))),
             // The response is unreadable, so the write may have been executed.
             Some(_) | None => Err(AttemptError::Final(write.unknown_outcome())),
         }
     }
 
     /// Executes a forwarded write. It is never forwarded a second time.
-    pub(crate) async fn write_forwarded(&self, write: wire::Write) -> Result<wire::answer::Kind, AskRefused> {
+    pub(crate) async fn write_forwarded(&self, write: wire::Write) -> Result<wire::answer::Kind, RpcRejection> {
         let command = write.command.ok_or_else(|| invalid("no command"))?;
         let timeout = Duration::from_millis(write.timeout_ms).min(self.config.write_timeout);
         let write = Write {
@@ -232,8 +232,10 @@ impl Replica {
         };
         match attempt {
             Ok(result) => Ok(wire::answer::Kind::Result(result)),
-            Err(AttemptError::NotExecuted) => Err(AskRefused::NotLeader { leader: self.consensus.leadership().borrow().leader }),
-            Err(AttemptError::Final(error)) => Ok(wire::answer::Kind::Refused(codec::refusal_out(error))),
+            Err(AttemptError::NotExecuted) => {
+                Err(RpcRejection::NotLeader { leader: self.consensus.leadership().borrow().leader })
+            }
+            Err(AttemptError::Final(error)) => Ok(wire::answer::Kind::Refused(codec::error_out(error))),
         }
     }
 }

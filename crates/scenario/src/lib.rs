@@ -16,7 +16,7 @@ mod script;
 mod tests;
 mod world;
 
-pub use read::{ReadFile, load, load_beside};
+pub use read::{ReadFile, load, load_with_files};
 pub use report::{Failure, Report, StepReport};
 pub use run::run;
 pub use script::Scenario;

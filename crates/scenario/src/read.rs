@@ -27,15 +27,14 @@ use crate::script::{Action, Expected, Manifests, Scenario, Step};
 /// # Errors
 /// All errors, each with file, line, column, step, field, value and rule.
 pub fn load(source: &Source) -> Result<Scenario, Vec<ManifestError>> {
-    load_beside(source, &no_directory)
+    load_with_files(source, &no_directory)
 }
 
 /// Reads one file, and the files with manifests that it names.
 ///
 /// # Errors
 /// As [`load`]; also what is wrong with those files.
-// RENAME: load_with_files
-pub fn load_beside(source: &Source, files: &ReadFile<'_>) -> Result<Scenario, Vec<ManifestError>> {
+pub fn load_with_files(source: &Source, files: &ReadFile<'_>) -> Result<Scenario, Vec<ManifestError>> {
     let mut errors = Errors::default();
     let scenario = file(source, files, &mut errors);
     let found = errors.into_result(scenario)?;

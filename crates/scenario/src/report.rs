@@ -29,14 +29,11 @@ pub struct StepReport {
     /// A description of the step.
     pub title: String,
     /// Its result.
-    // RENAME: actual
-    pub came: String,
+    pub actual: String,
     /// Controller actions while the clock advanced to the step.
-    // RENAME: actions_before
-    pub acts_before: Vec<String>,
+    pub actions_before: Vec<String>,
     /// Controller actions caused by the step.
-    // RENAME: actions_after
-    pub acts_after: Vec<String>,
+    pub actions_after: Vec<String>,
 }
 
 /// A failed step.
@@ -53,8 +50,7 @@ pub struct Failure {
     /// What was expected.
     pub expected: String,
     /// The actual result.
-    // RENAME: actual
-    pub came: String,
+    pub actual: String,
     /// The decision trace; empty unless the step is a check.
     pub trace: Vec<String>,
 }
@@ -71,7 +67,7 @@ impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}:{}: step {}: {}", self.source_name, self.line, self.step, self.title)?;
         writeln!(f, "  expected: {}", self.expected)?;
-        write!(f, "  actual:   {}", self.came)?;
+        write!(f, "  actual:   {}", self.actual)?;
         if !self.trace.is_empty() {
             write!(f, "\n  trace:")?;
             for line in &self.trace {

@@ -59,19 +59,18 @@ fn note(
     let source_name = report.source_name.clone();
     let (actual, failure) = match outcome {
         Ok(actual) => (actual, None),
-        Err(Mismatch { expected, actual, trace }) => (
-            actual.clone(),
-            Some(Failure { source_name, step: number, line, title: title.clone(), expected, came: actual, trace }),
-        ),
+        Err(Mismatch { expected, actual, trace }) => {
+            (actual.clone(), Some(Failure { source_name, step: number, line, title: title.clone(), expected, actual, trace }))
+        }
     };
     report.steps.push(StepReport {
         number,
         line,
         at: world.now(),
         title,
-        came: actual,
-        acts_before,
-        acts_after: world.take_actions(),
+        actual,
+        actions_before: acts_before,
+        actions_after: world.take_actions(),
     });
     report.failure = failure;
     report.failure.is_none()

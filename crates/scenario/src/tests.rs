@@ -6,7 +6,7 @@ use tidegate_manifest::Source;
 
 use crate::response::{Expectation, ResponseField, Value};
 use crate::script::{Action, Expected, ExpectedValue, Scenario};
-use crate::{load_beside, run};
+use crate::{load_with_files, run};
 
 fn scenarios() -> Vec<Scenario> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/scenarios");
@@ -15,7 +15,7 @@ fn scenarios() -> Vec<Scenario> {
     let load = |path: &std::path::PathBuf| {
         let read = |path: &Path| Source { name: path.display().to_string(), text: std::fs::read_to_string(path).unwrap() };
         let beside = |name: &str| Ok(read(&path.with_file_name(name)));
-        load_beside(&read(path), &beside).unwrap()
+        load_with_files(&read(path), &beside).unwrap()
     };
     paths.iter().filter(|path| path.extension().is_some_and(|extension| extension == "yaml")).map(load).collect()
 }

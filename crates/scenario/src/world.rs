@@ -71,12 +71,12 @@ impl World {
     }
 
     pub(crate) fn sight(&mut self, sighting: &Sighting) {
-        self.health.sight(sighting, self.now);
+        self.health.record_sighting(sighting, self.now);
     }
 
     /// Duplicate and unattributed events are not test failures.
     pub(crate) fn ingest(&mut self, event: &Event) {
-        self.health.take_in(self.state.catalog(), event, self.now);
+        self.health.ingest(self.state.catalog(), event, self.now);
     }
 
     /// Generates an id for an event without one.
@@ -124,7 +124,7 @@ impl World {
         let (config_version, epoch) = (self.state.config_version(), self.state.epoch());
         let stamp = Stamp { config_version, epoch, applied_index: index };
         self.snapshot = compile(&self.snapshot, self.state.catalog(), &applied.changes, stamp);
-        self.health.learn(&applied.changes, self.now);
+        self.health.apply_changes(&applied.changes, self.now);
         applied.result.map_err(Box::new)
     }
 

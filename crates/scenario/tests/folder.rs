@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use tidegate_manifest::Source;
-use tidegate_scenario::{load_beside, run};
+use tidegate_scenario::{load_with_files, run};
 
 fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/scenarios")
@@ -30,7 +30,7 @@ fn every_file_passes() {
             let text = std::fs::read_to_string(folder().join(name)).map_err(|error| error.to_string())?;
             Ok(Source { name: name.to_owned(), text })
         };
-        match load_beside(source, &beside) {
+        match load_with_files(source, &beside) {
             Err(errors) => failures.extend(errors.iter().map(ToString::to_string)),
             Ok(scenario) => {
                 let again = run(&scenario);

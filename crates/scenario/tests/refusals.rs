@@ -289,7 +289,7 @@ fn objects_that_the_machine_refuses_fail_the_test_before_its_first_step() {
     let text = HEAD.replace("cohort: stable, bundle: b1", "cohort: nowhere, bundle: b1");
     let failure = run(&load(&source(text)).unwrap()).failure.unwrap();
     assert_eq!(failure.step, 0);
-    assert!(failure.came.contains("INVALID_OBJECT"), "{failure}");
+    assert!(failure.actual.contains("INVALID_OBJECT"), "{failure}");
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tidegate_admin::Membership;
 use tidegate_consensus::{Handle, Member};
-use tidegate_replica::limits::PEER_QUESTION_MAX;
+use tidegate_replica::limits::PEER_TIMEOUT;
 use tokio::time::Instant;
 
 use crate::config::Config;
@@ -70,7 +70,7 @@ pub(crate) async fn run(config: Config, consensus: Handle, membership: Arc<Membe
 async fn discover_all(consensus: &Handle, peers: &[String]) -> Option<Vec<Member>> {
     let mut members = Vec::new();
     for peer in BTreeSet::from_iter(peers) {
-        members.push(consensus.discover(peer, Instant::now() + PEER_QUESTION_MAX).await.ok()?);
+        members.push(consensus.discover(peer, Instant::now() + PEER_TIMEOUT).await.ok()?);
     }
     Some(members)
 }

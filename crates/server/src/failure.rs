@@ -25,8 +25,7 @@ pub enum StartFailure {
     Listen(#[from] BindError),
     /// The data directory cannot be used.
     #[error("cannot use the data directory {}", dir.display())]
-    // RENAME: DataDir
-    Folder {
+    DataDir {
         /// The directory.
         dir: PathBuf,
         /// The cause.
@@ -70,8 +69,7 @@ pub enum Failure {
     EventLog(#[source] Fault),
     /// The log contains an entry that this build cannot apply.
     #[error("{reason}")]
-    // RENAME: UnsupportedEntry
-    NotUnderstood {
+    UnsupportedEntry {
         /// Which entry, and why.
         reason: String,
     },

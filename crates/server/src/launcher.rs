@@ -16,7 +16,7 @@ pub(crate) struct RaftThreads {
 
 impl RaftThreads {
     pub(crate) fn start(overrides: TestOverrides) -> std::io::Result<Self> {
-        Ok(Self { config: RuntimeThread::start("consensus")?, events: RuntimeThread::start_behind_others("events")?, overrides })
+        Ok(Self { config: RuntimeThread::start("consensus")?, events: RuntimeThread::start_low_priority("events")?, overrides })
     }
 }
 
@@ -28,7 +28,7 @@ impl Launcher for RaftThreads {
         #[cfg(feature = "testing")]
         let starting = {
             let TestOverrides { freshness, log, application: sabotage, command_versions } = self.overrides;
-            let application = application.knowing(command_versions).broken(sabotage, platform.clock.clone());
+            let application = application.with_command_versions(command_versions).with_sabotage(sabotage, platform.clock.clone());
             Service::start_sabotaged(settings, platform, application, peers, freshness, log)
         };
         #[cfg(not(feature = "testing"))]

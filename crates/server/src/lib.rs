@@ -19,7 +19,7 @@ mod threads;
 pub use config::{Config, ConfigError, Fragment};
 pub use failure::{Failure, StartFailure};
 pub use launcher::TestOverrides;
-pub use networks::problems;
+pub use networks::check_files;
 pub use node::{Node, NodeStarting};
 pub use services::{Launcher, RaftGroup, Services, Wiring};
 pub use source::Source;

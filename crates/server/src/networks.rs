@@ -1,6 +1,6 @@
 //! The TLS configuration of each listener, and the check of the files that a configuration refers to.
 
-use tidegate_platform::access::can_hold_files;
+use tidegate_platform::access::check_writable;
 use tidegate_platform::tls::Part;
 use tidegate_platform::{ClientCertificates, ConnectTls, KeyPair, ListenTls, Platform};
 use tidegate_process::Networks;
@@ -95,9 +95,8 @@ pub(crate) fn reload(networks: &Networks, tls: &Tls) {
 
 /// Checks the files and directories that `config` refers to, without creating anything or binding an address.
 #[must_use]
-// RENAME: check_files
-pub fn problems(config: &Config, merged: &Fragment, platform: &Platform) -> Vec<Problem> {
-    let dir_error = can_hold_files(&config.data_dir).err();
+pub fn check_files(config: &Config, merged: &Fragment, platform: &Platform) -> Vec<Problem> {
+    let dir_error = check_writable(&config.data_dir).err();
     let mut problems: Vec<Problem> = dir_error
         .into_iter()
         .map(|error| merged.problem("node.data_dir", format!("cannot be created or written to: {error}")))
@@ -111,8 +110,8 @@ pub fn problems(config: &Config, merged: &Fragment, platform: &Platform) -> Vec<
             let name = match defect.part {
                 Part::Certificate => "cert",
                 Part::Key => "key",
-                Part::Authority if kind == ListenerKind::Admin => "client_ca",
-                Part::Authority => "ca",
+                Part::Ca if kind == ListenerKind::Admin => "client_ca",
+                Part::Ca => "ca",
             };
             problems.push(merged.problem(&format!("tls.{}.{name}", kind.name()), defect.rule));
         }

@@ -7,7 +7,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use tidegate_consensus::offline::{self, Folder, OfflineError, OfflineState};
+use tidegate_consensus::offline::{self, OfflineError, OfflineState, OfflineStore};
 use tidegate_machine::{EpochError, NewEpoch, Origin, Precautions, State, begin_epoch};
 use tidegate_model::{HoldId, Principal, RequestId, Timestamp};
 use tidegate_platform::{OpenMode, Platform, Vfs};
@@ -26,8 +26,7 @@ use crate::limits::{COPY_BUFFER_BYTES, COPY_DEPTH_MAX};
 const PRINCIPAL: &str = "offline";
 
 /// Where a node stores uploaded files. With a bucket, it copies them from there into the bucket.
-// RENAME: PAYLOADS_DIR
-pub const PAYLOADS_FOLDER: &str = tidegate_payloads::STORE_FOLDER;
+pub const PAYLOADS_DIR: &str = tidegate_payloads::STORE_DIR;
 
 /// Options of a restore or recovery. The default leaves the state unchanged and copies the files.
 #[derive(Default)]
@@ -48,8 +47,7 @@ pub enum NewEpochError {
     Backup(#[from] BackupError),
     /// The old data directory cannot be read, or the new one cannot be created.
     #[error(transparent)]
-    // RENAME: DataDir
-    Folder(#[from] OfflineError),
+    DataDir(#[from] OfflineError),
     /// The new data directory is not empty.
     #[error("the data directory {} must be empty or missing, but contains {found}", dir.display())]
     NotEmpty {
@@ -81,8 +79,7 @@ pub enum NewEpochError {
     Epoch(#[from] EpochError),
     /// The log holds an entry of a newer build.
     #[error("{reason}")]
-    // RENAME: UnsupportedEntry
-    NotUnderstood {
+    UnsupportedEntry {
         /// Which, and why.
         reason: String,
     },
@@ -136,8 +133,7 @@ pub struct StoppedNode {
     /// Its epoch.
     pub epoch: u64,
     /// Log and snapshot.
-    // RENAME: log
-    pub left: OfflineState,
+    pub log: OfflineState,
     /// The config version after replaying the log.
     pub config_version: u64,
     /// Objects in its catalog.
@@ -166,17 +162,17 @@ pub fn restore(config: &Config, platform: &Platform, path: &Path, options: Optio
 /// Creates the data directory of `config` from the one at `from`: its snapshot, its entire log (including entries not known to be
 /// committed), its journal and its files.
 pub fn recover(config: &Config, platform: &Platform, from: &Path, options: Options<'_>) -> Result<NewCluster, NewEpochError> {
-    let dir = Folder::open(Arc::clone(&platform.vfs), from)?;
+    let dir = OfflineStore::open(Arc::clone(&platform.vfs), from)?;
     check_cluster(config, dir.cluster_id())?;
     check_addresses(config)?;
     // Replay in memory first, to find all errors before writing anything.
     let (summary, application) = replay_in_memory(&dir)?;
-    let last = summary.left.last_index;
+    let last = summary.log.last_index;
     let reason = format!("what node {} had left in epoch {}: entry {last}", summary.node, summary.epoch);
     let new = new_epoch(config, platform, Origin::Recovered, reason, &options);
     begin_epoch(application.state(), &new)?;
     create_data_dir(&*platform.vfs, &config.data_dir)?;
-    let missing = copy_files(config, platform, application.state(), &from.join(PAYLOADS_FOLDER), options)?;
+    let missing = copy_files(config, platform, application.state(), &from.join(PAYLOADS_DIR), options)?;
     drop(application);
     copy_dir(&*platform.vfs, &journal_dir(from), &journal_dir(&config.data_dir), COPY_DEPTH_MAX)?;
     let (writer, journal) = journal::open_inline(Journal::open(&journal_dir(&config.data_dir), JournalBounds::initial())?);
@@ -187,28 +183,27 @@ pub fn recover(config: &Config, platform: &Platform, from: &Path, options: Optio
 }
 
 /// Reads and verifies a stopped node's data directory. The only change is that its log records being opened, as at any start.
-// RENAME: inspect
-pub fn remains(platform: &Platform, from: &Path) -> Result<(StoppedNode, State), NewEpochError> {
-    let dir = Folder::open(Arc::clone(&platform.vfs), from)?;
+pub fn inspect(platform: &Platform, from: &Path) -> Result<(StoppedNode, State), NewEpochError> {
+    let dir = OfflineStore::open(Arc::clone(&platform.vfs), from)?;
     replay_in_memory(&dir).map(|(summary, application)| (summary, application.state().clone()))
 }
 
-fn application_of(dir: &Folder, writer: journal::JournalWriter) -> ReplicatedState {
+fn application_of(dir: &OfflineStore, writer: journal::JournalWriter) -> ReplicatedState {
     ReplicatedState::new(dir.cluster_id(), dir.epoch(), writer, None)
 }
 
-fn replay_in_memory(dir: &Folder) -> Result<(StoppedNode, ReplicatedState), NewEpochError> {
+fn replay_in_memory(dir: &OfflineStore) -> Result<(StoppedNode, ReplicatedState), NewEpochError> {
     let (writer, _reader) = journal::open_inline(Journal::in_memory(JournalBounds::initial()));
     let mut application = application_of(dir, writer);
     let left = dir.replay(GROUP, &mut application)?;
     if let Some(reason) = application.snapshots().poison_reason() {
-        return Err(NewEpochError::NotUnderstood { reason: reason.to_owned() });
+        return Err(NewEpochError::UnsupportedEntry { reason: reason.to_owned() });
     }
     let state = application.state();
     let summary = StoppedNode {
         node: dir.node(),
         epoch: dir.epoch(),
-        left,
+        log: left,
         config_version: state.config_version(),
         objects: state.catalog().len(),
     };
@@ -274,7 +269,7 @@ fn write_epoch(
     let [(_, admin), (_, device), _] = addresses(config);
     let settings = config.consensus_settings(admin, device);
     let frozen = FrozenState::new(next.clone(), config.cluster_id);
-    let member = offline::found(&settings, platform, next.applied_index(), &frozen)?;
+    let member = offline::bootstrap(&settings, platform, next.applied_index(), &frozen)?;
     Ok(NewCluster {
         node: member.id,
         epoch_before: state.epoch(),
@@ -302,7 +297,7 @@ fn copy_files(
         return Ok(required);
     }
     let source = PieceStore::for_reading(Arc::clone(&platform.vfs), from);
-    let target = PieceStore::open(Arc::clone(&platform.vfs), &config.data_dir.join(PAYLOADS_FOLDER))?;
+    let target = PieceStore::open(Arc::clone(&platform.vfs), &config.data_dir.join(PAYLOADS_DIR))?;
     let (total, mut done) = (RequiredFile::total_size(&required), 0);
     let mut progress = |bytes| {
         done += bytes;
@@ -328,9 +323,9 @@ fn journal_dir(dir: &Path) -> PathBuf {
 fn create_data_dir(vfs: &dyn Vfs, dir: &Path) -> Result<(), NewEpochError> {
     let failed = |source| NewEpochError::Copy { path: dir.to_owned(), source };
     vfs.create_dir_all(dir).map_err(failed)?;
-    match vfs.read_dir(dir).map_err(failed)?.into_iter().find(|name| name != PAYLOADS_FOLDER && name != "lost+found") {
+    match vfs.read_dir(dir).map_err(failed)?.into_iter().find(|name| name != PAYLOADS_DIR && name != "lost+found") {
         None => {
-            vfs.make_private(dir, &|name| name == PAYLOADS_FOLDER);
+            vfs.make_private(dir, &|name| name == PAYLOADS_DIR);
             Ok(())
         }
         Some(found) => Err(NewEpochError::NotEmpty { dir: dir.to_owned(), found }),

@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use prometheus_client::registry::Registry;
 use tidegate_api::{Api, ApiMetrics, EdgeOrigin};
-use tidegate_gateway::{CupKeys, Gateway, gateway::Bounds};
+use tidegate_gateway::{CupKeys, Gateway, gateway::GatewayOptions};
 use tidegate_platform::{Platform, Spawner, VfsFile};
-use tidegate_process::{Listeners, Networks, Process, Shell, read_cup_keys, register_certificates, take_folder};
+use tidegate_process::{Listeners, Networks, Process, Supervisor, lock_dir, read_cup_keys, register_certificates};
 use tidegate_store::Journal;
 use tidegate_store::journal::JournalBounds;
 use tidegate_webhooks::Webhooks;
@@ -39,7 +39,7 @@ pub struct Node {
     device_addr: SocketAddr,
     admin_addr: SocketAddr,
     networks: Arc<Networks>,
-    shell: Shell,
+    shell: Supervisor,
     threads: Arc<TrackingSpawner>,
     /// Keeps other processes out of the data directory. The Raft log's own lock does not cover the journal.
     _lock: Arc<dyn VfsFile>,
@@ -48,9 +48,9 @@ pub struct Node {
 /// Creates and locks the data directory.
 fn lock(config: &Config, platform: &Platform) -> Result<Arc<dyn VfsFile>, StartFailure> {
     let dir = &config.data_dir;
-    let failed = |source| StartFailure::Folder { dir: dir.clone(), source };
+    let failed = |source| StartFailure::DataDir { dir: dir.clone(), source };
     platform.vfs.create_dir_all(dir).map_err(failed)?;
-    let lock = take_folder(&*platform.vfs, dir, "server.lock").map_err(failed)?;
+    let lock = lock_dir(&*platform.vfs, dir, "server.lock").map_err(failed)?;
     lock.ok_or_else(|| StartFailure::InUse { dir: dir.clone() })
 }
 
@@ -62,8 +62,7 @@ impl Node {
 
     /// Starts a node with deliberate defects or a simulated version, for tests.
     #[cfg(feature = "testing")]
-    // RENAME: start_with_overrides
-    pub fn start_altered(config: Config, platform: Platform, overrides: TestOverrides) -> NodeStarting {
+    pub fn start_with_overrides(config: Config, platform: Platform, overrides: TestOverrides) -> NodeStarting {
         Box::pin(Self::start_with(config, platform, overrides))
     }
 
@@ -82,7 +81,7 @@ impl Node {
 
         let advertised = |set: &Option<String>, bound: SocketAddr| set.clone().unwrap_or_else(|| bound.to_string());
         let (raft_threads, tls) = (RaftThreads::start(overrides).map_err(StartFailure::Thread)?, Arc::clone(&networks));
-        let shell = Shell::new(Arc::clone(&platform.spawner));
+        let shell = Supervisor::new(Arc::clone(&platform.spawner));
         let wiring = Wiring {
             platform,
             peer_network: networks.of("peer"),
@@ -121,10 +120,15 @@ impl Node {
         register_certificates(&mut registry, &self.networks);
         let limits = config.limits;
         let (checks_in_flight_max, connections_max) = (limits.device_in_flight, limits.device_connections);
-        let bounds =
-            Bounds { checks_in_flight_max, connections_max, speaks_all: config.speaks_all, has_tls: config.tls.device.is_some() };
+        let bounds = GatewayOptions {
+            checks_in_flight_max,
+            connections_max,
+            serves_all_protocols: config.all_protocols,
+            has_tls: config.tls.device.is_some(),
+        };
         let source = self.services.source();
-        let gateway = Gateway::new(source, &replica.platform, gateway_metrics, Arc::new(registry), bounds).signing(cup_keys);
+        let gateway =
+            Gateway::new(source, &replica.platform, gateway_metrics, Arc::new(registry), bounds).with_cup_keys(cup_keys);
         let relays = gateway.for_relays();
         self.shell.serve_devices(gateway, listeners.device, listeners.status);
 
@@ -141,11 +145,11 @@ impl Node {
             .serve("admin", tidegate_api::serve(api, listeners.admin.listener, Arc::clone(&replica.platform.spawner), stopping));
         // Held weakly, so that the refresh does not delay the shutdown.
         let (events, payloads, backups) = (Arc::downgrade(events), Arc::downgrade(payloads), Arc::clone(backups));
-        self.shell.keep_current(replica, health, move |replica| {
+        self.shell.spawn_refresh(replica, health, move |replica| {
             if let Some((events, payloads)) = events.upgrade().zip(payloads.upgrade()) {
                 metrics.refresh(replica, &events, &payloads, &backups);
             }
-            replica.consensus.declare(replica.unready());
+            replica.consensus.set_unready(replica.not_ready_reason());
             replica.is_ready()
         });
     }

@@ -81,7 +81,8 @@ impl Services {
         let Wiring { platform, peer_network, settings, journal, command_versions, certificates } = wiring;
         let receivers = config.webhooks_file.as_ref().map(|file| Webhooks::read(&*platform.vfs, file)).transpose()?;
         let tasks = TaskGroup::new(Arc::clone(&platform.spawner));
-        let home = if L::HAS_THREADS { Arc::new(tidegate_platform::HomeSpawner::here()) } else { Arc::clone(&platform.spawner) };
+        let home =
+            if L::HAS_THREADS { Arc::new(tidegate_platform::RuntimeSpawner::current()) } else { Arc::clone(&platform.spawner) };
         let (config_peers, log_peers) = (Router::new(Arc::clone(&home)), Router::new(home));
         let (config_network, log_network) = shared_port::share(peer_network);
         let with_network = |network| Platform { network, ..platform.clone() };
@@ -140,7 +141,7 @@ impl Services {
         tokio::select! {
             fault = self.config_group.failed() => Failure::Consensus(fault),
             fault = self.event_group.failed() => Failure::EventLog(fault),
-            reason = self.replica.snapshots.when_poisoned() => Failure::NotUnderstood { reason },
+            reason = self.replica.snapshots.when_poisoned() => Failure::UnsupportedEntry { reason },
         }
     }
 

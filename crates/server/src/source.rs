@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use tidegate_check::{Held, Stop};
+use tidegate_check::{SnapshotGuard, Stop};
 use tidegate_consensus::{MemberKind, MemberStatus, Presence, Role};
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_events::{Events, Records};
 use tidegate_gateway::{
-    DeviceToken, EventsRefused, HeldSnapshot, Member, MemberState, Memory, Payload, PayloadUnavailable, Recall, RegisterWrite,
-    SnapshotSource, Status, TakenIn,
+    DeviceStateView, DeviceToken, EventLogError, IngestCounts, Member, MemberState, Payload, PayloadUnavailable, PinnedSnapshot,
+    ReadConsistency, RegisterWrite, SnapshotSource, Status,
 };
 use tidegate_model::{BundleId, DeviceKey, Outcomes, ProductId, ReleaseId, Timestamp};
 use tidegate_pieces::PieceCache;
@@ -44,7 +44,7 @@ struct HeldState<'a> {
     published: arc_swap::Guard<Arc<Published>>,
 }
 
-impl Held for HeldState<'_> {
+impl SnapshotGuard for HeldState<'_> {
     fn snapshot(&self) -> &Snapshot {
         &self.published.snapshot
     }
@@ -64,9 +64,9 @@ impl Held for HeldState<'_> {
 }
 
 impl SnapshotSource for Source {
-    fn current(&self) -> Option<HeldSnapshot<'_>> {
+    fn current(&self) -> Option<PinnedSnapshot<'_>> {
         let replica = &*self.replica;
-        if !replica.snapshots.is_sound() {
+        if !replica.snapshots.is_servable() {
             return None;
         }
         // Take the proof first, so that it is valid for the snapshot loaded after it.
@@ -77,7 +77,7 @@ impl SnapshotSource for Source {
         }
         let published = replica.snapshots.peek();
         // Before the first entry there is nothing to decide on.
-        (published.state.applied_index() > 0).then(|| Box::new(HeldState { replica, proof, published }) as HeldSnapshot<'_>)
+        (published.state.applied_index() > 0).then(|| Box::new(HeldState { replica, proof, published }) as PinnedSnapshot<'_>)
     }
 
     fn decision_now(&self) -> Timestamp {
@@ -95,29 +95,29 @@ impl SnapshotSource for Source {
         })
     }
 
-    fn seen(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken) {
-        self.events.sightings.note(request, offered, token);
+    fn record_sighting(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken) {
+        self.events.sightings.record(request, offered, token);
     }
 
     fn outcomes(&self, release: &ReleaseId) -> BTreeMap<Option<u32>, Outcomes> {
         self.events.evidence().outcomes(release)
     }
 
-    fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
+    fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> BoxFuture<'_, Result<IngestCounts, EventLogError>> {
         Box::pin(async move { self.events.record_device_events(events, |_| &token).await.map_err(ingest_error) })
     }
 
-    fn memory(&self, consistency: Recall) -> BoxFuture<'_, Option<Box<dyn Memory>>> {
+    fn device_state(&self, consistency: ReadConsistency) -> BoxFuture<'_, Option<Box<dyn DeviceStateView>>> {
         Box::pin(async move {
             match consistency {
-                Recall::Recent => self.events.sync_registers_recent().await.ok()?,
-                Recall::Exact => self.events.sync_registers().await.ok()?,
+                ReadConsistency::Recent => self.events.sync_registers_recent().await.ok()?,
+                ReadConsistency::Linearizable => self.events.sync_registers().await.ok()?,
             }
-            Some(Box::new(DeviceRecords(Arc::clone(&self.events.records))) as Box<dyn Memory>)
+            Some(Box::new(DeviceRecords(Arc::clone(&self.events.records))) as Box<dyn DeviceStateView>)
         })
     }
 
-    fn write_register(&self, write: RegisterWrite) -> BoxFuture<'_, Result<bool, EventsRefused>> {
+    fn write_register(&self, write: RegisterWrite) -> BoxFuture<'_, Result<bool, EventLogError>> {
         let RegisterWrite { key, expected_revision, value } = write;
         let write = storage::RegisterWrite { key, expected_revision, value };
         Box::pin(async move { self.events.write_register(write).await.map_err(ingest_error) })
@@ -139,8 +139,8 @@ impl SnapshotSource for Source {
         self.replica.is_open()
     }
 
-    fn unready(&self) -> Option<String> {
-        self.replica.unready()
+    fn unready_reason(&self) -> Option<String> {
+        self.replica.not_ready_reason()
     }
 
     fn status(&self) -> Status {
@@ -173,7 +173,7 @@ impl SnapshotSource for Source {
                 Presence::Unknown => MemberState::Unknown,
             },
             away_since: away_since(member.presence),
-            why: member.why.clone(),
+            why: member.reason.clone(),
         });
         Status { term: Some(status.term), leader: status.leader.map(|id| id.to_string()), members: members.collect(), alarms }
     }
@@ -182,30 +182,30 @@ impl SnapshotSource for Source {
 /// This node's device records. Each call reads the current state.
 struct DeviceRecords(Arc<Records>);
 
-impl Memory for DeviceRecords {
-    fn runs(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId> {
-        self.0.look_at_replicated(|health| health.last_sighting(product, device))?.runs
+impl DeviceStateView for DeviceRecords {
+    fn running_release(&self, product: &ProductId, device: &DeviceKey) -> Option<ReleaseId> {
+        self.0.with_replicated(|health| health.last_sighting(product, device))?.runs
     }
 
     fn has_failed(&self, product: &ProductId, device: &DeviceKey, bundle: &BundleId) -> bool {
-        self.0.look_at_replicated(|health| health.has_failed(product, device, bundle))
+        self.0.with_replicated(|health| health.has_failed(product, device, bundle))
     }
 
     fn register(&self, key: &str) -> (u64, Bytes) {
-        self.0.look_at_registers(|registers| registers.get(key))
+        self.0.with_registers(|registers| registers.get(key))
     }
 }
 
-fn ingest_error(error: RequestError) -> EventsRefused {
+fn ingest_error(error: RequestError) -> EventLogError {
     match error {
         RequestError::Invalid(fields) => {
             let first = fields.into_iter().next().unwrap_or_default();
-            EventsRefused::Invalid { field: first.field, rule: first.rule }
+            EventLogError::Invalid { field: first.field, rule: first.rule }
         }
-        RequestError::Busy | RequestError::DiskLow => EventsRefused::Busy,
+        RequestError::Busy | RequestError::DiskLow => EventLogError::Busy,
         other => {
             tracing::debug!(error = %other, "cannot ingest events");
-            EventsRefused::Unavailable
+            EventLogError::Unavailable
         }
     }
 }
@@ -221,6 +221,6 @@ fn away_since(presence: Presence) -> Option<String> {
 /// The alarm for an unreachable member.
 fn unreachable_alarm(member: &MemberStatus) -> Option<String> {
     let since = away_since(member.presence)?;
-    let why = member.why.as_deref().map_or_else(String::new, |why| format!(": it {why}"));
+    let why = member.reason.as_deref().map_or_else(String::new, |why| format!(": it {why}"));
     Some(format!("node {} is away since {since}{why}", member.member.id))
 }

@@ -194,18 +194,18 @@ async fn a_cluster_recovers_from_one_node_and_rejects_old_nodes() {
     until("replication", || node_3.snapshots.load().state.config_version() == last.config_version).await;
     let history = audit(&running[2]).await;
     let platform = Platform::system();
-    let in_use = new_epoch::remains(&platform, &layout.data("n3")).unwrap_err();
+    let in_use = new_epoch::inspect(&platform, &layout.data("n3")).unwrap_err();
     assert!(in_use.to_string().contains("is locked by another process"), "{in_use}");
     drop(clients);
     stop(running).await;
 
-    let remains = new_epoch::remains(&platform, &layout.data("n3")).unwrap().0;
+    let remains = new_epoch::inspect(&platform, &layout.data("n3")).unwrap().0;
     assert_eq!((remains.node, remains.epoch, remains.config_version), (3, 1, last.config_version));
-    assert_eq!(remains.left.members.len(), 3);
+    assert_eq!(remains.log.members.len(), 3);
     let created =
         new_epoch::recover(&layout.config(3, "recovered", 2), &platform, &layout.data("n3"), Options::default()).unwrap();
     assert_eq!((created.config_version_before, created.epoch), (last.config_version, 2));
-    assert_eq!(new_epoch::remains(&platform, &layout.data("n3")).unwrap().0, remains, "the source is unchanged");
+    assert_eq!(new_epoch::inspect(&platform, &layout.data("n3")).unwrap().0, remains, "the source is unchanged");
 
     let node = start(layout.config(3, "recovered", 2)).await;
     ready(&node).await;

@@ -34,7 +34,7 @@ impl Cluster {
     async fn leader(&self) -> usize {
         let mut leader = None;
         until("a leader", || {
-            leader = self.nodes.iter().position(|node| node.services().replica.consensus.leadership().borrow().is_here);
+            leader = self.nodes.iter().position(|node| node.services().replica.consensus.leadership().borrow().is_local);
             leader.is_some()
         })
         .await;

@@ -29,7 +29,7 @@ pub fn drawing(reports: &[Report], devices: u64) -> String {
         out.push('\n');
     }
     out.push_str(&format!("{}\n", sentence(first, devices)));
-    first.by_hand.iter().for_each(|act| out.push_str(&format!("by hand: {act}\n")));
+    first.manual_actions.iter().for_each(|act| out.push_str(&format!("by hand: {act}\n")));
     for (name, value) in &first.held {
         out.push_str(&format!("held: devices with {name} {value}, because failures are confined to them\n"));
     }

@@ -10,8 +10,7 @@ pub struct Fleet {
     /// Its devices.
     pub groups: Vec<Group>,
     /// The interval between a device's update checks.
-    // RENAME: check_interval
-    pub ask_every: Span,
+    pub check_interval: Span,
     /// From the offer to the first report.
     pub install_in: Span,
     /// How a device shows that the release broke it.

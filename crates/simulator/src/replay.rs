@@ -46,7 +46,7 @@ pub fn replay(
     let product = ProductId::new(PRODUCT).expect("a plain word is an id");
     let mut health = Health::new();
     for device in devices {
-        health.sight(&Sighting { product: product.clone(), runs: None, ..device.clone() }, published_at);
+        health.record_sighting(&Sighting { product: product.clone(), runs: None, ..device.clone() }, published_at);
     }
     let (mut now, mut stop) = (published_at, None);
     for (at, event) in events {
@@ -60,7 +60,7 @@ pub fn replay(
         }
         now = at;
         let own = Event { product: product.clone(), release: Some(policy.release.clone()), bundle: None, ..event.clone() };
-        health.take_in(cluster.state.catalog(), &own, now);
+        health.ingest(cluster.state.catalog(), &own, now);
         if stop.is_none() {
             run_controller(&mut cluster, &health, now)?;
             stop = stop_of(&cluster, &health, now);

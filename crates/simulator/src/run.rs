@@ -24,8 +24,7 @@ pub struct Run {
     /// The fleet.
     pub fleet: Fleet,
     /// Share of installations that fail for other reasons than the release.
-    // RENAME: background_failures
-    pub unlucky: Ppm,
+    pub background_failures: Ppm,
     /// The random seed.
     pub seed: u64,
 }
@@ -49,8 +48,7 @@ pub struct Point {
     /// Name of the stage.
     pub stage: String,
     /// Admitted devices.
-    // RENAME: admitted
-    pub let_in: u64,
+    pub admitted: u64,
     /// Devices that were offered the release.
     pub reached: u64,
     /// Of these, devices that it breaks.
@@ -67,8 +65,7 @@ pub struct Report {
     /// Values of attributes that the release was held from.
     pub held: Vec<(String, String)>,
     /// What an operator had to do.
-    // RENAME: manual_actions
-    pub by_hand: Vec<String>,
+    pub manual_actions: Vec<String>,
 }
 
 impl Report {
@@ -153,7 +150,7 @@ impl Simulation {
             return Ok(Some(Ending::Waits(format!("still running after {DAYS_MAX} days"))));
         }
         let held = tidegate_controller::held_values(self.cluster.state.catalog(), &self.cluster.release);
-        let unlucky = f64::from(run.unlucky.get()) / 1e6 + broken;
+        let unlucky = f64::from(run.background_failures.get()) / 1e6 + broken;
         for devices in &mut self.devices {
             let is_held = held.iter().any(|(name, value)| devices.group.attributes.get(name) == Some(value));
             let offers = (!is_held).then_some(unlucky);
@@ -167,7 +164,7 @@ impl Simulation {
     fn next_instant(&self, run: &Run) -> Option<Timestamp> {
         let due = self.cluster.next_due(&self.devices, self.now);
         if self.devices.iter().any(Devices::is_busy) {
-            let tick = Span::from_millis((run.fleet.ask_every.as_millis() / TICKS_PER_INTERVAL).clamp(1_000, 600_000));
+            let tick = Span::from_millis((run.fleet.check_interval.as_millis() / TICKS_PER_INTERVAL).clamp(1_000, 600_000));
             return Some(due.map_or(self.now.plus(tick), |due| due.min(self.now.plus(tick))));
         }
         let rollout = self.cluster.rollout();
@@ -240,10 +237,12 @@ impl Simulation {
                 Exposure::All | Exposure::Percent { basis: Basis::Hash, .. } | Exposure::Ramp(_) => None,
             };
             match places {
-                Some(places) => fill(&mut members, places, now, run.fleet.ask_every, &mut self.rng),
+                Some(places) => fill(&mut members, places, now, run.fleet.check_interval, &mut self.rng),
                 None => {
                     let share = release.share(exposure, now).unwrap_or(Ppm::EVERYBODY);
-                    members.iter_mut().for_each(|devices| devices.admit_share(share, now, run.fleet.ask_every, &mut self.rng));
+                    members
+                        .iter_mut()
+                        .for_each(|devices| devices.admit_share(share, now, run.fleet.check_interval, &mut self.rng));
                 }
             }
         }
@@ -254,7 +253,7 @@ impl Simulation {
         let point = Point {
             after: self.now.since(START),
             stage: self.cluster.rollout().stage().map(|stage| stage.name.clone()).unwrap_or_default(),
-            let_in: sum(|devices| devices.admitted),
+            admitted: sum(|devices| devices.admitted),
             reached: sum(|devices| devices.reached),
             harmed: sum(|devices| devices.harmed),
         };
@@ -270,7 +269,7 @@ impl Simulation {
         // The end is a point of its own, whether or not something changed then.
         let last = points.last().cloned().map(|last| Point { after: now.since(START), ..last });
         points.extend(last.filter(|last| points.last() != Some(last)));
-        Report { ending, points, held, by_hand }
+        Report { ending, points, held, manual_actions: by_hand }
     }
 }
 

@@ -29,8 +29,8 @@ fn run(stages: &str, failing: impl Fn(&str) -> u32, failure: Failure, seed: u64)
     for group in &mut groups {
         group.failing = Some(percent(failing(&group.attributes["model"])));
     }
-    let fleet = Fleet { groups, ask_every: Span::from_secs(3_600), install_in: Span::from_secs(600), failure };
-    let run = Run { policy, fleet, unlucky: Ppm::new(1_000).unwrap(), seed };
+    let fleet = Fleet { groups, check_interval: Span::from_secs(3_600), install_in: Span::from_secs(600), failure };
+    let run = Run { policy, fleet, background_failures: Ppm::new(1_000).unwrap(), seed };
     let report = play(&run).unwrap();
     eprintln!("seed {seed}: {:?}, {:?}", report.ending, report.last());
     report
@@ -62,7 +62,7 @@ fn a_release_that_breaks_a_fifth_harms_few() {
 fn a_good_release_reaches_everybody_with_nobody_touching_it() {
     let report = run(BY_PROOF, |_| 0, Failure::Reported, 7);
     assert_eq!((report.ending.clone(), report.last().reached), (Ending::Everybody, 3_000_000));
-    assert!(report.by_hand.is_empty(), "{:?}", report.by_hand);
+    assert!(report.manual_actions.is_empty(), "{:?}", report.manual_actions);
     assert_eq!(report, run(BY_PROOF, |_| 0, Failure::Reported, 7), "the same seed, the same course");
 }
 
@@ -79,8 +79,8 @@ fn a_model_that_fails_alone_is_held() {
 fn a_stage_without_a_gate_is_advanced_by_hand() {
     let stages = "{name: testers, exposure: {tags: [canary]}}, {name: eu, selector: {attributes: {region: [eu]}}, exposure: {percent: 10}}, {name: all}";
     let report = run(stages, |_| 0, Failure::Reported, 5);
-    assert_eq!(report.by_hand, ["advance of stage testers", "advance of stage eu"]);
-    let at_end = |stage: &str| report.points.iter().rfind(|point| point.stage == stage).unwrap().let_in;
+    assert_eq!(report.manual_actions, ["advance of stage testers", "advance of stage eu"]);
+    let at_end = |stage: &str| report.points.iter().rfind(|point| point.stage == stage).unwrap().admitted;
     assert_eq!(at_end("testers"), 3_000, "a thousandth bears the tag");
     assert!((151_800..153_900).contains(&at_end("eu")), "{}", at_end("eu"));
     assert_eq!((report.ending.clone(), report.last().reached), (Ending::Everybody, 3_000_000));

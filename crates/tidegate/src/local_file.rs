@@ -106,7 +106,7 @@ mod tests {
         let read = |path: &Path| LocalFile::read(path, &BTreeSet::from([Protocol::Omaha]));
         let artifact = read(&path).unwrap().artifact(None);
         let sha256 = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
-        assert_eq!((artifact.size, artifact.sha256.as_str(), artifact.is_kept()), (3, sha256, true));
+        assert_eq!((artifact.size, artifact.sha256.as_str(), artifact.is_hosted()), (3, sha256, true));
         let sha1 = Some("a9993e364706816aba3e25717850c26c9cd0d89d".to_owned());
         assert_eq!(artifact.digests, Digests { sha1, ..Digests::default() });
         std::fs::write(&path, "").unwrap();

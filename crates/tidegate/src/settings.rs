@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
-use tidegate_platform::text::of_utf16;
+use tidegate_platform::text::decode_utf16;
 use tidegate_server::config::{Config, Fragment, Problem, SETTINGS};
 
 /// The configuration file and setting flags of a command.
@@ -93,7 +93,7 @@ impl NodeSettings {
 /// Reads UTF-8 or UTF-16, with or without a byte order mark.
 fn text(path: &Path) -> anyhow::Result<String> {
     let content = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let text = match of_utf16(&content) {
+    let text = match decode_utf16(&content) {
         Some(text) => text,
         None => String::from_utf8(content).map_err(|error| {
             let line = error.as_bytes()[..error.utf8_error().valid_up_to()].iter().filter(|byte| **byte == b'\n').count() + 1;

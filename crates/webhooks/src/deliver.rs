@@ -34,7 +34,7 @@ impl Dispatcher {
 async fn run(dispatcher: Arc<Dispatcher>) {
     let (mut leadership, mut configured) = (dispatcher.events.log.leadership(), dispatcher.configured.subscribe());
     loop {
-        let leads = leadership.borrow_and_update().is_here;
+        let leads = leadership.borrow_and_update().is_local;
         let webhooks = Arc::clone(&configured.borrow_and_update());
         let delivering = async {
             if leads && !webhooks.webhooks.is_empty() {

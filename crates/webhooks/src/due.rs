@@ -1,6 +1,6 @@
 //! Finds a receiver's pending messages, in the catalog's changes and the event archive.
 
-use tidegate_events::limits::{EVENT_PAGE_DEFAULT, EVENT_PAGE_SCAN_MAX};
+use tidegate_events::limits::{PAGE_SCAN_MAX, PAGE_SIZE_DEFAULT};
 use tidegate_events::{Page, write_event_json};
 use tidegate_model::{CatalogChange, Object, ObjectRef, Release, Rollout, Timestamp};
 use tidegate_proto::admin::v1::{EventFilter, RecordedEvent};
@@ -131,7 +131,7 @@ impl Dispatcher {
             kind: InstallEventKind::Failed.into(),
             ..EventFilter::default()
         };
-        let begin = self.events.newest_position().ok()?.saturating_sub(EVENT_PAGE_SCAN_MAX);
+        let begin = self.events.newest_position().ok()?.saturating_sub(PAGE_SCAN_MAX);
         let page = match self.events.events_after(Some(begin), &filter, usize::MAX).await {
             Err(RequestError::EventsCompacted { oldest, .. }) => {
                 self.events.events_after(Some(oldest - 1), &filter, usize::MAX).await.ok()?
@@ -145,7 +145,7 @@ impl Dispatcher {
     async fn device_events(&self, webhook: &Webhook, source: &Source, due: &mut Due) -> Result<()> {
         let filter = EventFilter { product: webhook.product.clone(), ..EventFilter::default() };
         let after = due.event_position;
-        let Page { events, next } = match self.events.events_after(Some(after), &filter, EVENT_PAGE_DEFAULT).await {
+        let Page { events, next } = match self.events.events_after(Some(after), &filter, PAGE_SIZE_DEFAULT).await {
             Ok(page) => page,
             Err(RequestError::EventsCompacted { oldest, .. }) => {
                 tracing::warn!(webhook = webhook.id, after, oldest, "undelivered events were compacted");

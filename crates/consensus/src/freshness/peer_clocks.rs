@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tidegate_platform::freshness::{offset_ms, whole_ms};
-use tidegate_platform::limits::CLOCK_WAY_MAX;
+use tidegate_platform::limits::CLOCK_ROUND_TRIP_MAX;
 use tidegate_platform::{BootTime, Clock};
 use tidegate_proto::peer::v1 as wire;
 
@@ -68,7 +68,7 @@ impl PeerClocks {
     /// Records a clock sample of `node`. The round trip is unknown for a first probe.
     pub(crate) fn record_sample(&self, node: u64, wall_ms: i64, supported_version: u32, round_trip: Option<Duration>) {
         let at = self.clock.boot();
-        let is_timely = round_trip.is_none_or(|round_trip| round_trip <= CLOCK_WAY_MAX);
+        let is_timely = round_trip.is_none_or(|round_trip| round_trip <= CLOCK_ROUND_TRIP_MAX);
         let reading = is_timely.then(|| Reading { ahead_of_boot_ms: offset_ms(wall_ms, at), at });
         let mut reports = self.reports.lock().expect("no panic happens under this lock");
         let known = reports.get(&node).and_then(|report| report.reading);

@@ -40,7 +40,7 @@ impl Probe {
     /// Probes until `stop` becomes true.
     pub(crate) async fn run(mut self, mut stop: watch::Receiver<bool>) {
         // Nothing is served before the first proof.
-        self.freshness.want();
+        self.freshness.request_probe();
         // Only the sabotaged build carries a request over to the next attempt.
         let mut late: Option<BoxFuture<'static, Option<ReadIndex>>> = None;
         let mut alarm = None;
@@ -48,7 +48,7 @@ impl Probe {
             tokio::select! {
                 biased;
                 _ = stop.wait_for(|stop| *stop) => return,
-                () = self.freshness.wanted() => {}
+                () = self.freshness.probe_requested() => {}
                 () = tokio::time::sleep(self.interval) => {}
             }
             let is_proven = tokio::select! {
@@ -58,10 +58,10 @@ impl Probe {
             };
             if is_proven {
                 self.counters.probes_ok.increment();
-                self.freshness.answered();
+                self.freshness.probe_succeeded();
             } else {
                 self.counters.probes_failed.increment();
-                self.freshness.failed();
+                self.freshness.probe_failed();
             }
             alarm = log_alarm(alarm, self.freshness.clock_alarm_ms());
         }
@@ -69,10 +69,10 @@ impl Probe {
 
     /// One probe, with a nonce of its own.
     async fn attempt(&mut self, late: &mut Option<BoxFuture<'static, Option<ReadIndex>>>) -> bool {
-        let request = self.freshness.ask();
+        let request = self.freshness.start_probe();
         let Some(response) = self.response(late).await else { return false };
         if !self.freshness.note_time(&request, response.reference_wall_ms) {
-            self.freshness.want();
+            self.freshness.request_probe();
         }
         let bound = self.freshness.max_staleness();
         let covered = self.published.wait_for(|applied| applied.is_some_and(|applied| applied >= response.index));

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tidegate_platform::freshness::Proof;
-use tidegate_platform::limits::{FRESHNESS_WAIT_MAX, FRESHNESS_WAITERS_MAX};
+use tidegate_platform::limits::{FRESHNESS_TIMEOUT, FRESHNESS_WAITERS_MAX};
 use tidegate_platform::{BootTime, Clock, Freshness, SeededRandom};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -201,7 +201,7 @@ async fn checks_share_the_probe_under_way_and_wait_briefly() {
     *slow.leader.takes.lock().unwrap() = MS * 700;
     let begun = Instant::now();
     assert!(slow.freshness.ensure_fresh(MAX).await.is_err());
-    assert!(begun.elapsed() <= FRESHNESS_WAIT_MAX + MS, "{:?}", begun.elapsed());
+    assert!(begun.elapsed() <= FRESHNESS_TIMEOUT + MS, "{:?}", begun.elapsed());
 }
 
 #[tokio::test(start_paused = true)]

@@ -28,7 +28,7 @@ impl Application for Counter {
         Bytes::new()
     }
 
-    fn is_publishing_long(&self) -> bool {
+    fn is_publish_slow(&self) -> bool {
         self.0.is_multiple_of(2)
     }
 

@@ -29,11 +29,11 @@ use crate::codec;
 use crate::freshness::peer_clocks::PeerClocks;
 use crate::freshness::probe::{ReadIndex, ReadIndexSource};
 use crate::handle::{ChangeError, DiscoverError, Port, Priority, ProposeError, Proposed, ReadError};
-use crate::limits::{ASK_BYTES_MAX, PAYLOAD_BYTES_MAX, PROBE_TIMEOUT, PROPOSALS_IN_FLIGHT_MAX};
+use crate::limits::{PAYLOAD_BYTES_MAX, PROBE_TIMEOUT, PROPOSALS_IN_FLIGHT_MAX, RPC_BYTES_MAX};
 use crate::peer::link::{CallError, Client};
 use crate::peer::peers::Peers;
 use crate::peer::route::Gate;
-use crate::rpc::{AskError, AskHandler, AskRefused, NotDelivered, Target};
+use crate::rpc::{NotDelivered, RpcError, RpcHandler, RpcRejection, Target};
 use crate::runtime::Runtime;
 use crate::status::{ClockAlarm, Counters, Leadership, Member, Role, Status};
 
@@ -50,7 +50,7 @@ pub(crate) struct Core<Rt: Runtime> {
     pub(crate) peer_clocks: Arc<PeerClocks>,
     pub(crate) records: Arc<MemberRecords<Rt>>,
     pub(crate) freshness: Freshness,
-    pub(crate) rpcs: Arc<dyn AskHandler>,
+    pub(crate) rpcs: Arc<dyn RpcHandler>,
     pub(crate) random: Arc<dyn Random>,
     pub(crate) published: watch::Receiver<Option<u64>>,
     pub(crate) health: Arc<Health>,
@@ -251,13 +251,13 @@ impl<Rt: Runtime> Core<Rt> {
         }
     }
 
-    async fn call(&self, target: Target, request: Bytes, deadline: Instant) -> Result<Bytes, AskError> {
-        let not_delivered = |reason| Err(AskError::NotDelivered { reason });
+    async fn call(&self, target: Target, request: Bytes, deadline: Instant) -> Result<Bytes, RpcError> {
+        let not_delivered = |reason| Err(RpcError::NotDelivered { reason });
         if self.health.is_stopped() {
             return not_delivered(NotDelivered::Stopped);
         }
-        if request.len() > ASK_BYTES_MAX {
-            return not_delivered(NotDelivered::TooLarge { bytes: request.len(), max: ASK_BYTES_MAX });
+        if request.len() > RPC_BYTES_MAX {
+            return not_delivered(NotDelivered::TooLarge { bytes: request.len(), max: RPC_BYTES_MAX });
         }
         let node = match target {
             Target::Node(node) => node,
@@ -274,8 +274,8 @@ impl<Rt: Runtime> Core<Rt> {
             let response = tokio::time::timeout_at(deadline, self.rpcs.handle(node, request)).await;
             return match response {
                 Ok(Ok(response)) => Ok(response),
-                Ok(Err(refused)) => Err(AskError::Refused { node, refused }),
-                Err(_) => Err(AskError::Unknown { node }),
+                Ok(Err(refused)) => Err(RpcError::Refused { node, refused }),
+                Err(_) => Err(RpcError::Unknown { node }),
             };
         }
         let Some(member) = self.cluster_members.load().get(node).map(|entry| entry.member.clone()) else {
@@ -284,28 +284,28 @@ impl<Rt: Runtime> Core<Rt> {
         self.call_member(&member, request, deadline).await
     }
 
-    async fn call_member(&self, member: &Member, request: Bytes, deadline: Instant) -> Result<Bytes, AskError> {
+    async fn call_member(&self, member: &Member, request: Bytes, deadline: Instant) -> Result<Bytes, RpcError> {
         use wire::ask_response::Result as Outcome;
         let node = member.id;
         let message = wire::AskRequest { route: Some(self.peers.identity().route_to(member)), request };
         let call = |mut client: Client| async move { client.ask(message).await };
         let limit = deadline.saturating_duration_since(Instant::now());
-        let refused = |refused| Err(AskError::Refused { node, refused });
+        let refused = |refused| Err(RpcError::Refused { node, refused });
         match self.peers.peer(member).calls.call(limit, call).await {
             Ok(response) => match response.result {
                 Some(Outcome::Answer(response)) => Ok(response),
                 Some(Outcome::NotLeader(wire::NotLeader { leader })) => {
-                    refused(AskRefused::NotLeader { leader: (leader != 0).then_some(leader) })
+                    refused(RpcRejection::NotLeader { leader: (leader != 0).then_some(leader) })
                 }
-                Some(Outcome::Busy(_)) => refused(AskRefused::Busy),
-                Some(Outcome::Invalid(reason)) => refused(AskRefused::Invalid { reason }),
-                None => Err(AskError::Unknown { node }),
+                Some(Outcome::Busy(_)) => refused(RpcRejection::Busy),
+                Some(Outcome::Invalid(reason)) => refused(RpcRejection::Invalid { reason }),
+                None => Err(RpcError::Unknown { node }),
             },
-            Err(CallError::NotConnected(_)) => Err(AskError::NotDelivered { reason: NotDelivered::Unreachable { node } }),
+            Err(CallError::NotConnected(_)) => Err(RpcError::NotDelivered { reason: NotDelivered::Unreachable { node } }),
             Err(CallError::Remote(status)) if status.code() == tonic::Code::FailedPrecondition => {
-                Err(AskError::NotDelivered { reason: NotDelivered::Identity { node } })
+                Err(RpcError::NotDelivered { reason: NotDelivered::Identity { node } })
             }
-            Err(CallError::Remote(_) | CallError::Broken(_) | CallError::TimedOut(_)) => Err(AskError::Unknown { node }),
+            Err(CallError::Remote(_) | CallError::Broken(_) | CallError::TimedOut(_)) => Err(RpcError::Unknown { node }),
         }
     }
 
@@ -430,7 +430,7 @@ impl<Rt: Runtime> Port for Shared<Rt> {
         self.run(|core| async move { core.read_index(deadline).await })
     }
 
-    fn call(&self, target: Target, request: Bytes, deadline: Instant) -> BoxFuture<'static, Result<Bytes, AskError>> {
+    fn call(&self, target: Target, request: Bytes, deadline: Instant) -> BoxFuture<'static, Result<Bytes, RpcError>> {
         self.run(|core| async move { core.call(target, request, deadline).await })
     }
 

@@ -97,7 +97,7 @@ impl Machine {
     /// Publishes the applied state, then responds to the proposers.
     async fn publish(&mut self, responders: &mut Vec<(ApplyResponderOf, Bytes)>) -> io::Result<()> {
         let Some(index) = self.applied.map(|id| id.index) else { return Ok(()) };
-        if self.application().is_publishing_long() {
+        if self.application().is_publish_slow() {
             self.run_blocking("publish", move |application| application.publish(index)).await?;
         } else {
             self.application().publish(index);

@@ -187,7 +187,7 @@ impl<Rt: Runtime> Core<Rt> {
         let accepts_any = to.is_none();
         let to = match to {
             Some(to) => to,
-            None => self.best_successor().ok_or(ChangeError::NotTakenOver)?,
+            None => self.best_successor().ok_or(ChangeError::TransferFailed)?,
         };
         if to == self.me() {
             return Ok(to);
@@ -209,12 +209,12 @@ impl<Rt: Runtime> Core<Rt> {
                 let leader = metrics.borrow_watched().current_leader.filter(|leader| *leader != self.me());
                 match leader {
                     Some(leader) if leader == to || accepts_any => return Ok(leader),
-                    Some(_) => return Err(ChangeError::NotTakenOver),
+                    Some(_) => return Err(ChangeError::TransferFailed),
                     None => metrics.changed().await.map_err(|_| ChangeError::Stopped)?,
                 }
             }
         };
-        tokio::time::timeout_at(deadline, taken_over).await.unwrap_or(Err(ChangeError::NotTakenOver))
+        tokio::time::timeout_at(deadline, taken_over).await.unwrap_or(Err(ChangeError::TransferFailed))
     }
 
     /// The most up-to-date responsive voter.

@@ -74,7 +74,7 @@ impl<Rt: Runtime> MemberRecords<Rt> {
                 Some((known, record)) => self.merge(status, record, known),
                 // Only the leader receives probes, so these samples date from when this node led.
                 None if !leads && status.presence == Presence::Unknown => {
-                    MemberStatus { heard_ago: None, wall_offset_ms: None, ..status }
+                    MemberStatus { last_contact_age: None, wall_offset_ms: None, ..status }
                 }
                 None => status,
             }
@@ -99,9 +99,9 @@ impl<Rt: Runtime> MemberRecords<Rt> {
             lag: matched_index.map(|matched| last.saturating_sub(matched)),
             supported_version: if is_me { Some(self.supported_version) } else { report.map(|report| report.supported_version) },
             wall_offset_ms: report.and_then(|report| self.peer_clocks.offset_ms(&report)),
-            heard_ago: report.map(|report| self.peer_clocks.age(&report)),
+            last_contact_age: report.map(|report| self.peer_clocks.age(&report)),
             presence,
-            why,
+            reason: why,
         }
     }
 
@@ -120,7 +120,7 @@ impl<Rt: Runtime> MemberRecords<Rt> {
         MemberStatus {
             supported_version: record.supported_version,
             wall_offset_ms: offset_ms.map(|(theirs, leaders)| theirs.saturating_add(leaders)),
-            heard_ago: record.heard_ago_ms.map(|ms| Duration::from_millis(ms).saturating_add(known.age)),
+            last_contact_age: record.heard_ago_ms.map(|ms| Duration::from_millis(ms).saturating_add(known.age)),
             ..status
         }
     }
@@ -170,9 +170,9 @@ fn record_out(status: MemberStatus) -> wire::MemberRecord {
         lag: status.lag,
         supported_version: status.supported_version,
         wall_offset_ms: status.wall_offset_ms,
-        heard_ago_ms: status.heard_ago.map(|ago| u64::try_from(ago.as_millis()).unwrap_or(u64::MAX)),
+        heard_ago_ms: status.last_contact_age.map(|ago| u64::try_from(ago.as_millis()).unwrap_or(u64::MAX)),
         state: state.into(),
         away_since_ms,
-        why: status.why.unwrap_or_default(),
+        why: status.reason.unwrap_or_default(),
     }
 }

@@ -28,7 +28,7 @@ pub(crate) async fn follow_metrics<Rt: Runtime>(core: Arc<Core<Rt>>) {
                 core.cluster_members.store(Members::of(m.membership_config.membership()));
             }
             let leadership =
-                Leadership { term: m.current_term, leader: m.current_leader, is_here: m.current_leader == Some(m.id) };
+                Leadership { term: m.current_term, leader: m.current_leader, is_local: m.current_leader == Some(m.id) };
             (leadership, m.running_state.clone())
         };
         core.health.leadership.send_if_modified(|known| {

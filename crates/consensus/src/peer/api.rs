@@ -19,13 +19,13 @@ use super::route::{Gate, Trust};
 use super::server::Certificate;
 use crate::codec::{CodecError, entry_in, log_id_in, log_id_out, member_out, uuid_bytes, vote_in, vote_out};
 use crate::freshness::peer_clocks::PeerClocks;
-use crate::limits::ASK_BYTES_MAX;
+use crate::limits::RPC_BYTES_MAX;
 use crate::node::installer::Installer;
 use crate::node::machine::Machine;
 use crate::node::record::MemberRecords;
 use crate::node::rounds::{Confirmation, Rounds};
 use crate::node::types::{Raft, Types};
-use crate::rpc::{AskHandler, AskRefused};
+use crate::rpc::{RpcHandler, RpcRejection};
 use crate::runtime::Runtime;
 
 /// The peer service of one node.
@@ -37,7 +37,7 @@ pub(crate) struct Api<Rt: Runtime> {
     pub(crate) records: Arc<MemberRecords<Rt>>,
     pub(crate) receiver: Arc<Receiver>,
     pub(crate) installer: Installer<Rt>,
-    pub(crate) rpcs: Arc<dyn AskHandler>,
+    pub(crate) rpcs: Arc<dyn RpcHandler>,
     pub(crate) rpc_slots: Semaphore,
     pub(crate) random: Arc<dyn Random>,
     pub(crate) supported_version: u32,
@@ -249,16 +249,16 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         let sender = self.admit(message.route.as_ref(), certificate.as_ref(), Trust::Members)?;
         let response = match self.rpc_slots.try_acquire() {
             Ok(_slot) => Rt::scope(self.seed(), self.rpcs.handle(sender, message.request)).await,
-            Err(_) => Err(AskRefused::Busy),
+            Err(_) => Err(RpcRejection::Busy),
         };
         let outcome = match response {
-            Ok(response) if response.len() > ASK_BYTES_MAX => {
-                return Err(Status::out_of_range(format!("response of {} bytes must be <= {ASK_BYTES_MAX}", response.len())));
+            Ok(response) if response.len() > RPC_BYTES_MAX => {
+                return Err(Status::out_of_range(format!("response of {} bytes must be <= {RPC_BYTES_MAX}", response.len())));
             }
             Ok(response) => Outcome::Answer(response),
-            Err(AskRefused::NotLeader { leader }) => Outcome::NotLeader(wire::NotLeader { leader: leader.unwrap_or(0) }),
-            Err(AskRefused::Busy) => Outcome::Busy(wire::Busy {}),
-            Err(AskRefused::Invalid { reason }) => Outcome::Invalid(reason),
+            Err(RpcRejection::NotLeader { leader }) => Outcome::NotLeader(wire::NotLeader { leader: leader.unwrap_or(0) }),
+            Err(RpcRejection::Busy) => Outcome::Busy(wire::Busy {}),
+            Err(RpcRejection::Invalid { reason }) => Outcome::Invalid(reason),
         };
         Ok(Response::new(wire::AskResponse { result: Some(outcome) }))
     }

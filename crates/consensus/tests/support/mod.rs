@@ -16,7 +16,7 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tidegate_consensus::{
-    AskHandler, AskRefused, Handle, Member, Priority, ProposeError, Proposed, Retention, Role, Service, Settings, Timing,
+    Handle, Member, Priority, ProposeError, Proposed, Retention, Role, RpcHandler, RpcRejection, Service, Settings, Timing,
 };
 use tidegate_platform::Platform;
 use tokio::time::Instant;
@@ -28,8 +28,8 @@ use self::wires::Wires;
 /// Answers an ask with the same bytes and this node's id in front.
 pub struct Echo(pub u64);
 
-impl AskHandler for Echo {
-    fn handle(&self, from: u64, request: Bytes) -> BoxFuture<'static, Result<Bytes, AskRefused>> {
+impl RpcHandler for Echo {
+    fn handle(&self, from: u64, request: Bytes) -> BoxFuture<'static, Result<Bytes, RpcRejection>> {
         let response = format!("{} heard {from}: {}", self.0, String::from_utf8_lossy(&request));
         async move { Ok(Bytes::from(response)) }.boxed()
     }

@@ -22,8 +22,7 @@ type Kind = (ProductId, [String; 2]);
 
 /// Reported stability of a release.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-// RENAME: CrashStats
-pub struct Troubles {
+pub struct CrashStats {
     /// Crashes.
     pub crashes: u64,
     /// Unexpected restarts.
@@ -41,7 +40,7 @@ pub struct Troubles {
 pub(super) struct CrashComparison {
     /// How many devices run each release, of each kind.
     running: OrdMap<Kind, OrdMap<ReleaseId, u64>>,
-    troubles: OrdMap<ReleaseId, Troubles>,
+    troubles: OrdMap<ReleaseId, CrashStats>,
 }
 
 fn kind_of(product: &ProductId, facts: &SeenFacts) -> Kind {
@@ -91,7 +90,7 @@ impl CrashComparison {
         }
     }
 
-    pub(super) fn of(&self, release: &ReleaseId) -> Option<&Troubles> {
+    pub(super) fn of(&self, release: &ReleaseId) -> Option<&CrashStats> {
         self.troubles.get(release)
     }
 
@@ -99,16 +98,16 @@ impl CrashComparison {
         self.troubles.remove(release);
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&ReleaseId, &Troubles)> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&ReleaseId, &CrashStats)> {
         self.troubles.iter()
     }
 
-    pub(super) fn restore(&mut self, release: ReleaseId, troubles: Troubles) {
+    pub(super) fn restore(&mut self, release: ReleaseId, troubles: CrashStats) {
         self.troubles.insert(release, troubles);
     }
 }
 
-impl Troubles {
+impl CrashStats {
     fn add(&mut self, hour: u32, millionths: i64) {
         self.compared += 1;
         match self.hours.last_mut() {
@@ -175,7 +174,7 @@ mod tests {
 
     #[test]
     fn acknowledged_crashes_no_longer_count() {
-        let mut troubles = Troubles::default();
+        let mut troubles = CrashStats::default();
         troubles.add(10, 9_000_000);
         assert!(troubles.is_worse(None) && !troubles.is_worse(Some(at(10))));
         troubles.add(12, 9_000_000);

@@ -8,7 +8,7 @@ use tidegate_model::{BundleId, DeviceKey, Outcomes, ProductId, ReleaseId, Timest
 use super::codes::Reports;
 use super::totals::Standing;
 pub use super::trial::{Moment, Outcome, Trial};
-use super::{Health, Seen, SeenFacts, Trials, Troubles, VersionChange};
+use super::{CrashStats, Health, Seen, SeenFacts, Trials, VersionChange};
 
 /// One row. A [`Release`](Self::Release) comes before its codes and trials; otherwise the order does not matter.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub enum HealthRow {
     /// Totals of evicted attempts, by starting stage.
     Forgotten(ReleaseId, Option<u32>, Outcomes),
     /// Crash statistics of a release.
-    Troubles(ReleaseId, Troubles),
+    Troubles(ReleaseId, CrashStats),
     /// How many devices ran a release at the end of an hour.
     Version(VersionChange),
 }

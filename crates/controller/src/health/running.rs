@@ -8,8 +8,7 @@ use crate::limits::{SIGHTING_DELAY_MAX, STEPS_BACK_MAX};
 
 /// The installed software as reported by a device, unvalidated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-// RENAME: ReportedRelease
-pub struct ToldRelease<'a> {
+pub struct ReportedRelease<'a> {
     /// A release.
     pub release: &'a str,
     /// A bundle.
@@ -18,7 +17,7 @@ pub struct ToldRelease<'a> {
     pub version: &'a str,
 }
 
-impl ToldRelease<'_> {
+impl ReportedRelease<'_> {
     /// Resolves by release id, else to the newest release of the bundle, else to the only release of the version.
     #[must_use]
     pub fn find(self, catalog: &Catalog, product: &ProductId) -> Option<ReleaseId> {
@@ -44,8 +43,7 @@ fn has_version(catalog: &Catalog, release: &Release, version: &str) -> bool {
 impl Health {
     /// The event implied by a check that contradicts the device's reports. Its id and message are stored in the event log.
     #[must_use]
-    // RENAME: implied_event
-    pub fn owed(&self, catalog: &Catalog, sighting: &Sighting, at: Timestamp) -> Option<Event> {
+    pub fn implied_event(&self, catalog: &Catalog, sighting: &Sighting, at: Timestamp) -> Option<Event> {
         self.fell_back(catalog, sighting, at).or_else(|| self.arrived(catalog, sighting, at))
     }
 
@@ -57,8 +55,8 @@ impl Health {
         let mut later = std::iter::successors(next(runs), next).take(STEPS_BACK_MAX);
         let (release, arrival) = later.find_map(|release| {
             let outcome = self.trials.get(&release)?.devices.get(&sighting.device)?.outcomes.last()?;
-            let has_fallen = !outcome.ending.is_failure() && outcome.taken_in.at.plus(SIGHTING_DELAY_MAX) <= at;
-            has_fallen.then_some((release, outcome.taken_in.arrival))
+            let has_fallen = !outcome.ending.is_failure() && outcome.ingested.at.plus(SIGHTING_DELAY_MAX) <= at;
+            has_fallen.then_some((release, outcome.ingested.arrival))
         })?;
         let message = format!("it had reported success, and asks with release {runs}");
         Some(synthetic_event(sighting, &release, EventKind::RolledBackLocally, format!("fell-back/{arrival}"), message, at))
@@ -74,8 +72,8 @@ impl Health {
         }
         let trial = self.trials.get(runs).and_then(|trials| trials.devices.get(&sighting.device));
         let last = trial.and_then(|trial| trial.outcomes.last());
-        let arrival = last.map_or(0, |outcome| outcome.taken_in.arrival);
-        let is_implied = last.is_none_or(|outcome| outcome.ending.is_failure() && is_old(outcome.taken_in.at));
+        let arrival = last.map_or(0, |outcome| outcome.ingested.arrival);
+        let is_implied = last.is_none_or(|outcome| outcome.ending.is_failure() && is_old(outcome.ingested.at));
         let message = "it has reported no success, and asks with this release".to_owned();
         let event = synthetic_event(sighting, runs, EventKind::Succeeded, format!("arrived/{arrival}"), message, at);
         Some(event).filter(|event| is_implied && Attribution::of(catalog, event, at).is_some_and(|about| about.stage.is_some()))

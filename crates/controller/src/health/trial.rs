@@ -41,8 +41,7 @@ pub struct Outcome {
     /// By the device's clock.
     pub at: Timestamp,
     /// When it was ingested.
-    // RENAME: ingested
-    pub taken_in: Moment,
+    pub ingested: Moment,
     /// The stage that was open then.
     pub stage: Option<u32>,
 }
@@ -59,8 +58,7 @@ pub struct Trial {
     /// Ingestion times of its failures, in order.
     pub failures: Vec<Timestamp>,
     /// Time of the last progress report; absent in older stored formats.
-    // RENAME: reported_at
-    pub heard_at: Option<Timestamp>,
+    pub reported_at: Option<Timestamp>,
     /// The previous release, if reported.
     pub before: Option<ReleaseId>,
     /// Whether the last progress report was `downloading`.
@@ -74,7 +72,7 @@ impl Trial {
             attempted_in: Vec::new(),
             outcomes: Vec::new(),
             failures: Vec::new(),
-            heard_at: None,
+            reported_at: None,
             before,
             is_downloading: false,
         }
@@ -86,7 +84,7 @@ impl Trial {
             self.attempted_in.push(stage);
         }
         if kind.is_attempt() {
-            self.heard_at = Some(taken_in.at);
+            self.reported_at = Some(taken_in.at);
             self.is_downloading = kind == EventKind::Downloading;
         }
         let Some(ending) = kind.ending() else { return };
@@ -97,7 +95,7 @@ impl Trial {
             }
         }
         if self.outcomes.last().is_none_or(|last| last.at <= at) {
-            self.outcomes.push(Outcome { ending, at, taken_in, stage });
+            self.outcomes.push(Outcome { ending, at, ingested: taken_in, stage });
             if self.outcomes.len() > limits::OUTCOMES_MAX {
                 self.outcomes.remove(0);
             }
@@ -129,12 +127,12 @@ impl Trial {
     /// The latest result in any stage, unless it is an acknowledged failure.
     pub(crate) fn ending_since(&self, acknowledged: Option<Baseline>) -> Option<Ending> {
         let last = self.outcomes.last()?;
-        let is_covered = last.ending.is_failure() && acknowledged.is_some_and(|until| until.covers(last.taken_in));
+        let is_covered = last.ending.is_failure() && acknowledged.is_some_and(|until| until.covers(last.ingested));
         (!is_covered).then_some(last.ending)
     }
 
     pub(crate) fn healthy_since(&self) -> Option<Timestamp> {
-        self.outcomes.last().filter(|outcome| !outcome.ending.is_failure()).map(|outcome| outcome.taken_in.at)
+        self.outcomes.last().filter(|outcome| !outcome.ending.is_failure()).map(|outcome| outcome.ingested.at)
     }
 
     /// When an attempt in the current stage without an outcome times out.
@@ -142,12 +140,12 @@ impl Trial {
         let stage = release.rollout.stage_index;
         let deadline = if self.is_downloading { download_deadline(catalog, release, deadline)? } else { deadline };
         let is_running = self.attempted(stage) && self.ending_in(stage).is_none();
-        self.heard_at.filter(|_| is_running).map(|at| at.plus(deadline))
+        self.reported_at.filter(|_| is_running).map(|at| at.plus(deadline))
     }
 
     /// Like [`Trial::ending_in`], for events ingested up to `until`.
     pub(crate) fn ending_in_as_of(&self, stage: u32, until: Baseline) -> Option<Ending> {
-        let known = self.outcomes.iter().rev().find(|outcome| until.covers(outcome.taken_in));
+        let known = self.outcomes.iter().rev().find(|outcome| until.covers(outcome.ingested));
         known.filter(|outcome| outcome.stage == Some(stage)).map(|outcome| outcome.ending)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_controller::{Event, EventKind, Health, Intake, Progress, Sighting, due, explain, next_due};
+use tidegate_controller::{Event, EventKind, Health, IngestResult, Progress, Sighting, due, explain, next_due};
 use tidegate_eligibility::{Request, Snapshot, Stamp, decide};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Code, Genesis, State, apply, sub_status};
@@ -236,7 +236,7 @@ impl Runner {
             command,
         };
         let applied = apply(&mut self.state, self.index, &entry);
-        self.health.learn(&applied.changes, self.now);
+        self.health.apply_changes(&applied.changes, self.now);
         if let Some((release, device)) = cleared.filter(|_| applied.result.is_ok()) {
             let bundle = self.release(release.as_str()).bundle.clone();
             self.health.clear(&os(), &device, &bundle);
@@ -342,7 +342,7 @@ impl Runner {
                 runs: None,
                 offered: release.map(release_id),
             };
-            self.health.sight(&sighting, self.now);
+            self.health.record_sighting(&sighting, self.now);
         }
         self.settle();
         self
@@ -374,8 +374,8 @@ impl Runner {
         self
     }
 
-    pub fn take_in(&mut self, event: &Event) -> Intake {
-        self.health.take_in(self.state.catalog(), event, self.now)
+    pub fn take_in(&mut self, event: &Event) -> IngestResult {
+        self.health.ingest(self.state.catalog(), event, self.now)
     }
 
     pub fn release(&self, id: &str) -> &Release {

@@ -12,8 +12,7 @@ const MESSAGE_BYTES_MAX: usize = 512;
 
 /// The current offer to a device, with what decides whether it becomes an action.
 #[derive(Clone, Copy, Debug)]
-// RENAME: CurrentOffer
-pub struct Wanted<'a> {
+pub struct CurrentOffer<'a> {
     /// The offer.
     pub offer: &'a Offer<'a>,
     /// A user must confirm the update.
@@ -68,7 +67,7 @@ pub(super) fn is_for(action: &DdiAction, offer: &Offer<'_>) -> bool {
 }
 
 /// Applies a decision: creates an action, keeps it, or cancels it. An action whose installation may have begun is kept.
-pub fn decide(device: &mut DdiDevice, wanted: Option<&Wanted<'_>>) {
+pub fn decide(device: &mut DdiDevice, wanted: Option<&CurrentOffer<'_>>) {
     let needs_confirmation = device.auto_confirm.is_none() && wanted.is_some_and(|wanted| wanted.needs_consent);
     let is_wanted = |action: &DdiAction| wanted.is_some_and(|wanted| is_for(action, wanted.offer));
     if let Some(action) = device.action.as_mut().filter(|action| is_open(action)) {
@@ -114,8 +113,7 @@ pub fn restart(device: &mut DdiDevice, id: u32) {
 }
 
 /// Applies feedback on a deployment.
-// RENAME: apply_feedback
-pub fn hear(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> FeedbackResult {
+pub fn apply_feedback(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> FeedbackResult {
     let Some(action) = device.action.as_mut().filter(|action| action.id == id) else {
         let is_known = device.installed.as_ref().is_some_and(|action| action.id >= id)
             || device.action.as_ref().is_some_and(|action| action.id > id);
@@ -149,8 +147,7 @@ pub fn hear(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> FeedbackRes
 }
 
 /// Applies feedback on a cancellation.
-// RENAME: apply_cancel_feedback
-pub fn hear_of_cancel(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> FeedbackResult {
+pub fn apply_cancel_feedback(device: &mut DdiDevice, id: u32, feedback: &Feedback) -> FeedbackResult {
     let Some(action) = device.action.as_mut().filter(|action| action.id == id) else { return FeedbackResult::Unknown };
     if !is_open(action) {
         return FeedbackResult::Gone;
@@ -201,9 +198,9 @@ fn append_messages(action: &mut DdiAction, details: &[String]) {
 mod tests {
     use super::*;
 
-    fn r2() -> Wanted<'static> {
+    fn r2() -> CurrentOffer<'static> {
         static OFFER: std::sync::LazyLock<Offer<'static>> = std::sync::LazyLock::new(|| Offer::sample(&[]));
-        Wanted { offer: &OFFER, needs_consent: false, has_failed: false, is_retried: false }
+        CurrentOffer { offer: &OFFER, needs_consent: false, has_failed: false, is_retried: false }
     }
 
     fn feedback(execution: &str, finished: &str) -> Feedback {
@@ -228,12 +225,24 @@ mod tests {
         let mut device = at(State::Offered);
         retrieve(&mut device, 1);
         use InstallEventKind::{Downloading, Installing, Succeeded};
-        assert_eq!(hear(&mut device, 1, &feedback("download", "none")), FeedbackResult::Applied { event: Some(Downloading) });
-        assert_eq!(hear(&mut device, 1, &feedback("download", "none")), FeedbackResult::Applied { event: None });
-        assert_eq!(hear(&mut device, 1, &feedback("downloaded", "none")), FeedbackResult::Applied { event: Some(Downloading) });
-        assert_eq!(hear(&mut device, 1, &feedback("proceeding", "none")), FeedbackResult::Applied { event: Some(Installing) });
-        assert_eq!(hear(&mut device, 1, &feedback("closed", "success")), FeedbackResult::Applied { event: Some(Succeeded) });
-        assert_eq!(hear(&mut device, 1, &feedback("closed", "success")), FeedbackResult::Gone);
+        assert_eq!(
+            apply_feedback(&mut device, 1, &feedback("download", "none")),
+            FeedbackResult::Applied { event: Some(Downloading) }
+        );
+        assert_eq!(apply_feedback(&mut device, 1, &feedback("download", "none")), FeedbackResult::Applied { event: None });
+        assert_eq!(
+            apply_feedback(&mut device, 1, &feedback("downloaded", "none")),
+            FeedbackResult::Applied { event: Some(Downloading) }
+        );
+        assert_eq!(
+            apply_feedback(&mut device, 1, &feedback("proceeding", "none")),
+            FeedbackResult::Applied { event: Some(Installing) }
+        );
+        assert_eq!(
+            apply_feedback(&mut device, 1, &feedback("closed", "success")),
+            FeedbackResult::Applied { event: Some(Succeeded) }
+        );
+        assert_eq!(apply_feedback(&mut device, 1, &feedback("closed", "success")), FeedbackResult::Gone);
         assert_eq!((device.installed.as_ref().map(|last| last.id), device.has_told), (Some(1), false));
         decide(&mut device, None);
         assert_eq!(state(&device), Some((1, State::Finished)));
@@ -253,7 +262,7 @@ mod tests {
         }
         let mut device = at(State::Canceling);
         assert_eq!(
-            hear_of_cancel(&mut device, 1, &feedback("closed", "success")),
+            apply_cancel_feedback(&mut device, 1, &feedback("closed", "success")),
             FeedbackResult::Applied { event: Some(InstallEventKind::Deferred) }
         );
         decide(&mut device, None);
@@ -267,7 +276,7 @@ mod tests {
         for before in [State::Retrieved, State::Downloading, State::Canceling] {
             let mut device = at(before);
             for execution in ["proceeding", "download", "downloaded", "scheduled"] {
-                hear(&mut device, 1, &feedback(execution, "none"));
+                apply_feedback(&mut device, 1, &feedback(execution, "none"));
                 decide(&mut device, None);
                 assert_eq!(state(&device), Some((1, State::Installing)), "{before:?}, {execution}");
             }
@@ -278,7 +287,7 @@ mod tests {
     fn a_consent_hold_stops_an_action_that_was_offered_without_it() {
         for (before, after) in [(State::Offered, State::Unconfirmed), (State::Retrieved, State::Canceling)] {
             let mut device = at(before);
-            decide(&mut device, Some(&Wanted { needs_consent: true, ..r2() }));
+            decide(&mut device, Some(&CurrentOffer { needs_consent: true, ..r2() }));
             assert_eq!(state(&device), Some((1, after)));
         }
     }
@@ -286,7 +295,7 @@ mod tests {
     #[test]
     fn a_device_that_cannot_stop_goes_on() {
         let mut device = at(State::Canceling);
-        hear_of_cancel(&mut device, 1, &feedback("rejected", "none"));
+        apply_cancel_feedback(&mut device, 1, &feedback("rejected", "none"));
         decide(&mut device, None);
         assert_eq!(state(&device), Some((1, State::Installing)));
     }
@@ -294,22 +303,22 @@ mod tests {
     #[test]
     fn a_failed_update_is_offered_again_once_cleared() {
         let mut device = at(State::Downloading);
-        hear(&mut device, 1, &feedback("closed", "failure"));
-        decide(&mut device, Some(&Wanted { has_failed: true, ..r2() }));
+        apply_feedback(&mut device, 1, &feedback("closed", "failure"));
+        decide(&mut device, Some(&CurrentOffer { has_failed: true, ..r2() }));
         assert_eq!(state(&device), Some((1, State::Failed)));
         decide(&mut device, Some(&r2()));
         assert_eq!(state(&device), Some((2, State::Offered)));
-        hear(&mut device, 2, &feedback("closed", "failure"));
-        decide(&mut device, Some(&Wanted { has_failed: true, is_retried: true, ..r2() }));
+        apply_feedback(&mut device, 2, &feedback("closed", "failure"));
+        decide(&mut device, Some(&CurrentOffer { has_failed: true, is_retried: true, ..r2() }));
         assert_eq!(state(&device), Some((3, State::Offered)));
     }
 
     #[test]
     fn what_needs_consent_waits_for_it() {
-        let needs_consent = Wanted { needs_consent: true, ..r2() };
+        let needs_consent = CurrentOffer { needs_consent: true, ..r2() };
         let mut device = DdiDevice::default();
         decide(&mut device, Some(&needs_consent));
-        assert_eq!(hear(&mut device, 1, &feedback("proceeding", "none")), FeedbackResult::Unknown);
+        assert_eq!(apply_feedback(&mut device, 1, &feedback("proceeding", "none")), FeedbackResult::Unknown);
         confirm(&mut device, 1, false, &["not now".to_owned()]);
         assert_eq!(state(&device), Some((1, State::Unconfirmed)));
         confirm(&mut device, 1, true, &[]);

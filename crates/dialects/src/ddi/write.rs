@@ -158,14 +158,14 @@ pub fn error(code: &str, message: &str) -> String {
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
-    use super::super::action::{Wanted, decide};
+    use super::super::action::{CurrentOffer, decide};
     use super::*;
     use crate::artifact::testing::{artifact, offer};
 
     const LINKS: Links<'_> = Links { base: "http://h/p/controller/v1/d" };
 
     fn offered() -> DdiDevice {
-        let wanted = Wanted { offer: &offer(&[]), needs_consent: false, has_failed: false, is_retried: false };
+        let wanted = CurrentOffer { offer: &offer(&[]), needs_consent: false, has_failed: false, is_retried: false };
         let mut device = DdiDevice { has_told: true, ..DdiDevice::default() };
         decide(&mut device, Some(&wanted));
         device

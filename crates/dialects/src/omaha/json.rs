@@ -5,7 +5,7 @@ use tidegate_check::json_writer::text;
 use tidegate_model::Protocol;
 
 use super::events::RawEvent;
-use super::{App, AppAnswer, OmahaRequest, split};
+use super::{App, AppResponse, OmahaRequest, split};
 use crate::artifact::base64_of_hex;
 use crate::select_artifact;
 
@@ -58,13 +58,13 @@ fn raw_event(event: &Value) -> RawEvent {
 }
 
 /// Writes directly: building a `Value` would cost as much as the decision.
-pub(super) fn write<'r, 'a: 'r>(responses: impl Iterator<Item = (&'r App, &'r AppAnswer<'a>)>) -> String {
+pub(super) fn write<'r, 'a: 'r>(responses: impl Iterator<Item = (&'r App, &'r AppResponse<'a>)>) -> String {
     let mut out = String::with_capacity(1_024);
     out.push_str(
         r#"{"response":{"protocol":"3.0","server":"tidegate","daystart":{"elapsed_days":0,"elapsed_seconds":0},"app":["#,
     );
     for (number, (app, response)) in responses.enumerate() {
-        let status = if matches!(response, AppAnswer::Unknown) { "error-unknownApplication" } else { "ok" };
+        let status = if matches!(response, AppResponse::Unknown) { "error-unknownApplication" } else { "ok" };
         out.push_str(if number == 0 { "{\"appid\":" } else { ",{\"appid\":" });
         text(&mut out, &app.appid);
         out.push_str(",\"status\":");
@@ -76,7 +76,7 @@ pub(super) fn write<'r, 'a: 'r>(responses: impl Iterator<Item = (&'r App, &'r Ap
             let events = vec!["{\"status\":\"ok\"}"; app.events.len()].join(",");
             out.extend([",\"event\":[", &events, "]"]);
         }
-        if app.has_updatecheck && !matches!(response, AppAnswer::Unknown) {
+        if app.has_updatecheck && !matches!(response, AppResponse::Unknown) {
             updatecheck(&mut out, response);
         }
         out.push('}');
@@ -84,8 +84,8 @@ pub(super) fn write<'r, 'a: 'r>(responses: impl Iterator<Item = (&'r App, &'r Ap
     out + "]}}"
 }
 
-fn updatecheck(out: &mut String, response: &AppAnswer<'_>) {
-    let offer = if let AppAnswer::Update { offer, .. } = response { Some(offer) } else { None };
+fn updatecheck(out: &mut String, response: &AppResponse<'_>) {
+    let offer = if let AppResponse::Update { offer, .. } = response { Some(offer) } else { None };
     let Some((offer, artifact)) =
         offer.and_then(|offer| Some((offer, select_artifact(offer.artifacts(), Protocol::Omaha, "", "")?)))
     else {
@@ -135,7 +135,7 @@ mod tests {
     fn apps_are_read_however_their_numbers_are_written() {
         let request = read(FUCHSIA).unwrap();
         assert_eq!((request.apps[0].wants_update(), request.apps[1].wants_update()), (true, false));
-        let codes: Vec<String> = request.apps[0].happened().into_iter().map(|event| event.code).collect();
+        let codes: Vec<String> = request.apps[0].update_events().into_iter().map(|event| event.code).collect();
         assert_eq!(codes, ["", "omaha-7"]);
         assert_eq!(request.apps[0].to_check("app").unwrap().attribute("cohort"), Some("stable"));
         assert!(read(b"{\"request\":").is_err());
@@ -144,8 +144,8 @@ mod tests {
     #[test]
     fn every_app_is_answered_and_every_package_has_what_clients_insist_on() {
         let (request, artifacts) = (read(FUCHSIA).unwrap(), [artifact()]);
-        let update = AppAnswer::Update { offer: &offer(&artifacts), retry_after_s: 300 };
-        let response: Value = serde_json::from_str(&write(request.apps.iter().zip([&update, &AppAnswer::Unknown]))).unwrap();
+        let update = AppResponse::Update { offer: &offer(&artifacts), retry_after_s: 300 };
+        let response: Value = serde_json::from_str(&write(request.apps.iter().zip([&update, &AppResponse::Unknown]))).unwrap();
         let app = &response["response"]["app"][0];
         assert_eq!((&app["status"], app["event"].as_array().unwrap().len()), (&json!("ok"), 2));
         let package = &app["updatecheck"]["manifest"]["packages"]["package"][0];

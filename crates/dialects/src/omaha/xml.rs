@@ -7,7 +7,7 @@ use quick_xml::events::{BytesStart, Event};
 use tidegate_model::Protocol;
 
 use super::events::RawEvent;
-use super::{App, AppAnswer, OmahaRequest, split};
+use super::{App, AppResponse, OmahaRequest, split};
 use crate::artifact::base64_of_hex;
 use crate::select_artifact;
 
@@ -66,12 +66,12 @@ pub(super) fn read(text: &str) -> OmahaRequest {
     OmahaRequest { apps }
 }
 
-pub(super) fn write<'r, 'a: 'r>(responses: impl Iterator<Item = (&'r App, &'r AppAnswer<'a>)>) -> String {
+pub(super) fn write<'r, 'a: 'r>(responses: impl Iterator<Item = (&'r App, &'r AppResponse<'a>)>) -> String {
     let mut out = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<response protocol=\"3.0\" server=\"tidegate\">\
                    <daystart elapsed_seconds=\"0\"/>"
         .to_owned();
     for (app, response) in responses {
-        let status = if matches!(response, AppAnswer::Unknown) { "error-unknownApplication" } else { "ok" };
+        let status = if matches!(response, AppResponse::Unknown) { "error-unknownApplication" } else { "ok" };
         out.push_str(&format!("<app appid=\"{}\" status=\"{status}\">", escape(app.appid.as_str())));
         if app.has_ping {
             out.push_str("<ping status=\"ok\"/>");
@@ -85,11 +85,11 @@ pub(super) fn write<'r, 'a: 'r>(responses: impl Iterator<Item = (&'r App, &'r Ap
     out + "</response>\n"
 }
 
-fn updatecheck(out: &mut String, response: &AppAnswer<'_>) {
+fn updatecheck(out: &mut String, response: &AppResponse<'_>) {
     let (offer, retry_after_s) = match response {
-        AppAnswer::Unknown => return out.push_str("<updatecheck status=\"error-internal\"/>"),
-        AppAnswer::Nothing { retry_after_s } => (None, retry_after_s),
-        AppAnswer::Update { offer, retry_after_s } => (Some(offer), retry_after_s),
+        AppResponse::Unknown => return out.push_str("<updatecheck status=\"error-internal\"/>"),
+        AppResponse::NoUpdate { retry_after_s } => (None, retry_after_s),
+        AppResponse::Update { offer, retry_after_s } => (Some(offer), retry_after_s),
     };
     let Some((offer, artifact)) =
         offer.and_then(|offer| Some((offer, select_artifact(offer.artifacts(), Protocol::Omaha, "", "")?)))
@@ -138,13 +138,13 @@ mod tests {
             (check.attribute("cohort"), check.attribute("arch"), check.version.as_deref()),
             (Some("stable"), Some("amd64"), Some("4081.0.0"))
         );
-        assert!(app.happened()[0].is_after_update);
+        assert!(app.update_events()[0].is_after_update);
     }
 
     #[test]
     fn an_update_has_both_digests_and_an_action() {
         let (request, artifacts) = (read(FLATCAR), [artifact()]);
-        let update = AppAnswer::Update { offer: &offer(&artifacts), retry_after_s: 300 };
+        let update = AppResponse::Update { offer: &offer(&artifacts), retry_after_s: 300 };
         let response = write([(&request.apps[0], &update)].into_iter());
         for part in [
             r#"<app appid="{E96281A6-d1af-4bde-9a0a-97b76e56dc57}" status="ok"><ping status="ok"/><event status="ok"/>"#,
@@ -154,9 +154,9 @@ mod tests {
         ] {
             assert!(response.contains(part), "{part}\n{response}");
         }
-        let nothing = write([(&request.apps[0], &AppAnswer::Nothing { retry_after_s: 7 })].into_iter());
+        let nothing = write([(&request.apps[0], &AppResponse::NoUpdate { retry_after_s: 7 })].into_iter());
         assert!(nothing.contains(r#"<updatecheck status="noupdate" PollInterval="7"/>"#), "{nothing}");
-        let unknown = write([(&request.apps[0], &AppAnswer::Unknown)].into_iter());
+        let unknown = write([(&request.apps[0], &AppResponse::Unknown)].into_iter());
         assert!(unknown.contains(r#"status="error-unknownApplication""#), "{unknown}");
     }
 
@@ -173,7 +173,7 @@ mod tests {
         #[test]
         fn no_input_causes_a_panic(text in ".{0,400}") {
             let request = read(&text);
-            let responses: Vec<_> = request.apps.iter().map(|app| (app, &AppAnswer::Unknown)).collect();
+            let responses: Vec<_> = request.apps.iter().map(|app| (app, &AppResponse::Unknown)).collect();
             write(responses.into_iter());
         }
 
@@ -182,7 +182,7 @@ mod tests {
             let text = format!("<request><app appid=\"{}\"><updatecheck/></app></request>", escape(id.as_str()));
             let request = read(&text);
             proptest::prop_assert_eq!(&request.apps[0].appid, &id);
-            let response = write([(&request.apps[0], &AppAnswer::Unknown)].into_iter());
+            let response = write([(&request.apps[0], &AppResponse::Unknown)].into_iter());
             proptest::prop_assert_eq!(&read(&response).apps[0].appid, &id);
         }
     }

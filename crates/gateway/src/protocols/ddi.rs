@@ -18,7 +18,7 @@ use self::reconcile::Trigger;
 use super::{ProtocolHandler, ProtocolRequest, event_id};
 use crate::admission::{self, DeviceToken, Discard, Sender};
 use crate::body::Body;
-use crate::device_state::{Memory, Recall, RegisterWrite};
+use crate::device_state::{DeviceStateView, ReadConsistency, RegisterWrite};
 use crate::problem::{HttpResult, Refusal};
 use crate::response::{JSON, head_only, header, respond, tagged};
 use crate::routes::require_method;
@@ -96,7 +96,7 @@ impl Device<'_, '_> {
                 Ok(self.describe(found.deployment.filter(|_| is_installed)))
             }
             Resource::Cancel(id) => {
-                let device = self.load(Recall::Exact).await?.1;
+                let device = self.load(ReadConsistency::Linearizable).await?.1;
                 let is_open = action::open(&device).is_some_and(|action| action.id == id);
                 Ok(if is_open { self.tagged(ddi::cancel(id)) } else { not_found("no such action") })
             }
@@ -108,13 +108,13 @@ impl Device<'_, '_> {
                         return Ok(self.feedback_response(&FeedbackResult::Gone));
                     }
                 }
-                self.apply_feedback(id, action::hear).await
+                self.apply_feedback(id, action::apply_feedback).await
             }
-            Resource::CancelFeedback(id) => self.apply_feedback(id, action::hear_of_cancel).await,
+            Resource::CancelFeedback(id) => self.apply_feedback(id, action::apply_cancel_feedback).await,
             Resource::ConfigData => self.set_attributes().await,
             Resource::InstalledByName => self.set_installed().await,
             Resource::Confirmations => {
-                let device = self.load(Recall::Recent).await?.1;
+                let device = self.load(ReadConsistency::Recent).await?.1;
                 Ok(self.tagged(ddi::auto_confirm(&device, self.links())))
             }
             Resource::ConfirmationFeedback(id) => {
@@ -171,14 +171,14 @@ impl Device<'_, '_> {
             Ok(feedback) => feedback,
             Err(rule) => return Ok(malformed(&rule)),
         };
-        let mut consistency = Recall::Recent;
+        let mut consistency = ReadConsistency::Recent;
         for _ in 0..ATTEMPTS_MAX {
             let (revision, before, _) = self.load(consistency).await?;
             let mut device = before.clone();
             let result = apply_feedback(&mut device, id, &feedback);
             // A stale read may have missed the action.
-            if consistency == Recall::Recent && matches!(result, FeedbackResult::Unknown | FeedbackResult::Gone) {
-                consistency = Recall::Exact;
+            if consistency == ReadConsistency::Recent && matches!(result, FeedbackResult::Unknown | FeedbackResult::Gone) {
+                consistency = ReadConsistency::Linearizable;
                 continue;
             }
             // Record the event first: a retry is deduplicated.
@@ -192,7 +192,7 @@ impl Device<'_, '_> {
             if device == before || self.write(revision, &device).await? {
                 return Ok(self.feedback_response(&result));
             }
-            consistency = Recall::Exact;
+            consistency = ReadConsistency::Linearizable;
         }
         Err(BUSY)
     }
@@ -311,8 +311,8 @@ impl Device<'_, '_> {
         Ok(response)
     }
 
-    async fn load(&self, consistency: Recall) -> Result<(u64, DdiDevice, Box<dyn Memory>), Refusal> {
-        let state = self.handler.checks.source().memory(consistency).await.ok_or(BUSY)?;
+    async fn load(&self, consistency: ReadConsistency) -> Result<(u64, DdiDevice, Box<dyn DeviceStateView>), Refusal> {
+        let state = self.handler.checks.source().device_state(consistency).await.ok_or(BUSY)?;
         let (revision, value) = state.register(&self.register);
         // Fields of newer builds are ignored.
         let device = DdiDevice::decode(value).map_err(|_| BUSY)?;
@@ -326,7 +326,7 @@ impl Device<'_, '_> {
 
     /// Updates the device's state with compare-and-set, and returns the last result of `work`.
     async fn change<T>(&self, work: impl Fn(&mut DdiDevice) -> T) -> Result<T, Refusal> {
-        let mut consistency = Recall::Recent;
+        let mut consistency = ReadConsistency::Recent;
         for _ in 0..ATTEMPTS_MAX {
             let (revision, before, _) = self.load(consistency).await?;
             let mut device = before.clone();
@@ -334,7 +334,7 @@ impl Device<'_, '_> {
             if device == before || self.write(revision, &device).await? {
                 return Ok(done);
             }
-            consistency = Recall::Exact;
+            consistency = ReadConsistency::Linearizable;
         }
         Err(BUSY)
     }

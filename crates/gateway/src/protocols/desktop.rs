@@ -13,7 +13,7 @@ const DEVICE_ID: &str = "x-device-id";
 
 pub(super) async fn tauri(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> HttpResult {
     let parts = segments::<4>(http.parameters).ok_or(Refusal::NotFound)?;
-    let request = tauri::ask(parts, header(http.headers, DEVICE_ID))?;
+    let request = tauri::parse_request(parts, header(http.headers, DEVICE_ID))?;
     let update = handler.with_snapshot(http, |view| {
         handler.product(view.catalog(), &request.product, Protocol::Tauri)?;
         Some(view.check(&request, Query::Update).offer.and_then(|offer| tauri::response(&request, &offer)))
@@ -26,8 +26,8 @@ pub(super) async fn tauri(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<
 
 pub(super) async fn electron(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> HttpResult {
     let device = header(http.headers, "x-user-staging-id").or_else(|| header(http.headers, DEVICE_ID));
-    let request =
-        segments::<3>(http.parameters).and_then(|parts| electron::ask(parts, device, header(http.headers, "x-app-version")));
+    let request = segments::<3>(http.parameters)
+        .and_then(|parts| electron::parse_request(parts, device, header(http.headers, "x-app-version")));
     let request = request.ok_or(Refusal::NotFound)??;
     let file = handler.with_snapshot(http, |view| {
         let product = handler.product(view.catalog(), &request.product, Protocol::Electron)?;

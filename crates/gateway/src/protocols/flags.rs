@@ -20,7 +20,7 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
         let (status, body) = error.response(one);
         respond(StatusCode::from_u16(status).expect("a fault has a status of its own"), JSON, body)
     };
-    let subject = match openfeature::subject(http.body) {
+    let subject = match openfeature::parse_context(http.body) {
         Ok(subject) => subject,
         Err(error) => return Ok(refused(error)),
     };

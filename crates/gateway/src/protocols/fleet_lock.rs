@@ -8,7 +8,7 @@ use tidegate_model::Protocol;
 
 use super::{ProtocolHandler, ProtocolRequest};
 use crate::body::Body;
-use crate::device_state::{Recall, RegisterWrite};
+use crate::device_state::{ReadConsistency, RegisterWrite};
 use crate::problem::{HttpResult, Refusal};
 use crate::response::{JSON, header, respond};
 
@@ -43,7 +43,9 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
     let now_ms = handler.checks.source().decision_now().as_millis();
     let key = format!("reboot/{}", client.group);
     for _ in 0..ATTEMPTS_MAX {
-        let Some(state) = handler.checks.source().memory(Recall::Exact).await else { return Ok(unavailable()) };
+        let Some(state) = handler.checks.source().device_state(ReadConsistency::Linearizable).await else {
+            return Ok(unavailable());
+        };
         let (expected_revision, value) = state.register(&key);
         drop(state);
         let Ok(before) = RebootGroup::decode(value) else { return Ok(unavailable()) };

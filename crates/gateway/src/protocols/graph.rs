@@ -20,7 +20,7 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
         accept if ["*/*", "application/*", JSON].iter().any(|range| accept.contains(range)) => JSON,
         _ => return refused(StatusCode::NOT_ACCEPTABLE, "invalid_content_type", "the graph is application/json"),
     };
-    let request = match cincinnati::ask(http.query) {
+    let request = match cincinnati::parse_request(http.query) {
         Ok(request) => request,
         Err(rule) => return refused(StatusCode::BAD_REQUEST, "missing_params", &rule),
     };
@@ -29,7 +29,7 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
             let product = product(handler, view.catalog(), &request.cohort)?;
             let decided = view.check(&request.to_check(product.id.as_str()).ok()?, Query::Update);
             let dead_end = (decided.reason == Reason::DeadEnd).then(|| decided.reason.meaning());
-            Some(request.answer(decided.offer.as_ref(), dead_end))
+            Some(request.response(decided.offer.as_ref(), dead_end))
         })
         .await?;
     match (graph, request.form) {

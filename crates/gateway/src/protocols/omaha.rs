@@ -6,7 +6,7 @@ use http::header::ETAG;
 use http::{HeaderName, HeaderValue, Response, StatusCode};
 use http_body_util::BodyExt as _;
 use tidegate_check::{Query, Verdict};
-use tidegate_dialects::omaha::{App, AppAnswer, CupKey, CupQuery, Form, OmahaRequest};
+use tidegate_dialects::omaha::{App, AppResponse, CupKey, CupQuery, Form, OmahaRequest};
 use tidegate_dialects::version_of;
 use tidegate_model::{Catalog, Product, Protocol};
 use tidegate_proto::device::v1::InstallEvent;
@@ -94,14 +94,14 @@ async fn ingest_and_decide(
     handler
         .with_snapshot(http, |view| {
             let verdicts: Vec<_> = apps().map(|app| decide(handler, view, app)).collect();
-            let (mut responses, mut longest_s) = (vec![AppAnswer::Unknown; request.apps.len()], 0);
+            let (mut responses, mut longest_s) = (vec![AppResponse::Unknown; request.apps.len()], 0);
             for (response, verdict) in responses.iter_mut().zip(&verdicts) {
                 let Some(verdict) = verdict else { continue };
                 let retry_after_s = handler.checks.retry_after_s(verdict.retry_after);
                 longest_s = longest_s.max(retry_after_s);
                 *response = match &verdict.offer {
-                    Some(offer) => AppAnswer::Update { offer, retry_after_s },
-                    None => AppAnswer::Nothing { retry_after_s },
+                    Some(offer) => AppResponse::Update { offer, retry_after_s },
+                    None => AppResponse::NoUpdate { retry_after_s },
                 };
             }
             (longest_s, form.write(request, &responses))
@@ -121,7 +121,7 @@ fn decide<'v>(handler: &ProtocolHandler<'_>, view: &'v SnapshotView<'_>, app: &A
 
 /// Converts an app's events. They concern the offered release, or the running one after the update.
 fn events(handler: &ProtocolHandler<'_>, view: &SnapshotView<'_>, app: &App) -> Vec<InstallEvent> {
-    let updates = app.happened();
+    let updates = app.update_events();
     let known = product(handler, view.catalog(), app).filter(|_| !updates.is_empty() && !app.device().is_empty());
     let Some(product) = known else { return Vec::new() };
     let Ok(check) = app.to_check(product.id.as_str()) else { return Vec::new() };

@@ -10,12 +10,12 @@ use http::{Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Full};
 use prometheus_client::registry::Registry;
 use serde_json::Value;
-use tidegate_check::{Held, Stop};
+use tidegate_check::{SnapshotGuard, Stop};
 use tidegate_eligibility::{Snapshot, Stamp, compile};
-use tidegate_gateway::gateway::Bounds;
+use tidegate_gateway::gateway::GatewayOptions;
 use tidegate_gateway::{
-    Body, DeviceToken, EventsRefused, Gateway, HeldSnapshot, Member, MemberState, Memory, Metrics, Recall, RegisterWrite,
-    SnapshotSource, Status, TakenIn,
+    Body, DeviceStateView, DeviceToken, EventLogError, Gateway, IngestCounts, Member, MemberState, Metrics, PinnedSnapshot,
+    ReadConsistency, RegisterWrite, SnapshotSource, Status,
 };
 use tidegate_model::{
     Artifact, Bundle, BundleId, BundleState, Catalog, CatalogChange, Cohort, CohortId, Created, DeviceKey, Digests,
@@ -202,7 +202,7 @@ pub struct Script {
     /// Why it decides nothing.
     pub unready: Option<String>,
     /// The result of ingesting events.
-    pub events: Result<TakenIn, EventsRefused>,
+    pub events: Result<IngestCounts, EventLogError>,
     /// Ingested events.
     pub recorded: Vec<InstallEvent>,
     /// Replicated registers; `None` simulates a lost quorum.
@@ -224,7 +224,7 @@ pub struct Fake {
 /// What a fake holds for one check.
 struct FakeGuard<'a>(&'a Fake, Snapshot);
 
-impl Held for FakeGuard<'_> {
+impl SnapshotGuard for FakeGuard<'_> {
     fn snapshot(&self) -> &Snapshot {
         &self.1
     }
@@ -257,7 +257,7 @@ impl Fake {
             stopped: None,
             is_ready: true,
             unready: None,
-            events: Ok(TakenIn::default()),
+            events: Ok(IngestCounts::default()),
             recorded: Vec::new(),
             registers: Some(BTreeMap::new()),
             calls: Vec::new(),
@@ -281,8 +281,8 @@ impl Fake {
     }
 }
 
-impl Memory for Fake {
-    fn runs(&self, _product: &ProductId, _device: &DeviceKey) -> Option<ReleaseId> {
+impl DeviceStateView for Fake {
+    fn running_release(&self, _product: &ProductId, _device: &DeviceKey) -> Option<ReleaseId> {
         None
     }
 
@@ -298,10 +298,10 @@ impl Memory for Fake {
 }
 
 impl SnapshotSource for Fake {
-    fn current(&self) -> Option<HeldSnapshot<'_>> {
+    fn current(&self) -> Option<PinnedSnapshot<'_>> {
         let mut script = self.script.lock().unwrap();
         script.calls.push("current");
-        script.snapshot.clone().map(|snapshot| Box::new(FakeGuard(self, snapshot)) as HeldSnapshot<'_>)
+        script.snapshot.clone().map(|snapshot| Box::new(FakeGuard(self, snapshot)) as PinnedSnapshot<'_>)
     }
 
     fn decision_now(&self) -> Timestamp {
@@ -331,20 +331,20 @@ impl SnapshotSource for Fake {
         })
     }
 
-    fn record(&self, events: Vec<InstallEvent>, _: DeviceToken) -> BoxFuture<'_, Result<TakenIn, EventsRefused>> {
+    fn record(&self, events: Vec<InstallEvent>, _: DeviceToken) -> BoxFuture<'_, Result<IngestCounts, EventLogError>> {
         let mut script = self.script.lock().unwrap();
         script.recorded.extend(events);
         Box::pin(std::future::ready(script.events.clone()))
     }
 
-    fn memory(&self, _recall: Recall) -> BoxFuture<'_, Option<Box<dyn Memory>>> {
-        let memory = self.script.lock().unwrap().registers.is_some().then(|| Box::new(self.clone()) as Box<dyn Memory>);
+    fn device_state(&self, _recall: ReadConsistency) -> BoxFuture<'_, Option<Box<dyn DeviceStateView>>> {
+        let memory = self.script.lock().unwrap().registers.is_some().then(|| Box::new(self.clone()) as Box<dyn DeviceStateView>);
         Box::pin(std::future::ready(memory))
     }
 
-    fn write_register(&self, write: RegisterWrite) -> BoxFuture<'_, Result<bool, EventsRefused>> {
+    fn write_register(&self, write: RegisterWrite) -> BoxFuture<'_, Result<bool, EventLogError>> {
         let mut script = self.script.lock().unwrap();
-        let written = script.registers.as_mut().ok_or(EventsRefused::Unavailable).map(|registers| {
+        let written = script.registers.as_mut().ok_or(EventLogError::Unavailable).map(|registers| {
             let known = registers.get(&write.key).map_or(0, |(revision, _)| *revision);
             if known == write.expected_revision {
                 registers.insert(write.key, (known + 1, write.value));
@@ -362,7 +362,7 @@ impl SnapshotSource for Fake {
         self.script.lock().unwrap().is_ready
     }
 
-    fn unready(&self) -> Option<String> {
+    fn unready_reason(&self) -> Option<String> {
         self.script.lock().unwrap().unready.clone()
     }
 
@@ -390,16 +390,16 @@ impl SnapshotSource for Fake {
 
 /// A gateway over `fake`, with jitter from a fixed seed.
 pub fn gateway(fake: &Fake) -> Arc<Gateway> {
-    gateway_within(fake, Bounds::default())
+    gateway_within(fake, GatewayOptions::default())
 }
 
 /// The same within other bounds.
-pub fn gateway_within(fake: &Fake, bounds: Bounds) -> Arc<Gateway> {
+pub fn gateway_within(fake: &Fake, bounds: GatewayOptions) -> Arc<Gateway> {
     Arc::new(unshared(fake, bounds))
 }
 
 /// The same for one owner.
-pub fn unshared(fake: &Fake, bounds: Bounds) -> Gateway {
+pub fn unshared(fake: &Fake, bounds: GatewayOptions) -> Gateway {
     let mut registry = Registry::default();
     let metrics = Metrics::register(&mut registry);
     let platform = Platform { random: Arc::new(SeededRandom::new(1)), ..Platform::system() };
@@ -465,5 +465,5 @@ pub async fn post(gateway: &Gateway, body: impl Into<Bytes>) -> TestResponse {
 
 /// A gateway whose products serve every protocol.
 pub fn with_all_protocols(fake: &Fake) -> Arc<Gateway> {
-    gateway_within(fake, Bounds { speaks_all: true, ..Bounds::default() })
+    gateway_within(fake, GatewayOptions { serves_all_protocols: true, ..GatewayOptions::default() })
 }

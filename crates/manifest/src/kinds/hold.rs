@@ -110,7 +110,7 @@ fn read_window(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Win
     fields.finish();
     let window = Window { cron: cron?, duration: duration?, timezone };
     // An invalid window would never open.
-    if let Some(fault) = tidegate_eligibility::window_fault(&window) {
+    if let Some(fault) = tidegate_eligibility::window_error(&window) {
         context.report(node.locate(&fault.field), fault.within(path));
         return None;
     }

@@ -119,6 +119,6 @@ async fn corrupt_pieces_are_not_stored() {
     let (vfs, origin) = (FaultVfs::new(), Origin::new(500, u32::MAX));
     let cache = open_cache(&vfs, &origin, None);
     let piece = origin.list().pieces()[0];
-    assert_eq!(cache.fetch_file(&origin.list()).await, Err(Unavailable::Wrong(piece)));
+    assert_eq!(cache.fetch_file(&origin.list()).await, Err(Unavailable::Corrupt(piece)));
     assert_eq!((cache.store().pieces().unwrap(), cache.store().lists().unwrap()), (Vec::new(), Vec::new()));
 }

@@ -32,10 +32,10 @@ impl ManualClock {
 }
 
 /// Handles a probe response as a follower does.
-fn answered(freshness: &Freshness, probe: Question, age: Option<Duration>, wall_ms: i64) -> bool {
+fn answered(freshness: &Freshness, probe: ProbeStart, age: Option<Duration>, wall_ms: i64) -> bool {
     freshness.note_time(&probe, wall_ms);
     let is_proven = age.is_some_and(|age| freshness.prove(&probe, age));
-    freshness.answered();
+    freshness.probe_succeeded();
     is_proven
 }
 
@@ -51,7 +51,7 @@ fn bench() -> (Arc<ManualClock>, Freshness) {
 fn p_41_ages_add_up_and_grow() {
     let (clock, freshness) = bench();
     assert_eq!(freshness.current_staleness(), None, "never fresh before the first answer");
-    let asked = freshness.ask();
+    let asked = freshness.start_probe();
     clock.pass(150);
     assert!(answered(&freshness, asked, Some(MS * 400), 0));
     let age = freshness.current_staleness().unwrap();
@@ -64,31 +64,31 @@ fn p_41_ages_add_up_and_grow() {
 fn a_gap_in_the_running_of_an_edge_is_no_wrong_clock() {
     let (clock, freshness) = bench();
     let now_ms = || *clock.wall_ms.lock().unwrap();
-    assert!(answered(&freshness, freshness.ask(), Some(MS), now_ms()));
-    let (asked, told_ms) = (freshness.ask(), now_ms());
+    assert!(answered(&freshness, freshness.start_probe(), Some(MS), now_ms()));
+    let (asked, told_ms) = (freshness.start_probe(), now_ms());
     clock.pass(30_000);
     assert!(answered(&freshness, asked, Some(MS), told_ms));
     assert_eq!((freshness.clock_alarm_ms(), freshness.decision_wall_ms()), (None, now_ms()));
-    assert!(answered(&freshness, freshness.ask(), Some(MS), now_ms() - 5_000));
+    assert!(answered(&freshness, freshness.start_probe(), Some(MS), now_ms() - 5_000));
     assert_eq!(freshness.clock_alarm_ms(), Some(5_000), "one that is wrong is found out all the same");
 }
 
 #[test]
 fn an_upstream_that_does_not_know_its_age_proves_nothing() {
     let (_hands, freshness) = bench();
-    assert!(!answered(&freshness, freshness.ask(), None, 0));
+    assert!(!answered(&freshness, freshness.start_probe(), None, 0));
     assert_eq!(freshness.proof(), None);
     // The age reaches back before boot.
-    assert!(!answered(&freshness, freshness.ask(), Some(Duration::from_secs(1_000)), 0));
+    assert!(!answered(&freshness, freshness.start_probe(), Some(Duration::from_secs(1_000)), 0));
     assert_eq!(freshness.proof(), None);
 }
 
 #[test]
 fn an_older_answer_does_not_take_a_newer_proof_back() {
     let (clock, freshness) = bench();
-    let first = freshness.ask();
+    let first = freshness.start_probe();
     clock.pass(200);
-    let second = freshness.ask();
+    let second = freshness.start_probe();
     assert!(answered(&freshness, second, Some(MS), 0));
     let proof = freshness.proof();
     assert!(answered(&freshness, first, Some(MS), 0));
@@ -99,16 +99,16 @@ fn an_older_answer_does_not_take_a_newer_proof_back() {
 fn a_stepped_wall_clock_ends_a_proof_and_the_probes_under_way() {
     for step_ms in [3_600_000, -3_600_000, 101] {
         let (clock, freshness) = bench();
-        assert!(answered(&freshness, freshness.ask(), Some(MS), 0));
-        let under_way = freshness.ask();
+        assert!(answered(&freshness, freshness.start_probe(), Some(MS), 0));
+        let under_way = freshness.start_probe();
         clock.step(step_ms);
         assert_eq!(freshness.current_staleness(), None, "step of {step_ms} ms");
         assert!(!answered(&freshness, under_way, Some(MS), 0), "asked before the step");
-        assert!(answered(&freshness, freshness.ask(), Some(MS), 0));
+        assert!(answered(&freshness, freshness.start_probe(), Some(MS), 0));
         assert!(freshness.current_staleness().is_some());
     }
     let (clock, freshness) = bench();
-    assert!(answered(&freshness, freshness.ask(), Some(MS), 0));
+    assert!(answered(&freshness, freshness.start_probe(), Some(MS), 0));
     clock.step(99);
     assert!(freshness.current_staleness().is_some(), "small corrections are no steps");
 }
@@ -119,7 +119,7 @@ fn p_43_decision_time_is_never_ahead_of_the_upstream() {
     let (clock, freshness) = bench();
     let cluster_ms = clock.wall_ms();
     clock.step(3_600_000);
-    assert!(answered(&freshness, freshness.ask(), Some(MS), cluster_ms));
+    assert!(answered(&freshness, freshness.start_probe(), Some(MS), cluster_ms));
     clock.pass(500);
     assert_eq!(freshness.decision_wall_ms(), cluster_ms + 500);
     assert!(freshness.clock_alarm_ms().is_some_and(|ahead_ms| ahead_ms > 3_590_000));
@@ -134,18 +134,18 @@ async fn a_stale_check_waits_briefly_for_an_upstream_that_answers_and_not_at_all
     let begun = tokio::time::Instant::now();
     assert!(freshness.ensure_fresh(MS * 5).await.is_err());
     assert_eq!(begun.elapsed(), Duration::ZERO, "no upstream answers");
-    assert!(answered(&freshness, freshness.ask(), Some(MS), 0));
+    assert!(answered(&freshness, freshness.start_probe(), Some(MS), 0));
     clock.pass(1_000);
     assert!(freshness.ensure_fresh(MS * 5).await.is_err());
-    assert_eq!(begun.elapsed(), FRESHNESS_WAIT_MAX);
+    assert_eq!(begun.elapsed(), FRESHNESS_TIMEOUT);
     let waiting = {
         let freshness = freshness.clone();
         tokio::spawn(async move { freshness.ensure_fresh(MS * 5).await })
     };
-    freshness.wanted().await;
-    assert!(answered(&freshness, freshness.ask(), Some(MS), 0));
+    freshness.probe_requested().await;
+    assert!(answered(&freshness, freshness.start_probe(), Some(MS), 0));
     waiting.await.unwrap().unwrap();
-    assert!(begun.elapsed() < FRESHNESS_WAIT_MAX + MS * 50);
+    assert!(begun.elapsed() < FRESHNESS_TIMEOUT + MS * 50);
     freshness.unreachable();
     clock.pass(1_000);
     let again = tokio::time::Instant::now();

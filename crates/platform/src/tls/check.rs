@@ -19,8 +19,7 @@ pub enum Part {
     /// Its private key.
     Key,
     /// The CAs of its peers.
-    // RENAME: Ca
-    Authority,
+    Ca,
 }
 
 /// What is wrong with a file.
@@ -46,7 +45,7 @@ impl ListenTls {
         let results = [
             (Part::Certificate, certificates(&self.identity.certificate)),
             (Part::Key, key(&self.identity.key)),
-            (Part::Authority, authority.map_or(Ok(()), certificates)),
+            (Part::Ca, authority.map_or(Ok(()), certificates)),
         ];
         let broken: Vec<Defect> = results.into_iter().filter_map(|(part, results)| Some(defect(part, &results.err()?))).collect();
         if !broken.is_empty() {
@@ -55,7 +54,7 @@ impl ListenTls {
         let (inner, listen) = (Arc::new(TcpNetwork), Some(self.clone()));
         match TlsNetwork::new(inner, Arc::clone(vfs), Arc::clone(clock), listen, connect.cloned()) {
             Ok(network) => {
-                let part = |path: &Path| if Some(path) == authority { Part::Authority } else { Part::Certificate };
+                let part = |path: &Path| if Some(path) == authority { Part::Ca } else { Part::Certificate };
                 let validity_errors = network.validity_errors();
                 validity_errors
                     .iter()
@@ -64,7 +63,7 @@ impl ListenTls {
             }
             Err(error) => {
                 let is_ca = error.path().is_some_and(|path| Some(path) == authority);
-                vec![defect(if is_ca { Part::Authority } else { Part::Certificate }, &error)]
+                vec![defect(if is_ca { Part::Ca } else { Part::Certificate }, &error)]
             }
         }
     }

@@ -6,7 +6,7 @@
 use rustls_pki_types::pem::{PemObject, SectionKind};
 use thiserror::Error;
 
-use crate::text::of_utf16;
+use crate::text::decode_utf16;
 
 /// One section, from its first marker to its last. It may be a key, so it is never shown.
 pub(super) struct Section {
@@ -52,7 +52,7 @@ impl Section {
 /// All sections of a file, in their order. Text before, between and after them is left out.
 pub(super) fn sections(content: &[u8]) -> Result<Vec<Section>, SyntaxError> {
     // Other encodings occur only in comments.
-    let text = of_utf16(content).unwrap_or_else(|| String::from_utf8_lossy(content).into_owned());
+    let text = decode_utf16(content).unwrap_or_else(|| String::from_utf8_lossy(content).into_owned());
     let mut reader = Reader::default();
     let mut line = 0;
     // One of `\r\n`, `\n` and `\r` ends a line.

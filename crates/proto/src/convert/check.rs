@@ -1,6 +1,6 @@
 //! Update check requests and responses of `tidegate.device.v1`.
 
-use tidegate_check::{BadRequest, CheckAnswer, CheckRequest, Mode, TraceLine};
+use tidegate_check::{BadRequest, CheckRequest, CheckResponse, Mode, TraceLine};
 use tidegate_model::{Artifact, Timestamp};
 
 use crate::device::v1 as wire;
@@ -36,8 +36,8 @@ impl TryFrom<wire::CheckRequest> for CheckRequest {
     }
 }
 
-impl From<&CheckAnswer<'_>> for wire::CheckResponse {
-    fn from(answer: &CheckAnswer<'_>) -> Self {
+impl From<&CheckResponse<'_>> for wire::CheckResponse {
+    fn from(answer: &CheckResponse<'_>) -> Self {
         let text = |text: Option<&str>| text.map(str::to_owned);
         Self {
             eligible: answer.eligible,

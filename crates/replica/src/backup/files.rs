@@ -10,8 +10,7 @@ use tidegate_model::{Bundle, BundleId, BundleState, Catalog};
 use tidegate_store::ContentId;
 
 /// Name of the piece store in a backup directory.
-// RENAME: FILES_DIR
-pub const FILES_FOLDER: &str = "tidegate-files";
+pub const FILES_DIR: &str = "tidegate-files";
 
 /// An uploaded file that devices may download.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +30,7 @@ impl RequiredFile {
     pub fn of_bundles<'b>(bundles: impl Iterator<Item = &'b Bundle>) -> Vec<Self> {
         let mut files = BTreeMap::new();
         for bundle in bundles.filter(|bundle| bundle.state == BundleState::Ready) {
-            for artifact in bundle.artifacts.iter().filter(|artifact| artifact.is_kept()) {
+            for artifact in bundle.artifacts.iter().filter(|artifact| artifact.is_hosted()) {
                 let Some(id) = ContentId::parse(&artifact.sha256) else { continue };
                 files.insert(id, Self { id, size: artifact.size, bundle: bundle.id.clone(), name: artifact.name.clone() });
             }
@@ -61,5 +60,5 @@ impl std::fmt::Display for RequiredFile {
 /// The piece store that belongs to the backup file at `backup`.
 #[must_use]
 pub fn files_of(backup: &Path) -> PathBuf {
-    backup.with_file_name(FILES_FOLDER)
+    backup.with_file_name(FILES_DIR)
 }

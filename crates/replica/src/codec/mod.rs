@@ -42,12 +42,6 @@ pub fn decode_result(response: &[u8]) -> Result<types::Result, prost::DecodeErro
     types::Result::decode(response)
 }
 
-/// A command as another server or a log entry carries it.
-#[must_use]
-pub fn command_out(command: &Command) -> types::Command {
-    command.into()
-}
-
 /// Converts a command.
 pub fn command_in(command: types::Command) -> Result<Command> {
     Command::try_from(command).map_err(malformed)
@@ -64,18 +58,6 @@ pub fn documents_in(documents: Vec<types::Document>) -> Result<Vec<Document>> {
         }
     }
     if violations.is_empty() { Ok(converted) } else { Err(RequestError::Invalid(violations)) }
-}
-
-/// An object as answers show it.
-#[must_use]
-pub fn object_out(object: &Object) -> types::Object {
-    object.into()
-}
-
-/// Names an object.
-#[must_use]
-pub fn reference_out(reference: &ObjectRef) -> types::ObjectRef {
-    reference.into()
 }
 
 /// Converts a required object reference.
@@ -97,22 +79,19 @@ fn violation(document: Option<u32>, error: Malformed) -> types::FieldViolation {
 
 /// Encodes a peer request.
 #[must_use]
-// RENAME: encode_request
-pub fn encode_question(kind: question::Kind) -> Bytes {
+pub fn encode_request(kind: question::Kind) -> Bytes {
     Question { kind: Some(kind) }.encode_to_vec().into()
 }
 
 /// Decodes a peer response; `None` if it is malformed or of an unknown kind.
 #[must_use]
-// RENAME: decode_response
-pub fn decode_answer(response: &[u8]) -> Option<answer::Kind> {
+pub fn decode_response(response: &[u8]) -> Option<answer::Kind> {
     Answer::decode(response).ok()?.kind
 }
 
 /// Converts an error for the forwarding node. Rejections travel as results instead.
 #[must_use]
-// RENAME: error_out
-pub fn refusal_out(error: RequestError) -> Refused {
+pub fn error_out(error: RequestError) -> Refused {
     let (code, message, grpc) = (error.code().to_owned(), error.to_string(), error.class().into());
     let fields = if let RequestError::Invalid(fields) = error { fields } else { Vec::new() };
     Refused { code, message, grpc, fields }
@@ -120,8 +99,7 @@ pub fn refusal_out(error: RequestError) -> Refused {
 
 /// Converts the error that a peer returned for `request_id`.
 #[must_use]
-// RENAME: error_in
-pub fn refusal_in(refused: Refused, request_id: &str) -> RequestError {
+pub fn error_in(refused: Refused, request_id: &str) -> RequestError {
     match refused.code.as_str() {
         "NO_LEADER" => RequestError::NoLeader,
         "BUSY" => RequestError::Busy,

@@ -79,7 +79,7 @@ fn rejection_out(rejection: &Rejection) -> types::Rejection {
         object: rejection.subject.as_ref().map(Into::into),
         current_version: rejection.current_version,
         fields: rejection.fields.iter().map(field_out).collect(),
-        message: rejection.sentence.clone(),
+        message: rejection.message.clone(),
     }
 }
 
@@ -89,7 +89,7 @@ fn rejection_in(rejection: types::Rejection) -> Result<Rejection, String> {
         subject: reference_in(rejection.object)?,
         current_version: rejection.current_version,
         fields: rejection.fields.into_iter().map(field_in).collect::<Result<_, _>>()?,
-        sentence: rejection.message,
+        message: rejection.message,
     })
 }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use imbl::OrdMap;
 use tidegate_consensus::{Frozen, InstallError};
-use tidegate_machine::{AuditHead, Genesis, Remembered, RequestRecord, Settings, State, StateParts, Token};
+use tidegate_machine::{AuditHead, Genesis, RequestEntry, RequestRecord, Settings, State, StateParts, Token};
 use tidegate_model::{Catalog, CatalogChange, Digest, Object, ObjectRef, Principal, RequestId, Role, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_proto::storage::v1::state_record::Kind;
@@ -227,7 +227,7 @@ fn token_in(token: &storage::Token) -> Result<(Principal, Token), String> {
     Ok((name, Token { hash, role, auth_epoch: token.auth_epoch, version: token.version }))
 }
 
-fn request_out((key, record): &Remembered) -> storage::RequestRecord {
+fn request_out((key, record): &RequestEntry) -> storage::RequestRecord {
     storage::RequestRecord {
         principal: key.0.to_string(),
         request_id: key.1.to_string(),
@@ -238,7 +238,7 @@ fn request_out((key, record): &Remembered) -> storage::RequestRecord {
     }
 }
 
-fn request_in(request: storage::RequestRecord) -> Result<Remembered, String> {
+fn request_in(request: storage::RequestRecord) -> Result<RequestEntry, String> {
     let principal = Principal::new(&request.principal).map_err(|error| error.to_string())?;
     let request_id = RequestId::new(&request.request_id).map_err(|error| error.to_string())?;
     let record = RequestRecord {

@@ -160,7 +160,7 @@ proptest! {
     #[test]
     fn decoding_arbitrary_bytes_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
         let _entry = decode_entry(&bytes).is_ok();
-        let _response = decode_answer(&bytes).is_some();
+        let _response = decode_response(&bytes).is_some();
         let _result = decode_result(&bytes).map(result_in).is_ok();
         let _state = read(vec![bytes]).is_ok();
     }

@@ -197,23 +197,23 @@ fn written(writer: &JournalWriter, index: u64) -> std::io::Result<()> {
 /// Without peers, the writer itself must restore the rows that the database lost.
 #[tokio::test]
 async fn rows_are_stored_after_the_disk_recovers() {
-    for mode in [DiskMode::HasNoRoom, DiskMode::Refuses] {
+    for mode in [DiskMode::Full, DiskMode::Refuses] {
         let disk = FlakyDisk::default();
         let (mut writer, journal) = journal(disk.journal());
         let mut entries = entries().into_iter();
         (0..3).for_each(|_| writer.write(entries.next().unwrap()));
         journal.wait_for(3, WAIT).await.unwrap();
-        disk.becomes(mode);
+        disk.set_mode(mode);
         entries.for_each(|rows| writer.write(rows));
         journal.wait_for(6, Duration::from_millis(100)).await.unwrap_err();
         assert_eq!(journal.audit(None, 100).unwrap().len(), 3, "{mode:?}: what was there is read");
         assert!(written(&writer, 6).is_err(), "{mode:?}: no snapshot goes ahead of its rows");
-        disk.becomes(DiskMode::Works);
+        disk.set_mode(DiskMode::Works);
         journal.wait_for(6, WAIT).await.unwrap();
         assert_eq!(versions(&journal), [(6, 1), (5, 3), (4, 3), (3, 2), (2, 1)], "{mode:?}");
         assert_eq!(journal.audit(None, 100).unwrap().len(), 6);
         written(&writer, 6).unwrap();
-        assert_eq!(disk.asides(), 0);
+        assert_eq!(disk.quarantined(), 0);
     }
 }
 
@@ -232,12 +232,12 @@ async fn a_damaged_journal_is_filled_again() {
     let (mut writer, journal) = journal(disk.journal());
     writer.snapshot_installed(5);
     journal.wait_for(5, WAIT).await.unwrap();
-    disk.becomes(DiskMode::IsUnreadable);
+    disk.set_mode(DiskMode::IsUnreadable);
     assert!(journal.audit(None, 100).is_err());
     entries().into_iter().skip(5).for_each(|rows| writer.write(rows));
     let mut gaps = journal.shared.gap.subscribe();
     let gap = tokio::time::timeout(WAIT, gaps.wait_for(Option::is_some)).await.unwrap().unwrap().unwrap();
-    assert_eq!((gap, disk.asides()), (Gap { from: 1, to: 5 }, 1));
+    assert_eq!((gap, disk.quarantined()), (Gap { from: 1, to: 5 }, 1));
     journal.writer.send(Message::Page(full.rows(gap.from, gap.to).unwrap()));
     journal.wait_for(6, WAIT).await.unwrap();
     assert_eq!((versions(&journal), journal.audit(None, 100).unwrap().len()), (versions(&full), 6));

@@ -48,8 +48,7 @@ pub struct Config {
     /// File with the receivers of webhooks.
     pub webhooks_file: Option<PathBuf>,
     /// Whether products without `protocols` are served over all updater protocols.
-    // RENAME: all_protocols
-    pub speaks_all: bool,
+    pub all_protocols: bool,
     /// Directory of the keys that sign Omaha responses.
     pub cup_keys: Option<PathBuf>,
     /// Concurrency limits and timeouts.

@@ -119,7 +119,7 @@ impl Validator<'_> {
             payload_cache_bytes: payload_cache_bytes?,
             payload_gc_grace: payload_gc_grace?,
             webhooks_file: self.path("webhooks.file"),
-            speaks_all: all_protocols?,
+            all_protocols: all_protocols?,
             cup_keys: self.path("protocols.cup_keys"),
             limits: limits?,
             log_level: log_level?,

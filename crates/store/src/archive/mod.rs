@@ -132,8 +132,7 @@ impl Archive {
 
     /// The first retained record at or after `number`.
     #[must_use]
-    // RENAME: first_retained
-    pub fn first_kept(&self, number: u64) -> Option<u64> {
+    pub fn first_retained(&self, number: u64) -> Option<u64> {
         self.index().first_retained(number)
     }
 
@@ -170,8 +169,7 @@ impl Archive {
     }
 
     /// Frees disk space by removing the oldest file; false if at most one is left.
-    // RENAME: free_space
-    pub fn give_room(&self) -> bool {
+    pub fn free_space(&self) -> bool {
         let mut writers = self.writers();
         self.index().len() > 1 && self.remove_oldest(&mut writers)
     }

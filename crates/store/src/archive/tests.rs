@@ -58,7 +58,7 @@ fn records_are_read_from_any_number_and_gaps_are_reported() {
         }
         assert_eq!(run(archive, 25), records(25..31));
         assert!(run(archive, 9).is_empty() && run(archive, 31).is_empty() && run(archive, 0).is_empty());
-        assert_eq!([0, 5, 9, 31].map(|number| archive.first_kept(number)), [Some(1), Some(5), Some(20), None]);
+        assert_eq!([0, 5, 9, 31].map(|number| archive.first_retained(number)), [Some(1), Some(5), Some(20), None]);
         assert_eq!([1..40, 20..31, 25..40].map(|numbers| archive.first_missing(numbers)), [Some(9), None, Some(31)]);
         assert_eq!(archive.end(), Some(31));
     };
@@ -125,17 +125,17 @@ fn the_oldest_files_go_when_they_are_too_many_or_too_old() {
         archive.append(&Block { first: number, count: 1, at_ms, body: body.clone() }).unwrap();
         assert!(archive.bytes() <= BOUNDS.bytes_max);
     }
-    let oldest = archive.first_kept(0).unwrap();
+    let oldest = archive.first_retained(0).unwrap();
     assert!((230..260).contains(&oldest), "{oldest}: 16 MiB are kept, less than a file");
     assert_eq!(archive.first_missing(oldest..400), None);
     archive.trim(60 * DAY_MS);
-    let oldest = archive.first_kept(0).unwrap();
+    let oldest = archive.first_retained(0).unwrap();
     assert!((290..=300).contains(&oldest), "{oldest}: those of the last thirty days are kept, and some of the day before");
     archive.trim(80 * DAY_MS);
-    assert_eq!((archive.first_kept(0), archive.bytes()), (None, 0), "none is young enough");
+    assert_eq!((archive.first_retained(0), archive.bytes()), (None, 0), "none is young enough");
     assert!(vfs.read_dir(Path::new("/archive")).unwrap().is_empty());
     archive.append(&Block { first: 400, count: 1, at_ms: 80 * DAY_MS, body }).unwrap();
-    assert_eq!(archive.first_kept(0), Some(400));
+    assert_eq!(archive.first_retained(0), Some(400));
 }
 
 #[test]
@@ -147,10 +147,10 @@ fn a_full_disk_loses_nothing_and_old_files_free_space() {
     let full = (0..).find(|number| archive.append(&block(*number)).is_err()).unwrap();
     assert!(archive.append(&block(full)).unwrap_err().is_full());
     assert_eq!(archive.first_missing(0..full), None);
-    assert!(archive.give_room());
+    assert!(archive.free_space());
     archive.append(&block(full)).unwrap();
     assert_eq!(archive.end(), Some(full + 1));
-    while archive.give_room() {}
+    while archive.free_space() {}
     assert_eq!(archive.first_missing(full..full + 1), None, "the last file is not given up");
 }
 

@@ -20,8 +20,7 @@ pub enum DiskMode {
     #[default]
     Works,
     /// Reserving space fails, before any write.
-    // RENAME: Full
-    HasNoRoom,
+    Full,
     /// Writes fail with an I/O error.
     Refuses,
     /// Reads return corrupt data.
@@ -52,8 +51,7 @@ fn refused() -> Arc<io::Error> {
 
 impl FlakyDisk {
     /// Sets the injected fault.
-    // RENAME: set_mode
-    pub fn becomes(&self, mode: DiskMode) {
+    pub fn set_mode(&self, mode: DiskMode) {
         *self.0.mode.lock().expect(UNPOISONED) = mode;
     }
 
@@ -63,8 +61,7 @@ impl FlakyDisk {
 
     /// Number of quarantined journals.
     #[must_use]
-    // RENAME: quarantined
-    pub fn asides(&self) -> usize {
+    pub fn quarantined(&self) -> usize {
         *self.0.aside.lock().expect(UNPOISONED)
     }
 
@@ -97,11 +94,7 @@ impl JournalLocation for FlakyDisk {
     }
 
     fn probe_disk(&self) -> io::Result<()> {
-        if matches!(self.mode(), DiskMode::HasNoRoom | DiskMode::Refuses) {
-            Err(io::ErrorKind::StorageFull.into())
-        } else {
-            Ok(())
-        }
+        if matches!(self.mode(), DiskMode::Full | DiskMode::Refuses) { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
     }
 
     fn remove_new(&self) -> io::Result<()> {
@@ -112,7 +105,7 @@ impl JournalLocation for FlakyDisk {
         *self.0.stored.lock().expect(UNPOISONED) = None;
         *self.0.aside.lock().expect(UNPOISONED) += 1;
         // The replacement uses other disk blocks.
-        self.becomes(DiskMode::Works);
+        self.set_mode(DiskMode::Works);
         Ok(())
     }
 
@@ -140,7 +133,7 @@ impl Table for Database {
     }
 
     fn reserve_space(&self, _bytes: usize) -> Result<(), TableError> {
-        if self.disk.mode() == DiskMode::HasNoRoom { Err(TableError::NoSpace(refused())) } else { Ok(()) }
+        if self.disk.mode() == DiskMode::Full { Err(TableError::NoSpace(refused())) } else { Ok(()) }
     }
 
     fn apply(&self, batch: &BTreeMap<Vec<u8>, Option<Vec<u8>>>) -> Result<(), TableError> {

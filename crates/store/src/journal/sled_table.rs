@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use tidegate_platform::StdVfs;
-use tidegate_platform::spawn::said;
+use tidegate_platform::spawn::panic_message;
 
 use super::table::{KeyRange, Order, Pair, Table, TableError};
 use crate::limits::{JOURNAL_CACHE_BYTES, JOURNAL_LOCK_TRIES, JOURNAL_RESERVE_BYTES};
@@ -102,7 +102,7 @@ fn guarded<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, TableError> {
         Ok(Ok(value)) => Ok(value),
         Ok(Err(sled::Error::Io(error))) if is_disk_error(&error) => Err(TableError::Disk(Arc::new(error))),
         Ok(Err(error)) => Err(TableError::Broken(Arc::new(error))),
-        Err(panic) => Err(TableError::Broken(Arc::new(Panicked(said(panic.as_ref()).to_owned())))),
+        Err(panic) => Err(TableError::Broken(Arc::new(Panicked(panic_message(panic.as_ref()).to_owned())))),
     }
 }
 

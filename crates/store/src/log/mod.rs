@@ -228,8 +228,7 @@ impl Log {
     }
 
     /// Wakes the driver. Otherwise a queued committed index waits for the next operation and is lost in a crash.
-    // RENAME: flush_queued
-    pub fn write_waiting(&self) {
+    pub fn flush_queued(&self) {
         if self.shared().has_queued() {
             self.shared().wake();
         }

@@ -83,8 +83,7 @@ impl PieceStore {
     }
 
     /// Recreates subdirectories that were deleted while the store was open.
-    // RENAME: recreate_directories
-    pub fn recreate_folders(&self) -> Result<(), Fault> {
+    pub fn recreate_directories(&self) -> Result<(), Fault> {
         for path in SUBDIRECTORIES.map(|name| self.directory.join(name)) {
             if !self.files.exists(&path)? {
                 self.files.ensure_dir(&path)?;
@@ -123,7 +122,7 @@ impl PieceStore {
         if self.len(piece)? == Some(bytes.len() as u64) {
             return Ok(());
         }
-        self.recreate_folders()?;
+        self.recreate_directories()?;
         let directory = path.parent().expect("a piece lies in a folder");
         if !self.files.exists(directory)? {
             self.files.ensure_dir(directory)?;

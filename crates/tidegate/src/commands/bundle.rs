@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use sha2::Digest as _;
 use tidegate_client::{Client, Consistency, Run};
 use tidegate_manifest::print::Value;
 use tidegate_model::{
@@ -146,7 +145,7 @@ async fn verify(client: &Client, bundle: &Stored) -> Outcome {
 
 /// The hosted artifact with this name, or else the only full file.
 fn select_artifact<'b>(bundle: &'b Stored, name: Option<&str>) -> Outcome<&'b Artifact> {
-    let wanted = bundle.artifacts.iter().filter(|artifact| artifact.is_kept());
+    let wanted = bundle.artifacts.iter().filter(|artifact| artifact.is_hosted());
     let hosted: Vec<&Artifact> = wanted.filter(|artifact| name.is_some() || artifact.base_sha256.is_none()).collect();
     let names = || hosted.iter().map(|artifact| artifact.name.as_str()).collect::<Vec<_>>().join(", ");
     match (name, hosted.as_slice()) {

@@ -68,7 +68,7 @@ async fn installed(client: &Client, product: &ProductId) -> Outcome<Vec<Artifact
         let Ok(release) = ReleaseId::new(&count.release) else { continue };
         let Some(release) = lookup::find::<Release>(client, &ObjectRef::Release(release)).await? else { continue };
         let Some(bundle) = lookup::find(client, &ObjectRef::Bundle(release.body.bundle.clone())).await? else { continue };
-        let hosted: Vec<&Artifact> = full_files(&bundle.body).filter(|artifact| artifact.is_kept()).collect();
+        let hosted: Vec<&Artifact> = full_files(&bundle.body).filter(|artifact| artifact.is_hosted()).collect();
         if let [only] = hosted[..]
             && files.iter().all(|file| file.sha256 != only.sha256)
         {

@@ -143,10 +143,10 @@ fn of_this_machine(path: &Path) -> Vec<Finding> {
         Ok(loaded) => loaded,
         Err(error) => return vec![invalid(error)],
     };
-    let problems = tidegate_server::problems(&config, &merged, &Platform::system());
+    let problems = tidegate_server::check_files(&config, &merged, &Platform::system());
     let mut findings =
         if problems.is_empty() { vec![Finding::ok(&about, "valid")] } else { vec![invalid(SettingsError::Problems(problems))] };
-    findings.extend(access::room(&config.data_dir).ok().map(|room| {
+    findings.extend(access::disk_space(&config.data_dir).ok().map(|room| {
         let found = format!("{} MiB free for {}", room.free >> 20, config.data_dir.display());
         if room.free < FREE_BYTES_MIN {
             Finding::warning("disk", found, "tidegate explain disk-full")

@@ -64,7 +64,7 @@ fn config(global: &Global, arguments: &cli::edge::Edge, upstreams: &Options) -> 
         tls_admin: files(&arguments.tls_admin_cert, &arguments.tls_admin_key, &arguments.tls_admin_client_ca),
         tls_status: files(&arguments.tls_status_cert, &arguments.tls_status_key, &None),
         is_insecure: arguments.insecure,
-        speaks_all: arguments.protocols_all,
+        serves_all_protocols: arguments.protocols_all,
         cup_keys: arguments.protocols_cup_keys.clone(),
         payload_bytes: arguments.payload_bytes,
         max_staleness: arguments.max_staleness,

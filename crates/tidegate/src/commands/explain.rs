@@ -136,7 +136,7 @@ fn topic(header: &[&str], cells: &[&'static str]) -> Topic {
     for (title, cell) in header.iter().zip(cells).skip(2) {
         text.push_str(&format!("{}: {}\n", plain(title), plain(cell)));
     }
-    if let Some(way_out) = reason.and_then(|reason| reason.way_out()) {
+    if let Some(way_out) = reason.and_then(|reason| reason.remedy()) {
         text.push_str(&format!("It changes when {way_out}.\n"));
     }
     Topic { name, kind, text }

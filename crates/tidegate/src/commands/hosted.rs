@@ -44,7 +44,7 @@ pub(super) enum Check {
 
 /// The nodes that store a file, and how many must; `None` for an externally hosted file.
 pub(super) async fn nodes(client: &Client, artifact: &Artifact, check: Check) -> Outcome<Option<(Vec<u64>, u32)>> {
-    if !artifact.is_kept() {
+    if !artifact.is_hosted() {
         return Ok(None);
     }
     let request = GetPayloadRequest { sha256: artifact.sha256.clone(), quick: check == Check::Quick };

@@ -39,7 +39,7 @@ pub fn restore(output: Output, arguments: &Restore) -> Outcome {
 pub fn recover(output: Output, arguments: &Recover) -> Outcome {
     let platform = Platform::system();
     if !arguments.i_accept_that_acknowledged_writes_may_be_lost {
-        let (remains, state) = new_epoch::remains(&platform, &arguments.from).map_err(|error| failure(&error))?;
+        let (remains, state) = new_epoch::inspect(&platform, &arguments.from).map_err(|error| failure(&error))?;
         show(output, &remains, &Inventory::of(&state));
         return Err(Failure::Refused(
             "LOSS_NOT_ACCEPTED: nothing was changed; inspect every surviving data directory, choose the one with the highest \
@@ -105,7 +105,7 @@ fn preview(output: Output, path: &Path) -> Outcome {
 }
 
 fn show(output: Output, remains: &StoppedNode, inventory: &Inventory) {
-    let left = &remains.left;
+    let left = &remains.log;
     let value = map([
         ("node", number(remains.node)),
         ("epoch", number(remains.epoch)),
@@ -193,7 +193,7 @@ fn report_precautions(config: &Config, flags: &EpochOptions, cluster: &NewCluste
 fn failure(error: &NewEpochError) -> Failure {
     let code = match error {
         NewEpochError::Backup(_) => "BACKUP_UNREADABLE",
-        NewEpochError::Folder(_) | NewEpochError::NotUnderstood { .. } => "FOLDER_UNREADABLE",
+        NewEpochError::DataDir(_) | NewEpochError::UnsupportedEntry { .. } => "FOLDER_UNREADABLE",
         NewEpochError::NotEmpty { .. } => "FOLDER_NOT_EMPTY",
         NewEpochError::OtherCluster { .. } => "OTHER_CLUSTER",
         NewEpochError::NoPort { .. } => "ADDRESS_WITHOUT_PORT",

@@ -88,7 +88,7 @@ pub fn config(command: &Config) -> Outcome {
     match command {
         Config::Check(settings) => {
             let (config, merged) = settings.load()?;
-            let problems = tidegate_server::problems(&config, &merged, &Platform::system());
+            let problems = tidegate_server::check_files(&config, &merged, &Platform::system());
             if !problems.is_empty() {
                 return Err(SettingsError::Problems(problems).into());
             }

@@ -55,11 +55,11 @@ fn read(arguments: &Simulate) -> Outcome<Run> {
     };
     let fleet = Fleet {
         groups,
-        ask_every: duration("--ask-every", &arguments.ask_every)?,
+        check_interval: duration("--ask-every", &arguments.ask_every)?,
         install_in: duration("--install-in", &arguments.install_in)?,
         failure,
     };
-    Ok(Run { policy, fleet, unlucky: crate::flags::percent("--unlucky", &arguments.unlucky)?, seed: arguments.seed })
+    Ok(Run { policy, fleet, background_failures: crate::flags::percent("--unlucky", &arguments.unlucky)?, seed: arguments.seed })
 }
 
 /// The manifest's only policy, or the policy of `release`.
@@ -132,7 +132,7 @@ fn report_value(report: &Report) -> Value {
         map([
             ("after", text(point.after.to_string())),
             ("stage", text(&point.stage)),
-            ("let_in", number(point.let_in)),
+            ("let_in", number(point.admitted)),
             ("reached", number(point.reached)),
             ("harmed", number(point.harmed)),
         ])
@@ -142,7 +142,7 @@ fn report_value(report: &Report) -> Value {
         ("ending", text(ending)),
         ("reason", text(reason)),
         ("held", Value::List(held.collect())),
-        ("by_hand", Value::List(report.by_hand.iter().map(text).collect())),
+        ("by_hand", Value::List(report.manual_actions.iter().map(text).collect())),
         ("points", Value::List(report.points.iter().map(point).collect())),
     ])
 }

@@ -178,7 +178,7 @@ async fn tick(client: &Client, behaviour: &Behaviour, devices: &mut [Device]) ->
             continue;
         }
         device.next_check_at = now + behaviour.ask_every;
-        let response = match client.ask_as_device(&device.check_request(behaviour)).await {
+        let response = match client.check_as_device(&device.check_request(behaviour)).await {
             Ok(response) => response,
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),
             Err(_) => continue, // Retried at its next check.

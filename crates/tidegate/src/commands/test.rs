@@ -10,7 +10,7 @@ use anyhow::{Context as _, anyhow};
 use tidegate_manifest::print::Value;
 use tidegate_manifest::{ManifestError, Source, tree};
 use tidegate_planning::plural;
-use tidegate_scenario::{Report, load_beside, run};
+use tidegate_scenario::{Report, load_with_files, run};
 
 use crate::cli::{Output, Test};
 use crate::exit::{Failure, Outcome};
@@ -165,7 +165,7 @@ fn run_file(source: &Source) -> FileResult {
     let began = Instant::now();
     let directory = Path::new(&source.name).parent().unwrap_or(Path::new(""));
     let beside = |name: &str| files::read(&directory.join(name)).map_err(|failure| failure.to_string());
-    let verdict = match load_beside(source, &beside) {
+    let verdict = match load_with_files(source, &beside) {
         Ok(scenario) => Verdict::Ran(run(&scenario)),
         Err(errors) => Verdict::Unreadable(errors),
     };
@@ -198,8 +198,8 @@ fn lines(results: &FileResult, is_verbose: bool) -> Vec<String> {
 
 fn step_lines(step: &tidegate_scenario::StepReport) -> Vec<String> {
     let act = |act: &String| format!("        {act}");
-    let own = format!("  {:>4}  {} {}: {}", step.number, step.at, step.title, step.came);
-    step.acts_before.iter().map(act).chain([own]).chain(step.acts_after.iter().map(act)).collect()
+    let own = format!("  {:>4}  {} {}: {}", step.number, step.at, step.title, step.actual);
+    step.actions_before.iter().map(act).chain([own]).chain(step.actions_after.iter().map(act)).collect()
 }
 
 /// The results for JSON and YAML output.

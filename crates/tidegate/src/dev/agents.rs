@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::Parser;
-use tidegate_agent::agent::{self, Nudge};
+use tidegate_agent::agent::{self, Control};
 use tidegate_client::{Client, Run};
 use tidegate_manifest::Source;
 use tidegate_model::{Artifact, Document, PAYLOADS, Spec};
@@ -27,7 +27,7 @@ const SERVICE: &str = "#!/bin/sh\n# hello VERSION\nwhile kill -0 $PPID 2>/dev/nu
 const BROKEN: &str = "#!/bin/sh\n# hello VERSION\necho 'hello: cannot read /etc/hello.conf' >&2\nexit 1\n";
 
 /// Agents that run in this process.
-pub struct Agents(Vec<(mpsc::Sender<Nudge>, JoinHandle<()>)>);
+pub struct Agents(Vec<(mpsc::Sender<Control>, JoinHandle<()>)>);
 
 /// Parses agent flags, to get their defaults.
 #[derive(Debug, Parser)]
@@ -82,7 +82,7 @@ impl Agents {
     pub async fn stop(self) {
         for (nudge, _) in &self.0 {
             // Fails only if the agent has already exited.
-            nudge.send(Nudge::Stop).await.ok();
+            nudge.send(Control::Stop).await.ok();
         }
         for (_, task) in self.0 {
             drop(task.await);

@@ -1,12 +1,13 @@
 //! The nodes of a development cluster: one child process each, so that one can be killed and started again.
 
 use std::fs::{self, File};
-use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
+use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
+use tidegate_http::{Request, Timeouts, Url};
 use tidegate_platform::{StdVfs, Vfs as _};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -125,19 +126,6 @@ fn write_config(path: &Path, home: &Path, id: u16, count: u16, ports: Ports) -> 
     fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))
 }
 
-/// The status code of `GET path`; `None` on any error.
-pub async fn http_status(address: &str, path: &str) -> Option<u16> {
-    let exchange = async {
-        let mut stream = TcpStream::connect(address).await.ok()?;
-        let request = format!("GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n");
-        stream.write_all(request.as_bytes()).await.ok()?;
-        let mut head = [0; 12];
-        stream.read_exact(&mut head).await.ok()?;
-        std::str::from_utf8(&head[9..12]).ok()?.parse().ok()
-    };
-    timeout(Duration::from_secs(1), exchange).await.ok().flatten()
-}
-
 /// Waits until `path` returns 200 on every node. Fails if a node exits, or on timeout.
 pub async fn wait_for(nodes: &mut [Node], ports: Ports, path: &str, max_wait: Duration) -> anyhow::Result<()> {
     let deadline = Instant::now() + max_wait;
@@ -145,8 +133,12 @@ pub async fn wait_for(nodes: &mut [Node], ports: Ports, path: &str, max_wait: Du
     for node in &mut *nodes {
         node.wait_listening(deadline).await?;
     }
+    let attempt_timeout = Duration::from_secs(1);
+    let client = tidegate_http::Client::new(tidegate_http::Config::new(attempt_timeout), &tidegate_platform::Platform::system())?;
     for node in nodes {
-        while http_status(&ports.device(node.id), path).await != Some(200) {
+        let url: Url = format!("http://{}{path}", ports.device(node.id)).parse()?;
+        let request = || Request::new(http::Method::GET, url.clone(), Timeouts::total(attempt_timeout));
+        while !client.send(request()).await.is_ok_and(|response| response.status() == 200) {
             if let Some(status) = node.exit_status() {
                 bail!(node.exit_message(status));
             }

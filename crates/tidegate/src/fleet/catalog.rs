@@ -107,5 +107,5 @@ fn normalize(text: &str) -> String {
     if text.is_ascii() {
         return text.trim_end_matches('.').to_ascii_lowercase();
     }
-    tidegate_manifest::text::plain_letters(text).trim_end_matches('.').to_lowercase()
+    tidegate_manifest::text::normalize_nfkc(text).trim_end_matches('.').to_lowercase()
 }

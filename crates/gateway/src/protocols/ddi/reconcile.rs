@@ -2,14 +2,14 @@
 //! installation may have begun.
 
 use tidegate_check::{CheckRequest, Mode, Query, RequiredReleases, Verdict};
-use tidegate_dialects::ddi::action::{self, Wanted};
+use tidegate_dialects::ddi::action::{self, CurrentOffer};
 use tidegate_dialects::ddi::{self, DdiDevice, Deployment};
 use tidegate_dialects::select_artifact;
 use tidegate_eligibility::Reason;
 use tidegate_model::{Artifact, Bundle, BundleId, Protocol, ReleaseId};
 
 use super::{ATTEMPTS_MAX, BUSY, Device};
-use crate::device_state::{Memory, Recall};
+use crate::device_state::{DeviceStateView, ReadConsistency};
 use crate::problem::Refusal;
 use crate::snapshot_view::SnapshotView;
 
@@ -38,26 +38,27 @@ impl Device<'_, '_> {
     /// Decides, and stores the device's new state with compare-and-set.
     pub(super) async fn reconcile(&self, trigger: Trigger) -> Result<Reconciled, Refusal> {
         // A fetch must see the action and the `configData` that another node has just stored.
-        let mut consistency = if trigger == Trigger::Poll { Recall::Recent } else { Recall::Exact };
+        let mut consistency = if trigger == Trigger::Poll { ReadConsistency::Recent } else { ReadConsistency::Linearizable };
         for _ in 0..ATTEMPTS_MAX {
             let (revision, before, state) = match self.load(consistency).await {
                 // The quick read times out on a node that is merely busy, and SWUpdate drops its outcome after a poll with no link.
                 Err(_)
-                    if consistency == Recall::Recent && self.handler.checks.snapshot_info().is_some_and(|info| info.is_ready) =>
+                    if consistency == ReadConsistency::Recent
+                        && self.handler.checks.snapshot_info().is_some_and(|info| info.is_ready) =>
                 {
-                    consistency = Recall::Exact;
+                    consistency = ReadConsistency::Linearizable;
                     continue;
                 }
                 read => read?,
             };
             // An open action may just have ended on another node.
-            if consistency == Recall::Exact || action::open(&before).is_none() {
+            if consistency == ReadConsistency::Linearizable || action::open(&before).is_none() {
                 let after = self.handler.with_snapshot(self.http, |view| self.decide(view, &*state, &before, trigger)).await??;
                 if after.device == before || self.write(revision, &after.device).await? {
                     return Ok(after);
                 }
             }
-            consistency = Recall::Exact;
+            consistency = ReadConsistency::Linearizable;
         }
         Err(BUSY)
     }
@@ -65,7 +66,7 @@ impl Device<'_, '_> {
     fn decide(
         &self,
         view: &SnapshotView<'_>,
-        state: &dyn Memory,
+        state: &dyn DeviceStateView,
         before: &DdiDevice,
         trigger: Trigger,
     ) -> Result<Reconciled, Refusal> {
@@ -82,7 +83,7 @@ impl Device<'_, '_> {
         }
 
         let product = &catalog.products().get(&self.product).ok_or(Refusal::UnknownProduct)?.body;
-        let runs = state.runs(&self.product, &self.key);
+        let runs = state.running_release(&self.product, &self.key);
         let request = ddi::check_request(catalog, product, self.key.as_str(), before, runs.as_ref().map(ReleaseId::as_str))?;
         let query = Query::UpdateFromAnyVersion {
             required: RequiredReleases::Install,
@@ -110,7 +111,7 @@ impl Device<'_, '_> {
             if needs_consent { view.decide(&CheckRequest { mode: Mode::Interactive, ..request }, query) } else { verdict };
         let offer = verdict.offer.filter(|offer| is_installable(offer.artifacts()));
         let has_failed = |bundle| BundleId::new(bundle).is_ok_and(|bundle| state.has_failed(&self.product, &self.key, &bundle));
-        let wanted = offer.as_ref().map(|offer| Wanted {
+        let wanted = offer.as_ref().map(|offer| CurrentOffer {
             offer,
             needs_consent,
             // Attempts are not tracked for overrides, so their failures are never cleared.

@@ -16,13 +16,13 @@ fn a_full_disk_blocks_appends_but_not_reads() {
     let disk = FlakyDisk::default();
     let journal = disk.journal();
     append(&journal, 1).unwrap();
-    disk.becomes(DiskMode::HasNoRoom);
+    disk.set_mode(DiskMode::Full);
     assert!(is_unusable(append(&journal, 2)));
     assert_eq!((journal.applied_to(), journal.has_failed()), (Some(1), false));
     assert_eq!(indexes(&journal, &all_audit()), [1]);
-    disk.becomes(DiskMode::Works);
+    disk.set_mode(DiskMode::Works);
     append(&journal, 2).unwrap();
-    assert_eq!((indexes(&journal, &all_audit()), disk.asides()), (vec![1, 2], 0));
+    assert_eq!((indexes(&journal, &all_audit()), disk.quarantined()), (vec![1, 2], 0));
 }
 
 #[test]
@@ -32,14 +32,14 @@ fn a_reopened_journal_resumes_from_the_last_flush() {
     append(&journal, 1).unwrap();
     journal.flush().unwrap();
     append(&journal, 2).unwrap();
-    disk.becomes(DiskMode::Refuses);
+    disk.set_mode(DiskMode::Refuses);
     assert!(is_unusable(append(&journal, 3)));
     assert!(is_unusable(journal.reopen()), "the disk is still full");
     assert_eq!(indexes(&journal, &all_audit()), [1, 2], "what was there is still read");
-    disk.becomes(DiskMode::Works);
+    disk.set_mode(DiskMode::Works);
     assert!(is_unusable(append(&journal, 3)), "no row may be skipped");
     journal.reopen().unwrap();
-    assert_eq!((journal.applied_to(), journal.needs_rebuild(), disk.asides()), (Some(1), false, 0));
+    assert_eq!((journal.applied_to(), journal.needs_rebuild(), disk.quarantined()), (Some(1), false, 0));
     (2..=3).for_each(|index| append(&journal, index).unwrap());
     assert_eq!(indexes(&journal, &all_audit()), [1, 2, 3]);
 }
@@ -50,11 +50,11 @@ fn a_transient_read_error_is_not_corruption() {
     let journal = disk.journal();
     append(&journal, 1).unwrap();
     journal.flush().unwrap();
-    disk.becomes(DiskMode::IsUnreadable);
+    disk.set_mode(DiskMode::IsUnreadable);
     assert!(journal.scan(&all_audit()).is_err());
-    disk.becomes(DiskMode::Works);
+    disk.set_mode(DiskMode::Works);
     journal.reopen().unwrap();
-    assert_eq!((indexes(&journal, &all_audit()), disk.asides()), (vec![1], 0));
+    assert_eq!((indexes(&journal, &all_audit()), disk.quarantined()), (vec![1], 0));
 }
 
 #[test]
@@ -63,19 +63,19 @@ fn a_corrupt_journal_is_quarantined_until_its_replacement_catches_up() {
     let journal = disk.journal();
     (1..=3).for_each(|index| append(&journal, index).unwrap());
     journal.flush().unwrap();
-    disk.becomes(DiskMode::IsUnreadable);
+    disk.set_mode(DiskMode::IsUnreadable);
     assert!(journal.scan(&all_audit()).is_err());
     journal.reopen().unwrap();
-    assert_eq!((journal.applied_to(), journal.needs_rebuild(), disk.asides()), (None, true, 1));
+    assert_eq!((journal.applied_to(), journal.needs_rebuild(), disk.quarantined()), (None, true, 1));
     append(&journal, 3).unwrap();
     journal.rebuilt().unwrap();
     journal.flush().unwrap();
-    assert_eq!(disk.asides(), 1, "two records are missing");
+    assert_eq!(disk.quarantined(), 1, "two records are missing");
     drop(journal);
     let journal = disk.journal();
     (4..=5).for_each(|index| append(&journal, index).unwrap());
     journal.flush().unwrap();
-    assert_eq!(disk.asides(), 0, "as many records, up to the same entry and beyond");
+    assert_eq!(disk.quarantined(), 0, "as many records, up to the same entry and beyond");
     assert!(!journal.needs_rebuild());
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow};
 use tidegate_model::Timestamp;
 use tidegate_platform::{Platform, causes};
-use tidegate_server::backup::{self, BackupReader, ContentId, FILES_FOLDER, PieceStore, RequiredFile};
+use tidegate_server::backup::{self, BackupReader, ContentId, FILES_DIR, PieceStore, RequiredFile};
 
 use super::local;
 use crate::exit::{Failure, Outcome};
@@ -79,7 +79,7 @@ pub fn prune(directory: &Path, taken: &Path, keep: usize, locked: Option<&Locked
     match referenced_files(&files::entries(directory)?).and_then(|kept| Ok(store.retain(&kept)?)) {
         Ok(0) => {}
         Ok(count) => note(format!("files that no backup needs any more: {count} removed")),
-        Err(error) => note(format!("warning: {FILES_FOLDER} was not pruned: {}", causes(&error))),
+        Err(error) => note(format!("warning: {FILES_DIR} was not pruned: {}", causes(&error))),
     }
     Ok(())
 }

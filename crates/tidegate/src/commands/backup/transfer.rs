@@ -9,8 +9,8 @@ use tidegate_client::Client;
 use tidegate_client::admin::v1 as admin;
 use tidegate_model::{Bundle, ObjectKind};
 use tidegate_platform::Platform;
-use tidegate_server::backup::{self, ContentId, FILES_FOLDER, PieceList, PieceStore, RequiredFile};
-use tidegate_server::new_epoch::PAYLOADS_FOLDER;
+use tidegate_server::backup::{self, ContentId, FILES_DIR, PieceList, PieceStore, RequiredFile};
+use tidegate_server::new_epoch::PAYLOADS_DIR;
 
 use super::{incomplete, local};
 use crate::commands::hosted::fetch_piece;
@@ -110,7 +110,7 @@ pub async fn restore_files(client: &Client, from: &Path) -> Outcome {
     let candidates = if from.is_file() {
         vec![backup::files_of(from)]
     } else {
-        vec![from.join(FILES_FOLDER), from.join(PAYLOADS_FOLDER), from.to_owned()]
+        vec![from.join(FILES_DIR), from.join(PAYLOADS_DIR), from.to_owned()]
     };
     let directory = candidates.iter().find(|directory| directory.join("lists").is_dir()).ok_or_else(|| {
         Failure::usage(format!("{} contains no readable files: specify a --files backup or a data directory", from.display()))

@@ -34,7 +34,7 @@ fn case(out: &mut String, result: &FileResult) {
         format!("<testcase name=\"{name}\" classname=\"{file}\" file=\"{file}\" time=\"{:.3}\"", result.elapsed.as_secs_f64());
     let problem = match &result.verdict {
         Verdict::Ran(report) => report.failure.as_ref().map(|failure| {
-            let message = format!("step {}: expected {}, got {}", failure.step, failure.expected, failure.came);
+            let message = format!("step {}: expected {}, got {}", failure.step, failure.expected, failure.actual);
             ("failure", message, failure.to_string())
         }),
         Verdict::Unreadable(errors) => {

@@ -13,7 +13,7 @@ pub use state::{FrozenState, role_out, settings_out};
 
 use bytes::Bytes;
 use prost::Message;
-use tidegate_model::{Command, Document, Entry, Object, ObjectRef, Operation};
+use tidegate_model::{Command, Document, Entry, ObjectRef, Operation};
 use tidegate_proto::peer::v1::{Answer, Question, Refused, answer, question};
 use tidegate_proto::types::v1 as types;
 use tidegate_proto::{EntryError, LogEntry, Malformed};

@@ -4,6 +4,7 @@
 //! because that rules out a downgrade.
 
 use tidegate_consensus::Status;
+use tidegate_machine::State;
 use tidegate_machine::settings::CONTROLLER;
 use tidegate_model::{Command, Principal, SettingsChange};
 use tokio::time::Instant;
@@ -15,7 +16,7 @@ use crate::write::Write;
 impl Replica {
     /// Runs on the leader before each write. After the first write it costs one load of the state.
     pub(crate) async fn set_initial_version(&self, deadline: Instant) {
-        let is_new = || self.published().is_ok_and(|published| published.state.audit().count == 0);
+        let is_new = || self.published().is_ok_and(|published| is_unwritten(&published.state));
         if !is_new() {
             return;
         }
@@ -36,20 +37,36 @@ impl Replica {
             }
         };
         if version > 1 {
-            let change = SettingsChange { cluster_version: Some(version), ..SettingsChange::default() };
-            let write = Write {
-                principal: Principal::new(CONTROLLER).expect("the reserved name is an id"),
-                auth_epoch: 0,
-                request_id: self.generate_request_id(),
-                command: Command::Settings(change),
-            };
-            match self.propose_now(&write, deadline).await {
+            match self.propose_now(&self.raise_to(version), deadline).await {
                 Ok(_) => tracing::info!(version, "initial cluster version set"),
                 // The next leader tries again.
                 Err(_) => tracing::warn!(version, "cannot set the initial cluster version"),
             }
         }
     }
+
+    /// Raises a copy of a new cluster's state as the first write would, so that a dry run can be the first command.
+    pub(crate) fn assume_initial_version(&self, state: &mut State) {
+        if is_unwritten(state) {
+            let own = self.config.command_versions.supported();
+            let entry = self.entry(self.raise_to(common_version(&self.consensus.status(), own).unwrap_or(own)));
+            tidegate_machine::apply(state, state.applied_index() + 1, &entry);
+        }
+    }
+
+    fn raise_to(&self, version: u32) -> Write {
+        let change = SettingsChange { cluster_version: Some(version), ..SettingsChange::default() };
+        Write {
+            principal: Principal::new(CONTROLLER).expect("the reserved name is an id"),
+            auth_epoch: 0,
+            request_id: self.generate_request_id(),
+            command: Command::Settings(change),
+        }
+    }
+}
+
+fn is_unwritten(state: &State) -> bool {
+    state.audit().count == 0
 }
 
 /// The newest version that all members support; `None` until all have reported theirs.

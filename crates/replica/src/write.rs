@@ -66,7 +66,10 @@ impl Replica {
     /// Returns what [`write`](Self::write) would return now, without changing anything.
     pub async fn dry_run(&self, write: Write) -> Result<types::Outcome> {
         check_windows(&write.command)?;
-        let published = self.read_linearizable().await?;
+        self.read_linearizable().await?;
+        let mut published = self.published_with_requests().await?;
+        let config_version = published.state.config_version();
+        self.assume_initial_version(&mut published.state);
         self.config.command_versions.check(&write.command, &published, || self.consensus.status())?;
         let mut entry = self.entry(self.authored(write));
         encode(&entry)?;
@@ -75,8 +78,7 @@ impl Replica {
         if let Some(rejection) = selectors::rejection(self, &entry).await? {
             return Err(RequestError::Rejected(Box::new(rejection)));
         }
-        let mut state = self.published_with_requests().await?.state;
-        let config_version = state.config_version();
+        let mut state = published.state;
         let index = state.applied_index() + 1;
         let applied = tidegate_machine::apply(&mut state, index, &entry);
         let mut outcome = outcome(codec::result_out(&applied.result))?;
@@ -91,7 +93,7 @@ impl Replica {
     }
 
     /// Stamps the write with the current time and a random seed.
-    fn entry(&self, write: Write) -> Entry {
+    pub(crate) fn entry(&self, write: Write) -> Entry {
         let Write { principal, auth_epoch, request_id, command } = write;
         let mut seed = Seed([0; 32]);
         self.platform.random.fill(&mut seed.0);

@@ -176,7 +176,7 @@ const MISTAKES: [(&str, &str); 14] = [
         "tidegate cluster backup backups/none/a.backup",
         "opening backups/none/a.backup.part failed: No such file or directory (os error 2)",
     ),
-    ("touch b; tidegate cluster backup b", "b exists already"),
+    ("touch b; tidegate cluster backup b", "b already exists"),
     ("tidegate cluster restore --backup ca.pem --config node-1.toml", "BACKUP_UNREADABLE: ca.pem is damaged[..]"),
     ("tidegate config check --config node.toml", "node.toml:4:[..]"),
 ];

@@ -25,7 +25,7 @@ async fn raised_too_early(cluster: &Cluster) -> String {
     let began = Instant::now();
     loop {
         let error = refused(cluster, RAISE, "MEMBER_TOO_OLD").await;
-        if !error.contains("is not known") || began.elapsed() > TIMEOUT {
+        if !error.contains("has not reported") || began.elapsed() > TIMEOUT {
             return error;
         }
     }
@@ -50,7 +50,7 @@ async fn a_rolling_upgrade_costs_no_check_and_a_newer_command_waits_for_everybod
     for node in 0..3 {
         refused(&cluster, DELETE, "CLUSTER_TOO_OLD").await;
         let error = raised_too_early(&cluster).await;
-        assert!(error.contains("is 1"), "{error}");
+        assert!(error.contains("supports only version 1"), "{error}");
         exchange(&mut cluster, node, Build::Later).await;
     }
     // A learner counts as well.
@@ -59,7 +59,7 @@ async fn a_rolling_upgrade_costs_no_check_and_a_newer_command_waits_for_everybod
     cluster.run(&["cluster", "add-learner", &peer]).await;
     cluster.wait_ready().await;
     let error = raised_too_early(&cluster).await;
-    assert!(error.contains("node 4 is 1"), "{error}");
+    assert!(error.contains("node 4 supports only version 1"), "{error}");
     refused(&cluster, DELETE, "CLUSTER_TOO_OLD").await;
     exchange(&mut cluster, learner, Build::Later).await;
 

@@ -142,7 +142,7 @@ fn as_data(counts: &CountVersionsResponse) -> Value {
 /// A bar per current count and, with `since`, a sparkline per release.
 fn chart(counts: &CountVersionsResponse, by: Option<&str>, since: Option<Timestamp>) -> Vec<String> {
     let total: u64 = counts.now.iter().map(|count| count.devices).sum();
-    let name = |release: &str| if release.is_empty() { "(unknown)".to_owned() } else { release.to_owned() };
+    let name = |release: &str| if release.is_empty() { "(not told)".to_owned() } else { release.to_owned() };
     let label = |count: &VersionCount| match by {
         Some(by) if count.value.is_empty() => format!("{}  no {by}", name(&count.release)),
         Some(by) => format!("{}  {by}={}", name(&count.release), count.value),
@@ -227,7 +227,7 @@ mod tests {
         };
         let since = Timestamp::from_millis(0);
         let expected = format!(
-            "(unknown)          10  25.0 %  {}\nr2                 30  75.0 %  {}\n40 devices\n\nsince {since}\n(unknown)          10          {}{}\nr2                 30          {}{}\n",
+            "(not told)         10  25.0 %  {}\nr2                 30  75.0 %  {}\n40 devices\n\nsince {since}\n(not told)         10          {}{}\nr2                 30          {}{}\n",
             "█".repeat(10),
             "█".repeat(30),
             "█".repeat(19),

@@ -291,7 +291,7 @@ mod tests {
             ("group\nx\n", "fleet:2: group: \"x\" must be a non-negative integer"),
             ("group\n9\n", "fleet:2: group"),
             ("device,version\nd1,1.0.0\nd2,01.02.2024\n", "fleet:3: version: \"01.02.2024\" is a date"),
-            ("{\"device\":\"d1\"}\n{\"device\":\n", "fleet:2: body is no JSON object"),
+            ("{\"device\":\"d1\"}\n{\"device\":\n", "fleet:2: body is not a JSON object"),
             ("[{\"device\":\"d1\"}]", "fleet:1: must be CSV with a header, or a check request in JSON on each line"),
             ("PK\u{3}\u{4}xl/workbook.xml", "fleet: is an Excel workbook (.xlsx): save the sheet as \"CSV UTF-8\""),
         ] {

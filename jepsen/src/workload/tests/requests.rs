@@ -76,7 +76,7 @@ fn a_request_that_is_answered_otherwise_is_found() {
 
 #[test]
 fn a_request_that_is_judged_anew_is_found() {
-    JUDGE.finds("judged anew", |dids, dice| {
+    JUDGE.finds("evaluated again", |dids, dice| {
         repeated(dids, dice)?.ending = Ending::Fail("CONFLICT: it exists".to_owned());
         Some(())
     });

@@ -73,7 +73,7 @@ fn watches_that_break_off_and_go_on_are_fine() {
 
 #[test]
 fn a_change_that_one_did_not_hear_is_found() {
-    JUDGE.finds("w0-0 did not hear what happened", |dids, dice| {
+    JUDGE.finds("w0-0 missed the change", |dids, dice| {
         let place = any(heard(dids), dice)?;
         dids.remove(place);
         Some(())
@@ -82,7 +82,7 @@ fn a_change_that_one_did_not_hear_is_found() {
 
 #[test]
 fn an_acknowledged_change_that_nobody_heard_is_found() {
-    JUDGE.finds("did not hear what happened", |dids, dice| {
+    JUDGE.finds("missed the change", |dids, dice| {
         let is_acknowledged = |place: &usize| dids[*place].version.is_some_and(|version| version % 4 == 0);
         let version = dids[any(heard(dids).into_iter().filter(is_acknowledged), dice)?].version;
         dids.retain(|did| did.f != "changes" || did.version != version);

@@ -8,7 +8,7 @@ use std::thread;
 use serde_json::Value;
 
 /// Seeds run on every `cargo test`. A seed that ever failed is added here.
-const SEEDS: [u64; 4] = [1, 2, 3, 43];
+const SEEDS: [u64; 5] = [1, 2, 3, 43, 54];
 
 fn run(seed: u64, more: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));

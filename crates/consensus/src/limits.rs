@@ -140,3 +140,5 @@ pub const SNAPSHOT_INSTALL_TIMEOUT: Duration = Duration::from_secs(3_600);
 
 /// Timeout of the leadership transfer at shutdown. Then the others hold an election.
 pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(2);
+/// Consecutive empty appends to a follower that lacks entries. Then its replication stream is restarted.
+pub const STUCK_APPENDS_MAX: usize = 8;

@@ -14,3 +14,4 @@ pub(crate) mod network;
 pub(crate) mod peers;
 pub(crate) mod route;
 pub(crate) mod server;
+mod stuck_stream;

@@ -35,7 +35,8 @@ pub(crate) struct Dispatch {
 impl Dispatch {
     pub(crate) async fn respond(self: Arc<Self>, request: Request<Body>) -> Response<Body> {
         let route = self.table.get(request.uri().path()).copied();
-        let refuse = |error| if let Some(Route::Http(_)) = route { problem(&error) } else { to_status(error).into_http() };
+        let is_http = route.map_or_else(|| !is_grpc(&request), |route| matches!(route, Route::Http(_)));
+        let refuse = |error| if is_http { problem(&error) } else { to_status(error).into_http() };
         let Ok(_slot) = self.slots.try_acquire() else {
             self.metrics.count_refused("BUSY");
             return refuse(RequestError::Busy);
@@ -62,7 +63,8 @@ impl Dispatch {
                 Ok(self.service(request).await)
             }
             // Newer clients detect an older server by this status.
-            None => caller.map(|_| Status::unimplemented("").into_http()),
+            None if is_grpc(&request) => caller.map(|_| Status::unimplemented("").into_http()),
+            None => caller.and(Err(RequestError::NotFound(format!("path {}", request.uri().path()), None))),
         }
     }
 
@@ -92,4 +94,8 @@ impl Dispatch {
             response = call => Ok(end_stream_when(response, async { to_status(revoked.await) })),
         }
     }
+}
+
+fn is_grpc(request: &Request<Body>) -> bool {
+    request.headers().get(http::header::CONTENT_TYPE).is_some_and(|media| media.as_bytes().starts_with(b"application/grpc"))
 }

@@ -211,7 +211,10 @@ impl RunArguments {
         // Parsed here because clap would print an invalid value, including its password.
         let parse = |text: &String| text.parse::<Url>().ok().filter(|_| !text.contains('?'));
         let Some(upstreams) = self.upstream.iter().map(parse).collect() else {
-            return usage("each --upstream must be a URL without a query, such as http://127.0.0.1:7401".to_owned());
+            return usage(
+                "each --upstream must be a URL such as http://127.0.0.1:7401, with no query and a percent-encoded password"
+                    .to_owned(),
+            );
         };
         if let Some(entry) = &self.entry
             && !entry.components().all(|part| matches!(part, std::path::Component::Normal(_) | std::path::Component::CurDir))

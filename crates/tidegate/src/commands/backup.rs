@@ -104,7 +104,6 @@ fn report(output: Output, path: &Path, header: &BackupHeader, state: &State, mis
         ("taken", "taken_at"),
         ("objects", "objects"),
         ("build", "build"),
-        ("files", "files"),
     ];
     print(output, &value, &columns);
     match missing {

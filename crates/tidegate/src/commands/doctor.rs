@@ -49,7 +49,7 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
     report(global.output, findings);
     match (problems, is_reachable) {
         (0, _) => Ok(()),
-        (_, false) => Err(Failure::Unreachable("UNREACHABLE: no node responded".to_owned())),
+        (_, false) => Err(Failure::Unreachable("UNREACHABLE: no node returned its status".to_owned())),
         (count, true) => Err(Failure::Refused(plural(count, "problem"))),
     }
 }

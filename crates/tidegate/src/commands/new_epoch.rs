@@ -151,7 +151,6 @@ fn report(output: Output, config: &Config, flags: &EpochOptions, cluster: &NewCl
         ("config version before", "config_version_before"),
         ("config version", "config_version"),
         ("objects", "objects"),
-        ("files", "files"),
     ];
     print(output, &value, &columns);
     inventory::lines(&inventory).iter().for_each(note);

@@ -57,7 +57,7 @@ where
     let window = Arc::new(Window { permits: Semaphore::new(APPENDS_IN_FLIGHT_MAX), in_flight: Mutex::default() });
     let open = wire::StreamAppendRequest { message: route.map(Message::Open) };
     let input = super::stuck_stream::until_stuck::<Rt>(input, appended.clone());
-    let mut requests = Box::pin(bounded(coalesce_commits::<Rt, S>(input, urgency, appended), Arc::clone(&window)));
+    let mut requests = Box::pin(bounded(coalesce_commits::<Rt, _>(input, urgency, appended), Arc::clone(&window)));
     // openraft applies its backoff inside `input`, so await the first request before connecting. Otherwise a peer that refuses
     // connections would be retried in a busy loop.
     let Some(first) = requests.next().await else { return Ok(Box::pin(stream::empty())) };

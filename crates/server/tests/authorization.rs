@@ -148,7 +148,7 @@ async fn a_batch_needs_the_role_of_its_commands_even_in_a_dry_run() {
 async fn http_endpoints_accept_exactly_the_methods_of_the_openapi_document() {
     let (_dir, node, clients) = open_node(&[]).await;
     let mistyped = Request::post("/v1/aply").body(Body::empty()).unwrap();
-    assert_eq!(calls.channel.clone().oneshot(mistyped).await.unwrap().status(), 404);
+    assert_eq!(clients.channel.clone().oneshot(mistyped).await.unwrap().status(), 404);
     for (path, item) in openapi_paths() {
         for method in [Method::GET, Method::POST, Method::PUT, Method::PATCH, Method::DELETE] {
             let is_described = item.get(method.as_str().to_lowercase()).is_some();

@@ -3,7 +3,9 @@
 use std::fmt;
 
 use tidegate_machine::{State, SubStatus, sub_status};
-use tidegate_model::{Catalog, CellState, Gate, LATE_TROUBLE, Lack, ReleaseId, RolloutState, Stage, StageState, Timestamp};
+use tidegate_model::{
+    Catalog, CellState, Gate, LATE_TROUBLE, Lack, Principal, ReleaseId, RolloutState, Stage, StageState, Timestamp,
+};
 
 use crate::device_reports::{ClusterReports, DeviceReports as _};
 use crate::due::Round;
@@ -218,6 +220,7 @@ fn waits(round: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &
         progress.verdict.map(|verdict| format!("stage {}: {}{}", stage.name, describe(verdict, counts), until(None, verdict))),
     );
     waits.extend(stage.gate.as_ref().and_then(|gate| test_summary(gate, &counts.all)));
+    waits.extend(stage.gate.as_ref().and_then(|gate| missing_approvals(gate, view)));
     for cell in &progress.cells {
         waits.push(match cell.verdict {
             Some(verdict) => format!("domain {}: {verdict}{}", cell.domain, until(Some(&cell.domain), verdict)),
@@ -225,6 +228,14 @@ fn waits(round: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &
         });
     }
     waits
+}
+
+/// Who has approved the open stage, until it has enough approvals.
+fn missing_approvals(gate: &Gate, view: &RolloutView<'_>) -> Option<String> {
+    let names: Vec<&str> = view.rollout().approvals.iter().map(Principal::as_str).collect();
+    let by = if names.is_empty() { String::new() } else { format!(" ({})", names.join(", ")) };
+    let (given, needed, release) = (names.len(), gate.approvals, &view.release().id);
+    (given < needed as usize).then(|| format!("{given} of {needed} approvals{by}: tidegate rollout approve {release}"))
 }
 
 /// How many more devices the sequential test needs for a decision.

@@ -218,6 +218,7 @@ fn approvals_come_from_different_people_and_belong_to_the_open_stage() {
     runner.act("r1", approve("ann")).act("r1", approve("ann"));
     runner.expect("r1", "Active canary BAKING").at(HOUR).expect("r1", "Active canary AWAITING_APPROVAL");
     assert_eq!(runner.explain("r1").verdict, Some(Verdict::Lacks(tidegate_model::Lack::Approvals)));
+    assert_eq!(runner.explain("r1").waits[1], "1 of 2 approvals (ann): tidegate rollout approve r1");
     runner.act("r1", approve("bob")).expect("r1", "Active all RUNNING");
     assert!(runner.release("r1").rollout.approvals.is_empty());
 }

@@ -175,3 +175,15 @@ async fn device_text_cannot_control_the_terminal() {
     }
     assert_eq!(json_of(&cluster, "events tail").await[0]["code"], TEXT, "programs get the original text");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_history_of_a_device_shows_when_an_undated_event_was_received() {
+    let cluster = start(1).await;
+    let event = json!({"event_id": "e1", "product": "app", "device": "d1", "release": "r1", "kind": "succeeded"});
+    cluster.device(0).report(&json!([event]), TIMEOUT).await.expect("the node responds");
+    let stored = || async { json_of(&cluster, "device history d1").await["events"].get(0).cloned() };
+    let stored = wait::until("the event is archived", TIMEOUT, stored).await;
+    assert_eq!(stored["at"], Value::Null, "programs get only what the device sent");
+    let table = run(&cluster, "device history d1").await;
+    assert!(table.contains(stored["taken_in_at"].as_str().expect("a time")), "{table}");
+}

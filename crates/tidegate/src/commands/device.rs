@@ -174,7 +174,13 @@ async fn history(client: &Client, output: Output, key: &str, product: Option<&st
     let product = names::product(client, product).await?;
     let key = DeviceKey::new(key).map_err(Failure::flag("KEY"))?;
     let filter = EventFilter { product: Some(product.to_string()), device: Some(key.to_string()), ..EventFilter::default() };
-    let page = client.newest_events(&filter, usize::try_from(lines).unwrap_or(usize::MAX)).await?;
+    let mut page = client.newest_events(&filter, usize::try_from(lines).unwrap_or(usize::MAX)).await?;
+    if output == Output::Table {
+        // Most updater protocols send no time.
+        for recorded in &mut page.events {
+            recorded.event.get_or_insert_default().at_ms.get_or_insert(recorded.taken_in_at_ms);
+        }
+    }
     let device = client.known_device(&product, &key, Consistency::Linearizable).await?;
     let runs = Some(device.runs).filter(|runs| !runs.is_empty());
     let values: Vec<Value> = page.events.into_iter().map(crate::event_format::view).collect();

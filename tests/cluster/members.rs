@@ -166,7 +166,7 @@ async fn every_node_tells_the_same_of_the_members() {
             })
             .await;
         }
-        let (exit, _, error) = cluster.try_run(&["cluster", "verify"]).await;
+        let (exit, _, error) = cluster.try_run(&["--timeout", "3", "cluster", "verify"]).await;
         assert_eq!(exit, Some(3), "{error}");
         assert!(error.contains(&format!("NOT_COMPARED: node {id} ")) && !error.contains("DIVERGED"), "{error}");
         if is_killed {
@@ -174,6 +174,8 @@ async fn every_node_tells_the_same_of_the_members() {
         } else {
             cluster.nodes[victim].signal(Signal::CONT);
         }
+        // A single run waits for the returning node.
+        cluster.run(&["--timeout", "60", "cluster", "verify"]).await;
         for node in 0..3 {
             away(&cluster, node, &[]).await;
         }

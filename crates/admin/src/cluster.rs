@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use futures_util::future::join_all;
 use tidegate_check::ceil_ms;
-use tidegate_consensus::{Member, MemberKind, MemberStatus, NotDelivered, Presence, Role, RpcError, Target};
+use tidegate_consensus::{Member, MemberKind, MemberStatus, NotDelivered, Presence, Role, RpcError, RpcRejection, Target};
 use tidegate_model::{Command, Digest, OperationStatus, Principal, SettingsChange, TokenChange};
 use tidegate_platform::access;
 use tidegate_proto::admin::v1 as admin;
@@ -259,6 +259,8 @@ fn describe_failure(error: &RpcError) -> String {
     match error {
         RpcError::Unknown { .. } => "does not respond".to_owned(),
         RpcError::NotDelivered { reason: NotDelivered::Unreachable { .. } } => "cannot be reached".to_owned(),
+        // Any node serves digests, so this refusal means that its services are not running.
+        RpcError::Refused { refused: RpcRejection::NotLeader { .. }, .. } => "is starting or stopping".to_owned(),
         RpcError::NotDelivered { .. } | RpcError::Refused { .. } => error.to_string(),
     }
 }

@@ -399,7 +399,7 @@ pub enum Cluster {
     },
     /// Show webhook receivers and delivery status
     Webhooks,
-    /// Check that all nodes have the same catalog digest
+    /// Check that all nodes have the same catalog digest; waits up to --timeout for starting nodes
     Verify,
     /// Take an online backup of the cluster state, and with --files of the uploaded files
     Backup(Backup),

@@ -1,5 +1,7 @@
 //! `cluster`: membership, status, settings, webhooks and digest verification.
 
+use std::time::Duration;
+
 use tidegate_client::admin::v1 as admin;
 use tidegate_client::admin::v1::WebhookStatus;
 use tidegate_client::{Client, Consistency};
@@ -7,12 +9,16 @@ use tidegate_manifest::print::Value;
 use tidegate_model::SettingsChange;
 use tidegate_planning::diagnosis::{alarms, away_since, diverged_pair};
 use tidegate_proto::storage::v1::ParkedMessage;
+use tokio::time::Instant;
 
 use super::{backup, new_epoch, token};
 use crate::cli::{Cluster, Output};
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, print, print_documents, signed, text};
+use crate::progress;
 use crate::time::instant;
+
+const VERIFY_RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Runs a cluster command.
 pub async fn cluster(client: &Client, output: Output, command: &Cluster) -> Outcome {
@@ -232,8 +238,20 @@ async fn webhooks(client: &Client, output: Output) -> Outcome {
     Ok(())
 }
 
+/// Compares the digests. Waits up to `--timeout` for nodes that are starting or catching up.
 async fn verify(client: &Client, output: Output) -> Outcome {
-    let response = client.cluster_verify().await?;
+    let deadline = Instant::now() + client.options().deadline;
+    let mut throttle = progress::Throttle::new();
+    let response = loop {
+        let response = client.cluster_verify().await?;
+        if response.agree || diverged_pair(&response.nodes).is_some() || Instant::now() >= deadline {
+            break response;
+        }
+        if throttle.is_due() {
+            note(format!("waiting: {}", not_compared(&response.nodes)));
+        }
+        tokio::time::sleep(VERIFY_RETRY_DELAY).await;
+    };
     let nodes = response
         .nodes
         .iter()
@@ -253,21 +271,25 @@ async fn verify(client: &Client, output: Output) -> Outcome {
 
 /// Distinguishes divergence from an incomplete comparison, which is no reason to discard a node's data.
 fn disagreement(nodes: &[admin::NodeDigest]) -> Failure {
-    let (compared, missing): (Vec<_>, Vec<_>) = nodes.iter().partition(|node| !node.digest.is_empty());
     if let Some((one, other)) = diverged_pair(nodes) {
         return Failure::Refused(format!(
             "DIVERGED: nodes {one} and {other} have different digests at the same config version\n  see \
              docs/runbook/divergence-alarm.md"
         ));
     }
-    let missing: Vec<String> = missing.iter().map(|node| format!("node {} {}", node.node, node.error)).collect();
-    let missing = if missing.is_empty() { "nodes are at different config versions".to_owned() } else { missing.join(", ") };
-    let agreed = match compared.len() {
+    let agreed = match nodes.iter().filter(|node| !node.digest.is_empty()).count() {
         0 => "nothing was compared",
         1 => "one node responded",
         _ => "the nodes that responded agree",
     };
-    Failure::Unreachable(format!("NOT_COMPARED: {missing}; {agreed}"))
+    Failure::Unreachable(format!("NOT_COMPARED: {}; {agreed}", not_compared(nodes)))
+}
+
+/// Why a comparison is incomplete.
+fn not_compared(nodes: &[admin::NodeDigest]) -> String {
+    let missing = nodes.iter().filter(|node| node.digest.is_empty());
+    let missing: Vec<String> = missing.map(|node| format!("node {} {}", node.node, node.error)).collect();
+    if missing.is_empty() { "nodes are at different config versions".to_owned() } else { missing.join(", ") }
 }
 
 #[cfg(test)]

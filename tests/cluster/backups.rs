@@ -169,6 +169,9 @@ async fn a_device_updates_after_total_loss(bucket: Option<ObjectStore>) {
     }
     site.fails("--token-file admin.token get product", "UNAUTHENTICATED").await;
     assert!(!site.is_offered("d1").await && !site.is_offered("lab-1").await, "nothing is offered before the review");
+    let diagnosis = site.command("-o json doctor").output().await.expect("the binary starts").stdout;
+    assert!(String::from_utf8_lossy(&diagnosis).contains("tidegate delete hold epoch-2-pump"));
+    site.fails("--token-file admin.token doctor", "error: 1 problem").await;
     site.run("delete hold epoch-2-pump").await;
     site.run("rollout resume pump-2.0.0").await;
 

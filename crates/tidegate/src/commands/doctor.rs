@@ -5,10 +5,11 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use tidegate_client::Client;
 use tidegate_client::admin::v1::Member;
+use tidegate_client::{Client, Consistency};
 use tidegate_manifest::print::Value;
-use tidegate_planning::diagnosis::{Finding, NodeProbe, START_NODES, Severity, of_cluster, of_discards, of_storage};
+use tidegate_model::{Hold, ObjectKind, StoredBody as _};
+use tidegate_planning::diagnosis::{Finding, NodeProbe, START_NODES, Severity, of_cluster, of_discards, of_freeze, of_storage};
 use tidegate_planning::plural;
 use tidegate_platform::{Platform, access};
 use tokio::net::TcpStream;
@@ -37,6 +38,12 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
             findings.extend(of_cluster(&nodes, tokens, time::now()));
             findings.extend(storage(global, &nodes).await);
             findings.extend(status.discarded_reports.iter().map(of_discards));
+            findings.extend(freezes(client).await);
+            true
+        }
+        Err(error) if matches!(error.code(), "UNAUTHENTICATED" | "FORBIDDEN") => {
+            let advice = "set --token-file or TIDEGATE_TOKEN_FILE to a valid token of role read, operate or admin";
+            findings.push(Finding::problem("credentials", error.to_string(), advice));
             true
         }
         Err(error) => {
@@ -88,6 +95,12 @@ async fn storage(global: &Global, nodes: &[NodeProbe]) -> Vec<Finding> {
     }
     findings.extend(of_storage(&statuses));
     findings
+}
+
+/// Reads from one node, so that it works without a quorum. If that fails, the node checks report why.
+async fn freezes(client: &Client) -> Vec<Finding> {
+    let holds = client.list(ObjectKind::Hold, None, Consistency::Local).await.map(|read| read.value).unwrap_or_default();
+    holds.iter().filter_map(Hold::of).filter_map(|hold| of_freeze(&hold.body, time::now())).collect()
 }
 
 /// Probes a member at its advertised addresses.

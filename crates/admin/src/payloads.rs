@@ -1,5 +1,6 @@
 //! Uploads, and the state of hosted files.
 
+use tidegate_model::{Catalog, OperationStatus, missing_files};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_replica::Result;
 
@@ -10,7 +11,12 @@ impl Admin {
     /// Returns the pieces of a file that have to be uploaded.
     pub async fn begin_upload(&self, caller: &Caller, request: admin::BeginUploadRequest) -> Result<admin::BeginUploadResponse> {
         let node = self.authorize(caller, Action::UploadFiles)?;
+        let sha256 = request.list.as_ref().map(|list| hex::encode(&list.sha256)).unwrap_or_default();
         let missing = node.payloads.begin_upload(request.list).await?;
+        let repair = describe_repair(node.replica.snapshots.load().state.catalog(), &sha256, !missing.is_empty());
+        if let Some(action) = repair {
+            node.replica.audit(&caller.principal, &action, OperationStatus::Started).await;
+        }
         Ok(admin::BeginUploadResponse { missing })
     }
 
@@ -54,4 +60,13 @@ impl Admin {
         let action = format!("adopt bucket {}", node.payloads.config.bucket.as_deref().unwrap_or_default());
         if request.dry_run { adopt.await } else { node.replica.audited(&caller.principal, &action, adopt).await }
     }
+}
+
+/// The audit action of an upload that repairs a ready bundle. Other uploads are recorded by the write that adds their file.
+fn describe_repair(catalog: &Catalog, sha256: &str, lacks_pieces: bool) -> Option<String> {
+    catalog.bundles().values().map(|stored| &stored.body).find_map(|bundle| {
+        let file = missing_files::required(bundle).find(|file| file.sha256 == sha256)?;
+        let is_repair = lacks_pieces || missing_files::is_held(catalog, &bundle.id);
+        is_repair.then(|| format!("restore file {} of bundle {}", file.name, bundle.id))
+    })
 }

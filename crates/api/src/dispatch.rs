@@ -1,11 +1,13 @@
 //! The path of every request: concurrency limit, authentication, route.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::sync::Arc;
 use std::time::Instant;
 
+use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
-use http::{HeaderValue, Request, Response};
+use http::{HeaderValue, Request, Response, Version};
 use tidegate_admin::{Action, Admin, Caller};
 use tidegate_distribution::end_stream_when;
 use tidegate_replica::{RequestError, Result};
@@ -17,6 +19,7 @@ use tower::ServiceExt as _;
 
 use crate::grpc::Rpc;
 use crate::http_response::problem;
+use crate::limits::DISCARD_TIMEOUT;
 use crate::metrics::ApiMetrics;
 use crate::routes;
 use crate::routes::Route;
@@ -33,37 +36,49 @@ pub(crate) struct Dispatch {
 }
 
 impl Dispatch {
-    pub(crate) async fn respond(self: Arc<Self>, request: Request<Body>) -> Response<Body> {
+    pub(crate) async fn respond(self: Arc<Self>, mut request: Request<Body>) -> Response<Body> {
         let route = self.table.get(request.uri().path()).copied();
         let is_http = route.map_or_else(|| !is_grpc(&request), |route| matches!(route, Route::Http(_)));
-        let refuse = |error| if is_http { problem(&error) } else { to_status(error).into_http() };
-        let Ok(_slot) = self.slots.try_acquire() else {
-            self.metrics.count_refused("BUSY");
-            return refuse(RequestError::Busy);
-        };
-        let started = Instant::now();
-        let response = self.serve(route, request).await.inspect_err(|error| self.metrics.count_denied(error));
-        response.inspect(|_| self.metrics.seconds.observe(started.elapsed().as_secs_f64())).unwrap_or_else(refuse)
+        match self.admit(route, &mut request).await {
+            Ok(response) => response,
+            Err(error) if is_http => {
+                discard_body(request).await;
+                problem(&error)
+            }
+            Err(error) => to_status(error).into_http(),
+        }
     }
 
-    async fn serve(&self, route: Option<Route>, mut request: Request<Body>) -> Result<Response<Body>> {
+    async fn admit(&self, route: Option<Route>, request: &mut Request<Body>) -> Result<Response<Body>> {
+        let Ok(_slot) = self.slots.try_acquire() else {
+            self.metrics.count_refused("BUSY");
+            return Err(RequestError::Busy);
+        };
+        let started = Instant::now();
+        let response = self.serve(route, request).await.inspect_err(|error| self.metrics.count_denied(error))?;
+        self.metrics.seconds.observe(started.elapsed().as_secs_f64());
+        Ok(response)
+    }
+
+    /// Takes the request only to pass it to a handler.
+    async fn serve(&self, route: Option<Route>, request: &mut Request<Body>) -> Result<Response<Body>> {
         let authorization = request.headers().get(http::header::AUTHORIZATION).cloned();
         let caller = self.admin.authenticate(authorization.as_ref().map(HeaderValue::as_bytes));
         match route {
-            Some(Route::Public) => Ok(self.service(request).await),
-            Some(Route::Operation(rpc)) => Ok(self.operation(rpc, caller?, request).await),
+            Some(Route::Public) => Ok(self.service(take(request)).await),
+            Some(Route::Operation(rpc)) => Ok(self.operation(rpc, caller?, take(request)).await),
             Some(Route::Stream(rpc, action)) => {
-                self.while_permitted(authorization, action, self.operation(rpc, caller?, request)).await
+                self.while_permitted(authorization, action, self.operation(rpc, caller?, take(request))).await
             }
-            Some(Route::ServiceStream(action)) => self.while_permitted(authorization, action, self.service(request)).await,
+            Some(Route::ServiceStream(action)) => self.while_permitted(authorization, action, self.service(take(request))).await,
             Some(Route::Service(action) | Route::Http(action)) => {
                 let caller = caller?;
                 self.admin.permit(&caller, action)?;
                 request.extensions_mut().insert(caller);
-                Ok(self.service(request).await)
+                Ok(self.service(take(request)).await)
             }
             // Newer clients detect an older server by this status.
-            None if is_grpc(&request) => caller.map(|_| Status::unimplemented("").into_http()),
+            None if is_grpc(request) => caller.map(|_| Status::unimplemented("").into_http()),
             None => caller.and(Err(RequestError::NotFound(format!("path {}", request.uri().path()), None))),
         }
     }
@@ -93,6 +108,15 @@ impl Dispatch {
             error = &mut revoked => Err(error),
             response = call => Ok(end_stream_when(response, async { to_status(revoked.await) })),
         }
+    }
+}
+
+/// An HTTP/2 server resets a stream whose body it has not read, and curl then drops the response.
+async fn discard_body(request: Request<Body>) {
+    if request.version() == Version::HTTP_2 {
+        let mut chunks = axum::body::Body::new(request.into_body()).into_data_stream();
+        let discard = async { while let Some(Ok(_)) = chunks.next().await {} };
+        let _is_complete = tokio::time::timeout(DISCARD_TIMEOUT, discard).await.is_ok();
     }
 }
 

@@ -51,13 +51,14 @@ fn parameter<'p>(parameters: &'p [(String, String)], name: &str, known: &[&str])
 
 async fn apply(admin: &Admin, caller: &Caller, parameters: &[(String, String)], request: Request) -> Result<Value> {
     const KNOWN: [&str; 2] = ["dry_run", "request_id"];
+    // Read before any refusal: an unread body resets an HTTP/2 stream.
+    let body = axum::body::to_bytes(request.into_body(), MANIFEST_BYTES_MAX).await;
     let request_id = parameter(parameters, "request_id", &KNOWN)?.unwrap_or_default().to_owned();
     let is_dry_run = match parameter(parameters, "dry_run", &KNOWN)? {
         None | Some("false") => false,
         Some("true" | "") => true,
         Some(other) => return Err(RequestError::field("dry_run", other, "must be true or false")),
     };
-    let body = axum::body::to_bytes(request.into_body(), MANIFEST_BYTES_MAX).await;
     let body =
         body.map_err(|error| RequestError::field("body", "", format!("must have at most {MANIFEST_BYTES_MAX} bytes: {error}")))?;
     let text = text::read(&body).map_err(|error| RequestError::field("body", "", error.to_string()))?;
@@ -128,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_parameter_that_nobody_knows_is_refused() {
+    fn an_unknown_parameter_is_refused() {
         let given = [("dry-run".to_owned(), "true".to_owned())];
         let refused = parameter(&given, "dry_run", &["dry_run", "request_id"]).unwrap_err().to_string();
         assert_eq!(refused, r#"dry-run: "true" is not a parameter; use dry_run, request_id"#);

@@ -1,5 +1,9 @@
 //! Every limit of this crate, with what happens when it is reached.
 
+use std::time::Duration;
+
+/// How long the body of a refused HTTP/2 request is discarded; after that the stream is reset.
+pub const DISCARD_TIMEOUT: Duration = Duration::from_secs(1);
 /// Largest message that the admin listener reads; a larger one is refused.
 pub const ADMIN_MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Largest message of an upload; a larger one is refused.

@@ -1,5 +1,8 @@
 //! Every path of the admin listener, with every role, against a running node.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
 use http::{Method, Request, Response};
 use prost::Message as _;
 use tidegate_proto::types::v1::Role;
@@ -172,5 +175,27 @@ async fn requests_beyond_the_limit_are_refused_and_not_queued() {
         while code(&clients, STATUS, None).await != Code::Ok {}
     };
     tokio::time::timeout(DEADLINE, scenario).await.unwrap();
+    node.shutdown().await;
+}
+
+/// curl drops a response that is followed by a stream reset, so the node must read the body of a refused request.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_refused_http2_request_can_send_its_entire_body() {
+    const CHUNKS: usize = 64;
+    let (_dir, node, clients) = open_node(&[]).await;
+    create_tokens(&clients).await;
+    for (path, token, status) in [("/v1/apply", "read", 403), ("/v1/apply", "wrong", 401), ("/v1/aply", "admin", 404)] {
+        let sent = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&sent);
+        // More than the flow control window.
+        let chunks = (0..CHUNKS).map(move |_| {
+            counter.fetch_add(1, Ordering::Relaxed);
+            Ok::<_, std::io::Error>(vec![b' '; 1 << 16])
+        });
+        let body = Body::new(axum::body::Body::from_stream(futures_util::stream::iter(chunks)));
+        let request = Request::post(path).header("authorization", format!("Bearer {token}")).body(body).unwrap();
+        let response = clients.channel.clone().oneshot(request).await.unwrap();
+        assert_eq!((response.status().as_u16(), sent.load(Ordering::Relaxed)), (status, CHUNKS), "{path} with {token}");
+    }
     node.shutdown().await;
 }

@@ -169,7 +169,7 @@ const MISTAKES: [(&str, &str); 14] = [
     ("tidegate --endpoint http://10.0.0.1:7500 get product", "--endpoint: \"http://10.0.0.1:7500\" must begin with https://[..]"),
     ("tidegate --endpoint https://10.0.0.1:7400 get product", "UNIMPLEMENTED: [..] probably https://10.0.0.1:7500)"),
     ("tidegate --timeout 1 --endpoint https://10.0.0.9:7500 get product", "UNREACHABLE: [..]10.0.0.9:7500[..]"),
-    ("tidegate --timeout 1 --ca node-1.pem get product", "UNREACHABLE: [..]UnknownIssuer[..]"),
+    ("tidegate --timeout 1 --ca node-1.pem get product", "UNREACHABLE: [..]not signed by the configured CA: UnknownIssuer[..]"),
     ("tidegate --ca ops.token get product", "ops.token holds no certificate in PEM"),
     ("tidegate cluster init 10.0.0.1:7600", "ALREADY_INITIALIZED: [..]"),
     (

@@ -79,12 +79,15 @@ fn summary(attempts: &[Attempt]) -> String {
     if last.is_empty() {
         return "the deadline passed before the first attempt".to_owned();
     }
-    if last.values().all(|reason| *reason == CONNECTION_REFUSED) {
-        let addresses: Vec<_> = last.keys().filter_map(|url| url.rsplit("://").next()).collect();
+    let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (endpoint, reason) in last {
+        by_reason.entry(reason).or_default().extend(endpoint.rsplit("://").next());
+    }
+    if let (1, Some(addresses)) = (by_reason.len(), by_reason.get(CONNECTION_REFUSED)) {
         return format!("cannot reach the cluster: {CONNECTION_REFUSED} by {}", addresses.join(", "));
     }
-    let reasons: Vec<_> = last.iter().map(|(endpoint, reason)| format!("{endpoint}: {reason}")).collect();
-    format!("the cluster is unavailable: {}", reasons.join("; "))
+    let reasons: Vec<_> = by_reason.iter().map(|(reason, addresses)| format!("{reason} (at {})", addresses.join(", "))).collect();
+    format!("the request failed: {}", reasons.join("; "))
 }
 
 /// The details of a refused call.
@@ -244,5 +247,23 @@ const fn code_name(code: Code) -> &'static str {
         Code::Unavailable => "UNAVAILABLE",
         Code::DataLoss => "DATA_LOSS",
         Code::Unauthenticated => "UNAUTHENTICATED",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_cause_is_named_once_with_its_endpoints() {
+        let summarize = |attempts: &[(&str, &str)]| {
+            let attempt =
+                |(host, reason): &(&str, &str)| Attempt { endpoint: format!("https://{host}"), reason: (*reason).to_owned() };
+            summary(&attempts.iter().map(attempt).collect::<Vec<_>>())
+        };
+        let refused = [("a:1", "timed out"), ("b:1", CONNECTION_REFUSED), ("a:1", CONNECTION_REFUSED)];
+        assert_eq!(summarize(&refused), "cannot reach the cluster: connection refused by a:1, b:1");
+        let mixed = [("a:1", "bad CA"), ("b:1", CONNECTION_REFUSED), ("c:1", "bad CA")];
+        assert_eq!(summarize(&mixed), "the request failed: bad CA (at a:1, c:1); connection refused (at b:1)");
     }
 }

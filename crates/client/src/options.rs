@@ -57,6 +57,9 @@ impl Endpoint {
     /// # Errors
     /// [`OptionsError::Endpoint`] naming the rule that the text breaks.
     pub fn parse(text: &str) -> Result<Self, OptionsError> {
+        if let Some((_, host)) = text.rsplit_once('@') {
+            return Err(OptionsError::Endpoint { text: format!("...@{host}"), rule: "must have no credentials: use a token" });
+        }
         let refuse = |rule| Err(OptionsError::Endpoint { text: text.to_owned(), rule });
         let (is_tls, rest) = match text.split_once("://") {
             Some((scheme, rest)) if scheme.eq_ignore_ascii_case("http") => (false, rest),
@@ -69,7 +72,7 @@ impl Endpoint {
             return refuse("must have no path");
         }
         let Ok(authority) = rest.parse::<http::uri::Authority>() else { return refuse("must be host:port") };
-        if authority.host().is_empty() || rest.contains('@') {
+        if authority.host().is_empty() {
             return refuse("must be host:port");
         }
         if authority.port_u16().is_none() {
@@ -90,6 +93,12 @@ impl Endpoint {
         // rustls reports a plaintext response this way.
         if self.is_tls && causes.contains("InvalidContentType") {
             return format!("the server does not use TLS: use http://{}", self.authority);
+        }
+        if causes.contains("UnknownIssuer") || causes.contains("BadSignature") {
+            return format!(
+                "the server's certificate is not signed by the configured CA: {}",
+                causes.rsplit(": ").next().unwrap_or(causes)
+            );
         }
         if causes.to_ascii_lowercase().contains(CONNECTION_REFUSED) {
             return CONNECTION_REFUSED.to_owned();
@@ -184,7 +193,7 @@ pub enum OptionsError {
     /// A malformed endpoint.
     #[error("endpoint `{text}` {rule}{}", example(text, rule))]
     Endpoint {
-        /// As given.
+        /// As given, without credentials.
         text: String,
         /// What it must be.
         rule: &'static str,
@@ -224,6 +233,7 @@ mod tests {
             ("https://node-1/", "endpoint `https://node-1/` must name a port, such as https://node-1:7501"),
             ("http://[::1]", "endpoint `http://[::1]` must name a port, such as http://[::1]:7501"),
             ("http://node-1:7501/v1", "endpoint `http://node-1:7501/v1` must have no path"),
+            ("https://me:p@ss/word@node-1:7501", "endpoint `...@node-1:7501` must have no credentials: use a token"),
             ("node-1:75010", "endpoint `node-1:75010` must be host:port"),
         ] {
             assert_eq!(Endpoint::parse(text).unwrap_err().to_string(), expected);

@@ -82,7 +82,7 @@ async fn a_protocol_mismatch_is_no_unknown_outcome() {
         net.foreign_server("a", greeting);
         let error = client(&net, &["a"]).transition(&pause(), &id()).await.unwrap_err();
         assert_eq!(error.code(), "UNREACHABLE", "{error}");
-        assert!(error.to_string().contains("http://a:1: "), "{error}");
+        assert!(error.to_string().ends_with("(at a:1)"), "{error}");
     }
 }
 
@@ -320,7 +320,7 @@ async fn ready_means_every_node() {
     let client = client(&net, &["a", "b"]);
     client.wait_ready(Duration::from_secs(5)).await.unwrap();
     let error = client.wait_ready(Duration::from_millis(50)).await.unwrap_err();
-    assert!(error.to_string().contains("http://b:1: reachable, but not ready"), "{error}");
+    assert!(error.to_string().contains("reachable, but not ready (at b:1)"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]

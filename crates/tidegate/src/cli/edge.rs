@@ -16,7 +16,14 @@ fn path(text: &str) -> Result<PathBuf, String> {
 #[derive(Debug, Args)]
 pub struct Edge {
     /// Admin endpoints to replicate from: any nodes or edges of one cluster
-    #[arg(long, required = true, value_delimiter = ',', env = "TIDEGATE_EDGE_UPSTREAM", value_name = "URL[,URL...]")]
+    #[arg(
+        long,
+        required = true,
+        value_delimiter = ',',
+        env = "TIDEGATE_EDGE_UPSTREAM",
+        hide_env_values = true,
+        value_name = "URL[,URL...]"
+    )]
     pub upstream: Vec<String>,
     /// Products to replicate; defaults to all
     #[arg(long, value_delimiter = ',', env = "TIDEGATE_EDGE_PRODUCT", value_name = "ID[,ID...]")]

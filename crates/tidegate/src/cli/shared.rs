@@ -16,6 +16,7 @@ pub struct Global {
         global = true,
         value_delimiter = ',',
         env = "TIDEGATE_ENDPOINT",
+        hide_env_values = true,
         default_value = "http://127.0.0.1:7501,http://127.0.0.1:7502,http://127.0.0.1:7503",
         value_name = "URL[,URL...]"
     )]

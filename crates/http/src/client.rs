@@ -103,11 +103,12 @@ impl Client {
     pub async fn send(&self, mut request: Request) -> Result<Response, Error> {
         let timeouts = request.timeouts;
         let deadline = timeouts.total.map(|total| Instant::now() + total);
+        let mut followed = 0;
         loop {
             let url = request.url.clone();
             let inner = within(&url, timeouts.headers, deadline, self.send_once(request.clone())).await??;
-            match request.redirect(inner.status(), inner.headers())? {
-                Some(next) => request = next,
+            match request.redirect(inner.status(), inner.headers(), followed)? {
+                Some(next) => (request, followed) = (next, followed + 1),
                 None => return Ok(Response { url, inner, stall: timeouts.stall, deadline }),
             }
         }

@@ -12,7 +12,7 @@ pub struct Error {
 /// The class of an [`Error`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorKind {
-    /// The URL, or the target of a redirect, is invalid.
+    /// The URL is invalid, or a redirect cannot be followed.
     Url,
     /// No connection was established, so the request was not sent.
     Connect,

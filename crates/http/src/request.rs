@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::header::{AUTHORIZATION, LOCATION};
 use http::{HeaderMap, Method, StatusCode};
 
-use crate::error::Error;
+use crate::error::{Error, ErrorKind};
 use crate::url::Url;
 
 /// A request and its limits.
@@ -22,7 +22,7 @@ pub struct Request {
     pub body: Bytes,
     /// Time limits.
     pub timeouts: Timeouts,
-    /// Redirects to follow; the next one is returned as the response. Must be 0 for a signed request.
+    /// Redirects to follow. With 0, a redirect is returned as the response; a signed request needs that.
     pub redirects_max: usize,
     /// Whether the proxy variables are ignored.
     pub is_direct: bool,
@@ -54,17 +54,28 @@ impl Request {
         Self { method, url, headers: HeaderMap::new(), body: Bytes::new(), timeouts, redirects_max: 0, is_direct: false }
     }
 
-    /// The next request, if the response is a redirect that may be followed.
-    pub(crate) fn redirect(mut self, status: StatusCode, headers: &HeaderMap) -> Result<Option<Self>, Error> {
+    /// The next request, if the response is a redirect. `followed` counts the redirects so far.
+    pub(crate) fn redirect(mut self, status: StatusCode, headers: &HeaderMap, followed: usize) -> Result<Option<Self>, Error> {
         let location = headers.get(LOCATION).filter(|_| status.is_redirection() && self.redirects_max > 0);
         let Some(location) = location else { return Ok(None) };
         let url = self.url.join(&String::from_utf8_lossy(location.as_bytes()))?;
         let drops_token = !url.is_same_origin(&self.url) && self.headers.remove(AUTHORIZATION).is_some();
-        let drops_tls = self.url.is_https() && !url.is_https();
-        let keeps_method = matches!(status, StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT);
-        // Downloads are verified by digest, but the response to a POST is trusted. And a report without its token would be
-        // acknowledged and discarded.
-        let is_followed = self.method.is_safe() || keeps_method && !drops_token && !drops_tls;
-        Ok(is_followed.then(|| Self { url, redirects_max: self.redirects_max - 1, ..self }))
+        let cause = if followed >= self.redirects_max {
+            "too many redirects"
+        } else if self.method.is_safe() {
+            // Downloads are verified by digest, but the response to a POST is trusted.
+            return Ok(Some(Self { url, ..self }));
+        } else if !matches!(status, StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT) {
+            "only 307 and 308 preserve the request body"
+        } else if self.url.is_https() && !url.is_https() {
+            "it downgrades HTTPS to HTTP"
+        } else if drops_token {
+            // A report without its token would be acknowledged and discarded.
+            "the token is not sent to another origin"
+        } else {
+            return Ok(Some(Self { url, ..self }));
+        };
+        let (from, to) = (self.url.host_port(), url.origin());
+        Err(Error::new(ErrorKind::Url, format!("{from}: refused a {} redirect to {to}: {cause}", status.as_u16())))
     }
 }

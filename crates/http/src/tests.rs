@@ -120,22 +120,19 @@ fn references_inherit_credentials_within_the_origin_and_never_show_them() {
 
 #[test]
 fn a_post_is_redirected_only_with_its_method_token_and_tls() {
-    for (status, location, has_token, is_followed) in [
-        (307, "/b", true, true),
-        (308, "https://b.test/", false, true),
-        (308, "https://b.test/", true, false),
-        (307, "http://a.test/", false, false),
-        (302, "/b", false, false),
+    for (status, location, has_token, refusal) in [
+        (307, "/b", true, None),
+        (308, "https://b.test/", false, None),
+        (308, "https://b.test/", true, Some("to https://b.test: the token is not sent to another origin")),
+        (307, "http://a.test/", false, Some("to http://a.test: it downgrades HTTPS to HTTP")),
+        (302, "/b", false, Some("to https://a.test: only 307 and 308 preserve the request body")),
     ] {
         let mut request = Request { method: Method::POST, ..get("https://a.test/") };
         request.headers.extend(has_token.then(|| (AUTHORIZATION, "Bearer t".parse().unwrap())));
         let headers = HeaderMap::from_iter([(LOCATION, location.parse().unwrap())]);
-        let next = request.redirect(StatusCode::from_u16(status).unwrap(), &headers).unwrap();
-        assert_eq!(
-            next.map(|next| next.headers.contains_key(AUTHORIZATION)),
-            is_followed.then_some(has_token),
-            "{status} {location}"
-        );
+        let next = request.redirect(StatusCode::from_u16(status).unwrap(), &headers, 0);
+        let next = next.map(|next| next.unwrap().headers.contains_key(AUTHORIZATION)).map_err(|error| error.to_string());
+        assert_eq!(next, refusal.map_or(Ok(has_token), |cause| Err(format!("a.test:443: refused a {status} redirect {cause}"))));
     }
 }
 
@@ -180,10 +177,10 @@ async fn a_redirect_to_another_origin_keeps_the_range_and_drops_credentials() {
 
 #[tokio::test]
 async fn redirects_are_bounded() {
-    for redirects_max in [0, 3] {
+    for (redirects_max, expected) in [(0, Ok(302)), (3, Err(ErrorKind::Url))] {
         let server = Server::redirecting("/again").await;
         let request = Request { redirects_max, ..get(&server.url("http://a.test")) };
-        assert_eq!(fetch(&client(Config::new(LONG), ""), request).await, Ok(302));
+        assert_eq!(fetch(&client(Config::new(LONG), ""), request).await.map_err(|error| error.kind), expected);
         assert_eq!(server.requests().len(), redirects_max + 1);
     }
 }

@@ -13,6 +13,7 @@ use tidegate_model::Span;
 use tidegate_platform::Platform;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
+use tracing::level_filters::LevelFilter;
 
 use crate::agent::{self, Control};
 use crate::commands::UserCommand;
@@ -31,6 +32,9 @@ pub struct Arguments {
     /// Data directory of the agent
     #[arg(long, global = true, env = "TIDEGATE_DIR", default_value = "/var/lib/tidegate-agent", value_name = "DIR")]
     pub dir: PathBuf,
+    /// Log level: off, error, warn, info or debug
+    #[arg(long, global = true, default_value = "info", value_name = "LEVEL")]
+    pub log_level: LevelFilter,
     /// The flags of `run`, when no command is given.
     #[command(flatten)]
     pub run: RunArguments,

@@ -6,7 +6,6 @@ use std::process::ExitCode;
 use clap::{Parser, ValueEnum};
 use tidegate_agent::{Arguments, run};
 use tidegate_platform::causes;
-use tracing::level_filters::LevelFilter;
 
 /// Keep this device up to date: download, verify and install updates, and roll back if they fail
 #[derive(Debug, Parser)]
@@ -17,9 +16,6 @@ struct Cli {
     /// Output format of `status`
     #[arg(short, long, global = true, value_enum, default_value_t = Output::Text)]
     output: Output,
-    /// Log level: off, error, warn, info or debug
-    #[arg(long, global = true, default_value = "info", value_name = "LEVEL")]
-    log_level: LevelFilter,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -33,7 +29,7 @@ enum Output {
 fn main() -> ExitCode {
     let cli = Cli::parse();
     let is_terminal = std::io::IsTerminal::is_terminal(&std::io::stderr());
-    tracing_subscriber::fmt().with_ansi(is_terminal).with_writer(std::io::stderr).with_max_level(cli.log_level).init();
+    tracing_subscriber::fmt().with_ansi(is_terminal).with_writer(std::io::stderr).with_max_level(cli.arguments.log_level).init();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let exited = match runtime {
         Ok(runtime) => runtime.block_on(run(&cli.arguments, cli.output == Output::Json)),
@@ -41,6 +37,6 @@ fn main() -> ExitCode {
     };
     let Err(error) = exited else { return ExitCode::SUCCESS };
     // A failure to write to stderr cannot be reported.
-    let _is_said = writeln!(std::io::stderr(), "error: {}", causes(&error)).is_ok();
+    let _is_written = writeln!(std::io::stderr(), "error: {}", causes(&error)).is_ok();
     ExitCode::from(error.exit_code())
 }

@@ -144,3 +144,10 @@ fn a_development_cluster_that_cannot_listen_ends_and_says_why() {
     assert!(!printed.contains("ready"), "{printed}");
     assert!(stderr.contains(&format!("node 1 stopped with exit status: 1: cannot listen at {address} for admin")), "{stderr}");
 }
+
+#[test]
+fn the_embedded_agent_accepts_a_log_level() {
+    let (code, _, stderr) = run(&["agent", "version", "--log-level", "debug"]);
+    assert_eq!(code, Some(0), "{stderr}");
+    assert!(run(&["agent", "--log-level", "loud"]).2.contains("invalid value 'loud' for '--log-level <LEVEL>'"));
+}

@@ -14,7 +14,7 @@ pub async fn agent(global: &Global, arguments: &Arguments) -> Outcome {
         run.ca = run.ca.take().or_else(|| global.ca.clone());
     }
     if matches!(arguments.command, None | Some(Command::Run(_))) {
-        logging::start("info", LogFormat::Text);
+        logging::start(&arguments.log_level.to_string(), LogFormat::Text);
     }
     tidegate_agent::run(&arguments, global.output == Output::Json).await.map_err(|error| match error {
         Error::Usage(message) => Failure::Usage(message),

@@ -14,11 +14,15 @@ mod pages {
     include!(concat!(env!("OUT_DIR"), "/pages.rs"));
 }
 
-/// Pages with tables of codes.
-const TABLES: [&str; 2] =
-    [include_str!("../../../../docs/reference/reasons.md"), include_str!("../../../../docs/reference/lifecycle.md")];
-/// First column of the tables whose rows explain a code.
-const CODES: [&str; 2] = ["Code", "Sub-status"];
+const LIFECYCLE: &str = include_str!("../../../../docs/reference/lifecycle.md");
+/// Tables whose rows explain codes: the page, the title of the first column, and the kind of topic.
+const TABLES: [(&str, &str, &str); 5] = [
+    (include_str!("../../../../docs/reference/reasons.md"), "Code", "answer"),
+    (LIFECYCLE, "Sub-status", "sub-status"),
+    (LIFECYCLE, "Reason", "rollout reason"),
+    (include_str!("../../../../docs/reference/warnings.md"), "Warning", "warning"),
+    (include_str!("../../../../docs/reference/agent.md"), "Code", "agent code"),
+];
 
 struct Topic {
     name: &'static str,
@@ -40,7 +44,11 @@ pub fn explain(output: Output, query: Option<&str>) -> Outcome {
         return Ok(());
     };
     let wanted = key(query);
-    let found: Vec<&Topic> = topics.iter().filter(|topic| key(topic.name) == wanted).collect();
+    let mut found: Vec<&Topic> = topics.iter().filter(|topic| key(topic.name) == wanted).collect();
+    // The exact spelling tells the runbook page `disk-full` from the agent's code `DISK_FULL`.
+    if found.iter().any(|topic| topic.name == query) {
+        found.retain(|topic| topic.name == query);
+    }
     if found.is_empty() {
         let Some((name, page)) = fields::find(query) else { return Err(unknown(query, &topics)) };
         match output {
@@ -80,7 +88,7 @@ fn has_page(code: &str) -> bool {
 fn topics() -> Vec<Topic> {
     let page = |kind| move |&(name, page): &(&'static str, &'static str)| Topic { name, kind, text: plain(page) };
     let in_tables = TABLES.into_iter().flat_map(rows);
-    pages::ERRORS.iter().map(page("error")).chain(in_tables).chain(pages::RUNBOOK.iter().map(page("runbook"))).collect()
+    pages::ERRORS.iter().map(page("error")).chain(pages::RUNBOOK.iter().map(page("runbook"))).chain(in_tables).collect()
 }
 
 fn row(topic: &Topic) -> Value {
@@ -110,8 +118,8 @@ fn unknown(query: &str, topics: &[Topic]) -> Failure {
     Failure::usage(format!("unknown topic {query:?}; {hint}"))
 }
 
-/// The rows of all tables of codes on a page, each as a topic.
-fn rows(page: &'static str) -> Vec<Topic> {
+/// A topic for each code in the first column of the matching tables.
+fn rows((page, title, kind): (&'static str, &str, &'static str)) -> Vec<Topic> {
     let mut topics = Vec::new();
     let mut header: Option<Vec<&str>> = None;
     for line in page.lines() {
@@ -121,17 +129,17 @@ fn rows(page: &'static str) -> Vec<Topic> {
         };
         match &header {
             None => header = Some(cells),
-            Some(header) if CODES.contains(&header[0]) && !cells[0].starts_with("--") => topics.push(topic(header, &cells)),
+            Some(header) if header[0] == title && !cells[0].starts_with("--") => {
+                topics.extend(cells[0].split(", ").map(|code| topic(code.trim_matches('`'), kind, header, &cells)));
+            }
             Some(_) => {}
         }
     }
     topics
 }
 
-fn topic(header: &[&str], cells: &[&'static str]) -> Topic {
-    let name = cells[0].trim_matches('`');
-    let reason = Reason::parse(name);
-    let kind = if reason.is_some() { "answer" } else { "sub-status" };
+fn topic(name: &'static str, kind: &'static str, header: &[&str], cells: &[&str]) -> Topic {
+    let reason = Reason::parse(name).filter(|_| kind == "answer");
     let mut text = format!("# {name}\n\n{}\n", plain(cells[1]));
     for (title, cell) in header.iter().zip(cells).skip(2) {
         text.push_str(&format!("{}: {}\n", plain(title), plain(cell)));
@@ -170,7 +178,7 @@ fn plain(page: &str) -> String {
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
-    use tidegate_machine::Code;
+    use tidegate_machine::{Code, WarningCode};
 
     use super::*;
 
@@ -179,12 +187,19 @@ mod tests {
     }
 
     #[test]
-    fn every_code_that_is_answered_is_explained() {
+    fn every_code_has_a_topic() {
         for code in Code::ALL {
             assert!(has_page(code.as_str()), "{}", code.as_str());
         }
         for reason in Reason::ALL {
             assert!(find(reason.as_str()).iter().any(|topic| topic.kind == "answer"), "{}", reason.as_str());
+        }
+        let rollout_reasons =
+            ["GATE_FAILED", "NEW_PROBLEM", "LATE_TROUBLE", "MORE_CRASHES", "MORE_SILENT", "EMPTY_STAGE", "SUPERSEDED"];
+        for code in
+            WarningCode::ALL.map(WarningCode::as_str).into_iter().chain(rollout_reasons).chain(["WRONG_DIGEST", "CRASHED"])
+        {
+            assert!(!find(code).is_empty(), "{code}");
         }
     }
 

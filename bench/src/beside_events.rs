@@ -11,7 +11,7 @@ use crate::events::Device;
 use crate::figures::{Times, ms};
 use crate::http1;
 use crate::slices::{Client, Plan, Slice, at_rate, closed_loop_behind, turn};
-use crate::store::Ours;
+use crate::store::{StoreClient as _, TidegateClient};
 use crate::table;
 
 /// Connections of the checks, clients that write, and devices that report.
@@ -56,11 +56,11 @@ pub async fn measure(plan: Plan, cluster: &Cluster) -> anyhow::Result<Vec<Beside
     }
     let leader = &cluster.nodes[cluster.leader().await].addresses.admin;
     for number in 0..CLIENTS.1 {
-        writes.push(Ours::new(leader, &format!("beside-{number}"), 1_000_000 + number as u64).await?);
+        writes.push(TidegateClient::new(leader, &format!("beside-{number}"), 1_000_000 + number as u64).await?);
     }
     let (checks, writes) = (Mutex::new(checks), Mutex::new(writes));
     let peak_of_checks = turn(&checks, plan, async |one: &mut http1::Connection| one.exchange().await).await?.rate;
-    let peak_of_writes = turn(&writes, plan, async |one: &mut Ours| one.write().await).await?.rate;
+    let peak_of_writes = turn(&writes, plan, async |one: &mut TidegateClient| one.write().await).await?.rate;
     let mut devices = Device::several(cluster, CLIENTS.2, "beside").await?;
     let beside = |what, peak: f64| Beside {
         what,
@@ -74,7 +74,7 @@ pub async fn measure(plan: Plan, cluster: &Cluster) -> anyhow::Result<Vec<Beside
         let mut slices = [const { None }; 2];
         for is_beside in [pair % 2 == 0, pair % 2 != 0] {
             let checks = paced(&checks, plan, found[0].per_second, async |one: &mut http1::Connection| one.exchange().await);
-            let writes = paced(&writes, plan, found[1].per_second, async |one: &mut Ours| one.write().await);
+            let writes = paced(&writes, plan, found[1].per_second, async |one: &mut TidegateClient| one.write().await);
             let events = async {
                 let reporting = if is_beside { std::mem::take(&mut devices) } else { Vec::new() };
                 if reporting.is_empty() {

@@ -1,16 +1,19 @@
-//! Protocols of other updaters beside a plain check of the same product on the same node: what a translation costs.
+//! Throughput of each device protocol, compared with a plain check of the same product on the same node.
 
-use std::sync::Arc;
-
+use anyhow::Context as _;
 use tidegate_harness::cluster::Cluster;
 
-use crate::http1;
-use crate::slices::{Compared, Plan, Slice, closed_loop, in_turn};
+use crate::baseline::{Clusters, leader_address};
+use crate::comparison::{Comparison, Peer};
+use crate::http1::{self, Workload};
+use crate::slices::{Plan, in_turn};
 
 const CONNECTIONS: usize = 64;
 const DEVICES: usize = 64;
 /// A check in another protocol may take 1.3 times as long.
-const BAR: f64 = 1.0 / 1.3;
+const PLAIN_CHECK: Peer = Peer::Other { name: "a plain check", target: Some(1.0 / 1.3) };
+/// The version that [`MANIFEST`] offers.
+const OFFERED: &str = "1.1.0";
 
 const MANIFEST: &str = "
 kind: product
@@ -42,56 +45,113 @@ artifacts:
 {kind: release, id: desk-1, product: desk, cohort: desk, bundle: d1, version: 1.1.0, previous: [desk-0], adopt: completed}
 ";
 
-/// Name of a protocol, and the request of one device.
-type Protocol = (&'static str, fn(usize) -> Vec<u8>);
+struct Protocol {
+    name: &'static str,
+    /// Builds the request of the device with this number.
+    request: fn(usize) -> Vec<u8>,
+    /// Text that only a response with an offer contains. Most protocols return 200 for "no update" too, which is cheaper.
+    offer: &'static str,
+    /// Whether each request reads from the leader of the event log.
+    is_stateful: bool,
+}
+
+impl Protocol {
+    const fn new(name: &'static str, request: fn(usize) -> Vec<u8>) -> Self {
+        Self { name, request, offer: OFFERED, is_stateful: false }
+    }
+
+    fn row_name(&self) -> String {
+        format!("a check by {}, {CONNECTIONS} connections", self.name)
+    }
+
+    /// The workload, once every device is offered the update. A new hawkBit device gets its action at the second poll.
+    async fn prepare(&self, addresses: &[&str]) -> anyhow::Result<Workload> {
+        let workload = Workload::new(addresses, (0..DEVICES).map(self.request));
+        workload.warm_up(self.offer).await?;
+        Ok(workload)
+    }
+
+    /// Like [`Self::prepare`], but independent of which node leads. The event log elects its own leader, and a request to
+    /// that node saves a round trip, so a stateful protocol uses all nodes.
+    async fn prepare_cluster(&self, cluster: &Cluster) -> anyhow::Result<Workload> {
+        let addresses: Vec<&str> = if self.is_stateful {
+            cluster.nodes.iter().map(|node| node.addresses.device.as_str()).collect()
+        } else {
+            vec![leader_address(cluster).await]
+        };
+        self.prepare(&addresses).await
+    }
+}
+
+const NATIVE: Protocol = Protocol::new("native", |device| {
+    http1::post("/v1/check", &format!("{{\"product\":\"desk\",\"device\":\"dev-{device}\",\"version\":\"1.0.0\"}}"))
+});
 
 const PROTOCOLS: [Protocol; 8] = [
-    ("Omaha", |device| {
+    Protocol::new("Omaha", |device| {
         let app = format!("<app appid=\"desk\" version=\"1.0.0\" track=\"desk\" machineid=\"dev-{device}\"><updatecheck/></app>");
         http1::post("/v1/update", &format!("<request protocol=\"3.0\">{app}</request>"))
     }),
-    ("Omaha in JSON", |device| {
+    Protocol::new("Omaha in JSON", |device| {
         let app = format!("{{\"appid\":\"desk\",\"version\":\"1.0.0\",\"machineid\":\"dev-{device}\",\"updatecheck\":{{}}}}");
         http1::post("/service/update2/json", &format!("{{\"request\":{{\"protocol\":\"3.0\",\"app\":[{app}]}}}}"))
     }),
-    ("Cincinnati", |device| {
+    Protocol::new("Cincinnati", |device| {
         http1::get(&format!("/v1/graph?stream=desk&basearch=x86_64&os_version=1.0.0&os_checksum=c0&node_uuid=dev-{device}"), "")
     }),
-    ("Sparkle", |_| http1::get("/v1/appcast/desk/desk.xml", "")),
-    ("Tauri", |device| http1::get("/v1/tauri/desk/linux/x86_64/1.0.0", &format!("x-device-id: dev-{device}\r\n"))),
-    ("Electron", |device| http1::get("/v1/electron/desk/desk/latest-linux.yml", &format!("x-user-staging-id: dev-{device}\r\n"))),
-    ("OpenFeature", |device| {
-        http1::post("/ofrep/v1/evaluate/flags/desk-1", &format!("{{\"context\":{{\"targetingKey\":\"dev-{device}\"}}}}"))
+    Protocol::new("Sparkle", |_| http1::get("/v1/appcast/desk/desk.xml", "")),
+    Protocol::new("Tauri", |device| http1::get("/v1/tauri/desk/linux/x86_64/1.0.0", &format!("x-device-id: dev-{device}\r\n"))),
+    Protocol::new("Electron", |device| {
+        http1::get("/v1/electron/desk/desk/latest-linux.yml", &format!("x-user-staging-id: dev-{device}\r\n"))
     }),
-    ("hawkBit", |device| http1::get(&format!("/desk/controller/v1/dev-{device}"), "")),
+    Protocol {
+        name: "OpenFeature",
+        request: |device| {
+            http1::post("/ofrep/v1/evaluate/flags/desk-1", &format!("{{\"context\":{{\"targetingKey\":\"dev-{device}\"}}}}"))
+        },
+        offer: "\"value\":true",
+        is_stateful: false,
+    },
+    Protocol {
+        name: "hawkBit",
+        request: |device| http1::get(&format!("/desk/controller/v1/dev-{device}"), ""),
+        offer: "deploymentBase",
+        is_stateful: true,
+    },
 ];
 
-/// One row for each protocol.
-pub async fn compare(plan: Plan, cluster: &Cluster) -> anyhow::Result<Vec<Compared>> {
+/// Compares each protocol with a plain check. A protocol that offers no update is added to `skipped`.
+pub async fn compare(plan: Plan, cluster: &Cluster, skipped: &mut Vec<String>) -> anyhow::Result<Vec<Comparison>> {
     cluster.apply(MANIFEST).await;
-    let address = &cluster.nodes[0].addresses.device;
-    let requests = |of: fn(usize) -> Vec<u8>| -> Arc<[Vec<u8>]> { (0..DEVICES).map(of).collect() };
-    let plain = requests(|device| {
-        let body = format!("{{\"product\":\"desk\",\"device\":\"dev-{device}\",\"version\":\"1.0.0\"}}");
-        http1::post("/v1/check", &body)
-    });
+    let addresses = [cluster.nodes[0].addresses.device.as_str()];
+    let plain = NATIVE.prepare(&addresses).await?;
     let mut rows = Vec::new();
-    for (name, of) in PROTOCOLS {
-        let what = format!("a check by {name}, {CONNECTIONS} connections");
-        if !plan.wants(&what) {
-            continue;
+    for protocol in PROTOCOLS.iter().filter(|protocol| plan.wants(&protocol.row_name())) {
+        match protocol.prepare(&addresses).await {
+            Ok(workload) => rows.push(measure(plan, protocol, &workload, &plain, PLAIN_CHECK).await?),
+            Err(error) => skipped.push(format!("{}: {error:#}", protocol.row_name())),
         }
-        let own = requests(of);
-        let pairs = in_turn(plan, || load(address, &own, plan), || load(address, &plain, plan)).await?;
-        rows.push(Compared { what, peer: "a plain check".to_owned(), pairs, bar: Some(BAR) });
     }
     Ok(rows)
 }
 
-async fn load(address: &str, requests: &Arc<[Vec<u8>]>, plan: Plan) -> anyhow::Result<Slice> {
-    let mut connections = Vec::new();
-    for first in 0..CONNECTIONS {
-        connections.push(http1::Connection::open(address, Arc::clone(requests), first).await?);
+/// Compares each protocol with the baseline. A protocol in which either build offers no update is added to `skipped`.
+pub async fn compare_builds(plan: Plan, clusters: &Clusters, skipped: &mut Vec<String>) -> anyhow::Result<Vec<Comparison>> {
+    clusters.ours.apply(MANIFEST).await;
+    clusters.baseline.apply(MANIFEST).await;
+    let mut rows = Vec::new();
+    for protocol in PROTOCOLS.iter().filter(|protocol| plan.wants(&protocol.row_name())) {
+        let ours = protocol.prepare_cluster(&clusters.ours).await.context("this build");
+        let theirs = protocol.prepare_cluster(&clusters.baseline).await.context("baseline");
+        match (ours, theirs) {
+            (Ok(ours), Ok(theirs)) => rows.push(measure(plan, protocol, &ours, &theirs, Peer::Baseline).await?),
+            (Err(error), _) | (_, Err(error)) => skipped.push(format!("{}: {error:#}", protocol.row_name())),
+        }
     }
-    Ok(closed_loop(connections, plan.slice, async |connection| connection.exchange().await).await?.0)
+    Ok(rows)
+}
+
+async fn measure(plan: Plan, protocol: &Protocol, ours: &Workload, theirs: &Workload, peer: Peer) -> anyhow::Result<Comparison> {
+    let pairs = in_turn(plan, || ours.run(CONNECTIONS, plan.slice), || theirs.run(CONNECTIONS, plan.slice)).await?;
+    Ok(Comparison::throughput(protocol.row_name(), peer, pairs))
 }

@@ -1,5 +1,5 @@
-//! Install events a second, beside messages of NATS JetStream with three replicas that sync each message. Either system knows a
-//! repetition by its id, and has what it acknowledged on the disks of a majority.
+//! Throughput of install events, compared with NATS JetStream with three replicas that fsync each message. Both systems
+//! deduplicate by id, and make an event durable on a majority before they acknowledge it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,24 +14,111 @@ use tidegate_harness::fleet::NEW;
 use tidegate_platform::{Platform, TcpNetwork};
 use tokio::sync::Mutex;
 
+use crate::baseline::Clusters;
+use crate::comparison::{Comparison, Peer};
 use crate::http1;
 use crate::peers::nats::{Nats, Publisher};
-use crate::slices::{Client, Compared, Plan, in_turn, turn};
+use crate::slices::{Client, Plan, Slice, in_turn, retry, turn};
 
-/// Events of a batch, and clients that send such batches at once.
+/// Events per batch, and concurrent clients.
 const BATCHES: [(usize, usize); 3] = [(1, 64), (100, 8), (1_000, 4)];
-/// Events of one request of ours.
+/// The server's limit of events per request.
 const REQUEST_EVENTS_MAX: usize = 500;
-/// How many times as many events a second are wanted.
-const BAR: f64 = 1.5;
+const NATS: Peer = Peer::Other { name: "NATS JetStream", target: Some(1.5) };
 
-/// Makes events that nobody has sent yet.
-struct Source {
+/// Compares each batch size with NATS. A row counts batches, which gives the same ratio as counting events.
+pub async fn compare(plan: Plan, cluster: &Cluster, nats: &Nats) -> anyhow::Result<Vec<Comparison>> {
+    let mut rows = Vec::new();
+    for (what, batch, clients) in selected_rows(plan) {
+        let ours = Senders::tidegate(cluster, batch, clients).await?;
+        let theirs = Senders::nats(nats, batch, clients);
+        rows.push(Comparison::throughput(what, NATS, in_turn(plan, || ours.run(plan), || theirs.run(plan)).await?));
+    }
+    Ok(rows)
+}
+
+/// Compares each batch size with the baseline.
+pub async fn compare_builds(plan: Plan, clusters: &Clusters) -> anyhow::Result<Vec<Comparison>> {
+    wait_ready(&clusters.ours).await.context("this build")?;
+    wait_ready(&clusters.baseline).await.context("baseline")?;
+    let mut rows = Vec::new();
+    for (what, batch, clients) in selected_rows(plan) {
+        let ours = Senders::tidegate(&clusters.ours, batch, clients).await?;
+        let theirs = Senders::tidegate(&clusters.baseline, batch, clients).await?;
+        rows.push(Comparison::throughput(what, Peer::Baseline, in_turn(plan, || ours.run(plan), || theirs.run(plan)).await?));
+    }
+    Ok(rows)
+}
+
+/// Waits until every node accepts events. A node is ready before the event log has a leader.
+pub async fn wait_ready(cluster: &Cluster) -> anyhow::Result<()> {
+    for node in &cluster.nodes {
+        let report = async || Device::new(&node.addresses.device, format!("warm-up-{}", node.id)).await?.report().await;
+        retry(report).await.with_context(|| format!("node {} accepts no events", node.id))?;
+    }
+    Ok(())
+}
+
+/// Name, batch size and number of clients of each row to measure.
+fn selected_rows(plan: Plan) -> impl Iterator<Item = (String, usize, usize)> {
+    let row = |(batch, clients)| (format!("batches of {batch} install events, {clients} clients"), batch, clients);
+    BATCHES.into_iter().map(row).filter(move |(what, ..)| plan.wants(what))
+}
+
+/// The clients of one side of a row. Those that send batches come with the batch size.
+enum Senders {
+    Devices(Mutex<Vec<Device>>),
+    Gateways(Mutex<Vec<Gateway>>, usize),
+    Nats(Mutex<Vec<NatsClient>>, usize),
+}
+
+impl Senders {
+    async fn tidegate(cluster: &Cluster, batch: usize, clients: usize) -> anyhow::Result<Self> {
+        if batch == 1 {
+            return Ok(Self::Devices(Mutex::new(Device::several(cluster, clients, "single").await?)));
+        }
+        let addresses: Vec<String> = cluster.nodes.iter().map(|node| node.addresses.device.clone()).collect();
+        let gateways = (0..clients).map(|number| Gateway {
+            addresses: addresses.clone(),
+            next_node: number,
+            client: None,
+            generator: Generator::new(format!("o{batch}-{number}")),
+        });
+        Ok(Self::Gateways(Mutex::new(gateways.collect()), batch))
+    }
+
+    fn nats(nats: &Nats, batch: usize, clients: usize) -> Self {
+        let clients = (0..clients).map(|number| NatsClient {
+            publisher: Publisher::new(&nats.addresses[number % nats.addresses.len()]),
+            generator: Generator::new(format!("t{batch}-{number}")),
+        });
+        Self::Nats(Mutex::new(clients.collect()), batch)
+    }
+
+    async fn run(&self, plan: Plan) -> anyhow::Result<Slice> {
+        match *self {
+            Self::Devices(ref devices) => turn(devices, plan, async |device: &mut Device| device.report().await).await,
+            Self::Gateways(ref gateways, batch) => {
+                turn(gateways, plan, async move |gateway: &mut Gateway| gateway.send(batch).await).await
+            }
+            Self::Nats(ref clients, batch) => {
+                turn(clients, plan, async move |client: &mut NatsClient| client.send(batch).await).await
+            }
+        }
+    }
+}
+
+/// Generates events with unique ids.
+struct Generator {
     name: String,
     sent: u64,
 }
 
-impl Source {
+impl Generator {
+    fn new(name: String) -> Self {
+        Self { name, sent: 0 }
+    }
+
     fn next(&mut self, count: usize) -> Vec<InstallEvent> {
         let mut event = || {
             self.sent += 1;
@@ -48,30 +135,36 @@ impl Source {
     }
 }
 
-/// Sends batches over gRPC, as a gateway does.
-struct Ours {
-    address: String,
-    client: Option<TidegateClient>,
-    source: Source,
-}
-
-/// Sends single events over HTTP/1.1, as a device does.
+/// Sends single events over HTTP/1.1.
 pub struct Device {
     connection: http1::Connection,
-    source: Source,
+    generator: Generator,
 }
 
-struct Theirs {
-    publisher: Publisher,
-    source: Source,
-}
+impl Device {
+    /// Spreads `count` devices over the nodes. `name` must be unique in the cluster, or the events are duplicates.
+    pub async fn several(cluster: &Cluster, count: usize, name: &str) -> anyhow::Result<Vec<Self>> {
+        let mut devices = Vec::new();
+        for number in 0..count {
+            let address = &cluster.nodes[number % cluster.nodes.len()].addresses.device;
+            devices.push(Self::new(address, format!("{name}-{number}")).await?);
+        }
+        Ok(devices)
+    }
 
-impl Client for Ours {
-    async fn connect(&mut self) -> anyhow::Result<()> {
-        let mut options = Options::new(&[format!("http://{}", self.address)])?;
-        options.deadline = Duration::from_secs(30);
-        self.client = Some(TidegateClient::new(options, &Platform::system(), Arc::new(TcpNetwork)));
-        Ok(())
+    /// Reports one event and waits for the acknowledgement.
+    pub async fn report(&mut self) -> anyhow::Result<()> {
+        let event = self.generator.next(1).remove(0);
+        let event = json!({
+            "event_id": event.event_id, "product": event.product, "device": event.device, "release": event.release,
+            "kind": "installing",
+        });
+        self.connection.send(&http1::post("/v1/events", &json!({ "events": [event] }).to_string())).await
+    }
+
+    async fn new(address: &str, name: String) -> anyhow::Result<Self> {
+        let connection = http1::Connection::open(address, Arc::new([]), 0).await?;
+        Ok(Self { connection, generator: Generator::new(name) })
     }
 }
 
@@ -81,84 +174,51 @@ impl Client for Device {
     }
 }
 
-impl Device {
-    async fn new(address: &str, name: String) -> anyhow::Result<Self> {
-        let connection = http1::Connection::open(address, Arc::new([]), 0).await?;
-        Ok(Self { connection, source: Source { name, sent: 0 } })
-    }
-
-    /// Reports one event, and hears that it is safe.
-    pub async fn report(&mut self) -> anyhow::Result<()> {
-        let event = self.source.next(1).remove(0);
-        let event = json!({
-            "event_id": event.event_id, "product": event.product, "device": event.device, "release": event.release,
-            "kind": "installing",
-        });
-        self.connection.send(&http1::post("/v1/events", &json!({ "events": [event] }).to_string())).await
-    }
-
-    /// So many, spread over the nodes of a cluster. No two calls with one name.
-    pub async fn several(cluster: &Cluster, count: usize, name: &str) -> anyhow::Result<Vec<Self>> {
-        let mut devices = Vec::new();
-        for number in 0..count {
-            let address = &cluster.nodes[number % cluster.nodes.len()].addresses.device;
-            devices.push(Self::new(address, format!("{name}-{number}")).await?);
-        }
-        Ok(devices)
-    }
+/// Sends batches over gRPC.
+struct Gateway {
+    addresses: Vec<String>,
+    next_node: usize,
+    client: Option<TidegateClient>,
+    generator: Generator,
 }
 
-impl Client for Theirs {
-    async fn connect(&mut self) -> anyhow::Result<()> {
-        self.publisher.connect().await
-    }
-}
-
-impl Ours {
+impl Gateway {
     async fn send(&mut self, batch: usize) -> anyhow::Result<()> {
-        let client = self.client.as_ref().context("connected")?;
-        for part in self.source.next(batch).chunks(REQUEST_EVENTS_MAX) {
+        let client = self.client.as_ref().context("not connected")?;
+        for part in self.generator.next(batch).chunks(REQUEST_EVENTS_MAX) {
             client.report_as_device(part.to_vec()).await?;
         }
         Ok(())
     }
 }
 
-impl Theirs {
+impl Client for Gateway {
+    /// Moves to the next node for each slice. A few clients do not spread evenly, so a fixed node would make the result
+    /// depend on which node leads.
+    async fn connect(&mut self) -> anyhow::Result<()> {
+        let address = &self.addresses[self.next_node % self.addresses.len()];
+        self.next_node += 1;
+        let mut options = Options::new(&[format!("http://{address}")])?;
+        options.deadline = Duration::from_secs(30);
+        self.client = Some(TidegateClient::new(options, &Platform::system(), Arc::new(TcpNetwork)));
+        Ok(())
+    }
+}
+
+struct NatsClient {
+    publisher: Publisher,
+    generator: Generator,
+}
+
+impl NatsClient {
     async fn send(&mut self, batch: usize) -> anyhow::Result<()> {
-        let events = self.source.next(batch).into_iter();
+        let events = self.generator.next(batch).into_iter();
         self.publisher.publish(events.map(|event| (event.event_id.clone(), event.encode_to_vec())).collect()).await
     }
 }
 
-/// Batches of each size. A row counts batches, so its ratio is that of events, too.
-pub async fn compare(plan: Plan, cluster: &Cluster, nats: &Nats) -> anyhow::Result<Vec<Compared>> {
-    let mut compared = Vec::new();
-    for (batch, clients) in BATCHES {
-        let what = format!("batches of {batch} install events, {clients} clients");
-        if !plan.wants(&what) {
-            continue;
-        }
-        let source = |side: &str, number: usize| Source { name: format!("{side}{batch}-{number}"), sent: 0 };
-        let theirs = (0..clients).map(|number| Theirs {
-            publisher: Publisher::new(&nats.addresses[number % nats.addresses.len()]),
-            source: source("t", number),
-        });
-        let theirs = Mutex::new(theirs.collect());
-        let theirs = || turn(&theirs, plan, async move |client: &mut Theirs| client.send(batch).await);
-        let pairs = if batch == 1 {
-            let ours = Mutex::new(Device::several(cluster, clients, "single").await?);
-            in_turn(plan, || turn(&ours, plan, async |device: &mut Device| device.report().await), theirs).await?
-        } else {
-            let ours = (0..clients).map(|number| Ours {
-                address: cluster.nodes[number % cluster.nodes.len()].addresses.device.clone(),
-                client: None,
-                source: source("o", number),
-            });
-            let ours = Mutex::new(ours.collect());
-            in_turn(plan, || turn(&ours, plan, async move |client: &mut Ours| client.send(batch).await), theirs).await?
-        };
-        compared.push(Compared { what, peer: "NATS JetStream".to_owned(), pairs, bar: Some(BAR) });
+impl Client for NatsClient {
+    async fn connect(&mut self) -> anyhow::Result<()> {
+        self.publisher.connect().await
     }
-    Ok(compared)
 }

@@ -1,24 +1,76 @@
-//! The load on an HTTP/1.1 server: connections that send the same few requests in turn, each after the answer to the one
-//! before. As little work as possible, for it runs on the processors of those that are measured.
+//! A minimal HTTP/1.1 load generator. Each connection cycles through a few prebuilt requests in a closed loop. It does as little
+//! work as possible, because it shares the CPUs with the server.
+
+use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use crate::slices::Client;
+use crate::slices::{Client, Slice, closed_loop, retry};
+
+/// Requests, and the listeners that receive them.
+pub struct Workload {
+    addresses: Vec<String>,
+    requests: Arc<[Vec<u8>]>,
+}
+
+impl Workload {
+    /// Connections are spread evenly over `addresses`. Each request is complete, with head and body.
+    pub fn new(addresses: &[&str], requests: impl IntoIterator<Item = Vec<u8>>) -> Self {
+        let addresses = addresses.iter().map(|&address| address.to_owned()).collect();
+        Self { addresses, requests: requests.into_iter().collect() }
+    }
+
+    /// The body of the response to the first request.
+    pub async fn first_response(&self) -> anyhow::Result<String> {
+        self.response(&self.addresses[0], 0).await
+    }
+
+    /// Repeats each request at each listener until the response body contains `expected`.
+    pub async fn warm_up(&self, expected: &str) -> anyhow::Result<()> {
+        for address in &self.addresses {
+            for request in 0..self.requests.len() {
+                let attempt = async || {
+                    let body = self.response(address, request).await?;
+                    anyhow::ensure!(body.contains(expected), "the response lacks {expected:?}: {body}");
+                    anyhow::Ok(())
+                };
+                retry(attempt).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs one slice in a closed loop.
+    pub async fn run(&self, connections: usize, slice: Duration) -> anyhow::Result<Slice> {
+        let mut clients = Vec::new();
+        for (first, address) in self.addresses.iter().cycle().take(connections).enumerate() {
+            clients.push(Connection::open(address, Arc::clone(&self.requests), first).await?);
+        }
+        Ok(closed_loop(clients, slice, async |connection| connection.exchange().await).await?.0)
+    }
+
+    async fn response(&self, address: &str, request: usize) -> anyhow::Result<String> {
+        let mut connection = Connection::open(address, Arc::clone(&self.requests), request).await?;
+        connection.exchange().await?;
+        Ok(String::from_utf8_lossy(connection.body()).into_owned())
+    }
+}
 
 /// One kept connection.
 pub struct Connection {
     address: String,
     stream: TcpStream,
-    requests: std::sync::Arc<[Vec<u8>]>,
+    requests: Arc<[Vec<u8>]>,
     next: usize,
     buffer: Vec<u8>,
 }
 
 impl Connection {
     /// Connects; the requests are complete, head and body.
-    pub async fn open(address: &str, requests: std::sync::Arc<[Vec<u8>]>, first: usize) -> anyhow::Result<Self> {
+    pub async fn open(address: &str, requests: Arc<[Vec<u8>]>, first: usize) -> anyhow::Result<Self> {
         let stream = TcpStream::connect(address).await.with_context(|| format!("cannot connect to {address}"))?;
         stream.set_nodelay(true)?;
         Ok(Self { address: address.to_owned(), stream, requests, next: first, buffer: Vec::with_capacity(8_192) })
@@ -28,7 +80,7 @@ impl Connection {
     pub async fn exchange(&mut self) -> anyhow::Result<()> {
         let request = self.next % self.requests.len();
         self.next += 1;
-        let requests = std::sync::Arc::clone(&self.requests);
+        let requests = Arc::clone(&self.requests);
         self.send(&requests[request]).await
     }
 
@@ -56,7 +108,7 @@ impl Connection {
 
 impl Client for Connection {
     async fn connect(&mut self) -> anyhow::Result<()> {
-        *self = Self::open(&self.address, std::sync::Arc::clone(&self.requests), self.next).await?;
+        *self = Self::open(&self.address, Arc::clone(&self.requests), self.next).await?;
         Ok(())
     }
 }

@@ -6,10 +6,12 @@
 //! the size of the catalog) or `micro` (the hot path inside one process, which a crate of its own measures) or `fleet` (whom bad
 //! releases harm, by simulation) or `payloads` (files: downloads beside nginx, uploads beside the disk). `charts` draws what they found.
 
+mod baseline;
 mod beside_events;
 mod charts;
 mod checks;
 mod compare;
+mod comparison;
 mod cost;
 mod dialects;
 mod events;
@@ -38,7 +40,7 @@ use clap::Parser;
 enum Bench {
     /// Measure pause propagation to nodes and edges, restarts, and staleness under each fault.
     Freshness(freshness::Arguments),
-    /// Compare checks, writes, reads and propagation with other systems.
+    /// Compare checks, writes, reads and propagation with other systems, or with another build.
     Compare(compare::Arguments),
     /// Measure CPU, memory, disk and network usage by catalog size.
     Cost(cost::Arguments),

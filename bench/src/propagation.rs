@@ -5,15 +5,20 @@ use std::time::Instant;
 
 use tidegate_harness::cluster::Cluster;
 
+use crate::baseline::Clusters;
+use crate::comparison::{Comparison, Metric, Peer};
 use crate::figures::{Times, ms};
 use crate::freshness::{AtNodes, signed_us};
 use crate::peers::etcd::{self, Changes, Etcd, Member};
+use crate::slices::{Plan, Slice, in_turn};
 
 /// Largest p99 in microseconds.
 const BAR_US: i64 = 2_000;
 /// Largest p99 as a multiple of etcd's.
 const BAR_TIMES: i64 = 3;
 const KEY: &[u8] = b"propagation";
+/// Pauses per slice against a baseline.
+const PAUSES_PER_SLICE: usize = 50;
 
 /// Both sides.
 pub struct Propagation {
@@ -35,6 +40,21 @@ pub async fn compare(rounds: usize, cluster: &Cluster, etcd: &Etcd) -> anyhow::R
         }
     }
     Ok(found)
+}
+
+/// Compares with the baseline. It uses the median of each slice, which has too few samples for a p99.
+pub async fn compare_builds(plan: Plan, clusters: &Clusters) -> anyhow::Result<Vec<Comparison>> {
+    let what = "acknowledged to everywhere, p50".to_owned();
+    if !plan.wants(&what) {
+        return Ok(Vec::new());
+    }
+    let pairs = in_turn(plan, || pauses(&clusters.ours), || pauses(&clusters.baseline)).await?;
+    Ok(vec![Comparison { what, peer: Peer::Baseline, metric: Metric::Latency, pairs }])
+}
+
+async fn pauses(cluster: &Cluster) -> anyhow::Result<Slice> {
+    let times = crate::freshness::at_nodes(cluster, PAUSES_PER_SLICE).await?.everywhere;
+    Ok(Slice { times, ..Slice::default() })
 }
 
 /// A writer at the leader and a watcher at each member.

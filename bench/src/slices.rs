@@ -5,11 +5,14 @@ use std::future::Future;
 use std::sync::{Arc, Barrier};
 use std::time::{Duration, Instant};
 
-use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::task::LocalSet;
 
-use crate::figures::{Times, ms};
+use crate::figures::Times;
+
+/// How long one request of a warm-up is retried. It covers the start of the event log in a new cluster.
+const WARM_UP_TIMEOUT: Duration = Duration::from_secs(20);
+const WARM_UP_INTERVAL: Duration = Duration::from_millis(10);
 
 /// How long and how often.
 #[derive(Clone, Copy, Debug)]
@@ -204,92 +207,6 @@ pub async fn turn<C: Client>(
     Ok(slice)
 }
 
-/// One comparison: ours against a peer.
-#[derive(Clone, Debug)]
-pub struct Compared {
-    /// What was done.
-    pub what: String,
-    /// The peer's name.
-    pub peer: String,
-    /// All slices of ours and of the peer.
-    pub pairs: Vec<(Slice, Slice)>,
-    /// The ratio of rates that is to be reached; none: the figure is for orientation.
-    pub bar: Option<f64>,
-}
-
-impl Compared {
-    /// The median of the pairs' ratios.
-    pub fn ratio(&self) -> f64 {
-        median(&self.ratios())
-    }
-
-    /// The ratios of all pairs, the lowest first.
-    fn ratios(&self) -> Vec<f64> {
-        let mut ratios: Vec<f64> = self.pairs.iter().map(|(ours, theirs)| ours.rate / theirs.rate).collect();
-        ratios.sort_by(f64::total_cmp);
-        ratios
-    }
-
-    /// From where to where the ratios of half of the pairs lie, those in the middle.
-    fn middle(&self) -> String {
-        let ratios = self.ratios();
-        let at = |quarter: usize| ratios.get((ratios.len().saturating_sub(1) * quarter + 2) / 4).copied().unwrap_or(0.0);
-        format!("{:.2} to {:.2}", at(1), at(3))
-    }
-
-    /// Whether the bar is met.
-    pub fn is_met(&self) -> bool {
-        self.bar.is_none_or(|bar| self.ratio() >= bar)
-    }
-
-    fn side(&self, pick: impl Fn(&(Slice, Slice)) -> &Slice) -> (f64, Times) {
-        let mut rates: Vec<f64> = self.pairs.iter().map(|pair| pick(pair).rate).collect();
-        rates.sort_by(f64::total_cmp);
-        let mut times = Times::default();
-        self.pairs.iter().for_each(|pair| times.extend(&pick(pair).times));
-        (median(&rates), times)
-    }
-
-    /// One row: what, ours, peer, ratio, its range, bar, met.
-    pub fn row(&self) -> Vec<String> {
-        let side = |(rate, times): (f64, Times)| {
-            format!("{rate:.0}/s (p50 {} p99 {} p99.9 {} ms)", ms(times.at(500)), ms(times.at(990)), ms(times.at(999)))
-        };
-        vec![
-            self.what.clone(),
-            side(self.side(|pair| &pair.0)),
-            format!("{}: {}", self.peer, side(self.side(|pair| &pair.1))),
-            format!("{:.2}", self.ratio()),
-            self.middle(),
-            self.bar.map_or_else(|| "-".to_owned(), |bar| format!("{bar:.2}")),
-            match self.bar {
-                None => "-",
-                Some(_) if self.is_met() => "met",
-                Some(_) => "NOT MET",
-            }
-            .to_owned(),
-        ]
-    }
-
-    /// All of it.
-    pub fn json(&self) -> Value {
-        let side = |(rate, times): (f64, Times)| json!({"per_second": rate, "times": times.json()});
-        json!({
-            "what": self.what, "peer": self.peer, "ratio": self.ratio(), "bar": self.bar, "met": self.is_met(),
-            "ours": side(self.side(|pair| &pair.0)), "theirs": side(self.side(|pair| &pair.1)),
-            "ratios": self.pairs.iter().map(|(ours, theirs)| ours.rate / theirs.rate).collect::<Vec<_>>(),
-        })
-    }
-}
-
-fn median(sorted: &[f64]) -> f64 {
-    match sorted.len() {
-        0 => 0.0,
-        length if length % 2 == 1 => sorted[length / 2],
-        length => f64::midpoint(sorted[length / 2 - 1], sorted[length / 2]),
-    }
-}
-
 /// Runs both in turn.
 pub async fn in_turn<A, B>(
     plan: Plan,
@@ -311,4 +228,16 @@ where
         });
     }
     Ok(pairs)
+}
+
+/// Repeats a warm-up request until it succeeds. After the timeout, returns the last error.
+pub async fn retry(mut attempt: impl AsyncFnMut() -> anyhow::Result<()>) -> anyhow::Result<()> {
+    let deadline = Instant::now() + WARM_UP_TIMEOUT;
+    loop {
+        let result = attempt().await;
+        if result.is_ok() || Instant::now() >= deadline {
+            return result;
+        }
+        tokio::time::sleep(WARM_UP_INTERVAL).await;
+    }
 }

@@ -10,7 +10,7 @@ use crate::link::Links;
 use crate::permit::{self, Permit};
 use crate::ports::free_address;
 use crate::process::{Addresses, Build, Process};
-use crate::{binary, wait};
+use crate::wait;
 
 /// Nodes 1 to n and the links between them. Dropping it kills the nodes.
 pub struct Cluster {
@@ -20,6 +20,7 @@ pub struct Cluster {
     pub links: Links,
     /// Scratch space of the test.
     pub folder: TempDir,
+    build: Build,
     _permit: Permit,
 }
 
@@ -54,9 +55,13 @@ impl Cluster {
 
     /// Starts a cluster without proxies, so its links cannot be cut.
     pub async fn start_direct(count: u64, extra: &str) -> Self {
-        let mut cluster =
-            Self::with_addresses((1..=count).map(|_| direct_addresses()).collect(), Links::default(), extra, Build::Product)
-                .await;
+        Self::start_direct_build(count, extra, Build::Product).await
+    }
+
+    /// Starts a cluster of another build without proxies.
+    pub async fn start_direct_build(count: u64, extra: &str, build: Build) -> Self {
+        let addresses = (1..=count).map(|_| direct_addresses()).collect();
+        let mut cluster = Self::with_addresses(addresses, Links::default(), extra, build).await;
         cluster.launch().await;
         cluster
     }
@@ -85,7 +90,7 @@ impl Cluster {
             .zip(addresses)
             .map(|(id, addresses)| Process::new(folder.path(), id, addresses, &bootstrap, extra, build))
             .collect();
-        Self { nodes, links, folder, _permit: permit::shared().await }
+        Self { nodes, links, folder, build, _permit: permit::shared().await }
     }
 
     /// Starts all nodes and waits until they are ready.
@@ -142,9 +147,9 @@ impl Cluster {
         out
     }
 
-    /// Runs the command line; returns exit code, standard output and standard error.
+    /// Runs the CLI and returns its exit code, stdout and stderr. A cluster of [`Build::Other`] uses that build's CLI.
     pub async fn try_run(&self, arguments: &[&str]) -> (Option<i32>, String, String) {
-        let output = tokio::process::Command::new(binary::path())
+        let output = tokio::process::Command::new(self.build.product_binary())
             .args(["--endpoint", &self.endpoints()])
             .args(arguments)
             .stdin(std::process::Stdio::null())

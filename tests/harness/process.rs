@@ -45,8 +45,7 @@ impl Build {
     fn command(self, launcher: &[String], config: &Path) -> Command {
         let more: &[&str] = match self {
             Self::Product | Self::Other(_) => {
-                let program = if let Self::Other(program) = self { program } else { binary::path() };
-                let mut command = launched(launcher, program);
+                let mut command = launched(launcher, self.product_binary());
                 command.args(["serve", "--stop-with-stdin", "--config"]).arg(config);
                 return command;
             }
@@ -59,6 +58,11 @@ impl Build {
         let mut command = launched(launcher, binary::altered());
         command.arg(config).args(more);
         command
+    }
+
+    /// The `tidegate` binary that belongs to this build.
+    pub(crate) fn product_binary(self) -> &'static Path {
+        if let Self::Other(path) = self { path } else { binary::path() }
     }
 
     fn takes_commands(self) -> bool {

@@ -1,10 +1,10 @@
-// Asks Porcupine, a checker that shares nothing with ours, whether the registers of a history are linearizable.
+// Checks the registers of a history for linearizability with Porcupine, which shares no code with our checkers.
 //
 //	go run . [-timeout 60s] HISTORY.jsonl...
 //
-// A history is what tidegate-jepsen writes: an event a line. Of its workloads only "register" is looked at. For each key a
-// line tells whether it is linearizable. The exit code is 0 if all are, 1 if one is not, and otherwise 2 if that is not
-// known of one, as the time ran out or a history cannot be read.
+// The input is a tidegate-jepsen history, one event per line. Only the "register" workload is checked, with one line of output
+// per key. Exits with 0 if all keys are linearizable, 1 if one is not, and otherwise 2 if a check timed out or a history cannot
+// be read.
 package main
 
 import (
@@ -22,7 +22,7 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// event is a line of a history, as far as it matters here.
+// event holds the fields of a history line that the check needs.
 type event struct {
 	Time     int64
 	Process  json.RawMessage
@@ -34,13 +34,13 @@ type event struct {
 	Error    string
 }
 
-// call is what was asked of a register. An object that does not exist holds nil.
+// call is the input of an operation. A missing object has the value nil.
 type call struct {
 	f        string
 	old, new *int64
 }
 
-// answer is what came back; known is false if nobody knows whether the call took effect.
+// answer is the output of an operation. known is false if its outcome is unknown.
 type answer struct {
 	known    bool
 	conflict bool
@@ -61,7 +61,7 @@ var register = porcupine.Model{
 		case same(held, asked.old):
 			return true, asked.new
 		default:
-			// Without effect; only a call of unknown outcome may have none.
+			// A mismatched cas is legal only if its outcome is unknown.
 			return !got.known, held
 		}
 	},
@@ -73,7 +73,7 @@ func same(a, b *int64) bool {
 }
 
 func main() {
-	timeout := flag.Duration("timeout", time.Minute, "how long a key may take")
+	timeout := flag.Duration("timeout", time.Minute, "timeout per key")
 	flag.Parse()
 	if flag.NArg() == 0 {
 		flag.Usage()
@@ -102,7 +102,7 @@ func main() {
 				fmt.Printf("%s: key %s is not linearizable\n", path, name)
 				code = 1
 			default:
-				fmt.Printf("%s: key %s took too long\n", path, name)
+				fmt.Printf("%s: key %s timed out\n", path, name)
 				if code == 0 {
 					code = 2
 				}
@@ -123,7 +123,7 @@ func read(path string) (map[string][]porcupine.Operation, error) {
 	lines := json.NewDecoder(bytes.NewReader(text))
 	for number := 1; ; number++ {
 		var now event
-		// A run that was killed leaves half a line.
+		// A killed run leaves a truncated last line.
 		if err := lines.Decode(&now); err == io.EOF || err == io.ErrUnexpectedEOF {
 			break
 		} else if err != nil {
@@ -139,7 +139,7 @@ func read(path string) (map[string][]porcupine.Operation, error) {
 		}
 		began, ok := open[process]
 		if !ok {
-			return nil, fmt.Errorf("event %d ends what did not begin", number)
+			return nil, fmt.Errorf("event %d is a completion without an invocation", number)
 		}
 		delete(open, process)
 		if err := add(keys, began, now); err != nil {
@@ -154,7 +154,7 @@ func read(path string) (map[string][]porcupine.Operation, error) {
 	return keys, nil
 }
 
-// add takes an operation down, unless it says nothing.
+// add records an operation, unless it cannot constrain the order.
 func add(keys map[string][]porcupine.Operation, began, ended event) error {
 	asked, got := call{f: began.F}, answer{known: ended.Type == "ok"}
 	var err error
@@ -163,7 +163,7 @@ func add(keys map[string][]porcupine.Operation, began, ended event) error {
 		if !got.known {
 			return nil
 		}
-		// A value that is null is left out.
+		// Null values are omitted.
 		if len(ended.Value) > 0 {
 			err = json.Unmarshal(ended.Value, &got.value)
 		}
@@ -174,7 +174,7 @@ func add(keys map[string][]porcupine.Operation, began, ended event) error {
 		err = json.Unmarshal(began.Value, &both)
 		asked.old, asked.new = both[0], both[1]
 	default:
-		err = fmt.Errorf("a register knows no %q", began.F)
+		err = fmt.Errorf("unknown register operation %q", began.F)
 	}
 	if err != nil {
 		return err
@@ -187,7 +187,7 @@ func add(keys map[string][]porcupine.Operation, began, ended event) error {
 	}
 	until := ended.Time
 	if ended.Type == "info" {
-		// It may take effect at any time: at the end of all, where nobody sees it, is as good as never.
+		// It may take effect at any later time. Linearizing it last is equivalent to it never happening.
 		until = math.MaxInt64
 	}
 	keys[began.Key] = append(keys[began.Key], porcupine.Operation{Input: asked, Call: began.Time, Output: got, Return: until})

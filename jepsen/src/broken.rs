@@ -1,4 +1,4 @@
-//! Builds that are broken on purpose, each with the run that has to catch it: who never fails shows nothing.
+//! Builds with deliberate bugs, each with the run that must detect it. They show that the checkers can fail.
 
 use std::path::Path;
 use std::process::Command;
@@ -6,35 +6,35 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 
-/// One way to break the product.
+/// A build with one deliberate bug.
 pub struct Broken {
-    /// What `--sabotage` calls it.
+    /// The value for `--sabotage`.
     pub name: &'static str,
-    /// What it does wrong.
+    /// Description of the bug.
     pub what: &'static str,
-    /// Who catches it.
-    pub by: Catcher,
+    /// The test that must detect the bug.
+    pub by: Detector,
 }
 
-/// Who catches a broken build.
+/// The test that must detect the bug.
 #[derive(Clone, Copy)]
-pub enum Catcher {
+pub enum Detector {
     /// A run with these workloads and faults.
     Run {
         /// Names of workloads.
         workloads: &'static str,
         /// Names of faults.
         faults: &'static str,
-        /// Whether they come at the same time.
+        /// Whether the faults are injected simultaneously.
         is_together: bool,
-        /// Whether it is the edges that are broken, not the nodes.
+        /// Whether the bug is in the edges rather than the nodes.
         is_edge: bool,
     },
     /// The simulation, which can stop a process between any two of its steps.
     Simulation,
 }
 
-/// All of them.
+/// All broken builds.
 pub const ALL: [Broken; 9] = [
     Broken {
         name: "no-quorum-round",
@@ -57,45 +57,45 @@ pub const ALL: [Broken; 9] = [
     Broken {
         name: "delta-on-wrong-base",
         what: "an edge applies a delta after a gap",
-        by: Catcher::Run {
+        by: Detector::Run {
             workloads: "agreement,register",
             faults: "edges,isolate,clients-cut",
             is_together: false,
             is_edge: true,
         },
     },
-    Broken { name: "clock-first", what: "the age of a snapshot is read before the decision", by: Catcher::Simulation },
+    Broken { name: "clock-first", what: "the age of a snapshot is read before the decision", by: Detector::Simulation },
     Broken { name: "never-expires", what: "no snapshot is ever too old", by: run("pauses", "isolate,split") },
 ];
 
-const fn run(workloads: &'static str, faults: &'static str) -> Catcher {
-    Catcher::Run { workloads, faults, is_together: false, is_edge: false }
+const fn run(workloads: &'static str, faults: &'static str) -> Detector {
+    Detector::Run { workloads, faults, is_together: false, is_edge: false }
 }
 
-/// How the edges are broken in a run with this build, if it is they that are.
+/// Whether the named build breaks the edges rather than the nodes.
 #[must_use]
-pub fn is_of_edges(name: &str) -> bool {
-    ALL.iter().any(|one| one.name == name && matches!(one.by, Catcher::Run { is_edge: true, .. }))
+pub fn targets_edges(name: &str) -> bool {
+    ALL.iter().any(|one| one.name == name && matches!(one.by, Detector::Run { is_edge: true, .. }))
 }
 
-/// Longest time until a broken build has to be caught.
+/// Time limit for detecting a broken build.
 const CAUGHT_WITHIN: Duration = Duration::from_secs(600);
 /// Length of one run, in minutes.
 const RUN_MINUTES: &str = "1";
 
-/// What became of one.
+/// The result of testing a broken build.
 pub struct Caught {
-    /// The seed of the run that caught it; none if it got away.
+    /// The seed of the run that detected the bug, if any did.
     pub seed: Option<u64>,
     /// Time over all runs.
     pub took: Duration,
 }
 
-/// Runs it, one seed after the other, until a run says that a promise was broken; tells what each run said.
+/// Runs the build with successive seeds until a run reports a violation. Passes each run's output to `log`.
 ///
 /// # Errors
-/// A program cannot be started.
-pub fn catch(broken: &Broken, store: &Path, tell: fn(&str)) -> anyhow::Result<Caught> {
+/// A binary cannot be started.
+pub fn catch(broken: &Broken, store: &Path, log: fn(&str)) -> anyhow::Result<Caught> {
     let began = Instant::now();
     let folder = tidegate_harness::binary::own_folder()?;
     for seed in 1.. {
@@ -103,7 +103,7 @@ pub fn catch(broken: &Broken, store: &Path, tell: fn(&str)) -> anyhow::Result<Ca
             break;
         }
         let mut command = match broken.by {
-            Catcher::Run { workloads, faults, is_together, .. } => {
+            Detector::Run { workloads, faults, is_together, .. } => {
                 let mut command = Command::new(folder.join("tidegate-jepsen"));
                 command.args(["run", "--broken", broken.name, "--workload", workloads, "--nemesis", faults]);
                 command.args(["--minutes", RUN_MINUTES, "--programs"]).arg(&folder);
@@ -113,15 +113,15 @@ pub fn catch(broken: &Broken, store: &Path, tell: fn(&str)) -> anyhow::Result<Ca
                 }
                 command
             }
-            Catcher::Simulation => {
+            Detector::Simulation => {
                 let mut command = Command::new(folder.join("sim"));
                 command.args(["--sabotage", broken.name]);
                 command
             }
         };
         let output = command.args(["--seed", &seed.to_string()]).output().context("cannot start a program")?;
-        let said = String::from_utf8_lossy(&output.stdout);
-        tell(&format!("{} with seed {seed}:\n{said}\n", broken.name));
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        log(&format!("{} with seed {seed}:\n{stdout}\n", broken.name));
         if output.status.code() == Some(1) {
             return Ok(Caught { seed: Some(seed), took: began.elapsed() });
         }

@@ -1,4 +1,4 @@
-//! Judges of histories. Each looks at one promise and at nothing but the history.
+//! Checkers for histories. Each verifies one guarantee and reads only the history.
 
 pub mod linearizable;
 mod register;

@@ -1,7 +1,6 @@
-//! The cluster under test: nodes and edges as processes, each on a host of its own, and what the nemesis does to them.
+//! The cluster under test: node and edge processes, each on its own host.
 //!
-//! A node that was taken out for good leaves its host free for another one, which begins there with an empty disk and an id
-//! that nobody had before.
+//! Removing a node frees its host. A replacement starts there with an empty disk and a new id.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -20,27 +19,27 @@ use tidegate_platform::{Platform, TcpNetwork};
 use crate::network::namespaces::{self, Namespaces};
 use crate::network::{Host, Network, dns};
 
-/// Size of a node's disk, where it has one of its own: room for everything that a run writes, and quickly filled.
+/// Size of a node's dedicated disk: enough for a run, and quick to fill.
 const DISK_MIB: u64 = 192;
 
-/// What a cluster is made of.
+/// Configuration of the cluster.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// First voters.
+    /// Initial number of voters.
     pub nodes: Host,
-    /// Program of the nodes.
+    /// The build that the nodes run.
     pub build: Build,
-    /// How the edges are broken on purpose, if they are.
+    /// The deliberate bug in the edges, if any.
     pub broken_edges: Option<&'static str>,
-    /// Further lines of every node's configuration.
+    /// Extra lines for every node's configuration.
     pub settings: String,
-    /// For whatever the network draws.
+    /// Seed for packet loss and jitter.
     pub seed: u64,
-    /// Hosts as namespaces, not loopback.
+    /// Whether hosts are network namespaces rather than loopback addresses.
     pub has_namespaces: bool,
 }
 
-/// Where devices can ask.
+/// The listeners of a node or edge.
 #[derive(Clone, Debug)]
 pub struct Place {
     /// Its name in histories.
@@ -55,13 +54,13 @@ pub struct Place {
     pub is_edge: bool,
 }
 
-/// Running nodes and edges; they end with it.
+/// Running nodes and edges. Dropping the cluster kills them.
 pub struct Cluster {
     /// How the hosts are connected.
     pub network: Network,
-    /// Every host that nodes and edges can be on, used now or not.
+    /// All hosts for nodes and edges, including unused ones.
     pub places: Vec<Place>,
-    /// Why nodes have no disks of their own, if they have none.
+    /// Why dedicated disks are unavailable, if they are.
     pub without_disks: Option<String>,
     plan: Plan,
     folder: PathBuf,
@@ -73,17 +72,17 @@ pub struct Cluster {
 }
 
 impl Plan {
-    /// Hosts that nodes can be on: those of the first voters, and one more for whoever replaces one.
+    /// Number of node hosts: one per initial voter, plus one for a replacement.
     fn node_hosts(&self) -> Host {
         self.nodes + 1
     }
 }
 
 impl Cluster {
-    /// Makes the hosts and starts the first voters and two edges, one of which follows the other; waits for nothing.
+    /// Creates the hosts and starts the initial voters and two chained edges. Does not wait for readiness.
     ///
     /// # Errors
-    /// The network or a disk cannot be made although this machine allows it.
+    /// The network cannot be created.
     pub async fn start(plan: Plan, folder: &Path) -> anyhow::Result<Self> {
         let hosts = plan.node_hosts() + 2;
         let mut addresses = BTreeMap::new();
@@ -137,7 +136,7 @@ impl Cluster {
         let id = self.next_id;
         self.next_id += 1;
         let at = self.addresses[&host].clone();
-        // One of them is the product itself also where the others take commands.
+        // Host 1 runs the unmodified binary even when the others run the fault-injection build.
         let build = if host == 1 && self.plan.build == Build::Commanded { Build::Product } else { self.plan.build };
         let mut node = Process::new(&self.folder, id, at, bootstrap, &self.plan.settings, build);
         if self.plan.has_namespaces {
@@ -168,9 +167,9 @@ impl Cluster {
         self.edges.insert(host, edge);
     }
 
-    /// Takes the node off its host for good, with its disk. Its log stays.
+    /// Permanently removes the node and its disk. Keeps its log file.
     pub fn drop_node(&mut self, host: Host) {
-        // The process first: it holds files of the disk.
+        // Kill the process first: it has files open on the disk.
         let data = self.nodes.remove(&host).map(|node| node.data());
         self.disks.remove(&host);
         if let Some(data) = data {
@@ -190,7 +189,7 @@ impl Cluster {
         }
     }
 
-    /// Chooses the program of nodes that come in from now on.
+    /// Sets the build for nodes added later.
     pub fn set_build(&mut self, build: Build) {
         self.plan.build = build;
     }
@@ -201,7 +200,7 @@ impl Cluster {
         self.nodes.keys().copied().collect()
     }
 
-    /// A host that a node could be put on.
+    /// A node host that is not in use.
     #[must_use]
     pub fn free_host(&self) -> Option<Host> {
         (1..=self.plan.node_hosts()).find(|host| !self.nodes.contains_key(host))
@@ -218,7 +217,7 @@ impl Cluster {
         self.nodes.get_mut(&host)
     }
 
-    /// Whether the clock and the disk of the node of this host can be commanded.
+    /// Whether this host's node supports clock and disk fault injection.
     #[must_use]
     pub fn takes_commands(&self, host: Host) -> bool {
         self.nodes.get(&host).is_some_and(Process::takes_commands)
@@ -229,7 +228,7 @@ impl Cluster {
         self.edges.get_mut(&host)
     }
 
-    /// The disk of the node of this host, if it has one of its own.
+    /// The dedicated disk of this host's node, if any.
     #[must_use]
     pub fn disk(&self, host: Host) -> Option<&SmallDisk> {
         self.disks.get(&host)
@@ -241,13 +240,13 @@ impl Cluster {
         self.nodes.iter().find(|(_, node)| node.id == id).map(|(host, _)| *host)
     }
 
-    /// What a host is called in histories.
+    /// The name and listeners of a host.
     #[must_use]
     pub fn place(&self, host: Host) -> &Place {
         &self.places[usize::from(host) - 1]
     }
 
-    /// Admin endpoints of all hosts that nodes can be on, by name where there are names.
+    /// Admin endpoints of all node hosts, by DNS name if available.
     fn upstreams(&self) -> Vec<String> {
         match self.network.dns() {
             Some(_) => (1..=self.plan.node_hosts()).map(|host| format!("http://{}:7500", dns::name(host))).collect(),
@@ -255,7 +254,7 @@ impl Cluster {
         }
     }
 
-    /// Where the node of this host talks to others.
+    /// The advertised peer address of this host's node.
     #[must_use]
     pub fn peer(&self, host: Host) -> &str {
         &self.addresses[&host].peer_proxy
@@ -276,16 +275,16 @@ fn endpoints(places: &[Place], first: usize) -> Vec<String> {
     all
 }
 
-/// A client of all nodes that asks this one first.
+/// A client of all nodes that tries node `first` first.
 ///
 /// # Panics
-/// Never: addresses of hosts are endpoints.
+/// Never: host addresses are valid endpoints.
 #[must_use]
 pub fn client(places: &[Place], first: usize, deadline: Duration) -> Client {
     client_of(&endpoints(places, first), deadline)
 }
 
-/// A client of one node alone.
+/// A client of a single node.
 #[must_use]
 pub fn client_at(place: &Place, deadline: Duration) -> Client {
     client_of(&[format!("http://{}", place.admin)], deadline)
@@ -297,10 +296,10 @@ fn client_of(endpoints: &[String], deadline: Duration) -> Client {
     Client::new(options, &Platform::system(), Arc::new(TcpNetwork))
 }
 
-/// Applies manifests; returns the config version from which on they hold.
+/// Applies manifests and returns the resulting config version.
 ///
 /// # Errors
-/// They are none, or the cluster does not take them in time.
+/// The manifests are invalid, or the request fails or times out.
 pub async fn apply(client: &Client, manifest: String) -> anyhow::Result<u64> {
     let source = tidegate_manifest::Source { name: "workload".to_owned(), text: manifest };
     let parsed = tidegate_manifest::parse(&[source]).map_err(|problems| anyhow::anyhow!("{problems:?}"))?;

@@ -1,4 +1,4 @@
-//! What can go wrong, as plain data: which faults there are, and which of them a seed chooses when.
+//! Fault kinds, and the schedule of faults that a seed generates.
 
 use std::time::Duration;
 
@@ -6,92 +6,92 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 
-/// Kinds of faults, as they are chosen on the command line.
+/// Fault kinds, as named in `--nemesis`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fault {
-    /// One node is cut off from all others.
+    /// Partitions one node from all others.
     Isolate,
-    /// The cluster is cut in two: few nodes here, most there.
+    /// Partitions the cluster into a minority and a majority.
     Split,
-    /// Each node reaches its two neighbours of a ring only.
+    /// Each node reaches only its two neighbours in a ring.
     Ring,
-    /// Two halves that only one node can reach.
+    /// Partitions the cluster into two halves, with one node that reaches both.
     Bridge,
-    /// A node hears nobody, or is not heard.
+    /// Drops all inbound or all outbound peer traffic of one node.
     OneWay,
-    /// A node is cut off and reached again several times a second or so.
+    /// Repeatedly partitions one node and heals the partition.
     Flapping,
-    /// Clients and edges do not reach a node, which reaches the others.
+    /// Partitions one node from clients and edges, but not from its peers.
     ClientsCut,
-    /// Everything between the nodes arrives late, some of it before what was sent earlier.
+    /// Delays and reorders packets between nodes.
     Delay,
-    /// A part of all packets is lost.
+    /// Drops a fraction of the packets between nodes.
     Loss,
-    /// SIGKILL, and started again.
+    /// SIGKILL, then restart.
     Kill,
-    /// A node, or each of them, is killed and started again all the time, with less in between than an election takes.
+    /// Kills and restarts one or all nodes repeatedly, faster than an election completes.
     CrashLoop,
-    /// Who has just voted is killed, and comes back without the one that it voted for.
+    /// Kills a node just after it votes, and restarts it partitioned from the candidate.
     Votes,
-    /// SIGSTOP, and SIGCONT.
+    /// SIGSTOP, then SIGCONT.
     Stop,
-    /// The wall clock jumps, and back.
+    /// Steps the wall clock, then resets it.
     ClockStep,
     /// The wall clock runs too fast or too slow.
     ClockDrift,
-    /// No room is left on the disk.
+    /// Fills the disk.
     DiskFull,
-    /// Every sync takes long.
+    /// Delays every fsync.
     DiskSlow,
-    /// Every sync fails: the node has to end.
+    /// Fails every fsync. The node must exit.
     DiskFailing,
-    /// The disk dies and loses what was not synced, the node with it; then both are there again.
+    /// Discards unsynced writes and kills the node, then restarts it.
     PowerLoss,
-    /// A member is taken out, and a new one with an empty disk comes in.
+    /// Replaces a member with a new node that has an empty disk.
     Membership,
-    /// Leadership is handed over.
+    /// Transfers leadership.
     Leadership,
-    /// All nodes are stopped and started, one after the other.
+    /// Restarts all nodes one at a time.
     RollingRestart,
-    /// The same, from the released program to this one and back.
+    /// Rolling upgrade from the released binary to this build.
     Upgrade,
-    /// Edges are killed and started again.
+    /// Kills and restarts edges.
     Edges,
     /// All nodes restart while each one's name resolves to another one, as when pods come back on each other's addresses.
     StaleDns,
 }
 
-/// Whom a fault chooses, among those that it could happen to.
+/// The target of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Whom {
-    /// The node that leads when it happens.
+pub enum Target {
+    /// The leader at the time of injection.
     Leader,
-    /// One that does not.
+    /// A follower.
     Follower,
-    /// All at once, for faults that leave data alone.
+    /// All nodes, if the fault supports that.
     All,
 }
 
-/// One fault of a schedule. Everything about it was drawn from the seed; who leads when it happens was not.
+/// One scheduled fault. The seed determines all fields, but not which node is the leader at that time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
-    /// What.
+    /// The kind of fault.
     pub fault: Fault,
-    /// To whom.
-    pub whom: Whom,
+    /// Its target.
+    pub target: Target,
     /// When it begins, in milliseconds since the first operations.
     pub begins_ms: u64,
     /// How long it lasts, in milliseconds.
     pub lasts_ms: u64,
-    /// For whatever else has to be chosen.
-    pub dice: u64,
+    /// Seed for the fault's remaining random choices.
+    pub seed: u64,
 }
 
-/// Faults at the same time.
-const AT_ONCE_MAX: usize = 3;
-/// Quiet time at the beginning and at the end.
+/// Maximum number of concurrent faults.
+const CONCURRENT_MAX: usize = 3;
+/// Fault-free time at the start and end of a run.
 const QUIET_MS: u64 = 2_000;
 
 impl Fault {
@@ -101,79 +101,78 @@ impl Fault {
         serde_json::to_value(self).ok().and_then(|name| name.as_str().map(str::to_owned)).unwrap_or_default()
     }
 
-    /// Needs the node whose clock and disk can be commanded.
+    /// Whether it needs a build with clock and disk fault injection.
     #[must_use]
     pub fn needs_commands(self) -> bool {
         matches!(self, Self::ClockStep | Self::ClockDrift | Self::DiskSlow | Self::DiskFailing)
     }
 
-    /// Shortest and longest time that it lasts, in milliseconds.
+    /// Minimum and maximum duration in milliseconds.
     fn lasts_ms(self) -> (u64, u64) {
         match self {
-            // Shorter than an election, too: who forgets its vote can give it twice.
+            // Sometimes shorter than an election, so that a node that forgets its vote can vote twice.
             Self::Kill => (50, 8_000),
             Self::PowerLoss => (100, 4_000),
             Self::Votes | Self::StaleDns => (5_000, 9_000),
-            // A stopped leader has to be away for longer than the others wait.
+            // A stopped leader must be able to outlast the election timeout.
             Self::Stop => (500, 12_000),
             Self::DiskFull => (8_000, 15_000),
             Self::Membership | Self::RollingRestart | Self::Upgrade | Self::Leadership => (0, 0),
             Self::ClockDrift => (5_000, 20_000),
-            // Longer than snapshots are good for, now and then.
+            // Sometimes longer than the staleness bound.
             Self::Isolate | Self::Split | Self::Ring | Self::Bridge | Self::OneWay => (500, 16_000),
             _ => (1_000, 12_000),
         }
     }
 }
 
-/// The faults of a run that makes all kinds at the same time, to the same node, again and again.
+/// A schedule that repeatedly injects all `kinds` at once into the same node.
 #[must_use]
 pub fn together(seed: u64, kinds: &[Fault], duration: Duration) -> Vec<Step> {
-    let mut dice = ChaCha8Rng::seed_from_u64(seed);
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let end = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX).saturating_sub(QUIET_MS);
     let mut steps = Vec::new();
     let mut now = QUIET_MS;
     while now < end {
-        let lasts_ms = dice.random_range(5_000..20_000).min(end - now);
-        let (whom, chosen) = (if dice.random() { Whom::Leader } else { Whom::Follower }, dice.random());
-        steps.extend(kinds.iter().map(|fault| Step { fault: *fault, whom, begins_ms: now, lasts_ms, dice: chosen }));
-        now += lasts_ms + dice.random_range(500..3_000);
+        let lasts_ms = rng.random_range(5_000..20_000).min(end - now);
+        let (target, chosen) = (if rng.random() { Target::Leader } else { Target::Follower }, rng.random());
+        steps.extend(kinds.iter().map(|fault| Step { fault: *fault, target, begins_ms: now, lasts_ms, seed: chosen }));
+        now += lasts_ms + rng.random_range(500..3_000);
     }
     steps
 }
 
-/// The faults of a run: drawn from the seed, from `kinds`, for so long. Several overlap now and then, and there are times
-/// without any, in which everything has to become right again.
+/// A random schedule of `kinds`. Faults sometimes overlap, and fault-free gaps let the cluster recover.
 #[must_use]
 pub fn schedule(seed: u64, kinds: &[Fault], duration: Duration) -> Vec<Step> {
-    let mut dice = ChaCha8Rng::seed_from_u64(seed);
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let end = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX).saturating_sub(QUIET_MS);
     let mut steps: Vec<Step> = Vec::new();
     let mut now = QUIET_MS;
-    // Every kind has its turn before one comes again; the released program is left before anything else is tried on it.
+    // Every kind occurs once before any repeats. The upgrade comes first, so that other faults hit the current build.
     let is_upgrade = |fault: &Fault| *fault == Fault::Upgrade;
     let mut bag: Vec<Fault> = kinds.iter().copied().filter(is_upgrade).collect();
     while now < end && !kinds.is_empty() {
         if bag.is_empty() {
             bag = kinds.to_vec();
         }
-        let fault = bag.swap_remove(dice.random_range(0..bag.len()));
+        let fault = bag.swap_remove(rng.random_range(0..bag.len()));
         let (shortest, longest) = fault.lasts_ms();
-        // A lost disk says most where it is that of a majority.
+        // Power loss is most revealing when it hits a majority.
         let all = if fault == Fault::PowerLoss { 5 } else { 9 };
-        let whom = match dice.random_range(0..10) {
-            step if step >= all => Whom::All,
-            step if step % 2 == 0 => Whom::Leader,
-            _ => Whom::Follower,
+        let target = match rng.random_range(0..10) {
+            step if step >= all => Target::All,
+            step if step % 2 == 0 => Target::Leader,
+            _ => Target::Follower,
         };
-        let lasts_ms = dice.random_range(shortest..=longest).min(end.saturating_sub(now));
-        steps.push(Step { fault, whom, begins_ms: now, lasts_ms, dice: dice.random() });
+        let lasts_ms = rng.random_range(shortest..=longest).min(end.saturating_sub(now));
+        steps.push(Step { fault, target, begins_ms: now, lasts_ms, seed: rng.random() });
         let open = steps.iter().filter(|step| step.begins_ms + step.lasts_ms > now).count();
         let last_end = steps.iter().map(|step| step.begins_ms + step.lasts_ms).max().unwrap_or(now);
-        now = if open < AT_ONCE_MAX && dice.random_range(0..3) == 0 {
-            now + dice.random_range(200..3_000)
+        now = if open < CONCURRENT_MAX && rng.random_range(0..3) == 0 {
+            now + rng.random_range(200..3_000)
         } else {
-            last_end + dice.random_range(500..8_000)
+            last_end + rng.random_range(500..8_000)
         };
     }
     steps

@@ -1,10 +1,9 @@
-//! Tidegate under faults: real processes on a network of their own, real clients, everything that they heard written down,
-//! and checkers that judge it afterwards.
+//! Jepsen-style tests: real processes on a private network, a nemesis that injects faults, and checkers that verify the clients'
+//! history.
 //!
-//! It knows the product from outside: its program, its client, its device listener. A run is a [`history`] from beginning to
-//! end: workloads write it, the nemesis notes in it what it did, and checkers read nothing else, so that a history can be
-//! judged again without the run. Start with [`run`]; what is done and what must hold of it is in [`workload`], what goes
-//! wrong in [`fault`].
+//! The tests are black-box: they use only the binary, the client library and the device listener. Workloads and the nemesis write
+//! the [`history`], and checkers read nothing else, so a stored history can be checked again. Start with [`run`]. Clients and
+//! guarantees are in [`workload`], fault kinds in [`fault`].
 
 pub mod broken;
 pub mod checker;

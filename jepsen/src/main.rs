@@ -102,7 +102,7 @@ fn command() -> anyhow::Result<ExitCode> {
             let events = read(&history)?;
             let known: Vec<&dyn Workload> =
                 ALL.into_iter().filter(|one| events.iter().any(|event| event.workload == one.name())).collect();
-            tell(&Report::of(&events, &known, Vec::new()))
+            print_report(&Report::of(&events, &known, Vec::new()))
         }
         Command::Edn { history, workload } => {
             let mut events = read(&history)?;
@@ -112,7 +112,7 @@ fn command() -> anyhow::Result<ExitCode> {
         }
         Command::Broken { names, store } => return catch(&names, &store),
         Command::List => {
-            ALL.iter().for_each(|workload| print(&format!("{:<14} {}\n", workload.name(), workload.promise())));
+            ALL.iter().for_each(|workload| print(&format!("{:<14} {}\n", workload.name(), workload.guarantee())));
             let faults: Vec<String> = Fault::value_variants().iter().map(|fault| fault.name()).collect();
             print(&format!("faults: {}\n", faults.join(", ")));
             ExitCode::SUCCESS
@@ -132,8 +132,8 @@ fn catch(names: &[String], store: &Path) -> anyhow::Result<ExitCode> {
         let caught = broken::catch(one, store, print)?;
         let seconds = caught.took.as_secs();
         all_caught &= caught.seed.is_some();
-        let said = caught.seed.map_or("NOT CAUGHT".to_owned(), |seed| format!("caught by seed {seed}"));
-        lines.push_str(&format!("{:<20} {said} after {seconds} s: {}\n", one.name, one.what));
+        let result = caught.seed.map_or("NOT CAUGHT".to_owned(), |seed| format!("caught by seed {seed}"));
+        lines.push_str(&format!("{:<20} {result} after {seconds} s: {}\n", one.name, one.what));
     }
     print(&lines);
     Ok(ExitCode::from(u8::from(!all_caught)))
@@ -141,7 +141,7 @@ fn catch(names: &[String], store: &Path) -> anyhow::Result<ExitCode> {
 
 fn print(text: &str) {
     use std::io::Write as _;
-    // A reader who has seen enough closes the pipe.
+    // Ignore a closed pipe, as with `head`.
     std::io::stdout().write_all(text.as_bytes()).ok();
 }
 
@@ -150,7 +150,7 @@ fn read(path: &Path) -> anyhow::Result<Vec<history::Event>> {
     history::read(&text).with_context(|| format!("{}", path.display()))
 }
 
-fn tell(report: &Report) -> ExitCode {
+fn print_report(report: &Report) -> ExitCode {
     print(&report.text());
     match report.verdict() {
         Verdict::Valid => ExitCode::SUCCESS,
@@ -159,7 +159,7 @@ fn tell(report: &Report) -> ExitCode {
     }
 }
 
-/// Builds the programs, and goes on in namespaces of its own where that is allowed.
+/// Builds the binaries, then re-executes in private namespaces if permitted.
 fn begin(arguments: &Run) -> anyhow::Result<ExitCode> {
     let settings = settings(arguments)?;
     match &arguments.programs {
@@ -168,10 +168,10 @@ fn begin(arguments: &Run) -> anyhow::Result<ExitCode> {
         None => binary::build(true)?,
     }
     if sandbox::is_inside() {
-        return go(&settings);
+        return execute(&settings);
     }
     if arguments.loopback {
-        return go(&settings);
+        return execute(&settings);
     }
     match sandbox::enter(&std::env::current_exe().context("cannot find the running executable")?) {
         Ok(mut command) => {
@@ -180,17 +180,17 @@ fn begin(arguments: &Run) -> anyhow::Result<ExitCode> {
         }
         Err(reason) => {
             print(&format!("network namespaces are unavailable ({reason:#}): using loopback, without faults on client links\n"));
-            go(&Settings { has_namespaces: false, ..settings })
+            execute(&Settings { has_namespaces: false, ..settings })
         }
     }
 }
 
-fn go(settings: &Settings) -> anyhow::Result<ExitCode> {
+fn execute(settings: &Settings) -> anyhow::Result<ExitCode> {
     let runtime = tokio::runtime::Runtime::new()?;
     let report = runtime.block_on(run::run(settings))?;
     runtime.shutdown_background();
     print(&format!("seed {}, history in {}\n", settings.seed, settings.store.join("history.jsonl").display()));
-    Ok(tell(&report))
+    Ok(print_report(&report))
 }
 
 fn settings(arguments: &Run) -> anyhow::Result<Settings> {
@@ -203,7 +203,7 @@ fn settings(arguments: &Run) -> anyhow::Result<Settings> {
         }
     };
     let workloads = match arguments.workload.as_str() {
-        // A cluster of the released program keeps events in memory until its version is raised, and takes no files.
+        // Until its cluster version is raised, a cluster on the released binary keeps events in memory and accepts no files.
         "all" if arguments.released.is_some() => {
             let supported =
                 ALL.into_iter().filter(|workload| !["events", "payloads", "agents", "pauses"].contains(&workload.name()));
@@ -221,10 +221,10 @@ fn settings(arguments: &Run) -> anyhow::Result<Settings> {
     if !arguments.minutes.is_finite() || !(0.0..=10_000.0).contains(&arguments.minutes) {
         bail!("--minutes {}: must be from 0 to 10000", arguments.minutes);
     }
-    // What lives as long as the program.
+    // Leaked because `Build` holds `'static` references.
     let broken = arguments.broken.clone().map(|name| &*name.leak());
     let released = arguments.released.clone().map(|path| std::path::absolute(path).map(|path| &*path.leak())).transpose()?;
-    let broken_edges = broken.filter(|name| broken::is_of_edges(name));
+    let broken_edges = broken.filter(|name| broken::targets_edges(name));
     let broken = broken.filter(|_| broken_edges.is_none());
     let needs_commands = faults.iter().any(|fault| fault.needs_commands());
     Ok(Settings {

@@ -1,14 +1,14 @@
-//! Makes the faults of a schedule, ends them, and writes down what it did: each is `installed`, or `skipped` with the reason.
+//! The nemesis: injects and heals the scheduled faults, and records each as `installed`, or as `skipped` with a reason.
 //!
-//! It also looks after the processes: who ends without having been told to is noted, and started again once no fault keeps it
-//! down. And it notes whom the faults leave alone, which is what checkers hold the cluster to: see [`health`].
+//! It also supervises the nodes: it records unexpected exits, and restarts a node once no fault keeps it down. Finally, it
+//! records which hosts no fault affects, for the availability checker: see [`health`].
 
 pub mod filling;
 pub mod health;
+mod inject;
 mod links;
 mod members;
 mod rolling;
-mod strike;
 mod votes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,37 +27,37 @@ use self::members::Replacement;
 use self::rolling::Rolling;
 use self::votes::Votes;
 use crate::cluster::{self, Cluster};
-use crate::fault::{Fault, Step, Whom};
+use crate::fault::{Fault, Step, Target};
 use crate::history::{Other, Recorder};
 use crate::network::{CLIENTS, Conditions, Host};
 
-/// How often it looks what is due.
+/// Interval of the main loop.
 const TICK: Duration = Duration::from_millis(50);
-/// Longest wait for the answer who leads.
+/// Timeout for status requests.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(400);
-/// Between two starts of a node, as a supervisor has it.
+/// Minimum delay between restarts of a node, as under a service manager.
 const RESTART_PAUSE: Duration = Duration::from_millis(500);
-/// Longest wait for a node that starts to say whether it is ready.
+/// Timeout for a readiness probe.
 const READY_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// What makes faults, and what it has made.
+/// Injects faults and tracks the active ones.
 pub struct Nemesis {
-    /// The cluster, whole again after [`Nemesis::run`].
+    /// The cluster. All faults are healed when [`Nemesis::run`] returns.
     pub cluster: Cluster,
     recorder: Arc<Recorder>,
-    /// Program that nodes are upgraded to; none if they have it.
+    /// The build to upgrade to. `None` if no upgrade is pending.
     newer: Option<Build>,
     active: BTreeMap<usize, Active>,
     /// Started and not ready yet.
     starting: BTreeSet<Host>,
-    /// When each was started last after it had ended.
+    /// When each node was last restarted.
     restarted: BTreeMap<Host, Instant>,
-    told: (BTreeSet<Host>, BTreeSet<Host>),
-    /// Who ended without having been told to, and why.
+    last_recorded: (BTreeSet<Host>, BTreeSet<Host>),
+    /// Descriptions of unexpected exits.
     ended: Vec<String>,
 }
 
-/// A fault under way.
+/// An active fault.
 struct Active {
     step: Step,
     hosts: Vec<Host>,
@@ -65,7 +65,7 @@ struct Active {
     work: Work,
 }
 
-/// What goes on by itself during a fault.
+/// Background activity of a fault.
 enum Work {
     None,
     Replacement(Box<Replacement>),
@@ -75,11 +75,11 @@ enum Work {
     Voting(Votes),
 }
 
-/// Why a fault could not be made.
+/// Why a fault could not be injected.
 type Skipped = String;
 
 impl Nemesis {
-    /// One for this cluster. With `newer`, an upgrade takes the nodes to that program.
+    /// Creates a nemesis. The `upgrade` fault moves the nodes to `newer`.
     #[must_use]
     pub fn new(cluster: Cluster, recorder: Arc<Recorder>, newer: Option<Build>) -> Self {
         let starting = cluster.node_hosts().into_iter().chain(cluster.edge_hosts()).collect();
@@ -90,12 +90,12 @@ impl Nemesis {
             active: BTreeMap::new(),
             starting,
             restarted: BTreeMap::new(),
-            told: Default::default(),
+            last_recorded: Default::default(),
             ended: Vec::new(),
         }
     }
 
-    /// Makes and ends the faults of the schedule, and everything that is left at its end.
+    /// Runs the schedule, and returns once `duration` has passed and all faults are healed.
     pub async fn run(&mut self, steps: &[Step], duration: Duration) {
         let began = Instant::now();
         let mut ticks = tokio::time::interval(TICK);
@@ -113,27 +113,27 @@ impl Nemesis {
                 self.begin(next, steps[next]).await;
                 next += 1;
             }
-            self.look_after(now).await;
+            self.supervise(now).await;
             if is_over && self.active.is_empty() {
                 return;
             }
         }
     }
 
-    /// Waits until every node and edge is ready; false if one is not in time, or ends by itself.
-    pub async fn settle(&mut self, timeout: Duration) -> bool {
+    /// Waits until every node and edge is ready. False on timeout or an unexpected exit.
+    pub async fn wait_ready(&mut self, timeout: Duration) -> bool {
         let deadline = Instant::now() + timeout;
         let mut ticks = tokio::time::interval(TICK);
         let ended = self.ended.len();
         while !self.starting.is_empty() && Instant::now() < deadline && self.ended.len() == ended {
             ticks.tick().await;
-            self.look_after(0).await;
+            self.supervise(0).await;
         }
         self.starting.is_empty()
     }
 
-    /// Waits until every node and edge has this config version; false if one has not in time.
-    pub async fn have(&self, config_version: u64, timeout: Duration) -> bool {
+    /// Waits until every node and edge has this config version. False on timeout.
+    pub async fn wait_for_version(&self, config_version: u64, timeout: Duration) -> bool {
         let hosts = self.cluster.node_hosts().into_iter().chain(self.cluster.edge_hosts());
         for place in hosts.map(|host| self.cluster.place(host)) {
             let has = tidegate_harness::wait::within(timeout, || async {
@@ -147,53 +147,53 @@ impl Nemesis {
         true
     }
 
-    /// Who ended without having been told to, and how.
+    /// Describes each node exit that no fault caused.
     #[must_use]
     pub fn ended(&self) -> &[String] {
         &self.ended
     }
 
     async fn begin(&mut self, number: usize, step: Step) {
-        let outcome = self.strike(step).await;
-        let said = match &outcome {
+        let outcome = self.inject(step).await;
+        let details = match &outcome {
             Ok(active) => {
                 let hosts: Vec<&str> = active.hosts.iter().map(|host| self.cluster.place(*host).name.as_str()).collect();
-                json!({"number": number, "fault": step.fault, "whom": step.whom, "nodes": hosts, "outcome": "installed"})
+                json!({"number": number, "fault": step.fault, "whom": step.target, "nodes": hosts, "outcome": "installed"})
             }
             Err(reason) => json!({"number": number, "fault": step.fault, "outcome": "skipped", "reason": reason}),
         };
-        self.recorder.note(Other::Nemesis, "begin", said);
+        self.recorder.note(Other::Nemesis, "begin", details);
         if let Ok(active) = outcome {
             self.active.insert(number, active);
             self.connect(0);
         }
     }
 
-    /// The node that leads and its term, if somebody knows.
+    /// The leader and its term, according to the node with the highest term.
     async fn leader(&self) -> Option<(Host, u64)> {
         let places: Vec<_> = self.cluster.node_hosts().into_iter().map(|host| self.cluster.place(host).clone()).collect();
-        let mut asked: tokio::task::JoinSet<Option<(u64, u64)>> = tokio::task::JoinSet::new();
+        let mut requests: tokio::task::JoinSet<Option<(u64, u64)>> = tokio::task::JoinSet::new();
         for place in places {
-            asked.spawn(async move {
+            requests.spawn(async move {
                 let status = cluster::client_at(&place, STATUS_TIMEOUT).cluster_status().await.ok()?;
                 Some((status.term, status.leader?))
             });
         }
-        let newest = asked.join_all().await.into_iter().flatten().max()?;
+        let newest = requests.join_all().await.into_iter().flatten().max()?;
         self.cluster.host_of(newest.1).map(|host| (host, newest.0))
     }
 
-    /// Whom it happens to, the first one first.
+    /// Candidate targets of a fault, preferred one first.
     async fn victims(&self, step: Step) -> Result<Vec<Host>, Skipped> {
         let mut nodes = self.cluster.node_hosts();
         let leader = self.leader().await.map(|(host, _)| host);
-        let turn = usize::try_from(step.dice % 64).expect("small") % nodes.len();
+        let turn = usize::try_from(step.seed % 64).expect("small") % nodes.len();
         nodes.rotate_left(turn);
-        // False comes first.
-        match step.whom {
-            Whom::Leader => nodes.sort_by_key(|host| Some(*host) != leader),
-            Whom::Follower => nodes.sort_by_key(|host| Some(*host) == leader),
-            Whom::All => {}
+        // `false` sorts first.
+        match step.target {
+            Target::Leader => nodes.sort_by_key(|host| Some(*host) != leader),
+            Target::Follower => nodes.sort_by_key(|host| Some(*host) == leader),
+            Target::All => {}
         }
         if step.fault.needs_commands() {
             let cluster = &self.cluster;
@@ -202,8 +202,8 @@ impl Nemesis {
         if nodes.is_empty() { Err("no node supports clock and disk faults".to_owned()) } else { Ok(nodes) }
     }
 
-    /// Whether another fault of this kind still holds a host.
-    fn is_kept(&self, host: Host, fault: Fault) -> bool {
+    /// Whether an active fault of this kind affects the host.
+    fn is_affected(&self, host: Host, fault: Fault) -> bool {
         self.active.values().any(|one| one.step.fault == fault && one.hosts.contains(&host))
     }
 
@@ -216,28 +216,28 @@ impl Nemesis {
         self.active.values().any(keeps)
     }
 
-    /// What goes on during faults, who has ended, who has to be started, and who is ready.
-    async fn look_after(&mut self, now: u64) {
+    /// Advances active faults, detects exits, restarts nodes and probes readiness.
+    async fn supervise(&mut self, now: u64) {
         for number in self.active.keys().copied().collect::<Vec<_>>() {
             let Some(mut active) = self.active.remove(&number) else { continue };
             match &mut active.work {
-                Work::Replacement(replacement) => replacement.go_on(&mut self.cluster, &self.recorder).await,
+                Work::Replacement(replacement) => replacement.advance(&mut self.cluster, &self.recorder).await,
                 Work::Rolling(rolling) => {
-                    if let Some(host) = rolling.go_on(&mut self.cluster, &self.starting) {
+                    if let Some(host) = rolling.advance(&mut self.cluster, &self.starting) {
                         self.starting.insert(host);
                     }
                 }
-                // Half a second or so to live for one, longer for all together.
-                Work::Crashing(dice) => {
+                // A single target lives about half a second; several live longer.
+                Work::Crashing(rng) => {
                     for host in &active.hosts {
-                        if dice.random_range(0..10 * active.hosts.len()) == 0 {
+                        if rng.random_range(0..10 * active.hosts.len()) == 0 {
                             self.kill(*host, Fault::CrashLoop);
                             self.restarted.remove(host);
                         }
                     }
                 }
                 Work::Voting(votes) => {
-                    if let Some((voter, conditions)) = votes.go_on(&self.cluster).await {
+                    if let Some((voter, conditions)) = votes.advance(&self.cluster).await {
                         self.kill(voter, Fault::Votes);
                         self.restarted.remove(&voter);
                         active.hosts = vec![voter];
@@ -257,10 +257,10 @@ impl Nemesis {
             {
                 let line = node.logged().lines().last().unwrap_or_default().to_owned();
                 self.recorder.note(Other::Nemesis, "ended", json!({"node": name, "code": code, "said": line}));
-                self.ended.push(format!("{name} ended with {code:?}: {line}"));
+                self.ended.push(format!("{name} exited with {code:?}: {line}"));
             }
             let is_down = self.cluster.node(host).is_some_and(|node| node.pid().is_none());
-            // Who ends at once is not started all the time.
+            // Rate-limit restarts of a node that exits immediately.
             let is_early = self.restarted.get(&host).is_some_and(|at| at.elapsed() < RESTART_PAUSE);
             if is_down && !is_kept_down && !is_early {
                 self.restarted.insert(host, Instant::now());
@@ -269,16 +269,16 @@ impl Nemesis {
             }
         }
         for host in self.starting.clone() {
-            let is_there = self.cluster.node_hosts().contains(&host) || self.cluster.edge_hosts().contains(&host);
+            let exists = self.cluster.node_hosts().contains(&host) || self.cluster.edge_hosts().contains(&host);
             let ready = Device::new(&self.cluster.place(host).device).get("/readyz", READY_TIMEOUT).await;
-            if !is_there || ready.is_ok_and(|answer| answer.status == 200) {
+            if !exists || ready.is_ok_and(|answer| answer.status == 200) {
                 self.starting.remove(&host);
             }
         }
         self.connect(now);
     }
 
-    /// Sets the links as all faults of the moment want them, and notes whom they leave alone if that has changed.
+    /// Applies the link conditions of all active faults, and records the unaffected hosts if they have changed.
     fn connect(&mut self, now: u64) {
         let mut conditions = Conditions::new();
         for active in self.active.values().filter(|active| active.is_on(now)) {
@@ -289,10 +289,10 @@ impl Nemesis {
         }
         self.cluster.network.set(&conditions);
 
-        // A link that comes and goes is no good one.
+        // A flapping link counts as broken even while it is up.
         let all: Conditions = self.active.values().flat_map(|active| active.conditions.clone()).collect();
         let nodes = self.cluster.node_hosts();
-        let ill = |active: &Active| match active.step.fault {
+        let impaired = |active: &Active| match active.step.fault {
             Fault::Kill
             | Fault::CrashLoop
             | Fault::Stop
@@ -304,11 +304,11 @@ impl Nemesis {
             | Fault::Membership => active.hosts.clone(),
             _ => Vec::new(),
         };
-        let ill: BTreeSet<Host> = self.active.values().flat_map(ill).chain(self.starting.iter().copied()).collect();
+        let impaired: BTreeSet<Host> = self.active.values().flat_map(impaired).chain(self.starting.iter().copied()).collect();
         let rolled = |host: &Host| self.active.values().any(|one| matches!(&one.work, Work::Rolling(r) if r.has_stopped(*host)));
-        let well: BTreeSet<Host> = nodes.iter().copied().filter(|host| !ill.contains(host) && !rolled(host)).collect();
-        // Heard now and then, a leader keeps the lead, and the others are fresh only now and then.
-        let flaps = |one: &Active| one.step.fault == Fault::Flapping && one.step.whom == Whom::Leader;
+        let well: BTreeSet<Host> = nodes.iter().copied().filter(|host| !impaired.contains(host) && !rolled(host)).collect();
+        // A flapping leader can keep its leadership, and the followers are then only intermittently fresh.
+        let flaps = |one: &Active| one.step.fault == Fault::Flapping && one.step.target == Target::Leader;
         let has_leader = !self.active.values().any(flaps);
         let healthy = if has_leader { health::healthy(&nodes, &well, &all) } else { BTreeSet::new() };
         let does_answer = |host: &Host| {
@@ -329,12 +329,12 @@ impl Nemesis {
         };
         let answering = nodes.iter().copied().chain(self.cluster.edge_hosts()).filter(does_answer).collect();
         let state = (healthy, answering);
-        if state != self.told {
+        if state != self.last_recorded {
             let names =
                 |hosts: &BTreeSet<Host>| hosts.iter().map(|host| self.cluster.place(*host).name.clone()).collect::<Vec<_>>();
             let value = json!({"healthy": names(&state.0), "answering": names(&state.1)});
             self.recorder.note(Other::Nemesis, "left-alone", value);
-            self.told = state;
+            self.last_recorded = state;
         }
     }
 }
@@ -351,9 +351,9 @@ impl Active {
         }
     }
 
-    /// Whether the links are changed at this moment.
+    /// Whether the fault's link conditions apply now. Only `flapping` alternates.
     fn is_on(&self, now: u64) -> bool {
-        let period = 100 + self.step.dice % 3_000;
+        let period = 100 + self.step.seed % 3_000;
         self.step.fault != Fault::Flapping || (now.saturating_sub(self.step.begins_ms) / period).is_multiple_of(2)
     }
 }

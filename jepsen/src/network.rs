@@ -1,9 +1,8 @@
-//! The network of a run: every host can reach every other one through a link for each direction, whose condition the nemesis
-//! sets.
+//! The test network: a directed link between each pair of hosts, controlled by the nemesis.
 //!
-//! With the rights for it, each host is a network namespace of its own, and every packet passes a switch of ours, which
-//! drops and delays packets as a network does: see [`namespaces`]. Without them everything is on loopback, with a proxy of
-//! TCP streams before every peer listener; then links between clients and nodes are always good.
+//! With sufficient privileges, each host is a network namespace and a user-space switch drops and delays packets: see
+//! [`namespaces`]. Otherwise all hosts use loopback, with a TCP proxy in front of each peer listener, and client links cannot
+//! fail.
 
 pub mod dns;
 pub mod namespaces;
@@ -21,10 +20,10 @@ use self::namespaces::Namespaces;
 /// A host, counted from 1. The clients of the run are at host 0.
 pub type Host = u8;
 
-/// Where the clients are.
+/// The host of the clients.
 pub const CLIENTS: Host = 0;
 
-/// First three parts of every host's address.
+/// First three octets of every host's address.
 const NETWORK: [u8; 3] = [10, 77, 0];
 
 /// The address of a host.
@@ -34,24 +33,24 @@ pub fn address(host: Host, port: u16) -> SocketAddr {
     SocketAddr::from((Ipv4Addr::new(a, b, c, host + 1), port))
 }
 
-/// What happens to what is sent from one host to another.
+/// The condition of a directed link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Condition {
-    /// Nothing arrives.
+    /// All packets are dropped.
     pub is_cut: bool,
-    /// So many packets in a million are lost.
+    /// Packet loss in parts per million.
     pub loss_ppm: u32,
-    /// It arrives so much later.
+    /// Fixed delay.
     pub delay: Duration,
-    /// And up to so much later than that, each packet for itself: they overtake each other.
+    /// Maximum additional random delay per packet. Reorders packets.
     pub jitter: Duration,
 }
 
 impl Condition {
-    /// Nothing arrives.
+    /// A link that drops all packets.
     pub const CUT: Self = Self { is_cut: true, loss_ppm: 0, delay: Duration::ZERO, jitter: Duration::ZERO };
 
-    /// Two causes at once: each takes its part.
+    /// Combines two conditions, taking the worse value of each field.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         Self {
@@ -63,14 +62,14 @@ impl Condition {
     }
 }
 
-/// Conditions of links that are not simply good.
+/// Conditions by `(from, to)`. Absent links are healthy.
 pub type Conditions = BTreeMap<(Host, Host), Condition>;
 
 /// How the hosts are connected.
 pub enum Network {
-    /// Hosts of their own.
+    /// One network namespace per host.
     Namespaces(Namespaces),
-    /// Loopback, and a proxy before every peer listener. Hosts are nodes by their ids.
+    /// Loopback, with a proxy in front of each peer listener.
     Loopback(Links),
 }
 
@@ -84,7 +83,7 @@ impl Network {
         }
     }
 
-    /// Sets all links at once; those that are not named are good.
+    /// Replaces all link conditions. Absent links are healthy.
     pub fn set(&self, conditions: &Conditions) {
         match self {
             Self::Namespaces(namespaces) => namespaces.set(conditions),

@@ -1,4 +1,4 @@
-//! What a run comes to: a verdict for each workload, and what the run was worth.
+//! The report of a run: a verdict per workload, and counts of operations and faults.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -11,12 +11,12 @@ use crate::checker::Verdict;
 use crate::history::{Event, Kind, Other, Process};
 use crate::workload::Workload;
 
-/// Operations of a workload that have to succeed, or it has shown nothing.
+/// A workload with fewer successful operations is inconclusive.
 const OPERATIONS_MIN: usize = 10;
-/// Sentences about what is wrong that are printed of each workload.
-const SENTENCES_MAX: usize = 5;
+/// Maximum number of violations printed per workload.
+const VIOLATIONS_MAX: usize = 5;
 
-/// Judged history.
+/// The result of checking a history.
 pub struct Report {
     verdicts: Vec<(&'static str, Verdict)>,
     /// Operations by workload: acknowledged, failed, unknown.
@@ -25,13 +25,13 @@ pub struct Report {
     faults: BTreeMap<String, [usize; 2]>,
     /// Why faults were skipped.
     reasons: BTreeMap<String, usize>,
-    /// Processes killed, and how many of them with the power of their disk.
+    /// Processes killed: in total, and by power loss.
     killed: [usize; 2],
     seconds: f64,
 }
 
 impl Report {
-    /// Judges a history. `problems` are what else went wrong with the processes.
+    /// Runs the checkers. `problems` lists process failures, such as crashes and panics.
     #[must_use]
     pub fn of(history: &[Event], workloads: &[&'static dyn Workload], problems: Vec<String>) -> Self {
         let mut verdicts = vec![("processes", Verdict::of(problems))];
@@ -66,8 +66,9 @@ impl Report {
             faults.entry(name).or_default()[usize::from(is_skipped)] += 1;
         }
         let killed = history.iter().filter(|event| event.process == Process::Other(Other::Nemesis) && event.f == "killed");
-        let killed = killed
-            .fold([0, 0], |[all, powerless], event| [all + 1, powerless + usize::from(event.value["fault"] == "power-loss")]);
+        let killed = killed.fold([0, 0], |[all, by_power_loss], event| {
+            [all + 1, by_power_loss + usize::from(event.value["fault"] == "power-loss")]
+        });
         let at = |f: &str| {
             history.iter().find(|event| event.f == f && matches!(event.process, Process::Other(_))).map(|event| event.time)
         };
@@ -75,39 +76,41 @@ impl Report {
         Self { verdicts, counts, faults, reasons, killed, seconds: std::time::Duration::from_nanos(span).as_secs_f64() }
     }
 
-    /// Whether everything promised was kept, as far as the run can tell.
+    /// The combined verdict of all checkers.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         let named = |(name, verdict): &(&str, Verdict)| match verdict {
             Verdict::Valid => Verdict::Valid,
-            Verdict::Invalid(sentences) => Verdict::Invalid(sentences.iter().map(|said| format!("{name}: {said}")).collect()),
+            Verdict::Invalid(violations) => {
+                Verdict::Invalid(violations.iter().map(|result| format!("{name}: {result}")).collect())
+            }
             Verdict::Unknown(reason) => Verdict::Unknown(format!("{name}: {reason}")),
         };
         self.verdicts.iter().map(named).fold(Verdict::Valid, Verdict::and)
     }
 
-    /// As text for people.
+    /// The human-readable report.
     #[must_use]
     pub fn text(&self) -> String {
         let mut text = String::new();
-        let mut line = |words: std::fmt::Arguments<'_>| writeln!(text, "{words}").expect("a string takes everything");
+        let mut line = |words: std::fmt::Arguments<'_>| writeln!(text, "{words}").expect("writing to a String cannot fail");
         line(format_args!("{:<14} {:<8} {:>9} {:>7} {:>8}", "workload", "verdict", "succeeded", "failed", "unknown"));
         for (name, verdict) in &self.verdicts {
-            let said = match verdict {
+            let result = match verdict {
                 Verdict::Valid => "valid",
                 Verdict::Invalid(_) => "INVALID",
                 Verdict::Unknown(_) => "unknown",
             };
             match self.counts.get(name) {
-                Some([ok, fail, info]) => line(format_args!("{name:<14} {said:<8} {ok:>9} {fail:>7} {info:>8}")),
-                None => line(format_args!("{name:<14} {said}")),
+                Some([ok, fail, info]) => line(format_args!("{name:<14} {result:<8} {ok:>9} {fail:>7} {info:>8}")),
+                None => line(format_args!("{name:<14} {result}")),
             }
             match verdict {
                 Verdict::Valid => {}
                 Verdict::Unknown(reason) => line(format_args!("    {reason}")),
-                Verdict::Invalid(sentences) => {
-                    sentences.iter().take(SENTENCES_MAX).for_each(|sentence| line(format_args!("    {sentence}")));
-                    if let Some(more) = sentences.len().checked_sub(SENTENCES_MAX).filter(|more| *more > 0) {
+                Verdict::Invalid(violations) => {
+                    violations.iter().take(VIOLATIONS_MAX).for_each(|violation| line(format_args!("    {violation}")));
+                    if let Some(more) = violations.len().checked_sub(VIOLATIONS_MAX).filter(|more| *more > 0) {
                         line(format_args!("    and {more} more"));
                     }
                 }
@@ -124,8 +127,8 @@ impl Report {
             self.seconds,
             if faults.is_empty() { "none".to_owned() } else { faults.join(", ") }
         ));
-        let [killed, powerless] = self.killed;
-        line(format_args!("{killed} processes killed, {powerless} of them by power loss"));
+        let [killed, by_power_loss] = self.killed;
+        line(format_args!("{killed} processes killed, {by_power_loss} of them by power loss"));
         self.reasons.iter().for_each(|(reason, times)| line(format_args!("skipped {times} times: {reason}")));
         text
     }
@@ -133,7 +136,7 @@ impl Report {
     fn json(&self) -> Value {
         let verdict = |verdict: &Verdict| match verdict {
             Verdict::Valid => json!({"verdict": "valid"}),
-            Verdict::Invalid(sentences) => json!({"verdict": "invalid", "because": sentences}),
+            Verdict::Invalid(violations) => json!({"verdict": "invalid", "because": violations}),
             Verdict::Unknown(reason) => json!({"verdict": "unknown", "because": [reason]}),
         };
         let operations: serde_json::Map<String, Value> = self
@@ -145,7 +148,7 @@ impl Report {
             "verdict": verdict(&self.verdict())["verdict"],
             "seconds": self.seconds,
             "killed": {"all": self.killed[0], "with_their_disk": self.killed[1]},
-            "workloads": self.verdicts.iter().map(|(name, said)| ((*name).to_owned(), verdict(said))).collect::<serde_json::Map<_, _>>(),
+            "workloads": self.verdicts.iter().map(|(name, one)| ((*name).to_owned(), verdict(one))).collect::<serde_json::Map<_, _>>(),
             "operations": operations,
             "faults": self.faults.iter().map(|(name, [installed, skipped])| {
                 (name.clone(), json!({"installed": installed, "skipped": skipped}))
@@ -153,10 +156,10 @@ impl Report {
         })
     }
 
-    /// Puts it beside its history.
+    /// Writes `report.json` into `store`.
     ///
     /// # Errors
-    /// It cannot be written there.
+    /// The file cannot be written.
     pub fn written(self, store: &Path) -> anyhow::Result<Self> {
         let path = store.join("report.json");
         std::fs::write(&path, format!("{:#}\n", self.json())).with_context(|| format!("cannot write {}", path.display()))?;

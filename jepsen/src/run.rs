@@ -17,50 +17,50 @@ use crate::nemesis::{Nemesis, filling};
 use crate::report::Report;
 use crate::workload::{Workload, World};
 
-/// Longest wait for everybody to be ready, at the beginning and after all faults.
+/// Timeout for all nodes and edges to become ready, at the start and after the faults.
 const READY_TIMEOUT: Duration = Duration::from_secs(90);
-/// A client of ours that is woken so much too late was held up by the machine.
-const HELD_UP: Duration = Duration::from_millis(700);
-/// How often that is looked at.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// A timer that fires this late means that the test machine stalled.
+const STALL_MIN: Duration = Duration::from_millis(700);
+/// Interval of the stall detector.
+const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What to run.
 pub struct Settings {
-    /// What clients do, and what is judged.
+    /// The workloads to run and check.
     pub workloads: Vec<&'static dyn Workload>,
     /// Kinds of faults.
     pub faults: Vec<Fault>,
-    /// All kinds at the same time, not one after the other.
+    /// Whether to inject all kinds simultaneously.
     pub is_together: bool,
-    /// For how long.
+    /// Duration of fault injection.
     pub duration: Duration,
-    /// What chance depends on.
+    /// The random seed.
     pub seed: u64,
-    /// First voters.
+    /// Initial number of voters.
     pub nodes: u8,
-    /// Program of the nodes.
+    /// The build that the nodes run.
     pub build: Build,
-    /// How the edges are broken on purpose, if they are.
+    /// The deliberate bug in the edges, if any.
     pub broken_edges: Option<&'static str>,
-    /// The released program, which the nodes begin with and are upgraded from.
+    /// The released binary that the nodes start with and are upgraded from.
     pub released: Option<&'static Path>,
-    /// Hosts as namespaces, not loopback.
+    /// Whether hosts are network namespaces rather than loopback addresses.
     pub has_namespaces: bool,
     /// Where the history, the report and the logs of all processes go.
     pub store: PathBuf,
 }
 
-/// Runs it and judges it.
+/// Runs the test and checks its history.
 ///
 /// # Errors
-/// The harness could not do its part: nothing is said about the cluster then.
+/// The harness failed, so there is no verdict on the cluster.
 pub async fn run(settings: &Settings) -> anyhow::Result<Report> {
     std::fs::remove_dir_all(&settings.store).ok();
     std::fs::create_dir_all(&settings.store).with_context(|| format!("cannot write {}", settings.store.display()))?;
     let recorder = Recorder::create(&settings.store.join("history.jsonl"))?;
     let draw = if settings.is_together { fault::together } else { fault::schedule };
     let steps = draw(settings.seed, &settings.faults, settings.duration);
-    recorder.note(Other::Harness, "settings", settings.told());
+    recorder.note(Other::Harness, "settings", settings.to_json());
 
     let plan = Plan {
         nodes: settings.nodes,
@@ -76,19 +76,19 @@ pub async fn run(settings: &Settings) -> anyhow::Result<Report> {
     let (seed, folder) = (settings.seed, settings.store.clone());
     let world = Arc::new(World { recorder: Arc::clone(&recorder), places, seed, folder, is_over });
     let mut nemesis = Nemesis::new(cluster, Arc::clone(&recorder), settings.released.map(|_| settings.build));
-    let is_ready = nemesis.settle(READY_TIMEOUT).await;
+    let is_ready = nemesis.wait_ready(READY_TIMEOUT).await;
     ensure!(is_ready && nemesis.ended().is_empty(), "the cluster does not become ready: {:?}", nemesis.ended());
     let manifest: String = settings.workloads.iter().map(|workload| workload.manifest() + "\n---\n").collect();
     let needed = cluster::apply(&world.client(0), format!("{manifest}{}", filling::MANIFEST)).await?;
-    ensure!(nemesis.have(needed, READY_TIMEOUT).await, "the workloads' objects did not reach every node and edge");
+    ensure!(nemesis.wait_for_version(needed, READY_TIMEOUT).await, "the workloads' objects did not reach every node and edge");
 
     recorder.note(Other::Harness, "begin", json!(null));
     let mut clients = JoinSet::new();
     settings.workloads.iter().for_each(|workload| workload.start(&world, &mut clients));
-    clients.spawn(watch_ourselves(Arc::clone(&world)));
+    clients.spawn(detect_stalls(Arc::clone(&world)));
     nemesis.run(&steps, settings.duration).await;
     let healed = Instant::now();
-    let is_ready = nemesis.settle(READY_TIMEOUT).await;
+    let is_ready = nemesis.wait_ready(READY_TIMEOUT).await;
     recorder.note(Other::Harness, "healed", json!({"ready_after_ms": healed.elapsed().as_millis(), "ready": is_ready}));
     over.send_replace(true);
     while let Some(ended) = clients.join_next().await {
@@ -108,28 +108,28 @@ pub async fn run(settings: &Settings) -> anyhow::Result<Report> {
     Report::of(&events, &settings.workloads, problems).written(&settings.store)
 }
 
-/// Notes when the machine does not let clients run in time, which is nobody's fault but its own.
-async fn watch_ourselves(world: Arc<World>) {
+/// Records stalls of the test machine, so that checkers do not blame the cluster for them.
+async fn detect_stalls(world: Arc<World>) {
     let mut is_over = world.is_over.clone();
     loop {
         let slept = Instant::now();
-        if tokio::time::timeout(LOOK_EVERY, is_over.wait_for(|is_over| *is_over)).await.is_ok() {
+        if tokio::time::timeout(STALL_CHECK_INTERVAL, is_over.wait_for(|is_over| *is_over)).await.is_ok() {
             return;
         }
-        let late = slept.elapsed().saturating_sub(LOOK_EVERY);
-        if late >= HELD_UP {
+        let late = slept.elapsed().saturating_sub(STALL_CHECK_INTERVAL);
+        if late >= STALL_MIN {
             world.recorder.note(Other::Harness, "held-up", json!({"ms": late.as_millis()}));
         }
     }
 }
 
-/// Settings of the nodes that a seed chooses: whatever they are, everything must hold.
+/// Node settings, varied by seed. The guarantees must hold for all of them.
 fn configuration(seed: u64) -> String {
     let snapshots = [300, 2_000, 20_000][usize::try_from(seed % 3).expect("small")];
     format!("insecure = true\nstorage.segment_bytes = 1048576\nstorage.snapshot_entries = {snapshots}\n")
 }
 
-/// Panics in the logs of all processes. Those of the embedded database are none: it panics where its disk fails, which is caught.
+/// Panics in the logs of all processes. Ignores sled, which panics on disk errors; the node catches those.
 fn panics(store: &Path) -> Vec<String> {
     let folders = std::fs::read_dir(store).into_iter().flatten().flatten();
     let logs =
@@ -146,7 +146,7 @@ fn panics(store: &Path) -> Vec<String> {
 }
 
 impl Settings {
-    fn told(&self) -> serde_json::Value {
+    fn to_json(&self) -> serde_json::Value {
         json!({
             "workloads": self.workloads.iter().map(|workload| workload.name()).collect::<Vec<_>>(),
             "faults": self.faults,

@@ -1,7 +1,7 @@
-//! What clients do while things go wrong, and what must hold of it.
+//! Workloads: clients that run during faults, and the guarantees to check.
 //!
-//! A workload is a file below this one: objects that it needs, clients that act until the run is over, last reads once all
-//! faults have ended, and a checker that sees nothing but the history. To add one, write its file and name it in [`ALL`].
+//! Each submodule defines the objects that it needs, clients that run until the end, final reads after all faults are healed, and
+//! a checker that reads only the history. To add a workload, write its module and list it in [`ALL`].
 
 mod agents;
 mod agreement;
@@ -35,9 +35,9 @@ use tokio::task::JoinSet;
 
 use crate::checker::Verdict;
 use crate::cluster::{self, Place};
-use crate::history::{Call, Caller, Done, Event, Recorder};
+use crate::history::{Call, Caller, Completion, Event, Recorder};
 
-/// Every workload there is.
+/// All workloads.
 pub const ALL: [&dyn Workload; 14] = [
     &register::Register,
     &lifecycle::Lifecycle,
@@ -55,18 +55,18 @@ pub const ALL: [&dyn Workload; 14] = [
     &agents::Agents,
 ];
 
-/// Work that goes on until it is done.
+/// A boxed fallible future.
 pub type Work<'a> = Pin<Box<dyn Future<Output = anyhow::Result<()>> + Send + 'a>>;
 
-/// A part of what a run does and judges.
+/// A set of clients and the checker for their history.
 pub trait Workload: Sync {
     /// Its name on the command line and in histories.
     fn name(&self) -> &'static str;
 
-    /// What must hold, in one line.
-    fn promise(&self) -> &'static str;
+    /// The guarantee that it checks, in one line.
+    fn guarantee(&self) -> &'static str;
 
-    /// Manifests of what it needs before it begins.
+    /// Manifests to apply before the clients start.
     fn manifest(&self) -> String {
         String::new()
     }
@@ -74,44 +74,44 @@ pub trait Workload: Sync {
     /// Starts its clients, which act until the run is over.
     fn start(&self, world: &Arc<World>, clients: &mut JoinSet<()>);
 
-    /// What it reads once all faults have ended and everybody is ready.
+    /// Final reads, after all faults are healed and all nodes are ready.
     fn finish<'a>(&'a self, world: &'a Arc<World>) -> Work<'a> {
         let _ = world;
         Box::pin(async { Ok(()) })
     }
 
-    /// Judges the history of a run.
+    /// Checks the history of a run.
     fn check(&self, history: &[Event]) -> Verdict;
 }
 
-/// What clients know.
+/// Context shared by all clients.
 pub struct World {
-    /// Where everything is written down.
+    /// Records the history.
     pub recorder: Arc<Recorder>,
-    /// Whom they can ask.
+    /// All nodes and edges.
     pub places: Vec<Place>,
-    /// What chance depends on.
+    /// The random seed.
     pub seed: u64,
-    /// Where programs of the run can keep something.
+    /// Working directory for processes that workloads start.
     pub folder: PathBuf,
     /// Whether the run is over.
     pub is_over: watch::Receiver<bool>,
 }
 
-/// Longest wait for the answer to a check.
+/// Timeout for an update check.
 pub const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
-/// Longest wait for an answer to an operator, over all attempts of the client.
+/// Timeout for an admin call, including retries.
 const CALL_TIMEOUT: Duration = Duration::from_secs(8);
 
 impl World {
-    /// Randomness for one client of a workload.
+    /// A deterministic random generator for one client of a workload.
     #[must_use]
-    pub fn dice(&self, workload: &str, number: u64) -> ChaCha8Rng {
+    pub fn rng(&self, workload: &str, number: u64) -> ChaCha8Rng {
         let name = workload.bytes().fold(number, |all, byte| all.wrapping_mul(31).wrapping_add(u64::from(byte)));
         ChaCha8Rng::seed_from_u64(self.seed ^ name)
     }
 
-    /// A client of all nodes that asks one of them first.
+    /// A client of all nodes that tries node `first` first.
     #[must_use]
     pub fn client(&self, first: usize) -> Client {
         cluster::client(&self.places, first, CALL_TIMEOUT)
@@ -128,37 +128,37 @@ impl World {
         running
     }
 
-    /// Waits for a while of random length; false once the run is over.
-    pub async fn pause(&self, dice: &mut ChaCha8Rng, ms: std::ops::Range<u64>) -> bool {
-        let wait = Duration::from_millis(dice.random_range(ms));
+    /// Sleeps for a random time. False once the run is over.
+    pub async fn pause(&self, rng: &mut ChaCha8Rng, ms: std::ops::Range<u64>) -> bool {
+        let wait = Duration::from_millis(rng.random_range(ms));
         let mut is_over = self.is_over.clone();
         let ended = tokio::time::timeout(wait, is_over.wait_for(|is_over| *is_over)).await;
         ended.is_err()
     }
 }
 
-/// What an error of the client means for the operation.
+/// Classifies a client error as `fail` or `info`.
 #[must_use]
-pub fn outcome(error: &Error) -> Done {
+pub fn outcome(error: &Error) -> Completion {
     match error {
-        Error::Refused(refusal) => Done::Fail(format!("{}: {}", refusal.code, refusal.message)),
-        Error::Unreachable(_) => Done::Fail("UNREACHABLE".to_owned()),
-        Error::UnknownOutcome { detail, .. } => Done::Info(detail.clone()),
-        Error::Answer(what) => Done::Info(format!("BAD_ANSWER: {what}")),
+        Error::Refused(refusal) => Completion::Fail(format!("{}: {}", refusal.code, refusal.message)),
+        Error::Unreachable(_) => Completion::Fail("UNREACHABLE".to_owned()),
+        Error::UnknownOutcome { detail, .. } => Completion::Info(detail.clone()),
+        Error::Answer(what) => Completion::Info(format!("BAD_ANSWER: {what}")),
     }
 }
 
-/// Reads have no effect: what is not known of one does not matter.
+/// Like [`outcome`], but always `fail`: a read has no effect.
 #[must_use]
-pub fn outcome_of_read(error: &Error) -> Done {
+pub fn outcome_of_read(error: &Error) -> Completion {
     match outcome(error) {
-        Done::Info(what) => Done::Fail(what),
+        Completion::Info(what) => Completion::Fail(what),
         done => done,
     }
 }
 
-/// Asks at one place what a device would hear. What is taken down: reason, release, how old the snapshot can have
-/// been, and who decided, for a host can have one node after the other.
+/// Sends an update check to one node or edge. Records the reason, the release, the staleness and the responding node, which can
+/// change when a host is reused.
 pub async fn check(caller: &mut Caller, device: &mut Device, place: &Place, request: &Value) -> Option<Value> {
     let key = request["device"].as_str();
     let call = Call { f: "check", key, value: request["min_config_version"].clone(), node: Some(&place.name) };
@@ -167,24 +167,24 @@ pub async fn check(caller: &mut Caller, device: &mut Device, place: &Place, requ
             match device.check(request, CHECK_TIMEOUT).await {
                 Ok(answer) if answer.status == 200 => {
                     let body = answer.body;
-                    let heard = json!({
+                    let response = json!({
                         "reason": body["reason"], "release": body["target_release"], "age": body["staleness_ms"],
                         "by": body["node"],
                     });
                     let version = body["config_version"].as_u64().unwrap_or(0);
-                    (Some(body), Done::OkAt(heard, version))
+                    (Some(body), Completion::OkAt(response, version))
                 }
                 Ok(answer) => {
                     let code = answer.body["code"].as_str().unwrap_or("no code").to_owned();
-                    (None, Done::Fail(format!("{} {code}", answer.status.as_u16())))
+                    (None, Completion::Fail(format!("{} {code}", answer.status.as_u16())))
                 }
-                Err(error) => (None, Done::Fail(format!("{error:#}"))),
+                Err(error) => (None, Completion::Fail(format!("{error:#}"))),
             }
         })
         .await
 }
 
-/// A product with a release that everybody has, and nothing else.
+/// Manifests of a product with one completed release.
 fn product(id: &str) -> String {
     format!(
         "{{kind: product, id: {id}, default_cohort: stable, allow_unregistered: true}}\n---\n\
@@ -194,7 +194,7 @@ fn product(id: &str) -> String {
     )
 }
 
-/// The next release of such a product, a draft.
+/// Manifests of a draft release of that product.
 fn release(product: &str, number: u64) -> String {
     format!(
         "{{kind: bundle, id: {product}-b{number}, product: {product}, version: 1.{number}.0}}\n---\n\

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use tidegate_harness::{binary, report};
 
-/// Which faults there are in so short a time, and when, hangs on it.
+/// Determines which faults fit into so short a run.
 const SEED: &str = "3";
 const MINUTES: &str = "1.6";
 /// A fault that targets the leader is skipped if it falls into an election.

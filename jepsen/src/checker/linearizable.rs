@@ -1,123 +1,130 @@
-//! Is there one order of the operations on each object that explains every answer, and in which nothing comes before what
-//! had ended when it began? Versions are not looked at: [`super::versions`] is the second opinion.
+//! Linearizability checker: searches, per key, for a total order of the operations that respects real-time order and explains
+//! every response. It ignores versions; [`super::versions`] checks those independently.
 //!
-//! The search is that of Wing and Gong with Lowe's memory of what was tried, as in Porcupine and Knossos; it is in
-//! `search.rs`. Here is what can be said before it, from every value being written once:
+//! The search, in `search.rs`, is Wing and Gong's algorithm with Lowe's memoization, as in Porcupine and Knossos. This module
+//! preprocesses the history, using the fact that each value is written only once:
 //!
-//! - What somebody saw was written before he ended. So an operation of unknown outcome whose value was seen did take effect,
-//!   and has an end: that of the first who saw it.
-//! - An operation of unknown outcome whose value nobody saw, here called a spare, can only matter for a compare-and-set that
-//!   found another value than it expected. Take an order that explains everything, and leave the spares out: whoever sees a
-//!   value sees the same as before, as it is no spare's, and who wrote it is still the last who wrote before. Only such a
-//!   conflict may now find what it did not expect. So without conflicts spares are dropped; with them the search uses a
-//!   spare when a conflict needs one, and at no other time.
-//! - For the search all spares are alike, which keeps it short. That is wrong for a spare whose value somebody expected, so
-//!   there are two searches: one without these, whose order is an order, and one that takes them for alike and asks less of
-//!   those who expected them, which finds an order if there is one. Where only the second finds one nothing is known.
+//! - A value was written before its first observer completed. So an indeterminate operation whose value was observed did take
+//!   effect, and that observer's completion bounds its own.
+//! - An indeterminate operation whose value was never observed, called a spare here, can only matter to a compare-and-set that
+//!   failed with a conflict. Removing the spares from a valid order changes no observed value, so only a conflict can lose its
+//!   explanation. Spares are therefore dropped if there are no conflicts, and otherwise used only when a conflict needs one.
+//! - The search treats all spares as interchangeable, which keeps it short. That is wrong for a spare whose value a
+//!   compare-and-set expected, so there are two searches. The first omits those spares and is sound: an order that it finds is
+//!   valid. The second includes them, relaxes the operations that expected them, and is complete: it finds an order if one
+//!   exists. If only the second finds an order, the verdict is unknown.
 
 mod search;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use self::search::{Bounds, Found, Held, Search};
+use self::search::{Bounds, Current, Search, SearchResult};
 use super::Verdict;
-use super::register::{Act, Object, Step, judge, named};
+use super::register::{Action, Object, Step, check_each_key, format_value};
 use crate::history::Operation;
 
-/// Judges the operations of the workload `register`.
+/// Checks the operations of the `register` workload.
 ///
-/// `Invalid` names the operation at which every order ends, `Unknown` says that an object needs more memory or time than a
-/// search may take, or what cannot be read.
+/// `Invalid` names the operation that no order can include. `Unknown` means that a search exceeded its time or memory bound, or
+/// that an operation is malformed.
 #[must_use]
 pub fn check(operations: &[Operation]) -> Verdict {
     check_within(operations, Bounds::default())
 }
 
 fn check_within(operations: &[Operation], bounds: Bounds) -> Verdict {
-    judge(operations, |object| order(object, bounds))
+    check_each_key(operations, |object| order(object, bounds))
 }
 
 fn order(object: &Object, bounds: Bounds) -> Verdict {
     let mut steps = object.steps.clone();
-    if let Err(sentence) = settle(&mut steps, &object.writers) {
-        return Verdict::Invalid(vec![sentence]);
+    if let Err(violation) = bound_observed_writes(&mut steps, &object.writers) {
+        return Verdict::Invalid(vec![violation]);
     }
     let (mut certain, mut spares): (Vec<Step>, Vec<Step>) = steps.into_iter().partition(|step| step.is_certain);
-    if !certain.iter().any(|step| matches!(step.act, Act::Conflict(_))) {
+    if !certain.iter().any(|step| matches!(step.action, Action::Conflict(_))) {
         spares.clear();
     }
-    let expected: BTreeSet<i64> = certain.iter().chain(&spares).filter_map(|step| step.act.expected()).collect();
+    let expected: BTreeSet<i64> = certain.iter().chain(&spares).filter_map(|step| step.action.expected()).collect();
     let named: BTreeSet<i64> =
-        spares.iter().filter_map(|step| step.act.written()).filter(|value| expected.contains(value)).collect();
+        spares.iter().filter_map(|step| step.action.written()).filter(|value| expected.contains(value)).collect();
     let is_named = |value: Option<i64>| value.is_some_and(|value| named.contains(&value));
-    let alike: Vec<Step> = spares.iter().filter(|step| !is_named(step.act.written())).cloned().collect();
-    let mut found = Search::new(&certain, &alike).run(bounds);
-    if !matches!(found, Found::Order) && !named.is_empty() {
-        certain.retain(|step| !matches!(step.act, Act::Conflict(old) if is_named(old)));
+    let interchangeable: Vec<Step> = spares.iter().filter(|step| !is_named(step.action.written())).cloned().collect();
+    let mut found = Search::new(&certain, &interchangeable).run(bounds);
+    if !matches!(found, SearchResult::Order) && !named.is_empty() {
+        certain.retain(|step| !matches!(step.action, Action::Conflict(old) if is_named(old)));
         for step in &mut spares {
-            if let Act::Cas(old, new) = step.act
+            if let Action::Cas(old, new) = step.action
                 && is_named(old)
             {
-                step.act = Act::Write(new);
+                step.action = Action::Write(new);
             }
         }
         found = match Search::new(&certain, &spares).run(bounds) {
-            Found::Order => Found::TooMuch("depends on what became of operations of unknown outcome"),
+            SearchResult::Order => SearchResult::Inconclusive("depends on operations with an unknown outcome"),
             other => other,
         };
     }
     verdict(found, object, &certain)
 }
 
-fn verdict(found: Found, object: &Object, certain: &[Step]) -> Verdict {
+fn verdict(found: SearchResult, object: &Object, certain: &[Step]) -> Verdict {
     let count = certain.len();
     match found {
-        Found::Order => Verdict::Valid,
-        Found::None { placed, held, stuck } => {
-            let (left, seer) = match held {
-                Held::Value(value) => {
+        SearchResult::Order => Verdict::Valid,
+        SearchResult::None { placed, current, stuck } => {
+            let (left, observer) = match current {
+                Current::Value(value) => {
                     let writer = value.and_then(|value| object.writers.get(&value)).map(|place| object.steps[*place].index);
-                    let left =
-                        format!("{}{}", named(value), writer.map(|index| format!(" of operation {index}")).unwrap_or_default());
-                    let is_seer = |step: &&Step| matches!(step.act, Act::Read(seen) | Act::Cas(seen, _) if seen == value);
-                    (left, certain.iter().filter(is_seer).max_by_key(|step| step.began))
+                    let left = format!(
+                        "{}{}",
+                        format_value(value),
+                        writer.map(|index| format!(" of operation {index}")).unwrap_or_default()
+                    );
+                    let is_observer =
+                        |step: &&Step| matches!(step.action, Action::Read(seen) | Action::Cas(seen, _) if seen == value);
+                    (left, certain.iter().filter(is_observer).max_by_key(|step| step.began))
                 }
-                Held::Other => ("what nobody saw".to_owned(), None),
+                Current::Other => ("an unobserved value".to_owned(), None),
             };
             let stuck = &certain[stuck];
-            let why = match seer {
-                Some(seer) if seer.began > stuck.ended => format!("{stuck} ended before {seer} began, which still saw that"),
-                _ => format!("{stuck} ended next and fits nowhere"),
+            let why = match observer {
+                Some(observer) if observer.began > stuck.ended => {
+                    format!("{stuck} ended before {observer} began, which still observed that value")
+                }
+                _ => format!("{stuck} ended next and cannot be linearized"),
             };
             Verdict::Invalid(vec![format!(
-                "no order explains the {count} operations: the longest has {placed} and leaves {left}; {why}"
+                "{count} operations are not linearizable: the longest valid prefix has {placed} and ends with {left}; {why}"
             )])
         }
-        Found::TooMuch(what) => Verdict::Unknown(format!("the search for an order of {count} operations {what}")),
+        SearchResult::Inconclusive(what) => {
+            Verdict::Unknown(format!("the linearizability search over {count} operations {what}"))
+        }
     }
 }
 
-/// Gives every operation whose value was seen the end that this proves.
-fn settle(steps: &mut [Step], writers: &BTreeMap<i64, usize>) -> Result<(), String> {
-    let mut seers: Vec<usize> = (0..steps.len()).filter(|place| steps[*place].is_certain).collect();
-    seers.sort_by_key(|place| steps[*place].ended);
-    for seer in seers {
-        // Who ended earlier was here earlier, so the first end that reaches a writer is the one to keep.
-        let ended = steps[seer].ended;
-        let mut seen = steps[seer].act.seen();
+/// Marks each write whose value was observed as certain, and bounds its completion time by that of its first observer.
+fn bound_observed_writes(steps: &mut [Step], writers: &BTreeMap<i64, usize>) -> Result<(), String> {
+    let mut observers: Vec<usize> = (0..steps.len()).filter(|place| steps[*place].is_certain).collect();
+    observers.sort_by_key(|place| steps[*place].ended);
+    for observer in observers {
+        // Observers are sorted by completion, so the first bound that reaches a writer is the tightest.
+        let ended = steps[observer].ended;
+        let mut seen = steps[observer].action.seen();
         while let Some(value) = seen {
             let Some(&writer) = writers.get(&value) else {
-                return Err(format!("{} has seen {value}, which nobody wrote", steps[seer]));
+                return Err(format!("{} observed {value}, which was never written", steps[observer]));
             };
             if steps[writer].began > ended {
-                return Err(format!("{} began after {} had ended, which needs it", steps[writer], steps[seer]));
+                return Err(format!("{} began after {} ended, which depends on its value", steps[writer], steps[observer]));
             }
             if steps[writer].is_certain && steps[writer].ended <= ended {
                 break;
             }
             steps[writer].ended = ended;
             steps[writer].is_certain = true;
-            seen = steps[writer].act.seen();
+            seen = steps[writer].action.seen();
         }
     }
     Ok(())
@@ -132,7 +139,7 @@ mod tests {
 
     #[test]
     fn a_search_beyond_its_bounds_is_not_valid() {
-        // Writes at one time, then a value that only one order in many leaves.
+        // Concurrent writes, then reads that force the search to try many orders.
         let write = |value: u64| Operation {
             index: value,
             invoked: value,

@@ -1,7 +1,7 @@
-//! What the operations of the workload `register` say about each object, for the checkers that judge them.
+//! Parses the `register` workload's operations into per-key steps for the checkers.
 //!
-//! Only what bears on the value is left here: reads that were not answered are gone, and so is what certainly did not take
-//! effect, but for a compare-and-set that found another value than it expected.
+//! Operations that cannot constrain the value are dropped: unanswered reads, and failed operations other than compare-and-set
+//! conflicts.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,43 +11,43 @@ use serde_json::Value;
 use super::Verdict;
 use crate::history::{Operation, Outcome};
 
-/// One object, as its clients knew it.
+/// The history of one key.
 pub(super) struct Object {
-    /// In the order in which they began.
+    /// Sorted by invocation time.
     pub steps: Vec<Step>,
-    /// Which step may have written a value. No value has two: the workload writes each once, and the checkers rely on it.
+    /// The step that may have written each value. The workload writes each value once, and the checkers rely on that.
     pub writers: BTreeMap<i64, usize>,
 }
 
-/// An operation that says something about the value, or may have changed it.
+/// An operation that observed the value or may have changed it.
 #[derive(Clone, Debug)]
 pub(super) struct Step {
-    /// Its place in the history.
+    /// Its index in the history.
     pub index: u64,
     pub began: u64,
-    /// The end of time if nobody knows whether it took effect.
+    /// `u64::MAX` if the outcome is unknown.
     pub ended: u64,
-    pub act: Act,
-    /// Whether it took effect; otherwise it may have, or may later.
+    pub action: Action,
+    /// False if the outcome is unknown: the operation may have taken effect, or may do so later.
     pub is_certain: bool,
     pub version: Option<u64>,
 }
 
-/// What was done. An object that does not exist has no value.
+/// The kind of operation. A missing object has the value `None`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Act {
-    /// Saw this.
+pub(super) enum Action {
+    /// Read this value.
     Read(Option<i64>),
-    /// Wrote this.
+    /// Wrote this value.
     Write(i64),
-    /// Saw the first and wrote the second.
+    /// Replaced the first value with the second.
     Cas(Option<i64>, i64),
-    /// Saw something other than this.
+    /// A compare-and-set that expected this value and found another.
     Conflict(Option<i64>),
 }
 
-impl Act {
-    /// The value that it leaves, if it changes it.
+impl Action {
+    /// The value written, if any.
     pub const fn written(self) -> Option<i64> {
         match self {
             Self::Write(new) | Self::Cas(_, new) => Some(new),
@@ -55,7 +55,7 @@ impl Act {
         }
     }
 
-    /// The value that it asked for.
+    /// The value that a compare-and-set expected.
     pub const fn expected(self) -> Option<i64> {
         match self {
             Self::Cas(old, _) | Self::Conflict(old) => old,
@@ -63,7 +63,7 @@ impl Act {
         }
     }
 
-    /// The value that it must have found.
+    /// The value that the operation must have observed.
     pub const fn seen(self) -> Option<i64> {
         match self {
             Self::Read(seen) | Self::Cas(seen, _) => seen,
@@ -72,8 +72,8 @@ impl Act {
     }
 }
 
-/// Judges each object by itself. What a checker says of it is told with its key.
-pub(super) fn judge(operations: &[Operation], judge: impl Fn(&Object) -> Verdict) -> Verdict {
+/// Runs `checker` on each key separately, and prefixes its messages with the key.
+pub(super) fn check_each_key(operations: &[Operation], checker: impl Fn(&Object) -> Verdict) -> Verdict {
     let mut objects: BTreeMap<Option<&str>, Vec<&Operation>> = BTreeMap::new();
     for operation in operations {
         objects.entry(operation.key.as_deref()).or_default().push(operation);
@@ -82,11 +82,11 @@ pub(super) fn judge(operations: &[Operation], judge: impl Fn(&Object) -> Verdict
         let Some(key) = key else {
             return all.and(Verdict::Unknown(format!("operation {} names no key", operations[0].index)));
         };
-        let verdict = object(&operations).map_or_else(Verdict::Unknown, |object| judge(&object));
+        let verdict = object(&operations).map_or_else(Verdict::Unknown, |object| checker(&object));
         all.and(match verdict {
             Verdict::Valid => Verdict::Valid,
-            Verdict::Invalid(sentences) => {
-                Verdict::Invalid(sentences.into_iter().map(|sentence| format!("key {key}: {sentence}")).collect())
+            Verdict::Invalid(violations) => {
+                Verdict::Invalid(violations.into_iter().map(|violation| format!("key {key}: {violation}")).collect())
             }
             Verdict::Unknown(reason) => Verdict::Unknown(format!("key {key}: {reason}")),
         })
@@ -101,68 +101,68 @@ fn object(operations: &[&Operation]) -> Result<Object, String> {
     steps.sort_by_key(|step| (step.began, step.index));
     let mut writers = BTreeMap::new();
     for (place, step) in steps.iter().enumerate() {
-        if let Some(value) = step.act.written()
+        if let Some(value) = step.action.written()
             && let Some(other) = writers.insert(value, place)
         {
-            return Err(format!("{} and {step} write the same value, and only single ones can be judged", steps[other]));
+            return Err(format!("{} and {step} write the same value, but the checkers need unique values", steps[other]));
         }
     }
     Ok(Object { steps, writers })
 }
 
-/// What an operation says, if it says anything.
+/// Parses an operation. `None` if it cannot constrain the value.
 fn step(operation: &Operation) -> Result<Option<Step>, String> {
     let Operation { index, f, input, outcome, .. } = operation;
-    let unreadable = || format!("operation {index} is none of a register: {f} {input}, {outcome:?}");
+    let malformed = || format!("operation {index} is not a register operation: {f} {input}, {outcome:?}");
     if operation.completed < operation.invoked {
         return Err(format!("operation {index} ended before it began"));
     }
     let asked = match (f.as_str(), input) {
-        ("read", Value::Null) => Act::Read(None),
-        ("write", input) => Act::Write(input.as_i64().ok_or_else(unreadable)?),
+        ("read", Value::Null) => Action::Read(None),
+        ("write", input) => Action::Write(input.as_i64().ok_or_else(malformed)?),
         ("cas", Value::Array(both)) if both.len() == 2 => {
-            Act::Cas(value(&both[0]).ok_or_else(unreadable)?, both[1].as_i64().ok_or_else(unreadable)?)
+            Action::Cas(value(&both[0]).ok_or_else(malformed)?, both[1].as_i64().ok_or_else(malformed)?)
         }
-        _ => return Err(unreadable()),
+        _ => return Err(malformed()),
     };
-    let act = match (outcome, asked) {
-        (Outcome::Ok(answer), Act::Read(_)) => Act::Read(value(answer).ok_or_else(unreadable)?),
-        (Outcome::Ok(answer), _) if answer != input => return Err(unreadable()),
-        (Outcome::Fail(error), Act::Cas(old, _)) if error.starts_with("CONFLICT") => Act::Conflict(old),
-        (Outcome::Fail(_), _) | (Outcome::Unknown, Act::Read(_)) => return Ok(None),
+    let action = match (outcome, asked) {
+        (Outcome::Ok(answer), Action::Read(_)) => Action::Read(value(answer).ok_or_else(malformed)?),
+        (Outcome::Ok(answer), _) if answer != input => return Err(malformed()),
+        (Outcome::Fail(error), Action::Cas(old, _)) if error.starts_with("CONFLICT") => Action::Conflict(old),
+        (Outcome::Fail(_), _) | (Outcome::Unknown, Action::Read(_)) => return Ok(None),
         (Outcome::Ok(_) | Outcome::Unknown, asked) => asked,
     };
     Ok(Some(Step {
         index: *index,
         began: operation.invoked,
         ended: operation.completed,
-        act,
+        action,
         is_certain: *outcome != Outcome::Unknown,
         version: operation.version,
     }))
 }
 
-/// A value or none; nothing if it is neither.
+/// Parses an integer or null. The outer `None` means that it is neither.
 fn value(from: &Value) -> Option<Option<i64>> {
     if from.is_null() { Some(None) } else { from.as_i64().map(Some) }
 }
 
-/// A value in a sentence.
-pub(super) fn named(value: Option<i64>) -> String {
+/// Formats a value for a message.
+pub(super) fn format_value(value: Option<i64>) -> String {
     value.map_or_else(|| "nothing".to_owned(), |value| value.to_string())
 }
 
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "operation {} (", self.index)?;
-        match self.act {
-            Act::Read(seen) => write!(f, "read {}", named(seen))?,
-            Act::Write(new) => write!(f, "wrote {new}")?,
-            Act::Cas(old, new) => write!(f, "changed {} to {new}", named(old))?,
-            Act::Conflict(old) => write!(f, "found something other than {}", named(old))?,
+        match self.action {
+            Action::Read(seen) => write!(f, "read {}", format_value(seen))?,
+            Action::Write(new) => write!(f, "wrote {new}")?,
+            Action::Cas(old, new) => write!(f, "changed {} to {new}", format_value(old))?,
+            Action::Conflict(old) => write!(f, "found something other than {}", format_value(old))?,
         }
         if !self.is_certain {
-            f.write_str(", perhaps")?;
+            f.write_str(", outcome unknown")?;
         }
         f.write_str(")")
     }

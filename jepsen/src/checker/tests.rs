@@ -1,5 +1,5 @@
-//! Both checkers of registers on the same histories: small ones by hand, small ones against every order that there is, and
-//! long ones of a simulated register that works or does not.
+//! Runs both register checkers on the same histories: small fixed cases, small random ones compared with an exhaustive search,
+//! and long ones from a simulated register with and without bugs.
 
 mod exhaustive;
 mod simulation;
@@ -8,7 +8,7 @@ use rand::SeedableRng as _;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
-use self::exhaustive::{has_order, spoil};
+use self::exhaustive::{has_order, mutate};
 use self::simulation::{Bug, Plan, history};
 use super::{Verdict, linearizable, versions};
 use crate::history::{Operation, Outcome, operations};
@@ -16,41 +16,41 @@ use crate::history::{Operation, Outcome, operations};
 const LONG: Plan = Plan { seed: 0, operations: 300, clients: 6, keys: 2, unknown_percent: 6, bug: None };
 const SHORT: Plan = Plan { seed: 0, operations: 8, clients: 3, keys: 1, unknown_percent: 25, bug: None };
 
-/// An operation on `a`, with its beginning and end, its version, and what it was asked and answered.
-fn did(f: &str, (invoked, completed): (u64, u64), version: u64, input: Value, outcome: Outcome) -> Operation {
+/// An operation on key `a`.
+fn build_operation(f: &str, (invoked, completed): (u64, u64), version: u64, input: Value, outcome: Outcome) -> Operation {
     let version = Some(version).filter(|version| *version > 0);
     let (f, key) = (f.to_owned(), Some("a".to_owned()));
     Operation { index: invoked, invoked, completed, process: 0, f, key, input, node: None, version, outcome }
 }
 
 fn read(times: (u64, u64), version: u64, seen: impl Into<Value>) -> Operation {
-    did("read", times, version, Value::Null, Outcome::Ok(seen.into()))
+    build_operation("read", times, version, Value::Null, Outcome::Ok(seen.into()))
 }
 
 fn write(times: (u64, u64), version: u64, new: i64) -> Operation {
-    did("write", times, version, json!(new), Outcome::Ok(json!(new)))
+    build_operation("write", times, version, json!(new), Outcome::Ok(json!(new)))
 }
 
 fn cas(times: (u64, u64), version: u64, old: i64, new: i64) -> Operation {
-    did("cas", times, version, json!([old, new]), Outcome::Ok(json!([old, new])))
+    build_operation("cas", times, version, json!([old, new]), Outcome::Ok(json!([old, new])))
 }
 
 fn conflict(times: (u64, u64), old: i64) -> Operation {
-    did("cas", times, 0, json!([old, 99]), Outcome::Fail("CONFLICT: it was changed".to_owned()))
+    build_operation("cas", times, 0, json!([old, 99]), Outcome::Fail("CONFLICT: it was changed".to_owned()))
 }
 
-/// A write that nobody knows about.
+/// A write with an unknown outcome.
 fn lost(began: u64, new: i64) -> Operation {
-    did("write", (began, u64::MAX), 0, json!(new), Outcome::Unknown)
+    build_operation("write", (began, u64::MAX), 0, json!(new), Outcome::Unknown)
 }
 
 #[test]
-fn small_histories_are_judged_as_a_person_would() {
+fn small_histories_get_the_expected_verdicts() {
     type Case = (&'static str, Vec<Operation>, bool, bool);
     let one = || write((0, 1), 1, 1);
     let two = || write((2, 3), 2, 2);
     let nothing = Value::Null;
-    // What, and whether it is valid by value and by version.
+    // Description, history, valid by value, valid by version.
     let cases: Vec<Case> = vec![
         ("nothing happens", vec![], true, true),
         (
@@ -96,31 +96,31 @@ fn small_histories_are_judged_as_a_person_would() {
 
 #[test]
 fn a_verdict_names_key_and_operations() {
-    let told = |operations: &[Operation]| match (linearizable::check(operations), versions::check(operations)) {
+    let describe = |operations: &[Operation]| match (linearizable::check(operations), versions::check(operations)) {
         (Verdict::Invalid(by_value), Verdict::Invalid(by_version)) => [by_value, by_version].concat(),
         other => panic!("{other:?}"),
     };
     let stale = [write((0, 1), 1, 1), write((2, 3), 2, 2), read((4, 5), 1, 1)];
     let expected = [
-        "key a: no order explains the 3 operations: the longest has 1 and leaves 1 of operation 0; operation 2 (wrote 2) ended \
-         before operation 4 (read 1) began, which still saw that",
-        "key a: version 2 (value 2) was there before operation 2 (wrote 2) ended, and not yet when operation 4 (read 1) began, \
-         which was later",
+        "key a: 3 operations are not linearizable: the longest valid prefix has 1 and ends with 1 of operation 0; \
+         operation 2 (wrote 2) ended before operation 4 (read 1) began, which still observed that value",
+        "key a: version 2 (value 2) violates real-time order: committed before operation 2 (wrote 2) ended, \
+         but after operation 4 (read 1) began",
     ];
-    assert_eq!(told(&stale), expected);
+    assert_eq!(describe(&stale), expected);
     let invented = [write((0, 1), 1, 1), read((4, 5), 2, 7)];
     let expected = [
-        "key a: operation 4 (read 7) has seen 7, which nobody wrote",
-        "key a: operation 4 (read 7) has seen 7, which nobody wrote",
+        "key a: operation 4 (read 7) observed 7, which was never written",
+        "key a: operation 4 (read 7) observed 7, which was never written",
     ];
-    assert_eq!(told(&invented), expected);
+    assert_eq!(describe(&invented), expected);
     let twice = [write((0, 1), 1, 1), write((2, 9), 2, 2), read((4, 5), 3, 1)];
-    let Verdict::Invalid(sentences) = versions::check(&twice) else { panic!("valid") };
-    assert_eq!(sentences, ["key a: 1 is version 3 for operation 4 (read 1) and version 1 for operation 0 (wrote 1)"]);
+    let Verdict::Invalid(violations) = versions::check(&twice) else { panic!("valid") };
+    assert_eq!(violations, ["key a: 1 is version 3 for operation 4 (read 1) and version 1 for operation 0 (wrote 1)"]);
 }
 
 #[test]
-fn what_cannot_be_read_is_never_valid() {
+fn malformed_operations_are_never_valid() {
     let good = || write((0, 1), 1, 1);
     let bad = [
         Operation { key: None, ..good() },
@@ -128,8 +128,8 @@ fn what_cannot_be_read_is_never_valid() {
         Operation { input: json!("1"), ..good() },
         Operation { outcome: Outcome::Ok(json!(2)), ..good() },
         Operation { completed: 0, invoked: 1, ..good() },
-        did("cas", (0, 1), 1, json!([1]), Outcome::Unknown),
-        did("read", (0, 1), 1, Value::Null, Outcome::Ok(json!(1.5))),
+        build_operation("cas", (0, 1), 1, json!([1]), Outcome::Unknown),
+        build_operation("read", (0, 1), 1, Value::Null, Outcome::Ok(json!(1.5))),
     ];
     for operation in bad {
         for verdict in [linearizable::check(std::slice::from_ref(&operation)), versions::check(std::slice::from_ref(&operation))]
@@ -141,13 +141,13 @@ fn what_cannot_be_read_is_never_valid() {
     assert!(matches!(linearizable::check(&twice), Verdict::Unknown(_)), "no value may be written twice");
     let unversioned = [write((0, 1), 0, 1)];
     assert!(matches!(versions::check(&unversioned), Verdict::Unknown(_)), "an answer needs a version");
-    // What is broken elsewhere is told all the same.
+    // A violation on another key is still reported.
     let broken = Operation { key: Some("b".to_owned()), ..read((4, 5), 1, 7) };
     assert!(matches!(linearizable::check(&[Operation { input: json!("1"), ..good() }, broken]), Verdict::Invalid(_)));
 }
 
 #[test]
-fn what_a_working_register_answers_is_valid() {
+fn histories_of_a_correct_register_are_valid() {
     for seed in 0..1_000 {
         let operations = operations(&history(Plan { seed, ..LONG }), "register");
         assert_eq!(linearizable::check(&operations), Verdict::Valid, "seed {seed}");
@@ -156,7 +156,7 @@ fn what_a_working_register_answers_is_valid() {
 }
 
 #[test]
-fn what_a_broken_register_answers_is_invalid_once_somebody_sees_it() {
+fn observed_register_bugs_are_detected() {
     for bug in [Bug::StaleRead, Bug::LostWrite, Bug::AppliedTwice, Bug::SwappedOrder, Bug::InventedValue] {
         let mut seen = 0;
         for seed in 0..100 {
@@ -173,7 +173,7 @@ fn what_a_broken_register_answers_is_invalid_once_somebody_sees_it() {
     }
 }
 
-/// Whether somebody saw a value that nobody wrote, or one that was written, and written over, before he began.
+/// Whether an operation observed a value that was never written, or was overwritten before the operation began.
 fn is_seen(operations: &[Operation]) -> bool {
     let written = |operation: &Operation| match operation.f.as_str() {
         "write" => operation.input.as_i64(),
@@ -195,32 +195,33 @@ fn is_seen(operations: &[Operation]) -> bool {
 }
 
 #[test]
-fn short_histories_are_judged_as_by_trying_every_order() {
+fn checkers_agree_with_exhaustive_search() {
     let (mut invalid, mut unknown) = ((0, 0), 0);
     for seed in 0..4_000 {
         let mut operations = operations(&history(Plan { seed, ..SHORT }), "register");
         let mut random = ChaCha8Rng::seed_from_u64(seed);
-        (0..seed % 4).for_each(|_| spoil(&mut operations, &mut random));
-        let told = || operations.iter().fold(format!("seed {seed}"), |told, operation| format!("{told}\n{operation:?}"));
+        (0..seed % 4).for_each(|_| mutate(&mut operations, &mut random));
+        let describe =
+            || operations.iter().fold(format!("seed {seed}"), |describe, operation| format!("{describe}\n{operation:?}"));
         let by_value = linearizable::check(&operations);
         if matches!(by_value, Verdict::Unknown(_)) {
             unknown += 1;
         } else {
-            assert_eq!(by_value == Verdict::Valid, has_order(&operations, false), "{by_value:?}, {}", told());
+            assert_eq!(by_value == Verdict::Valid, has_order(&operations, false), "{by_value:?}, {}", describe());
         }
         let by_version = versions::check(&operations);
         if !has_blind_spot(&operations) || by_version != Verdict::Valid {
-            assert_eq!(by_version == Verdict::Valid, has_order(&operations, true), "{by_version:?}, {}", told());
+            assert_eq!(by_version == Verdict::Valid, has_order(&operations, true), "{by_version:?}, {}", describe());
         }
         invalid.0 += usize::from(by_value != Verdict::Valid);
         invalid.1 += usize::from(by_version != Verdict::Valid);
     }
-    assert!(unknown < 40, "{unknown} of 4000 histories were too much");
+    assert!(unknown < 40, "{unknown} of 4000 histories were inconclusive");
     assert!(invalid.0 > 300 && invalid.1 > 300, "{invalid:?} of 4000 histories were invalid");
 }
 
-/// Whether there is what `versions` does not look at closely: compare-and-sets of unknown outcome, and such that expected a
-/// value of unknown outcome and found another.
+/// Whether the history has a case that `versions` checks only loosely: an indeterminate compare-and-set, or a conflict on the
+/// value of an indeterminate write.
 fn has_blind_spot(operations: &[Operation]) -> bool {
     let unknown = || operations.iter().filter(|operation| operation.outcome == Outcome::Unknown);
     let is_unknown = |value: &Value| unknown().any(|operation| operation.f == "write" && operation.input == *value);

@@ -1,33 +1,32 @@
-//! What a checker says of a history.
+//! The result type of all checkers.
 
-/// What a checker says of a history.
+/// The result of checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// The promise was kept.
+    /// The guarantee held.
     Valid,
-    /// It was broken; each sentence says where.
+    /// The guarantee was violated. One message per violation.
     Invalid(Vec<String>),
-    /// The checker cannot tell, for this reason. Never a pass.
+    /// The check is inconclusive for this reason. Never counts as a pass.
     Unknown(String),
 }
 
 impl Verdict {
-    /// Invalid if there is anything to say.
+    /// `Valid` if `violations` is empty, otherwise `Invalid`.
     #[must_use]
-    pub fn of(sentences: Vec<String>) -> Self {
-        if sentences.is_empty() { Self::Valid } else { Self::Invalid(sentences) }
+    pub fn of(violations: Vec<String>) -> Self {
+        if violations.is_empty() { Self::Valid } else { Self::Invalid(violations) }
     }
 
-    /// The verdict on two parts together: what is broken in one is broken in both, and what is not known of one is not
-    /// known of both.
+    /// Combines two verdicts: `Invalid` takes precedence over `Unknown`, and `Unknown` over `Valid`.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         match (self, other) {
-            (Self::Invalid(mut sentences), Self::Invalid(more)) => {
-                sentences.extend(more);
-                Self::Invalid(sentences)
+            (Self::Invalid(mut violations), Self::Invalid(more)) => {
+                violations.extend(more);
+                Self::Invalid(violations)
             }
-            (Self::Invalid(sentences), _) | (_, Self::Invalid(sentences)) => Self::Invalid(sentences),
+            (Self::Invalid(violations), _) | (_, Self::Invalid(violations)) => Self::Invalid(violations),
             (Self::Unknown(reason), Self::Unknown(more)) => Self::Unknown(format!("{reason}; {more}")),
             (Self::Unknown(reason), Self::Valid) | (Self::Valid, Self::Unknown(reason)) => Self::Unknown(reason),
             (Self::Valid, Self::Valid) => Self::Valid,

@@ -1,6 +1,5 @@
-//! Histories as EDN, the notation that Jepsen's checkers read: one map an event, `{:index 0, :time 17, :process 3, :type
-//! :invoke, :f :read, :value [...]}`. Operations on a key have `[key value]` as their value, which Knossos' and Jepsen's
-//! independent checkers take apart again.
+//! Exports histories as EDN for Jepsen's checkers, one map per event: `{:index 0, :time 17, :process 3, :type :invoke, :f :read,
+//! :value [...]}`. Operations on a key have `[key value]` as their value, as Jepsen's independent checker expects.
 
 use std::fmt::Write as _;
 
@@ -42,12 +41,12 @@ fn line(text: &mut String, event: &Event) {
         value(text, &event.value);
     }
     if let Some(version) = event.version {
-        write!(text, ", :version {version}").expect("a string takes everything");
+        write!(text, ", :version {version}").expect("writing to a String cannot fail");
     }
     let more = [("workload", (!event.workload.is_empty()).then_some(&event.workload)), ("node", event.node.as_ref())];
     for (name, what) in more.into_iter().chain([("error", event.error.as_ref())]) {
         if let Some(what) = what {
-            write!(text, ", :{name} ").expect("a string takes everything");
+            write!(text, ", :{name} ").expect("writing to a String cannot fail");
             string(text, what);
         }
     }
@@ -103,7 +102,7 @@ fn string(text: &mut String, from: &str) {
             '\n' => text.push_str("\\n"),
             '\r' => text.push_str("\\r"),
             '\t' => text.push_str("\\t"),
-            c if c.is_control() => write!(text, "\\u{:04x}", u32::from(c)).expect("a string takes everything"),
+            c if c.is_control() => write!(text, "\\u{:04x}", u32::from(c)).expect("writing to a String cannot fail"),
             c => text.push(c),
         }
     }

@@ -1,4 +1,4 @@
-//! Joins invocations and completions to operations.
+//! Pairs invocations with their completions.
 
 use std::collections::BTreeMap;
 
@@ -6,44 +6,44 @@ use serde_json::Value;
 
 use super::{Event, Kind, Process};
 
-/// An operation with both of its ends.
+/// An invocation and its completion.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Operation {
-    /// Place of its invocation in the history.
+    /// Index of its invocation in the history.
     pub index: u64,
-    /// When it began.
+    /// Invocation time.
     pub invoked: u64,
-    /// When it ended; the end of time if nobody knows whether it took effect.
+    /// Completion time, or `u64::MAX` if the outcome is unknown.
     pub completed: u64,
-    /// Who did it.
+    /// The client's process number.
     pub process: u64,
-    /// What.
+    /// The operation's name, such as `read`.
     pub f: String,
-    /// To which object.
+    /// The key, if the workload has several independent objects.
     pub key: Option<String>,
-    /// With what.
+    /// The argument.
     pub input: Value,
-    /// Whom it was asked of.
+    /// The node or edge that the client contacted first.
     pub node: Option<String>,
-    /// The number that came with the answer: see [`Event::version`].
+    /// The version in the response: see [`Event::version`].
     pub version: Option<u64>,
-    /// What became of it.
+    /// Its outcome.
     pub outcome: Outcome,
 }
 
-/// What became of an operation.
+/// The outcome of an operation.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Outcome {
-    /// It took effect, with this answer.
+    /// It took effect, with this result.
     Ok(Value),
-    /// It did not.
+    /// It definitely did not take effect.
     Fail(String),
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown,
 }
 
 impl Operation {
-    /// The answer, if it took effect.
+    /// The result, if it took effect.
     #[must_use]
     pub fn output(&self) -> Option<&Value> {
         match &self.outcome {
@@ -53,7 +53,7 @@ impl Operation {
     }
 }
 
-/// The operations of a workload's clients, in the order in which they began. What never completed is unknown.
+/// A workload's operations in invocation order. An operation that never completed has an unknown outcome.
 #[must_use]
 pub fn operations(events: &[Event], workload: &str) -> Vec<Operation> {
     let mut all: Vec<Operation> = Vec::new();

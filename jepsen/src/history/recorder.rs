@@ -1,4 +1,4 @@
-//! Takes events down as they happen: in memory for the checkers, and in a file that a killed run leaves behind.
+//! Records events in memory for the checkers, and in a file that survives a killed run.
 
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
@@ -12,27 +12,27 @@ use serde_json::Value;
 
 use super::{Event, Kind, Other, Process};
 
-/// The history of a run, as it grows. Shared by everybody who acts.
+/// The history of a run in progress, shared by all clients and the nemesis.
 pub struct Recorder {
     began: Instant,
     processes: AtomicU64,
-    taken: Mutex<Taken>,
+    log: Mutex<Log>,
 }
 
-struct Taken {
+struct Log {
     file: BufWriter<File>,
     events: Vec<Event>,
 }
 
 impl Recorder {
-    /// Begins a history in this file.
+    /// Starts a history in this file.
     ///
     /// # Errors
     /// The file cannot be written.
     pub fn create(path: &Path) -> anyhow::Result<Arc<Self>> {
         let file = File::create(path).with_context(|| format!("cannot write {}", path.display()))?;
-        let taken = Mutex::new(Taken { file: BufWriter::new(file), events: Vec::new() });
-        Ok(Arc::new(Self { began: Instant::now(), processes: AtomicU64::new(0), taken }))
+        let log = Mutex::new(Log { file: BufWriter::new(file), events: Vec::new() });
+        Ok(Arc::new(Self { began: Instant::now(), processes: AtomicU64::new(0), log }))
     }
 
     /// Nanoseconds since the run began.
@@ -40,20 +40,20 @@ impl Recorder {
         u64::try_from(self.began.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
-    /// Takes an event down; its index and time are set here, so that both grow together.
-    pub fn take(&self, mut event: Event) {
-        let mut taken = self.taken.lock().expect("no panic under this lock");
-        event.index = taken.events.len() as u64;
+    /// Appends an event. Sets its index and time under one lock, so that both are monotonic.
+    pub fn record(&self, mut event: Event) {
+        let mut log = self.log.lock().expect("no panic under this lock");
+        event.index = log.events.len() as u64;
         event.time = self.now();
         let line = serde_json::to_string(&event).expect("an event has plain keys");
-        // A full disk of the harness ends the run elsewhere; what is in memory is judged all the same.
-        writeln!(taken.file, "{line}").ok();
-        taken.events.push(event);
+        // `events` reports a full disk when it flushes.
+        writeln!(log.file, "{line}").ok();
+        log.events.push(event);
     }
 
-    /// Something that the nemesis or the harness tells.
+    /// Records an `info` event of the nemesis or the harness.
     pub fn note(&self, who: Other, f: &str, value: Value) {
-        self.take(Event {
+        self.record(Event {
             index: 0,
             time: 0,
             process: Process::Other(who),
@@ -77,51 +77,51 @@ impl Recorder {
         self.processes.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Everything so far; the file holds it, too, afterwards.
+    /// Flushes the file and returns all events so far.
     ///
     /// # Errors
     /// The file cannot be written.
     pub fn events(&self) -> anyhow::Result<Vec<Event>> {
-        let mut taken = self.taken.lock().expect("no panic under this lock");
-        taken.file.flush().context("cannot write the history")?;
-        Ok(taken.events.clone())
+        let mut log = self.log.lock().expect("no panic under this lock");
+        log.file.flush().context("cannot write the history")?;
+        Ok(log.events.clone())
     }
 }
 
-/// A client that does one thing after another, each taken down.
+/// A client process that records its operations, one at a time.
 pub struct Caller {
     recorder: Arc<Recorder>,
     workload: &'static str,
     process: u64,
 }
 
-/// What is about to be done.
+/// An operation to invoke.
 pub struct Call<'a> {
-    /// What.
+    /// The operation's name, such as `read`.
     pub f: &'a str,
-    /// To which object, if the workload has several.
+    /// The key, if the workload has several independent objects.
     pub key: Option<&'a str>,
-    /// With what.
+    /// The argument.
     pub value: Value,
-    /// Whom it is asked of.
+    /// The node or edge that the client contacted first.
     pub node: Option<&'a str>,
 }
 
-/// What became of it.
-pub enum Done {
-    /// It took effect, with this answer.
+/// The outcome of an operation.
+pub enum Completion {
+    /// It took effect, with this result.
     Ok(Value),
-    /// The same, and this number came with it: see [`Event::version`].
+    /// It took effect, with this result and version: see [`Event::version`].
     OkAt(Value, u64),
-    /// It certainly did not.
+    /// It definitely did not take effect.
     Fail(String),
-    /// Nobody knows.
+    /// The outcome is unknown.
     Info(String),
 }
 
 impl Caller {
-    /// Takes the invocation down, does it, and takes down what became of it.
-    pub async fn call<T>(&mut self, call: Call<'_>, work: impl Future<Output = (T, Done)>) -> T {
+    /// Records the invocation, runs `work`, and records the completion.
+    pub async fn call<T>(&mut self, call: Call<'_>, work: impl Future<Output = (T, Completion)>) -> T {
         let event = |kind, value, version, error| Event {
             index: 0,
             time: 0,
@@ -135,15 +135,15 @@ impl Caller {
             node: call.node.map(str::to_owned),
             error,
         };
-        self.recorder.take(event(Kind::Invoke, call.value.clone(), None, None));
+        self.recorder.record(event(Kind::Invoke, call.value.clone(), None, None));
         let (result, done) = work.await;
         let (kind, value, version, error) = match done {
-            Done::Ok(value) => (Kind::Ok, value, None, None),
-            Done::OkAt(value, version) => (Kind::Ok, value, Some(version), None),
-            Done::Fail(error) => (Kind::Fail, Value::Null, None, Some(error)),
-            Done::Info(error) => (Kind::Info, Value::Null, None, Some(error)),
+            Completion::Ok(value) => (Kind::Ok, value, None, None),
+            Completion::OkAt(value, version) => (Kind::Ok, value, Some(version), None),
+            Completion::Fail(error) => (Kind::Fail, Value::Null, None, Some(error)),
+            Completion::Info(error) => (Kind::Info, Value::Null, None, Some(error)),
         };
-        self.recorder.take(event(kind, value, version, error));
+        self.recorder.record(event(kind, value, version, error));
         if kind == Kind::Info {
             self.process = self.recorder.next_process();
         }

@@ -1,12 +1,11 @@
-//! Writes that use up what room a log has left, and leave a catalog no larger than before: the same drafts each time, with
-//! other notes.
+//! Writes that fill the disk with log entries without growing the catalog: they rewrite the notes of the same drafts.
 
 use tidegate_client::{Client, Run};
 use tidegate_manifest::Source;
 
 /// Drafts in one write.
 const DRAFTS: u32 = 12;
-/// Length of the notes of each.
+/// Length of each draft's notes.
 const NOTES: usize = 4_000;
 
 /// The product that they belong to.
@@ -16,7 +15,7 @@ pub const MANIFEST: &str = "
 {kind: cohort, id: stable, product: filling}
 ";
 
-/// Writes one after the other until the task is stopped.
+/// Writes in a loop until the task is aborted.
 pub async fn until_stopped(client: Client, seed: u64) {
     for number in 0_u64.. {
         let notes = format!("{seed}-{number} ").repeat(NOTES).chars().take(NOTES).collect::<String>();
@@ -29,7 +28,7 @@ pub async fn until_stopped(client: Client, seed: u64) {
         let source = Source { name: "filling".to_owned(), text: (0..DRAFTS).map(draft).collect() };
         let documents: Vec<_> =
             tidegate_manifest::parse(&[source]).expect("a manifest").into_iter().map(|located| located.value).collect();
-        // Refused or lost, the next one is another try.
+        // Errors are expected once the disk is full.
         client.apply(&documents, &client.request_id(), Run::Commit).await.ok();
         tokio::task::yield_now().await;
     }

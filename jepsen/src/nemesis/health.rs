@@ -1,15 +1,15 @@
-//! Whom the faults of the moment leave alone: what checkers hold the cluster to.
+//! Computes which nodes must stay available under the active faults.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::network::{Condition, Conditions, Host};
 
-/// A link that is no better than this counts as broken: it can cost an election.
+/// A link with more delay or loss counts as broken, because it can trigger an election.
 const DELAY_MAX: Duration = Duration::from_millis(60);
 const LOSS_PPM_MAX: u32 = 10_000;
 
-/// Whether elections and proofs of freshness are safe over a link.
+/// Whether a link is good enough for stable leadership and freshness proofs.
 #[must_use]
 pub fn is_good(condition: Condition) -> bool {
     !condition.is_cut && condition.delay + condition.jitter <= DELAY_MAX && condition.loss_ppm <= LOSS_PPM_MAX
@@ -21,8 +21,8 @@ pub fn are_linked(conditions: &Conditions, a: Host, b: Host) -> bool {
     [(a, b), (b, a)].iter().all(|link| conditions.get(link).is_none_or(|condition| is_good(*condition)))
 }
 
-/// The voters that are sure to have a leader: they are well, and reach each other and a majority. Where different majorities
-/// are possible, as around a bridge, those that belong to all of them.
+/// The voters that are guaranteed a leader: members of a fully connected majority of `well` nodes. If there are several such
+/// majorities, as with a bridge, only the nodes in all of them.
 #[must_use]
 pub fn healthy(voters: &[Host], well: &BTreeSet<Host>, conditions: &Conditions) -> BTreeSet<Host> {
     let well: Vec<Host> = voters.iter().copied().filter(|host| well.contains(host)).collect();
@@ -36,7 +36,7 @@ pub fn healthy(voters: &[Host], well: &BTreeSet<Host>, conditions: &Conditions) 
             groups.push(group);
         }
     }
-    // What is part of a greater one says nothing by itself.
+    // Keep only maximal groups.
     let greatest: Vec<&BTreeSet<Host>> =
         groups.iter().filter(|group| !groups.iter().any(|other| other.len() > group.len() && group.is_subset(other))).collect();
     let Some(first) = greatest.first() else { return BTreeSet::new() };
@@ -53,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn who_reaches_a_majority_is_healthy() {
+    fn nodes_connected_to_a_majority_are_healthy() {
         assert_eq!(healthy_of(&[1, 2, 3], &[]), [1, 2, 3]);
         assert_eq!(healthy_of(&[1, 3], &[]), [1, 3]);
         assert_eq!(healthy_of(&[1], &[]), [0; 0]);

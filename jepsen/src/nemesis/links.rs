@@ -1,4 +1,4 @@
-//! Which links a fault of the network touches, and how.
+//! Maps network faults to link conditions.
 
 use std::time::Duration;
 
@@ -11,25 +11,25 @@ use crate::network::{CLIENTS, Condition, Conditions, Host};
 
 /// The links that `fault` changes, when it chooses `victim` among `nodes`. Edges are on the side of the clients.
 #[must_use]
-pub fn conditions(fault: Fault, victim: Host, nodes: &[Host], edges: &[Host], dice: u64) -> Conditions {
-    let mut dice = ChaCha8Rng::seed_from_u64(dice);
+pub fn conditions(fault: Fault, victim: Host, nodes: &[Host], edges: &[Host], seed: u64) -> Conditions {
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let mut others: Vec<Host> = nodes.iter().copied().filter(|host| *host != victim).collect();
-    others.shuffle(&mut dice);
-    // The victim first: who leads is in the smaller part.
+    others.shuffle(&mut rng);
+    // With the victim first, it lands in the minority.
     let around: Vec<Host> = [victim].into_iter().chain(others.iter().copied()).collect();
-    let everybody = |condition| between(&around, &around, condition);
+    let all_links = |condition| between(&around, &around, condition);
     match fault {
         Fault::Isolate | Fault::Flapping => both_ways(&[victim], &others, Condition::CUT),
         Fault::Split => {
             let few = around.len() / 2;
-            // The victim among few or among most.
-            let rotated: Vec<Host> = if dice.random() { around.clone() } else { around.iter().rev().copied().collect() };
+            // Put the victim in either the minority or the majority.
+            let rotated: Vec<Host> = if rng.random() { around.clone() } else { around.iter().rev().copied().collect() };
             both_ways(&rotated[..few], &rotated[few..], Condition::CUT)
         }
         Fault::Ring => {
             let count = around.len();
             let is_near = |a: usize, b: usize| (a + 1) % count == b || (b + 1) % count == a;
-            // Three nodes in a ring all reach each other; then it is a line.
+            // A ring of three is fully connected, so use a line instead.
             let is_line = count <= 3;
             let mut cut = Conditions::new();
             for (a, from) in around.iter().enumerate() {
@@ -45,14 +45,14 @@ pub fn conditions(fault: Fault, victim: Host, nodes: &[Host], edges: &[Host], di
             let half = others.len() / 2;
             both_ways(&others[..half], &others[half..], Condition::CUT)
         }
-        Fault::OneWay if dice.random() => between(&[victim], &others, Condition::CUT),
+        Fault::OneWay if rng.random() => between(&[victim], &others, Condition::CUT),
         Fault::OneWay => between(&others, &[victim], Condition::CUT),
         Fault::ClientsCut => both_ways(&[victim], &[&[CLIENTS], edges].concat(), Condition::CUT),
         Fault::Delay => {
-            let delay = Duration::from_millis(dice.random_range(5..250));
-            everybody(Condition { delay, jitter: delay / 2, ..Condition::default() })
+            let delay = Duration::from_millis(rng.random_range(5..250));
+            all_links(Condition { delay, jitter: delay / 2, ..Condition::default() })
         }
-        Fault::Loss => everybody(Condition { loss_ppm: dice.random_range(5_000..300_000), ..Condition::default() }),
+        Fault::Loss => all_links(Condition { loss_ppm: rng.random_range(5_000..300_000), ..Condition::default() }),
         _ => Conditions::new(),
     }
 }
@@ -72,8 +72,8 @@ fn both_ways(one: &[Host], other: &[Host], condition: Condition) -> Conditions {
 mod tests {
     use super::*;
 
-    fn cut(fault: Fault, nodes: &[Host], dice: u64) -> Vec<(Host, Host)> {
-        conditions(fault, 1, nodes, &[8], dice).into_keys().collect()
+    fn cut(fault: Fault, nodes: &[Host], seed: u64) -> Vec<(Host, Host)> {
+        conditions(fault, 1, nodes, &[8], seed).into_keys().collect()
     }
 
     #[test]
@@ -95,8 +95,8 @@ mod tests {
 
     #[test]
     fn one_way_is_one_way() {
-        for dice in 0..20 {
-            let cut = cut(Fault::OneWay, &[1, 2, 3], dice);
+        for seed in 0..20 {
+            let cut = cut(Fault::OneWay, &[1, 2, 3], seed);
             assert_eq!(cut.len(), 2);
             assert!(cut.iter().all(|(from, _)| *from == 1) || cut.iter().all(|(_, to)| *to == 1), "{cut:?}");
         }

@@ -1,4 +1,4 @@
-//! A member is replaced: a new node with an empty disk joins, then the old one is taken out and its disk thrown away.
+//! Member replacement: a new node joins with an empty disk, then the old node is removed and its disk deleted.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use crate::cluster::{self, Cluster};
 use crate::history::{Other, Recorder};
 use crate::network::Host;
 
-/// Longest time for each of the two changes, over all attempts.
+/// Timeout for each of the two membership changes, including retries.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A replacement under way.
+/// A replacement in progress.
 pub struct Replacement {
     /// Host of the new node.
     pub newcomer: Host,
@@ -40,14 +40,14 @@ impl Replacement {
         Ok(Self { newcomer, leaver, changes: Some(changes) })
     }
 
-    /// Whether it is through.
+    /// Whether it has finished.
     #[must_use]
     pub fn is_done(&self) -> bool {
         self.changes.is_none()
     }
 
-    /// Throws the old node away once it is out, or the new one if it did not come in.
-    pub async fn go_on(&mut self, cluster: &mut Cluster, recorder: &Arc<Recorder>) {
+    /// Once the membership changes finish, records the result and, on success, deletes the old node.
+    pub async fn advance(&mut self, cluster: &mut Cluster, recorder: &Arc<Recorder>) {
         let Some(changes) = self.changes.take_if(|changes| changes.is_finished()) else { return };
         let outcome = changes.await.unwrap_or_else(|error| Err(error.to_string()));
         recorder.note(
@@ -71,7 +71,7 @@ async fn remove(client: &Client, id: u64) -> Result<(), Error> {
     if is_out { Ok(()) } else { client.cluster_remove(id).await }
 }
 
-/// Until it is done or time is up: other faults may stand in its way for a while.
+/// Retries `change` until it succeeds or times out. Other faults may block it for a while.
 async fn repeat<F: Future<Output = Result<(), Error>>>(change: impl Fn() -> F) -> Result<(), String> {
     let last = std::sync::Mutex::new(String::new());
     let done = tidegate_harness::wait::within(TIMEOUT, || async {

@@ -1,4 +1,4 @@
-//! One node after another is stopped as an operator stops it, started again, perhaps with another program, and waited for.
+//! Rolling restart or upgrade: stops each node with SIGTERM, restarts it, and waits until it is ready.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -8,7 +8,7 @@ use tidegate_harness::process::Build;
 use crate::cluster::Cluster;
 use crate::network::Host;
 
-/// How far it has come.
+/// A rolling restart in progress.
 pub struct Rolling {
     left: VecDeque<Host>,
     current: Option<(Host, Phase)>,
@@ -22,34 +22,34 @@ enum Phase {
 }
 
 impl Rolling {
-    /// Through these nodes, to `newer` if there is one.
+    /// Restarts `nodes` in order, with the build `newer` if given.
     #[must_use]
     pub fn new(nodes: Vec<Host>, newer: Option<Build>) -> Self {
         Self { left: nodes.into(), current: None, newer }
     }
 
-    /// Whether all nodes have had their turn.
+    /// Whether all nodes have been restarted.
     #[must_use]
     pub fn is_done(&self) -> bool {
         self.left.is_empty() && self.current.is_none()
     }
 
-    /// Whether this node is down for it.
+    /// Whether the rolling restart is stopping this node.
     #[must_use]
     pub fn has_stopped(&self, host: Host) -> bool {
         self.current == Some((host, Phase::Stopping))
     }
 
-    /// Does what can be done without waiting; returns a node that it has started.
-    pub fn go_on(&mut self, cluster: &mut Cluster, starting: &BTreeSet<Host>) -> Option<Host> {
+    /// Advances without blocking. Returns the node that it started, if any.
+    pub fn advance(&mut self, cluster: &mut Cluster, starting: &BTreeSet<Host>) -> Option<Host> {
         match self.current {
-            // The next one only once all are ready.
+            // Proceed only when all nodes are ready.
             None if starting.is_empty() => {
                 let host = self.left.pop_front()?;
-                // Another fault may have taken it away or down meanwhile.
+                // Another fault may have killed or removed it.
                 let node = cluster.node(host).filter(|node| node.pid().is_some())?;
                 node.signal(Signal::TERM);
-                // One that is stopped hears it afterwards.
+                // A suspended process receives the signal when it resumes.
                 self.current = Some((host, Phase::Stopping));
                 None
             }

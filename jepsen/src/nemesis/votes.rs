@@ -1,19 +1,19 @@
-//! The one moment in which a vote counts: a node gives it, dies before it hears of the leader that it has made, and comes back
-//! among those who know nothing of that leader. Who has forgotten its vote helps two of them to a majority then.
+//! Tests that votes are durable. Kills a node after it votes but before it learns of the new leader, then restarts it on the old
+//! leader's side of a partition. A node that forgot its vote can then elect a second leader in the same term.
 
 use std::time::Duration;
 
 use crate::cluster::{self, Cluster};
 use crate::network::{Condition, Conditions, Host};
 
-/// Longest wait for the answer in which term a node is.
+/// Timeout for polling a node's term.
 const TIMEOUT: Duration = Duration::from_millis(40);
-/// Between two followers, so that there is time between a vote and the first word of the new leader.
+/// Delay between followers. Widens the window between a vote and the new leader's first heartbeat.
 const DELAY: Duration = Duration::from_millis(90);
 /// `NodeRole::Follower`.
 const FOLLOWS: i32 = 2;
 
-/// How far it has come.
+/// State of the `votes` fault.
 pub struct Votes {
     leader: Host,
     term: u64,
@@ -25,7 +25,7 @@ fn apart(one: Host, others: &[Host]) -> Conditions {
 }
 
 impl Votes {
-    /// Takes the leader of `term` from the others, and has them answer each other late.
+    /// Isolates the leader of `term` and delays the links between the other nodes.
     #[must_use]
     pub fn begin(leader: Host, term: u64, nodes: &[Host]) -> (Self, Conditions) {
         let others: Vec<Host> = nodes.iter().copied().filter(|host| *host != leader).collect();
@@ -36,8 +36,9 @@ impl Votes {
         (Self { leader, term, has_happened: false }, conditions)
     }
 
-    /// Finds who has voted for another one, to be killed at once, and gives it back to its old leader: these are the links from then on.
-    pub async fn go_on(&mut self, cluster: &Cluster) -> Option<(Host, Conditions)> {
+    /// Looks for a node that has just voted. Returns it, for the caller to kill, with link conditions that put it on the old
+    /// leader's side.
+    pub async fn advance(&mut self, cluster: &Cluster) -> Option<(Host, Conditions)> {
         if self.has_happened {
             return None;
         }

@@ -1,4 +1,4 @@
-//! Hosts as network namespaces. Each has one network device, whose other end is a port of the switch.
+//! Hosts as network namespaces. Each has one TUN device that is connected to the switch.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -26,18 +26,18 @@ fn name(host: Host) -> String {
     format!("host{host}")
 }
 
-/// Words before a program that make it run on this host. Not `ip netns exec`: that would give it mounts of its own, which would
-/// keep a disk busy that is unmounted here.
+/// Command prefix that runs a program on this host. Avoids `ip netns exec`, whose private mount namespace would keep an unmounted
+/// disk busy.
 #[must_use]
 pub fn launcher(host: Host) -> Vec<String> {
     vec!["nsenter".to_owned(), format!("--net=/run/netns/{}", name(host))]
 }
 
 impl Namespaces {
-    /// Makes host 0, where this process is, and `hosts` others, and connects them.
+    /// Creates and connects host 0, which runs this process, and `hosts` others.
     ///
     /// # Errors
-    /// A device or a namespace cannot be made.
+    /// A device or namespace cannot be created.
     pub fn create(hosts: Host, seed: u64) -> anyhow::Result<Self> {
         ensure!(sandbox::is_inside(), "hosts can only be created inside the sandbox");
         let mut ports = Vec::new();
@@ -60,7 +60,7 @@ impl Namespaces {
         Ok(Self { switch: Switch::start(ports, seed), dns: Dns::mount(hosts)? })
     }
 
-    /// Sets all links; those that are not named are good.
+    /// Replaces all link conditions. Absent links are healthy.
     pub fn set(&self, conditions: &Conditions) {
         self.switch.set(conditions);
     }

@@ -8,7 +8,7 @@ use anyhow::Context as _;
 /// Set for the process that runs inside.
 const INSIDE: &str = "TIDEGATE_JEPSEN_INSIDE";
 
-/// Private folders for the names of namespaces; then the program itself.
+/// Mounts a private `/run` for namespace names, then executes the program.
 const ENTER: &str = "mount -t tmpfs tmpfs /run && mkdir /run/netns && ip link set lo up && exec \"$0\" \"$@\"";
 
 /// Whether this process runs in namespaces of its own.
@@ -17,10 +17,10 @@ pub fn is_inside() -> bool {
     std::env::var_os(INSIDE).is_some()
 }
 
-/// The command that runs `program` in namespaces of its own, to which its arguments are added.
+/// A command that runs `program` in private namespaces. The caller adds the arguments.
 ///
 /// # Errors
-/// What this machine or user does not allow.
+/// The machine or user cannot create namespaces.
 pub fn enter(program: &std::path::Path) -> anyhow::Result<Command> {
     // An ordinary user is root in a user namespace of its own, where the system allows that.
     let forms: [&[&str]; 2] = [&[], &["--user", "--map-root-user"]];

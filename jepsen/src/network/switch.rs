@@ -1,5 +1,5 @@
-//! Carries packets between hosts in user space: reads what a host sends, and writes it to the host whose address it bears, at
-//! once, later or never. TCP on both sides sees a real network, with retransmissions and half-open connections.
+//! A user-space switch that forwards, delays or drops IP packets between hosts. TCP sees a real network, with retransmissions and
+//! half-open connections.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -12,22 +12,22 @@ use tun_rs::SyncDevice;
 
 use super::{Condition, Conditions, Host};
 
-/// Packets on their way at one time; more are lost, as in any full buffer.
-const UNDER_WAY_MAX: usize = 20_000;
+/// Maximum number of delayed packets. Further ones are dropped.
+const DELAYED_MAX: usize = 20_000;
 
-/// The largest packet there is.
+/// Maximum size of an IP packet.
 const PACKET_MAX: usize = 65_535;
 
-/// Everything that the threads of the switch share.
+/// State shared by the switch's threads.
 pub struct Switch {
-    /// The near end of each host's network device, by host.
+    /// The TUN device of each host.
     ports: Vec<SyncDevice>,
     conditions: RwLock<Conditions>,
-    under_way: Mutex<BinaryHeap<Reverse<Packet>>>,
+    delayed: Mutex<BinaryHeap<Reverse<Packet>>>,
     earlier: Condvar,
 }
 
-/// A packet that arrives later.
+/// A delayed packet.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Packet {
     due: Instant,
@@ -40,84 +40,83 @@ impl Switch {
     /// Connects these ports. Its threads end with the process.
     pub fn start(ports: Vec<SyncDevice>, seed: u64) -> Arc<Self> {
         let hosts = u8::try_from(ports.len()).expect("there are few hosts");
-        let switch =
-            Arc::new(Self { ports, conditions: RwLock::default(), under_way: Mutex::default(), earlier: Condvar::new() });
+        let switch = Arc::new(Self { ports, conditions: RwLock::default(), delayed: Mutex::default(), earlier: Condvar::new() });
         for host in 0..hosts {
             let switch = Arc::clone(&switch);
-            let dice = ChaCha8Rng::seed_from_u64(seed ^ u64::from(host));
-            std::thread::spawn(move || switch.receive(host, dice));
+            let rng = ChaCha8Rng::seed_from_u64(seed ^ u64::from(host));
+            std::thread::spawn(move || switch.receive(host, rng));
         }
         let deliverer = Arc::clone(&switch);
         std::thread::spawn(move || deliverer.deliver());
         switch
     }
 
-    /// Sets all links; those that are not named are good.
+    /// Replaces all link conditions. Absent links are healthy.
     pub fn set(&self, conditions: &Conditions) {
         conditions.clone_into(&mut self.conditions.write().expect("no panic under this lock"));
     }
 
-    fn receive(&self, from: Host, mut dice: ChaCha8Rng) {
+    fn receive(&self, from: Host, mut rng: ChaCha8Rng) {
         let mut buffer = vec![0; PACKET_MAX];
         while let Ok(length) = self.ports[usize::from(from)].recv(&mut buffer) {
             let packet = &buffer[..length];
             let Some(to) = destination(packet).filter(|to| usize::from(*to) < self.ports.len()) else { continue };
             let condition = self.conditions.read().expect("no panic under this lock").get(&(from, to)).copied();
-            match fate(condition.unwrap_or_default(), &mut dice) {
+            match fate(condition.unwrap_or_default(), &mut rng) {
                 Fate::Lost => {}
                 Fate::After(Duration::ZERO) => self.send(to, packet),
-                Fate::After(delay) => self.send_later(to, packet, Instant::now() + delay, dice.next_u64()),
+                Fate::After(delay) => self.send_later(to, packet, Instant::now() + delay, rng.next_u64()),
             }
         }
     }
 
     fn send(&self, to: Host, packet: &[u8]) {
-        // A host that is gone or full takes nothing: its packets are lost.
+        // Drop the packet if the host is gone or its buffer is full.
         self.ports[usize::from(to)].send(packet).ok();
     }
 
     fn send_later(&self, to: Host, packet: &[u8], due: Instant, number: u64) {
-        let mut under_way = self.under_way.lock().expect("no panic under this lock");
-        if under_way.len() < UNDER_WAY_MAX {
-            under_way.push(Reverse(Packet { due, number, to, bytes: packet.to_vec() }));
+        let mut delayed = self.delayed.lock().expect("no panic under this lock");
+        if delayed.len() < DELAYED_MAX {
+            delayed.push(Reverse(Packet { due, number, to, bytes: packet.to_vec() }));
             self.earlier.notify_one();
         }
     }
 
     fn deliver(&self) {
-        let mut under_way = self.under_way.lock().expect("no panic under this lock");
+        let mut delayed = self.delayed.lock().expect("no panic under this lock");
         loop {
-            let wait = under_way.peek().map(|next| next.0.due.saturating_duration_since(Instant::now()));
-            under_way = match wait {
-                None => self.earlier.wait(under_way).expect("no panic under this lock"),
+            let wait = delayed.peek().map(|next| next.0.due.saturating_duration_since(Instant::now()));
+            delayed = match wait {
+                None => self.earlier.wait(delayed).expect("no panic under this lock"),
                 Some(Duration::ZERO) => {
-                    let Reverse(packet) = under_way.pop().expect("there is a first one");
-                    drop(under_way);
+                    let Reverse(packet) = delayed.pop().expect("there is a first one");
+                    drop(delayed);
                     self.send(packet.to, &packet.bytes);
-                    self.under_way.lock().expect("no panic under this lock")
+                    self.delayed.lock().expect("no panic under this lock")
                 }
-                Some(wait) => self.earlier.wait_timeout(under_way, wait).expect("no panic under this lock").0,
+                Some(wait) => self.earlier.wait_timeout(delayed, wait).expect("no panic under this lock").0,
             };
         }
     }
 }
 
-/// What becomes of one packet.
+/// Whether a packet is dropped or delivered.
 #[derive(Debug, PartialEq, Eq)]
 enum Fate {
     Lost,
     After(Duration),
 }
 
-fn fate(condition: Condition, dice: &mut ChaCha8Rng) -> Fate {
-    if condition.is_cut || dice.random_range(0..1_000_000) < condition.loss_ppm {
+fn fate(condition: Condition, rng: &mut ChaCha8Rng) -> Fate {
+    if condition.is_cut || rng.random_range(0..1_000_000) < condition.loss_ppm {
         return Fate::Lost;
     }
     let jitter = u64::try_from(condition.jitter.as_micros()).unwrap_or(u64::MAX);
-    Fate::After(condition.delay + Duration::from_micros(if jitter == 0 { 0 } else { dice.random_range(0..jitter) }))
+    Fate::After(condition.delay + Duration::from_micros(if jitter == 0 { 0 } else { rng.random_range(0..jitter) }))
 }
 
-/// The host that a packet is for: the last part of its IPv4 address, less one. Anything else is no packet of ours.
+/// The destination host: the last octet of the IPv4 address minus one. `None` for packets outside the test network.
 fn destination(packet: &[u8]) -> Option<Host> {
     let is_ours = packet.len() >= 20 && packet[0] >> 4 == 4 && packet[16..19] == super::NETWORK;
     is_ours.then(|| packet[19].checked_sub(1)).flatten()
@@ -129,16 +128,16 @@ mod tests {
 
     #[test]
     fn a_packet_is_lost_or_late_as_its_link_says() {
-        let mut dice = ChaCha8Rng::seed_from_u64(1);
-        assert_eq!(fate(Condition::default(), &mut dice), Fate::After(Duration::ZERO));
-        assert_eq!(fate(Condition::CUT, &mut dice), Fate::Lost);
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+        assert_eq!(fate(Condition::default(), &mut rng), Fate::After(Duration::ZERO));
+        assert_eq!(fate(Condition::CUT, &mut rng), Fate::Lost);
         let bad = Condition {
             loss_ppm: 100_000,
             delay: Duration::from_millis(50),
             jitter: Duration::from_millis(10),
             ..Condition::default()
         };
-        let fates: Vec<Fate> = (0..10_000).map(|_| fate(bad, &mut dice)).collect();
+        let fates: Vec<Fate> = (0..10_000).map(|_| fate(bad, &mut rng)).collect();
         let lost = fates.iter().filter(|fate| **fate == Fate::Lost).count();
         assert!((800..1_200).contains(&lost), "{lost} of 10,000 at a tenth");
         let in_time = |fate: &Fate| matches!(fate, Fate::After(delay) if (50..60).contains(&delay.as_millis()));

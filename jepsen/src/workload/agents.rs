@@ -1,7 +1,6 @@
-//! A device agent hands only whole files to its install command, whatever ends it, and comes to the last release.
+//! A device agent passes only complete files to its install command, even when it is killed, and reaches the latest release.
 //!
-//! Real agents ask nodes and edges, and are killed again and again. Their install command notes the SHA-256 of the file that it was
-//! given.
+//! Real agents poll nodes and edges and are killed repeatedly. Their install command logs the SHA-256 of each file.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -19,29 +18,29 @@ use tokio::task::JoinSet;
 use super::payloads::{bundle, content, publish, sha256};
 use super::{Work, Workload, World};
 use crate::checker::Verdict;
-use crate::history::{Call, Caller, Done, Event, operations};
+use crate::history::{Call, Caller, Completion, Event, operations};
 
-/// See the module.
+/// The `agents` workload.
 pub struct Agents;
 
 const NAME: &str = "agents";
 const COUNT: u64 = 2;
-/// What the install command writes, a line for each file.
+/// The install command's log, one line per file.
 const INSTALLED: &str = "installed.txt";
 const INSTALL: &str = "printf '%s %s\\n' \"$TIDEGATE_RELEASE\" \"$(sha256sum < \"$TIDEGATE_FILE\" | cut -c 1-64)\" >> \"$TIDEGATE_DIR/installed.txt\"";
-/// Longest wait until an agent has the last release, once all faults have ended.
-const CALM_MAX: Duration = Duration::from_secs(90);
+/// Timeout for an agent to reach the latest release after the faults.
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(90);
 
 fn folder(world: &World, number: u64) -> PathBuf {
     world.folder.join(format!("agent-{number}"))
 }
 
-/// Starts the agent of a folder; it is killed with the value.
+/// Starts an agent. Dropping the result kills it.
 fn start(world: &World, number: u64) -> anyhow::Result<Child> {
     let folder = folder(world, number);
     std::fs::create_dir_all(&folder).with_context(|| format!("cannot write {}", folder.display()))?;
     let log = std::fs::File::options().create(true).append(true).open(folder.join("log.txt"))?;
-    // Each begins elsewhere.
+    // Give each agent a different first upstream.
     let mut places: Vec<String> = world.places.iter().map(|place| format!("http://{}", place.device)).collect();
     let count = places.len();
     places.rotate_left(usize::try_from(number).unwrap_or(0) % count);
@@ -52,7 +51,7 @@ fn start(world: &World, number: u64) -> anyhow::Result<Child> {
     command.spawn().context("cannot start an agent")
 }
 
-/// How many events the agents have reported: so many at least, and so many at most. What waits may have arrived, too.
+/// Lower and upper bound on the number of events that the agents delivered. Queued events may already have arrived.
 pub(super) fn reported(world: &World) -> (u64, u64) {
     let state = |number| {
         let text = std::fs::read_to_string(folder(world, number).join("state.json")).unwrap_or_default();
@@ -62,7 +61,7 @@ pub(super) fn reported(world: &World) -> (u64, u64) {
         let (made, waiting) = (state["events_made"].as_u64().unwrap_or(0), state["events"].as_array().map_or(0, Vec::len) as u64);
         (made - waiting, made)
     });
-    counts.fold((0, 0), |(least, most), (safe, made)| (least + safe, most + made))
+    counts.fold((0, 0), |(least, most), (acked, made)| (least + acked, most + made))
 }
 
 /// What an agent has installed, in order: release and SHA-256.
@@ -80,19 +79,19 @@ fn number(release: &str) -> u64 {
 }
 
 async fn release(world: Arc<World>) {
-    let (mut dice, mut caller) = (world.dice(NAME, COUNT), world.recorder.caller(NAME));
+    let (mut rng, mut caller) = (world.rng(NAME, COUNT), world.recorder.caller(NAME));
     for count in 1_u64.. {
-        if !world.pause(&mut dice, 1_000..5_000).await {
+        if !world.pause(&mut rng, 1_000..5_000).await {
             return;
         }
-        let bytes = content(&mut dice);
+        let bytes = content(&mut rng);
         let id = format!("{NAME}-{count}");
         let version = format!("1.{count}.0");
         let manifest = format!(
             "{}---\n{{kind: release, id: {id}, product: {NAME}, cohort: stable, bundle: {id}, version: {version}}}\n",
             bundle(&id, NAME, &version, &bytes)
         );
-        let client = world.client(dice.random_range(0..8));
+        let client = world.client(rng.random_range(0..8));
         let call = Call { f: "release", key: Some(&id), value: json!(sha256(&bytes)), node: None };
         caller.call(call, async { ((), publish(&client, &bytes, manifest, Some(&id)).await) }).await;
     }
@@ -103,7 +102,7 @@ impl Workload for Agents {
         NAME
     }
 
-    fn promise(&self) -> &'static str {
+    fn guarantee(&self) -> &'static str {
         "an agent installs only verified files, even when killed, and reaches the latest release"
     }
 
@@ -116,10 +115,10 @@ impl Workload for Agents {
         for number in 0..COUNT {
             let world = Arc::clone(world);
             clients.spawn(async move {
-                let mut dice = world.dice(NAME, number);
+                let mut rng = world.rng(NAME, number);
                 loop {
                     let agent = start(&world, number).expect("the harness can start programs");
-                    if !world.pause(&mut dice, 500..12_000).await {
+                    if !world.pause(&mut rng, 500..12_000).await {
                         return;
                     }
                     drop(agent);
@@ -135,18 +134,18 @@ impl Workload for Agents {
             let last = released.filter_map(|operation| Some(number(&operation.key?))).max().unwrap_or(0);
             for agent in 0..COUNT {
                 let folder = folder(world, agent);
-                // The last one may have reached nobody for long, and have decided to wait.
+                // The previous agent may have backed off after a long outage.
                 let mut approve = Command::new(binary::path());
                 approve.args(["agent", "approve", "--dir"]).arg(&folder).stdout(Stdio::null()).stderr(Stdio::null());
                 approve.status().await.context("cannot run `agent approve`")?;
                 let _running = start(world, agent)?;
-                wait::within(CALM_MAX, || async {
-                    let is_there = installed(&folder).last().is_some_and(|(release, _)| number(release) >= last);
-                    is_there.then_some(())
+                wait::within(CONVERGENCE_TIMEOUT, || async {
+                    let is_current = installed(&folder).last().is_some_and(|(release, _)| number(release) >= last);
+                    is_current.then_some(())
                 })
                 .await;
                 let mut caller = world.recorder.caller(NAME);
-                tell(&mut caller, agent, installed(&folder)).await;
+                record_installs(&mut caller, agent, installed(&folder)).await;
             }
             Ok(())
         })
@@ -161,7 +160,7 @@ impl Workload for Agents {
             .collect();
         let last = released.iter().filter(|(_, (_, is_known))| *is_known).map(|(release, _)| number(release)).max();
         let Some(last) = last else { return Verdict::Unknown("nothing was released".to_owned()) };
-        let (mut wrong, mut count) = (Vec::new(), 0);
+        let (mut violations, mut count) = (Vec::new(), 0);
         for operation in &operations {
             let agent = operation.key.as_deref().unwrap_or_default();
             match (operation.f.as_str(), operation.output()) {
@@ -169,33 +168,33 @@ impl Workload for Agents {
                     let (release, found) = (file[0].as_str().unwrap_or_default(), file[1].as_str().unwrap_or_default());
                     let expected = released.get(release).map(|(sha256, _)| *sha256);
                     if expected != Some(found) {
-                        wrong.push(format!("{agent} was given {found} for {release}, which is {expected:?}"));
+                        violations.push(format!("{agent} was given {found} for {release}, which is {expected:?}"));
                     }
                     count += 1;
                 }
                 ("runs", Some(release)) => {
                     let newest = release.as_str().map_or(0, number);
                     if newest < last {
-                        wrong.push(format!("{agent} has {NAME}-{newest} in the end, {NAME}-{last} was released"));
+                        violations.push(format!("{agent} has {NAME}-{newest} in the end, {NAME}-{last} was released"));
                     }
                 }
                 _ => {} // What was released is known.
             }
         }
-        if count == 0 && wrong.is_empty() {
+        if count == 0 && violations.is_empty() {
             return Verdict::Unknown("nothing was installed".to_owned());
         }
-        Verdict::of(wrong)
+        Verdict::of(violations)
     }
 }
 
-/// Notes what an agent has installed, file by file, and what it runs in the end.
-async fn tell(caller: &mut Caller, agent: u64, files: Vec<(String, String)>) {
+/// Records each file that an agent installed, and its final release.
+async fn record_installs(caller: &mut Caller, agent: u64, files: Vec<(String, String)>) {
     let name = format!("a{agent}");
     let runs = files.last().map_or(Value::Null, |(release, _)| json!(release));
     let installed = files.into_iter().map(|(release, sha256)| ("installed", json!([release, sha256])));
     for (f, value) in installed.chain([("runs", runs)]) {
         let call = Call { f, key: Some(&name), value: Value::Null, node: None };
-        caller.call(call, async { ((), Done::Ok(value)) }).await;
+        caller.call(call, async { ((), Completion::Ok(value)) }).await;
     }
 }

@@ -13,13 +13,13 @@ use tokio::task::JoinSet;
 use super::{CHECK_TIMEOUT, Workload, World, outcome_of_read};
 use crate::checker::Verdict;
 use crate::cluster;
-use crate::history::{Call, Done, Event, operations};
+use crate::history::{Call, Completion, Event, operations};
 
-/// See the module.
+/// The `agreement` workload.
 pub struct Agreement;
 
 const NAME: &str = "agreement";
-/// Longest wait for all nodes to be comparable once the faults are over.
+/// Timeout for `cluster verify` to succeed after the faults.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// `NodeRole::Leader`.
 const LEADS: i32 = 1;
@@ -29,7 +29,7 @@ impl Workload for Agreement {
         NAME
     }
 
-    fn promise(&self) -> &'static str {
+    fn guarantee(&self) -> &'static str {
         "one config version is one catalog everywhere, and a term has one leader"
     }
 
@@ -37,20 +37,20 @@ impl Workload for Agreement {
         for (number, place) in (0..).zip(world.places.clone()) {
             let world = Arc::clone(world);
             clients.spawn(async move {
-                let (mut dice, mut caller) = (world.dice(NAME, number), world.recorder.caller(NAME));
+                let (mut rng, mut caller) = (world.rng(NAME, number), world.recorder.caller(NAME));
                 let mut device = Device::new(&place.device);
                 let client = cluster::client_at(&place, CHECK_TIMEOUT);
-                while world.pause(&mut dice, 50..400).await {
+                while world.pause(&mut rng, 50..400).await {
                     let call = Call { f: "catalog", key: None, value: Value::Null, node: Some(&place.name) };
                     caller
                         .call(call, async {
                             match device.get("/v1/snapshot", CHECK_TIMEOUT).await {
                                 Ok(answer) if answer.status == 200 => {
                                     let version = answer.body["config_version"].as_u64().unwrap_or(0);
-                                    ((), Done::OkAt(answer.body["digest"].clone(), version))
+                                    ((), Completion::OkAt(answer.body["digest"].clone(), version))
                                 }
-                                Ok(answer) => ((), Done::Fail(answer.status.to_string())),
-                                Err(error) => ((), Done::Fail(format!("{error:#}"))),
+                                Ok(answer) => ((), Completion::Fail(answer.status.to_string())),
+                                Err(error) => ((), Completion::Fail(format!("{error:#}"))),
                             }
                         })
                         .await;
@@ -61,8 +61,8 @@ impl Workload for Agreement {
                     caller
                         .call(call, async {
                             match client.cluster_status().await {
-                                Ok(status) if status.role == LEADS => ((), Done::OkAt(json!(status.node), status.term)),
-                                Ok(_) => ((), Done::Ok(Value::Null)),
+                                Ok(status) if status.role == LEADS => ((), Completion::OkAt(json!(status.node), status.term)),
+                                Ok(_) => ((), Completion::Ok(Value::Null)),
                                 Err(error) => ((), outcome_of_read(&error)),
                             }
                         })
@@ -83,8 +83,8 @@ impl Workload for Agreement {
                         Ok(compared) => {
                             let missing: Vec<&str> =
                                 compared.nodes.iter().map(|node| node.error.as_str()).filter(|e| !e.is_empty()).collect();
-                            let is_whole = compared.agree && missing.is_empty();
-                            (is_whole.then_some(()), Done::Ok(json!({"agree": compared.agree, "missing": missing})))
+                            let is_complete = compared.agree && missing.is_empty();
+                            (is_complete.then_some(()), Completion::Ok(json!({"agree": compared.agree, "missing": missing})))
                         }
                         Err(error) => (None, outcome_of_read(&error)),
                     }
@@ -98,26 +98,27 @@ impl Workload for Agreement {
 
     fn check(&self, history: &[Event]) -> Verdict {
         let operations = operations(history, NAME);
-        let mut wrong = Vec::new();
+        let mut violations = Vec::new();
         let (mut catalogs, mut leaders) = (BTreeMap::new(), BTreeMap::new());
         for operation in &operations {
-            let (Some(said), Some(number)) = (operation.output(), operation.version) else { continue };
+            let (Some(reported), Some(number)) = (operation.output(), operation.version) else { continue };
             let node = operation.node.as_deref().unwrap_or_default();
             let (known, what) = match operation.f.as_str() {
                 "catalog" => (&mut catalogs, "config version"),
                 _ => (&mut leaders, "term"),
             };
-            let (first, by) = known.entry(number).or_insert((said, node));
-            if *first != said {
-                wrong.push(format!("{what} {number} is {said} on {node}, {first} on {by} (operation {})", operation.index));
+            let (first, by) = known.entry(number).or_insert((reported, node));
+            if *first != reported {
+                violations
+                    .push(format!("{what} {number} is {reported} on {node}, {first} on {by} (operation {})", operation.index));
             }
         }
         let last = operations.iter().rev().find(|operation| operation.f == "verify");
         if let Some(last) =
-            last.filter(|last| last.output().is_none_or(|said| said["agree"] != true || said["missing"] != json!([])))
+            last.filter(|last| last.output().is_none_or(|reported| reported["agree"] != true || reported["missing"] != json!([])))
         {
-            wrong.push(format!("after all faults the nodes do not agree: {:?}", last.outcome));
+            violations.push(format!("after all faults the nodes do not agree: {:?}", last.outcome));
         }
-        Verdict::of(wrong)
+        Verdict::of(violations)
     }
 }

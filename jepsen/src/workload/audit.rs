@@ -1,5 +1,5 @@
-//! The journal is whole: every acknowledged write has one audit record and one version in the history of its object, on every
-//! node, also on those whose disk was full or lost its power.
+//! Every acknowledged write has exactly one audit record and one version in its object's history on every node, even after a full
+//! disk or power loss.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,16 +14,16 @@ use tokio::task::JoinSet;
 use super::{Workload, World, outcome, outcome_of_read};
 use crate::checker::Verdict;
 use crate::cluster;
-use crate::history::{Call, Caller, Done, Event, operations};
+use crate::history::{Call, Caller, Completion, Event, operations};
 
-/// See the module.
+/// The `audit` workload.
 pub struct Audit;
 
 const NAME: &str = "audit";
 const OBJECTS: u32 = 12;
-/// Newest records that are read of each node.
+/// Maximum number of records read per node, newest first.
 const RECORDS_MAX: usize = 30_000;
-/// Newest versions that are read of each object: as many as the cluster keeps.
+/// Versions read per object. Equals the cluster's retention.
 const VERSIONS_MAX: usize = 100;
 
 fn key(object: u32) -> String {
@@ -36,7 +36,7 @@ fn document(object: u32, request: &str) -> Vec<Document> {
     tidegate_manifest::parse(&[source]).expect("a manifest").into_iter().map(|located| located.value).collect()
 }
 
-/// The audit trail as a node has it: number, end of the chain of hashes, and the request if it is one of ours.
+/// Records a node's audit trail: sequence number, hash chain head, and the request id if it is from this workload.
 async fn records(client: &Client, caller: &mut Caller, node: &str) {
     let call = Call { f: "records", key: None, value: Value::Null, node: Some(node) };
     caller
@@ -48,7 +48,7 @@ async fn records(client: &Client, caller: &mut Caller, node: &str) {
                         let request = Some(&row.request_id).filter(|id| id.starts_with(NAME) && !row.replayed);
                         json!([row.number, head(&row.head), request])
                     };
-                    ((), Done::Ok(rows.iter().rev().map(record).collect()))
+                    ((), Completion::Ok(rows.iter().rev().map(record).collect()))
                 }
                 Err(error) => ((), outcome_of_read(&error)),
             }
@@ -56,14 +56,14 @@ async fn records(client: &Client, caller: &mut Caller, node: &str) {
         .await;
 }
 
-/// The kept versions of an object as a node has them: number and request.
+/// Records the retained versions of an object on one node: version and request id.
 async fn versions(client: &Client, caller: &mut Caller, node: &str, name: &str) {
     let call = Call { f: "versions", key: Some(name), value: Value::Null, node: Some(node) };
     let reference = ObjectRef::Device(ProductId::new(NAME).expect("a plain id"), DeviceKey::new(name).expect("a plain key"));
     caller
         .call(call, async {
             match client.history(&reference, VERSIONS_MAX).await {
-                Ok(rows) => ((), Done::Ok(rows.iter().rev().map(|row| json!([row.version, row.request_id])).collect())),
+                Ok(rows) => ((), Completion::Ok(rows.iter().rev().map(|row| json!([row.version, row.request_id])).collect())),
                 Err(error) => ((), outcome_of_read(&error)),
             }
         })
@@ -75,7 +75,7 @@ impl Workload for Audit {
         NAME
     }
 
-    fn promise(&self) -> &'static str {
+    fn guarantee(&self) -> &'static str {
         "history and audit trail hold every acknowledged write once, on every node"
     }
 
@@ -87,13 +87,13 @@ impl Workload for Audit {
         for number in 0..3 {
             let world = Arc::clone(world);
             clients.spawn(async move {
-                let (mut dice, mut caller) = (world.dice(NAME, number), world.recorder.caller(NAME));
+                let (mut rng, mut caller) = (world.rng(NAME, number), world.recorder.caller(NAME));
                 let client = world.client(usize::try_from(number).expect("small"));
                 for count in 0_u64.. {
-                    if !world.pause(&mut dice, 50..400).await {
+                    if !world.pause(&mut rng, 50..400).await {
                         return;
                     }
-                    let object = dice.random_range(0..OBJECTS);
+                    let object = rng.random_range(0..OBJECTS);
                     let (name, request) = (key(object), format!("{NAME}-{number}-{count}"));
                     let id = RequestId::new(&request).expect("a plain id");
                     caller
@@ -101,7 +101,7 @@ impl Workload for Audit {
                             match client.apply(&document(object, &request), &id, Run::Commit).await {
                                 Ok(written) => {
                                     let version = written.objects.first().map_or(0, |object| object.version);
-                                    ((), Done::OkAt(json!(request), version))
+                                    ((), Completion::OkAt(json!(request), version))
                                 }
                                 Err(error) => ((), outcome(&error)),
                             }
@@ -128,7 +128,7 @@ impl Workload for Audit {
 
     fn check(&self, history: &[Event]) -> Verdict {
         let operations = operations(history, NAME);
-        let mut wrong = Vec::new();
+        let mut violations = Vec::new();
         // Acknowledged writes: request, object and version.
         let written: BTreeMap<&str, (&str, u64)> = operations
             .iter()
@@ -141,49 +141,49 @@ impl Workload for Audit {
             let rows: Vec<(u64, &str, Option<&str>)> =
                 rows.iter().filter_map(|row| Some((row[0].as_u64()?, row[1].as_str()?, row[2].as_str()))).collect();
             for pair in rows.windows(2).filter(|pair| pair[1].0 != pair[0].0 + 1) {
-                wrong.push(format!("{node}: record {} follows {}", pair[1].0, pair[0].0));
+                violations.push(format!("{node}: record {} follows {}", pair[1].0, pair[0].0));
             }
             for (number, head, _) in &rows {
                 let (first, by) = heads.entry(*number).or_insert((*head, node));
                 if first != head {
-                    wrong.push(format!("record {number} differs on {node} and {by}"));
+                    violations.push(format!("record {number} differs on {node} and {by}"));
                 }
             }
             let mut times: BTreeMap<&str, u32> = BTreeMap::new();
             rows.iter().filter_map(|(_, _, request)| *request).for_each(|request| *times.entry(request).or_default() += 1);
-            wrong.extend(
+            violations.extend(
                 times
                     .iter()
                     .filter(|(_, times)| **times > 1)
                     .map(|(request, times)| format!("{node}: {request} was applied {times} times")),
             );
-            // All of them, or the newest ones only.
+            // Missing records prove a loss only if the read was not truncated.
             if rows.len() < RECORDS_MAX {
                 let lost = written.keys().filter(|request| !times.contains_key(*request));
-                wrong.extend(lost.map(|request| format!("{node}: {request} was acknowledged and has no audit record")));
+                violations.extend(lost.map(|request| format!("{node}: {request} was acknowledged and has no audit record")));
             }
         }
         for read in operations.iter().filter(|operation| operation.f == "versions") {
             let (Some(Value::Array(rows)), Some(node), Some(object)) = (read.output(), &read.node, &read.key) else { continue };
             let rows: BTreeMap<u64, &str> = rows.iter().filter_map(|row| Some((row[0].as_u64()?, row[1].as_str()?))).collect();
-            // Without any, all that were acknowledged are missing.
+            // With no rows, every acknowledged write counts as missing.
             let (oldest, newest) = (rows.keys().next().unwrap_or(&1), rows.keys().last().unwrap_or(&0));
             if rows.len() as u64 != newest + 1 - oldest {
-                wrong.push(format!("{node}: versions of {object} are missing between {oldest} and {newest}"));
+                violations.push(format!("{node}: versions of {object} are missing between {oldest} and {newest}"));
             }
             let mut made: BTreeMap<&str, u64> = BTreeMap::new();
             for (version, request) in &rows {
                 if let Some(before) = made.insert(request, *version) {
-                    wrong.push(format!("{node}: {request} made versions {before} and {version} of {object}"));
+                    violations.push(format!("{node}: {request} made versions {before} and {version} of {object}"));
                 }
             }
             let own = written.iter().filter(|(_, (key, version))| key == object && version >= oldest);
-            wrong.extend(own.filter(|(request, (_, version))| rows.get(version) != Some(*request)).map(
+            violations.extend(own.filter(|(request, (_, version))| rows.get(version) != Some(*request)).map(
                 |(request, (_, version))| {
                     format!("{node}: {request} made version {version} of {object}, its history has {:?}", rows.get(version))
                 },
             ));
         }
-        Verdict::of(wrong)
+        Verdict::of(violations)
     }
 }

@@ -1,7 +1,7 @@
-//! Checks are always answered: by every node and edge that runs and can be reached, and with a fresh answer where a majority is
-//! well and has had the time to find a leader.
+//! Every running, reachable node and edge answers update checks, and its answers are fresh if a healthy majority has had time to
+//! elect a leader.
 //!
-//! Whom the faults leave alone is told by the nemesis; checks of all workloads count.
+//! The nemesis records which hosts are unaffected by faults. The update checks of other workloads are checked too.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,26 +16,25 @@ use super::{Workload, World};
 use crate::checker::Verdict;
 use crate::history::{Event, Operation, Outcome, Process, operations};
 
-/// See the module.
+/// The `availability` workload.
 pub struct Availability;
 
 const NAME: &str = "availability";
 
 const SECOND: u64 = 1_000_000_000;
-/// What a fault needs to be made before the nemesis can tell of it.
+/// Maximum delay between injecting a fault and recording it.
 const MARGIN: u64 = SECOND;
-/// Longest time that a majority needs to find a leader.
+/// Time allowed for an election.
 const ELECTION: u64 = 4 * SECOND;
-/// Longest time that an edge needs to find an upstream once there is one: after a while without any it pauses for up to five
-/// seconds between attempts.
+/// Time allowed for an edge to reconnect to an upstream. Its backoff is up to five seconds.
 const ATTACHED: u64 = 10 * SECOND;
 
-/// Whom the faults leave alone, from a moment on.
+/// The hosts that are unaffected by faults, starting at `since`.
 struct State {
     since: u64,
-    /// Sure to have a leader.
+    /// Guaranteed a leader.
     healthy: BTreeSet<String>,
-    /// Running and within reach.
+    /// Running and reachable by clients.
     answering: BTreeSet<String>,
 }
 
@@ -44,7 +43,7 @@ impl Workload for Availability {
         NAME
     }
 
-    fn promise(&self) -> &'static str {
+    fn guarantee(&self) -> &'static str {
         "checks are always answered, and on every healthy side from a fresh snapshot"
     }
 
@@ -55,19 +54,19 @@ impl Workload for Availability {
     fn start(&self, world: &Arc<World>, clients: &mut JoinSet<()>) {
         let operator = Arc::clone(world);
         clients.spawn(async move {
-            let (mut dice, mut caller) = (operator.dice(NAME, 0), operator.recorder.caller(NAME));
+            let (mut rng, mut caller) = (operator.rng(NAME, 0), operator.recorder.caller(NAME));
             let publish = Verb::Publish { supersede: false, insert_unphased: false };
             let release = format!("{NAME}-1");
             while !transition(&operator.client(0), &mut caller, &release, "publish", publish.clone()).await
-                && operator.pause(&mut dice, 100..500).await
+                && operator.pause(&mut rng, 100..500).await
             {}
         });
         for (number, place) in (1..).zip(world.places.clone()) {
             let world = Arc::clone(world);
             clients.spawn(async move {
-                let (mut dice, mut caller) = (world.dice(NAME, number), world.recorder.caller(NAME));
+                let (mut rng, mut caller) = (world.rng(NAME, number), world.recorder.caller(NAME));
                 let mut device = Device::new(&place.device);
-                while world.pause(&mut dice, 30..100).await {
+                while world.pause(&mut rng, 30..100).await {
                     let request = json!({"product": NAME, "device": "d1", "release": format!("{NAME}-0")});
                     super::check(&mut caller, &mut device, &place, &request).await;
                 }
@@ -77,61 +76,63 @@ impl Workload for Availability {
 
     fn check(&self, history: &[Event]) -> Verdict {
         let states = states(history);
-        let held_up = held_up(history);
-        let mut wrong = Vec::new();
+        let stalls = stalls(history);
+        let mut violations = Vec::new();
         for workload in [NAME, "pauses", "rosters", "sessions"] {
             for check in operations(history, workload).iter().filter(|operation| operation.f == "check") {
-                let is_held_up = |(from, to): &(u64, u64)| *from <= check.completed && *to + BOUND_NS >= check.invoked;
-                if held_up.iter().any(is_held_up) {
+                let is_stalled = |(from, to): &(u64, u64)| *from <= check.completed && *to + BOUND_NS >= check.invoked;
+                if stalls.iter().any(is_stalled) {
                     continue;
                 }
                 let node = check.node.as_deref().unwrap_or_default();
-                if let Some(heard) = judge(&states, node, check) {
+                if let Some(response) = unexcused_failure(&states, node, check) {
                     let at = check.invoked / 1_000_000;
-                    wrong.push(format!("{node} was left alone and answered {heard} after {at} ms (operation {})", check.index));
+                    violations.push(format!(
+                        "{node} was unaffected by faults but answered {response} after {at} ms (operation {})",
+                        check.index
+                    ));
                 }
             }
         }
-        Verdict::of(wrong)
+        Verdict::of(violations)
     }
 }
 
 const BOUND_NS: u64 = BOUND.as_secs() * SECOND;
 
-/// What a check heard although it should have heard something better.
-fn judge(states: &[State], node: &str, check: &Operation) -> Option<String> {
+/// The error or stale response of a check, if no fault excuses it.
+fn unexcused_failure(states: &[State], node: &str, check: &Operation) -> Option<String> {
     let answers = |from: u64| during(states, from, check.completed + MARGIN).all(|state| state.answering.contains(node));
-    let heard = match &check.outcome {
-        Outcome::Ok(heard) if heard["reason"] == "SNAPSHOT_STALE" => {
-            // A clock that was just set costs the node its proof before the nemesis can tell of it.
+    let response = match &check.outcome {
+        Outcome::Ok(response) if response["reason"] == "SNAPSHOT_STALE" => {
+            // A clock step invalidates the node's freshness proof before the nemesis records it.
             return (answers(check.invoked) && was_settled(states, node, check)).then(|| "SNAPSHOT_STALE".to_owned());
         }
         Outcome::Ok(_) => return None,
-        // The run was over before.
+        // The run ended first.
         Outcome::Unknown => return None,
         Outcome::Fail(error) => error.clone(),
     };
-    answers(check.invoked.saturating_sub(MARGIN)).then_some(heard)
+    answers(check.invoked.saturating_sub(MARGIN)).then_some(response)
 }
 
-/// Whether there was a moment within the bound before the answer at which the node had all that it needs to prove itself fresh,
-/// and which it has not been away since.
+/// Whether the node could have obtained a freshness proof within the staleness bound before the response, and has been up since.
 fn was_settled(states: &[State], node: &str, check: &Operation) -> bool {
     let (at, is_edge) = (check.invoked, node.starts_with('e'));
     let (mut well_since, mut was_settled) = (None, false);
     for (place, state) in states.iter().enumerate().take_while(|(_, state)| state.since < at) {
         let until = states.get(place + 1).map_or(at, |next| next.since.min(at));
         let is_up = state.answering.contains(node);
-        // The first edge follows a node that it can reach, as clients do; the second one follows the first.
+        // The first edge follows any node that clients can reach. The second edge follows the first.
         let is_fed = !state.healthy.is_disjoint(&state.answering) && state.answering.contains("e1");
         let is_well = is_up && if is_edge { is_fed } else { state.healthy.contains(node) };
-        // Whenever others come or go there can be an election, and an edge may lose its upstream.
+        // Any change in the healthy set can cause an election, or cost an edge its upstream.
         let is_same = place > 0 && {
             let before = &states[place - 1];
             before.healthy == state.healthy && (!is_edge || before.answering == state.answering)
         };
         well_since = if is_well { well_since.filter(|_| is_same).or(Some(state.since)) } else { None };
-        // The next fault may have come before it was told.
+        // The next fault may have started before it was recorded.
         let needed = MARGIN + if is_edge { ATTACHED } else { ELECTION };
         let settles = well_since.map_or(u64::MAX, |since| since + needed);
         let is_recent = until + BOUND_NS > check.completed + MARGIN;
@@ -145,24 +146,24 @@ fn during(states: &[State], from: u64, to: u64) -> impl Iterator<Item = &State> 
     states[first..].iter().take_while(move |state| state.since <= to)
 }
 
-/// What the nemesis told of whom it left alone.
+/// The nemesis's records of unaffected hosts.
 fn states(history: &[Event]) -> Vec<State> {
     let names = |value: &serde_json::Value| -> BTreeSet<String> {
         value.as_array().into_iter().flatten().filter_map(|name| name.as_str().map(str::to_owned)).collect()
     };
-    let told = history.iter().filter(|event| event.f == "left-alone" && matches!(event.process, Process::Other(_)));
+    let records = history.iter().filter(|event| event.f == "left-alone" && matches!(event.process, Process::Other(_)));
     let state = |event: &Event| State {
         since: event.time,
         healthy: names(&event.value["healthy"]),
         answering: names(&event.value["answering"]),
     };
-    // Before the first word nobody is known to be well.
-    let nobody = State { since: 0, healthy: BTreeSet::new(), answering: BTreeSet::new() };
-    [nobody].into_iter().chain(told.map(state)).collect()
+    // No host counts as healthy before the first record.
+    let initial = State { since: 0, healthy: BTreeSet::new(), answering: BTreeSet::new() };
+    [initial].into_iter().chain(records.map(state)).collect()
 }
 
-/// Times in which the machine had so much to do that the clients themselves did not run.
-fn held_up(history: &[Event]) -> Vec<(u64, u64)> {
-    let told = history.iter().filter(|event| event.f == "held-up");
-    told.filter_map(|event| Some((event.time.saturating_sub(event.value["ms"].as_u64()? * 1_000_000), event.time))).collect()
+/// Intervals in which the test machine stalled, so that the clients did not run.
+fn stalls(history: &[Event]) -> Vec<(u64, u64)> {
+    let records = history.iter().filter(|event| event.f == "held-up");
+    records.filter_map(|event| Some((event.time.saturating_sub(event.value["ms"].as_u64()? * 1_000_000), event.time))).collect()
 }

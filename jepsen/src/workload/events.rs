@@ -1,7 +1,7 @@
-//! An install event that was acknowledged counts exactly once, and all nodes come to the same number.
+//! An acknowledged install event counts exactly once, and all nodes converge on the same count.
 //!
-//! Devices report through nodes and edges, send what is not acknowledged again elsewhere, and now and then what is. Every event has an id
-//! of its own, so that at the end the number of events that a node has taken in lies between those acknowledged and those ever sent.
+//! Devices report through nodes and edges, retry unacknowledged batches elsewhere, and sometimes resend acknowledged ones. Event
+//! ids are unique, so each node's final count must lie between the number acknowledged and the number sent.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,22 +18,22 @@ use tokio::time::Instant;
 use super::{CHECK_TIMEOUT, Work, Workload, World};
 use crate::checker::Verdict;
 use crate::cluster::Place;
-use crate::history::{Call, Caller, Done, Event, Outcome, operations};
+use crate::history::{Call, Caller, Completion, Event, Outcome, operations};
 
-/// See the module.
+/// The `events` workload.
 pub struct Events;
 
 const NAME: &str = "events";
 const DEVICES: u64 = 4;
-/// Longest wait for the answer to events: an edge tries its upstreams for eight seconds.
+/// Timeout for a report. An edge retries its upstreams for eight seconds.
 const TIMEOUT: Duration = Duration::from_secs(12);
-/// Times that a batch is sent until it is acknowledged.
+/// Maximum attempts per batch.
 const ATTEMPTS: usize = 5;
-/// Longest wait until all nodes have come to the same, and what edges had kept has arrived.
-const CALM_MAX: Duration = Duration::from_secs(90);
-/// How long nothing may change until then.
-const CALM: Duration = Duration::from_secs(4);
-/// What a node calls the number of events that it has taken in.
+/// Timeout for the edges' queues to drain and the nodes' counts to converge.
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(90);
+/// How long the count must be stable to count as converged.
+const STABLE_FOR: Duration = Duration::from_secs(4);
+/// The metric with a node's count of ingested events.
 const METRIC: &str = "tidegate_event_log_events ";
 
 fn batch(name: &str, count: u64) -> Value {
@@ -50,16 +50,16 @@ async fn report(caller: &mut Caller, device: &mut Device, place: &Place, name: &
     caller
         .call(call, async {
             match device.report(&batch(name, count), TIMEOUT).await {
-                Ok(answer) if answer.status == 202 => (true, Done::Ok(answer.body)),
-                // Whatever else is said, it may have been taken in all the same.
-                Ok(answer) => (false, Done::Info(format!("{} {}", answer.status.as_u16(), answer.body["code"]))),
-                Err(error) => (false, Done::Info(format!("{error:#}"))),
+                Ok(answer) if answer.status == 202 => (true, Completion::Ok(answer.body)),
+                // The batch may have been ingested despite the error.
+                Ok(answer) => (false, Completion::Info(format!("{} {}", answer.status.as_u16(), answer.body["code"]))),
+                Err(error) => (false, Completion::Info(format!("{error:#}"))),
             }
         })
         .await
 }
 
-/// How many events a node has taken in.
+/// A node's count of ingested events.
 async fn count(place: &Place) -> Option<u64> {
     let answer = Device::new(&place.device).get("/metrics", CHECK_TIMEOUT).await.ok()?;
     let text = answer.body.as_str()?.to_owned();
@@ -71,7 +71,7 @@ impl Workload for Events {
         NAME
     }
 
-    fn promise(&self) -> &'static str {
+    fn guarantee(&self) -> &'static str {
         "an acknowledged install event counts exactly once, on every node"
     }
 
@@ -83,16 +83,16 @@ impl Workload for Events {
         for number in 0..DEVICES {
             let world = Arc::clone(world);
             clients.spawn(async move {
-                let (mut dice, mut caller) = (world.dice(NAME, number), world.recorder.caller(NAME));
+                let (mut rng, mut caller) = (world.rng(NAME, number), world.recorder.caller(NAME));
                 let mut devices: Vec<Device> = world.places.iter().map(|place| Device::new(&place.device)).collect();
                 let mut batches = 0;
-                while world.pause(&mut dice, 50..500).await {
+                while world.pause(&mut rng, 50..500).await {
                     batches += 1;
-                    let (name, count) = (format!("b{number}-{batches}"), dice.random_range(1..20));
+                    let (name, count) = (format!("b{number}-{batches}"), rng.random_range(1..20));
                     for _ in 0..ATTEMPTS {
-                        let at = dice.random_range(0..devices.len());
-                        let is_safe = report(&mut caller, &mut devices[at], &world.places[at], &name, count).await;
-                        if is_safe && !dice.random_ratio(1, 3) {
+                        let at = rng.random_range(0..devices.len());
+                        let is_acked = report(&mut caller, &mut devices[at], &world.places[at], &name, count).await;
+                        if is_acked && !rng.random_ratio(1, 3) {
                             break;
                         }
                     }
@@ -105,7 +105,7 @@ impl Workload for Events {
         Box::pin(async move {
             let nodes = world.running_nodes().await;
             let seen = Mutex::new((None, Instant::now()));
-            wait::within(CALM_MAX, || async {
+            wait::within(CONVERGENCE_TIMEOUT, || async {
                 let mut counts = BTreeSet::new();
                 for place in &nodes {
                     counts.insert(count(place).await);
@@ -115,21 +115,21 @@ impl Workload for Events {
                 if agreed.is_none() || agreed != seen.0 {
                     *seen = (agreed, Instant::now());
                 }
-                (agreed.is_some() && seen.1.elapsed() >= CALM).then_some(())
+                (agreed.is_some() && seen.1.elapsed() >= STABLE_FOR).then_some(())
             })
             .await;
             let mut caller = world.recorder.caller(NAME);
-            // Device agents report as well, and nobody else does.
+            // The device agents are the only other source of events.
             let (least, most) = super::agents::reported(world);
             let call = Call { f: "others", key: None, value: Value::Null, node: None };
-            caller.call(call, async { ((), Done::Ok(json!([least, most]))) }).await;
+            caller.call(call, async { ((), Completion::Ok(json!([least, most]))) }).await;
             for place in nodes {
                 let call = Call { f: "counted", key: None, value: Value::Null, node: Some(&place.name) };
                 caller
                     .call(call, async {
                         match count(place).await {
-                            Some(count) => ((), Done::Ok(json!(count))),
-                            None => ((), Done::Fail("the node reports no count".to_owned())),
+                            Some(count) => ((), Completion::Ok(json!(count))),
+                            None => ((), Completion::Fail("the node reports no count".to_owned())),
                         }
                     })
                     .await;
@@ -140,41 +140,41 @@ impl Workload for Events {
 
     fn check(&self, history: &[Event]) -> Verdict {
         let operations = operations(history, NAME);
-        let (mut sent, mut safe) = (BTreeSet::new(), BTreeSet::new());
+        let (mut sent, mut acked) = (BTreeSet::new(), BTreeSet::new());
         for operation in operations.iter().filter(|operation| operation.f == "report") {
             let batch = (operation.key.clone().unwrap_or_default(), operation.input.as_u64().unwrap_or(0));
             if matches!(operation.outcome, Outcome::Ok(_)) {
-                safe.insert(batch.clone());
+                acked.insert(batch.clone());
             }
             sent.insert(batch);
         }
         let events = |batches: &BTreeSet<(String, u64)>| batches.iter().map(|(_, count)| count).sum::<u64>();
         let others = operations.iter().find(|operation| operation.f == "others").and_then(|operation| operation.output());
         let others = |at: usize| others.and_then(|others| others[at].as_u64()).unwrap_or(0);
-        let (sent, safe) = (events(&sent) + others(1), events(&safe) + others(0));
+        let (sent, acked) = (events(&sent) + others(1), events(&acked) + others(0));
         let counts: Vec<(&str, u64)> = operations
             .iter()
             .filter(|operation| operation.f == "counted")
             .filter_map(|operation| Some((operation.node.as_deref()?, operation.output()?.as_u64()?)))
             .collect();
-        if counts.is_empty() && safe > 0 {
+        if counts.is_empty() && acked > 0 {
             return Verdict::Unknown("no node reports its count of ingested events".to_owned());
         }
-        let mut wrong = Vec::new();
+        let mut violations = Vec::new();
         for (node, count) in &counts {
-            if *count < safe {
-                wrong.push(format!("{node} has {count} events, {safe} were acknowledged"));
+            if *count < acked {
+                violations.push(format!("{node} has {count} events, {acked} were acknowledged"));
             }
             if *count > sent {
-                wrong.push(format!("{node} has counted {count} events, {sent} were sent"));
+                violations.push(format!("{node} has counted {count} events, {sent} were sent"));
             }
         }
         if let Some(((first, most), (other, count))) =
             counts.iter().max_by_key(|(_, count)| *count).zip(counts.iter().min_by_key(|(_, count)| *count))
             && most != count
         {
-            wrong.push(format!("{first} has {most} events, {other} has {count}"));
+            violations.push(format!("{first} has {most} events, {other} has {count}"));
         }
-        Verdict::of(wrong)
+        Verdict::of(violations)
     }
 }

@@ -1,4 +1,4 @@
-//! Domains of one exclusion group are never open together, whichever rollouts they belong to and whoever steers.
+//! Domains of one exclusion group are never open at the same time, across all rollouts and operators.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,14 +13,14 @@ use super::pauses::transition;
 use super::{Workload, World, outcome_of_read};
 use crate::checker::Verdict;
 use crate::cluster;
-use crate::history::{Call, Caller, Done, Event, operations};
+use crate::history::{Call, Caller, Completion, Event, operations};
 
-/// See the module.
+/// The `exclusions` workload.
 pub struct Exclusions;
 
 const NAME: &str = "exclusions";
 const PRODUCTS: [&str; 2] = ["exclusions-a", "exclusions-b"];
-/// Of which one may be open in all products together.
+/// At most one of these domains may be open across all products.
 const GROUP: [&str; 2] = ["east", "west"];
 
 fn next_release(product: &str, number: u64) -> String {
@@ -31,32 +31,32 @@ fn next_release(product: &str, number: u64) -> String {
         )
 }
 
-/// Publishes one release after the other; some are paused for a while, advanced by hand, or withdrawn in the middle.
+/// Publishes releases in sequence, and randomly pauses, advances or withdraws them.
 async fn operate(world: Arc<World>, number: u64, product: &'static str) {
-    let (mut dice, mut caller) = (world.dice(NAME, number), world.recorder.caller(NAME));
+    let (mut rng, mut caller) = (world.rng(NAME, number), world.recorder.caller(NAME));
     for release in 1.. {
-        let (client, id) = (world.client(dice.random_range(0..8)), format!("{product}-{release}"));
+        let (client, id) = (world.client(rng.random_range(0..8)), format!("{product}-{release}"));
         while cluster::apply(&client, next_release(product, release)).await.is_err() {
-            if !world.pause(&mut dice, 200..1_000).await {
+            if !world.pause(&mut rng, 200..1_000).await {
                 return;
             }
         }
         transition(&client, &mut caller, &id, "publish", Verb::Publish { supersede: true, insert_unphased: false }).await;
-        for _ in 0..dice.random_range(1..6) {
-            if !world.pause(&mut dice, 500..3_000).await {
+        for _ in 0..rng.random_range(1..6) {
+            if !world.pause(&mut rng, 500..3_000).await {
                 return;
             }
-            match dice.random_range(0..4) {
+            match rng.random_range(0..4) {
                 0 => drop(transition(&client, &mut caller, &id, "pause", Verb::Pause).await),
                 1 => drop(transition(&client, &mut caller, &id, "resume", Verb::Resume { acknowledge: true }).await),
                 2 => {
-                    let domain = Some(GROUP[dice.random_range(0..2)].to_owned());
+                    let domain = Some(GROUP[rng.random_range(0..2)].to_owned());
                     transition(&client, &mut caller, &id, "advance", Verb::Advance { domain }).await;
                 }
                 _ => {}
             }
         }
-        if dice.random_range(0..3) == 0 {
+        if rng.random_range(0..3) == 0 {
             let withdraw = Verb::Withdraw { revert_to: None, revert_share: Ppm::EVERYBODY, open_barrier: false };
             transition(&client, &mut caller, &id, "withdraw", withdraw).await;
         }
@@ -66,18 +66,18 @@ async fn operate(world: Arc<World>, number: u64, product: &'static str) {
 /// Domains that a rollout holds open.
 fn open(release: &Stored<Release>) -> Value {
     let rollout = &release.body.rollout;
-    let is_under_way = matches!(rollout.state, RolloutState::Active | RolloutState::Paused);
-    let cells = rollout.cells.iter().filter(|(_, cell)| is_under_way && cell.holds_token());
+    let is_in_progress = matches!(rollout.state, RolloutState::Active | RolloutState::Paused);
+    let cells = rollout.cells.iter().filter(|(_, cell)| is_in_progress && cell.holds_token());
     cells.map(|(domain, _)| json!(domain)).collect()
 }
 
-/// Takes down which domains are open, from all releases of one moment on.
-async fn look(world: Arc<World>) {
+/// Records which domains are open: lists all releases, then watches for changes.
+async fn observe(world: Arc<World>) {
     let (client, mut caller) = (world.client(1), world.recorder.caller(NAME));
-    let mut dice = world.dice(NAME, 9);
+    let mut rng = world.rng(NAME, 9);
     while !*world.is_over.borrow() {
         let Some(from) = all(&client, &mut caller).await else {
-            world.pause(&mut dice, 100..500).await;
+            world.pause(&mut rng, 100..500).await;
             continue;
         };
         let filter = Filter { kinds: vec![ObjectKind::Release], product: None };
@@ -108,7 +108,7 @@ async fn all(client: &tidegate_client::Client, caller: &mut Caller) -> Option<Pl
                     };
                     let value: serde_json::Map<String, Value> = read.value.iter().filter_map(open_of).collect();
                     let from = Place { epoch: 0, config_version: read.config_version };
-                    (Some(from), Done::OkAt(value.into(), read.config_version))
+                    (Some(from), Completion::OkAt(value.into(), read.config_version))
                 }
                 Err(error) => (None, outcome_of_read(&error)),
             }
@@ -127,7 +127,7 @@ async fn follow(caller: &mut Caller, changes: tidegate_client::Changes) {
     }
     if !value.is_empty() {
         let call = Call { f: "changed", key: None, value: Value::Null, node: None };
-        caller.call(call, async { ((), Done::OkAt(value.into(), changes.place.config_version)) }).await;
+        caller.call(call, async { ((), Completion::OkAt(value.into(), changes.place.config_version)) }).await;
     }
 }
 
@@ -136,7 +136,7 @@ impl Workload for Exclusions {
         NAME
     }
 
-    fn promise(&self) -> &'static str {
+    fn guarantee(&self) -> &'static str {
         "domains that exclude each other are never open together"
     }
 
@@ -150,18 +150,18 @@ impl Workload for Exclusions {
         for (number, product) in (0..).zip(PRODUCTS) {
             clients.spawn(operate(Arc::clone(world), number, product));
         }
-        clients.spawn(look(Arc::clone(world)));
+        clients.spawn(observe(Arc::clone(world)));
     }
 
     fn check(&self, history: &[Event]) -> Verdict {
-        let mut wrong = Vec::new();
+        let mut violations = Vec::new();
         let mut open: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for operation in operations(history, NAME) {
-            let Some(Value::Object(said)) = operation.output() else { continue };
+            let Some(Value::Object(reported)) = operation.output() else { continue };
             if operation.f == "all" {
                 open.clear();
             }
-            for (release, domains) in said {
+            for (release, domains) in reported {
                 let domains = domains.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect();
                 open.insert(release.clone(), domains);
             }
@@ -171,9 +171,9 @@ impl Workload for Exclusions {
             let [east, west] = GROUP.map(holders);
             if !east.is_empty() && !west.is_empty() {
                 let version = operation.version.unwrap_or(0);
-                wrong.push(format!("at config version {version} east is open for {east:?}, west for {west:?}"));
+                violations.push(format!("at config version {version} east is open for {east:?}, west for {west:?}"));
             }
         }
-        Verdict::of(wrong)
+        Verdict::of(violations)
     }
 }

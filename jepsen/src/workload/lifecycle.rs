@@ -1,5 +1,5 @@
-//! Several operators move one rollout at a time, each as if it were alone: every move that counts is legal where it took
-//! place, and of those that compete one wins.
+//! Several operators change one rollout concurrently. Every successful transition must be legal, and only one of competing
+//! transitions may succeed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,17 +15,17 @@ use super::pauses::transition;
 use super::{Workload, World, outcome_of_read};
 use crate::checker::Verdict;
 use crate::cluster;
-use crate::history::{Call, Caller, Done, Event, Outcome, operations};
+use crate::history::{Call, Caller, Completion, Event, Outcome, operations};
 
-/// See the module.
+/// The `lifecycle` workload.
 pub struct Lifecycle;
 
 const NAME: &str = "lifecycle";
 const OPERATORS: u64 = 4;
-/// Versions of a release that are read in the end: as many as the cluster keeps.
+/// Versions read per release at the end. Equals the cluster's retention.
 const VERSIONS_MAX: usize = 100;
 
-/// Where each move leads from where, as `docs/reference/lifecycle.md` has it, with what a superseding release does to the one before.
+/// Legal state transitions, from `docs/reference/lifecycle.md`, including those caused by a superseding release.
 const LEGAL: [(&str, &str); 8] = [
     ("DRAFT", "ACTIVE"),
     ("ACTIVE", "PAUSED"),
@@ -38,12 +38,12 @@ const LEGAL: [(&str, &str); 8] = [
 ];
 
 async fn operate(world: Arc<World>, operator: u64, newest: Arc<AtomicU64>) {
-    let mut dice = world.dice(NAME, operator);
+    let mut rng = world.rng(NAME, operator);
     let mut caller = world.recorder.caller(NAME);
-    while world.pause(&mut dice, 100..900).await {
-        let client = world.client(dice.random_range(0..8));
+    while world.pause(&mut rng, 100..900).await {
+        let client = world.client(rng.random_range(0..8));
         let release = format!("{NAME}-{}", newest.load(Ordering::Relaxed));
-        let (f, verb) = match dice.random_range(0..40) {
+        let (f, verb) = match rng.random_range(0..40) {
             0..8 => ("publish", Verb::Publish { supersede: true, insert_unphased: false }),
             8..22 => ("pause", Verb::Pause),
             22..36 => ("resume", Verb::Resume { acknowledge: true }),
@@ -54,7 +54,7 @@ async fn operate(world: Arc<World>, operator: u64, newest: Arc<AtomicU64>) {
     }
 }
 
-/// What became of a release, oldest first: number, state, and the request that brought it there.
+/// Records a release's versions and states, oldest first.
 async fn read(client: &Client, caller: &mut Caller, release: &str) {
     let reference = ObjectRef::Release(ReleaseId::new(release).expect("a plain id"));
     caller
@@ -72,7 +72,7 @@ async fn read(client: &Client, caller: &mut Caller, release: &str) {
                     _ => None,
                 }
             };
-            ((), Done::Ok(rows.into_iter().rev().map(|row| state(Some(row))).collect()))
+            ((), Completion::Ok(rows.into_iter().rev().map(|row| state(Some(row))).collect()))
         })
         .await;
 }
@@ -82,8 +82,8 @@ impl Workload for Lifecycle {
         NAME
     }
 
-    fn promise(&self) -> &'static str {
-        "every move of a rollout is legal where it took place, and of competing ones one wins"
+    fn guarantee(&self) -> &'static str {
+        "every rollout transition is legal, and only one of competing transitions succeeds"
     }
 
     fn manifest(&self) -> String {
@@ -97,8 +97,8 @@ impl Workload for Lifecycle {
         }
         let world = Arc::clone(world);
         clients.spawn(async move {
-            let mut dice = world.dice(NAME, 0);
-            while world.pause(&mut dice, 8_000..20_000).await {
+            let mut rng = world.rng(NAME, 0);
+            while world.pause(&mut rng, 8_000..20_000).await {
                 let next = newest.load(Ordering::Relaxed) + 1;
                 if cluster::apply(&world.client(0), super::release(NAME, next)).await.is_ok() {
                     newest.store(next, Ordering::Relaxed);
@@ -121,11 +121,11 @@ impl Workload for Lifecycle {
 
     fn check(&self, history: &[Event]) -> Verdict {
         let operations = operations(history, NAME);
-        // The released program answers the state of the moment, not that of the move: its answers tell versions only.
+        // The released binary returns the current state, not the transition's result. Before the upgrade, trust only versions.
         let upgraded =
             history.iter().find(|event| event.f == "end" && event.value["fault"] == "upgrade").map_or(0, |event| event.time);
-        let mut wrong = Vec::new();
-        // Number of the release after a move that was acknowledged: release, number, state.
+        let mut violations = Vec::new();
+        // Acknowledged transitions: (release, version) to (state, operation index).
         let mut moves: BTreeMap<(&str, u64), (&str, u64)> = BTreeMap::new();
         for operation in operations.iter().filter(|operation| operation.f != "history") {
             let (Outcome::Ok(state), Some(version)) = (&operation.outcome, operation.version) else { continue };
@@ -133,10 +133,10 @@ impl Workload for Lifecycle {
             let state =
                 if operation.completed < upgraded && operation.f != "withdraw" { "" } else { state.as_str().unwrap_or_default() };
             let moved = (state, operation.index);
-            // Withdrawing twice changes nothing the second time.
+            // Withdrawal is idempotent.
             let earlier = moves.insert((release, version), moved);
             if let Some((_, other)) = earlier.filter(|(state, _)| [*state, moved.0] != ["ROLLED_BACK"; 2]) {
-                wrong.push(format!("{release}: operations {other} and {} both made version {version}", operation.index));
+                violations.push(format!("{release}: operations {other} and {} both made version {version}", operation.index));
             }
         }
         for operation in operations.iter().filter(|operation| operation.f == "history") {
@@ -145,15 +145,15 @@ impl Workload for Lifecycle {
             let rows: Vec<(u64, &str)> = rows.iter().filter_map(|row| Some((row[0].as_u64()?, row[1].as_str()?))).collect();
             for pair in rows.windows(2) {
                 let ((before, from), (after, to)) = (pair[0], pair[1]);
-                // What a neighbour does to it, such as coming after it, makes no new version.
+                // Changes caused by a neighbouring release do not bump the version.
                 if after != before && after != before + 1 {
-                    wrong.push(format!("{release}: version {after} follows {before} in its history"));
+                    violations.push(format!("{release}: version {after} follows {before} in its history"));
                 }
                 if from != to && after == before {
-                    wrong.push(format!("{release}: went from {from} to {to} without a new version after {before}"));
+                    violations.push(format!("{release}: went from {from} to {to} without a new version after {before}"));
                 }
                 if from != to && !LEGAL.contains(&(from, to)) {
-                    wrong.push(format!("{release}: went from {from} to {to} at version {after}"));
+                    violations.push(format!("{release}: went from {from} to {to} at version {after}"));
                 }
             }
             let kept: BTreeMap<u64, &str> = rows.iter().copied().collect();
@@ -161,12 +161,12 @@ impl Workload for Lifecycle {
             for ((_, version), (state, index)) in moves.range((release, oldest)..=(release, u64::MAX)) {
                 if kept.get(version).is_none_or(|found| found != state && !state.is_empty()) {
                     let found = kept.get(version);
-                    wrong.push(format!(
+                    violations.push(format!(
                         "{release}: operation {index} made it {state} at version {version}, its history has {found:?}"
                     ));
                 }
             }
         }
-        Verdict::of(wrong)
+        Verdict::of(violations)
     }
 }

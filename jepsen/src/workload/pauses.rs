@@ -1,5 +1,5 @@
-//! Once a pause or a withdrawal is acknowledged, nobody offers the release any more after the bound: no node, no edge, cut off,
-//! stopped, restarted or not, in any protocol. Judged by one clock, that of the clients.
+//! No node or edge offers a release later than the staleness bound after its pause or withdrawal was acknowledged, in any
+//! protocol and under any fault. Times are measured on the clients' clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 use super::{CHECK_TIMEOUT, Workload, World, outcome};
 use crate::checker::Verdict;
 use crate::cluster::{self, Place};
-use crate::history::{Call, Caller, Done, Event, Outcome, operations};
+use crate::history::{Call, Caller, Completion, Event, Outcome, operations};
 
 /// Pauses and withdraws releases while devices check for updates.
 #[derive(Clone, Copy)]
@@ -30,7 +30,7 @@ pub enum Pauses {
 
 const NAME: &str = "pauses";
 
-/// Products with an operator each, so that at most times something has just been paused.
+/// Number of products, each with one operator. With several, some release is paused most of the time.
 const PRODUCTS: u64 = 3;
 
 fn product(number: u64) -> String {
@@ -62,10 +62,10 @@ impl Pauses {
     }
 }
 
-/// `freshness.max_staleness` of nodes and edges, as they have it without being told.
+/// The default `freshness.max_staleness` of nodes and edges.
 pub const BOUND: Duration = Duration::from_secs(5);
 
-/// Moves a rollout and takes that down; false if it did surely not happen, or nobody knows.
+/// Requests and records a rollout transition. True only if it was acknowledged.
 pub(super) async fn transition(client: &Client, caller: &mut Caller, release: &str, f: &str, verb: Verb) -> bool {
     let transition = Transition {
         release: ReleaseId::new(release).expect("a plain id"),
@@ -78,7 +78,7 @@ pub(super) async fn transition(client: &Client, caller: &mut Caller, release: &s
             match client.transition(&transition, &client.request_id()).await {
                 Ok(moved) => {
                     let state = moved.state.map(tidegate_model::RolloutState::as_str);
-                    (true, Done::OkAt(json!(state), moved.version))
+                    (true, Completion::OkAt(json!(state), moved.version))
                 }
                 Err(error) => (false, outcome(&error)),
             }
@@ -87,18 +87,18 @@ pub(super) async fn transition(client: &Client, caller: &mut Caller, release: &s
 }
 
 /// Pauses the newest release and resumes it, and now and then withdraws it and publishes the next one.
-async fn operate(workload: Pauses, world: Arc<World>, product: String, newest: Arc<AtomicU64>, mut dice: ChaCha8Rng) {
+async fn operate(workload: Pauses, world: Arc<World>, product: String, newest: Arc<AtomicU64>, mut rng: ChaCha8Rng) {
     let mut caller = world.recorder.caller(NAME);
     publish(&world.client(0), &mut caller, &format!("{product}-1")).await;
     let mut number = 1;
-    while world.pause(&mut dice, 500..6_000).await {
-        let client = world.client(dice.random_range(0..8));
+    while world.pause(&mut rng, 500..6_000).await {
+        let client = world.client(rng.random_range(0..8));
         let release = format!("{product}-{number}");
-        if dice.random_range(0..5) == 0 {
+        if rng.random_range(0..5) == 0 {
             let withdraw = Verb::Withdraw { revert_to: None, revert_share: tidegate_model::Ppm::EVERYBODY, open_barrier: false };
-            // Until it surely happened: of a release that is gone nothing can be paused.
+            // Retry until acknowledged: a withdrawn release cannot be paused.
             while !transition(&client, &mut caller, &release, "withdraw", withdraw.clone()).await {
-                if !world.pause(&mut dice, 200..1_000).await {
+                if !world.pause(&mut rng, 200..1_000).await {
                     return;
                 }
             }
@@ -111,12 +111,12 @@ async fn operate(workload: Pauses, world: Arc<World>, product: String, newest: A
             continue;
         }
         transition(&client, &mut caller, &release, "pause", Verb::Pause).await;
-        // Long enough for offers beyond the bound, mostly.
-        let lasting = if dice.random_range(0..5) == 0 { 200..5_000 } else { 5_500..9_000 };
-        world.pause(&mut dice, lasting).await;
-        // Until it surely happened, or the rest of the run would see pauses alone.
+        // Usually pause for longer than the bound.
+        let lasting = if rng.random_range(0..5) == 0 { 200..5_000 } else { 5_500..9_000 };
+        world.pause(&mut rng, lasting).await;
+        // Retry until acknowledged, or the release would stay paused for the rest of the run.
         while !transition(&client, &mut caller, &release, "resume", Verb::Resume { acknowledge: true }).await {
-            if !world.pause(&mut dice, 200..1_000).await {
+            if !world.pause(&mut rng, 200..1_000).await {
                 return;
             }
             transition(&client, &mut caller, &release, "pause", Verb::Pause).await;
@@ -132,7 +132,7 @@ async fn publish(client: &Client, caller: &mut Caller, release: &str) {
 async fn check(caller: &mut Caller, device: &mut Device, place: &Place, updater: Updater, (number, flag): (u64, u64), key: &str) {
     let product = product(number);
     if updater == Updater::Native {
-        // Other workloads also judge the age and config version in these responses.
+        // Other workloads also check the age and config version in these responses.
         super::check(caller, device, place, &json!({"product": product, "device": key, "release": format!("{product}-0")})).await;
         return;
     }
@@ -142,8 +142,8 @@ async fn check(caller: &mut Caller, device: &mut Device, place: &Place, updater:
     let poll = async {
         let release = |version: String| format!("{product}-{}", version.split('.').nth(1).unwrap_or_default());
         match updater.check(device, subject, CHECK_TIMEOUT).await {
-            Ok(version) => ((), Done::Ok(json!({"release": version.map(release)}))),
-            Err(error) => ((), Done::Fail(format!("{error:#}"))),
+            Ok(version) => ((), Completion::Ok(json!({"release": version.map(release)}))),
+            Err(error) => ((), Completion::Fail(format!("{error:#}"))),
         }
     };
     caller.call(call, poll).await;
@@ -154,7 +154,7 @@ impl Workload for Pauses {
         NAME
     }
 
-    fn promise(&self) -> &'static str {
+    fn guarantee(&self) -> &'static str {
         "no protocol offers a paused or withdrawn release later than 5 s after the acknowledgement"
     }
 
@@ -165,24 +165,24 @@ impl Workload for Pauses {
     fn start(&self, world: &Arc<World>, clients: &mut JoinSet<()>) {
         let newest: Vec<_> = (0..PRODUCTS).map(|_| Arc::new(AtomicU64::new(1))).collect();
         for (number, newest) in (0..).zip(&newest) {
-            clients.spawn(operate(*self, Arc::clone(world), product(number), Arc::clone(newest), world.dice(NAME, number)));
+            clients.spawn(operate(*self, Arc::clone(world), product(number), Arc::clone(newest), world.rng(NAME, number)));
         }
-        // One client for each protocol at each place, so that a request that waits for a majority delays no other protocol.
+        // One client per protocol and host, so that a request that waits for a quorum delays no other protocol.
         let pairs = world.places.iter().flat_map(|place| self.updaters().into_iter().map(|updater| (place.clone(), updater)));
         for (number, (place, updater)) in (PRODUCTS..).zip(pairs) {
             let (world, newest) = (Arc::clone(world), newest.clone());
             let interval_ms = if updater == Updater::Native { 40..120 } else { 300..900 };
             clients.spawn(async move {
-                let mut dice = world.dice(NAME, number);
+                let mut rng = world.rng(NAME, number);
                 let (mut caller, mut device) = (world.recorder.caller(NAME), Device::new(&place.device));
-                while world.pause(&mut dice, interval_ms.clone()).await {
-                    let product = dice.random_range(0..PRODUCTS);
+                while world.pause(&mut rng, interval_ms.clone()).await {
+                    let product = rng.random_range(0..PRODUCTS);
                     let newest = newest[usize::try_from(product).expect("a small number")].load(Ordering::Relaxed);
                     // The release before the newest one was withdrawn.
-                    let flag = dice.random_range(newest.max(2) - 1..=newest);
+                    let flag = rng.random_range(newest.max(2) - 1..=newest);
                     // A returning hawkBit device would report a cancellation, and the `events` workload counts every event.
                     let devices = if matches!(updater, Updater::Ddi | Updater::DdiNoVersion) { u64::MAX } else { 100 };
-                    let key = format!("{updater:?}-{}", dice.random_range(0..devices));
+                    let key = format!("{updater:?}-{}", rng.random_range(0..devices));
                     check(&mut caller, &mut device, &place, updater, (product, flag), &key).await;
                 }
             });
@@ -197,7 +197,7 @@ impl Workload for Pauses {
             if !matches!(stop.f.as_str(), "pause" | "withdraw") || stop.output().is_none() {
                 continue;
             }
-            // One whose fate nobody knows may take effect at any later time.
+            // A resume with an unknown outcome may take effect at any later time.
             let is_lost = |earlier: &&crate::history::Operation| {
                 earlier.f == "resume" && earlier.key == stop.key && earlier.outcome == Outcome::Unknown
             };
@@ -211,22 +211,22 @@ impl Workload for Pauses {
             let until = resumed.filter(|_| stop.f == "pause").map_or(u64::MAX, |resume| resume.invoked);
             stopped.push((stop.key.as_deref().unwrap_or_default(), stop.completed, until));
         }
-        let mut wrong = Vec::new();
+        let mut violations = Vec::new();
         for check in operations.iter().filter(|operation| matches!(operation.f.as_str(), "check" | "poll")) {
-            let Some(release) = check.output().and_then(|heard| heard["release"].as_str()) else { continue };
-            // It may have been decided just before the answer: a resume by then explains the offer.
+            let Some(release) = check.output().and_then(|response| response["release"].as_str()) else { continue };
+            // A resume invoked before the check completed explains the offer.
             let stop = stopped
                 .iter()
                 .find(|(stopped, since, until)| *stopped == release && check.invoked > since + bound && check.completed < *until);
             if let Some((_, since, _)) = stop {
                 let late = (check.invoked - since) / 1_000_000;
                 let node = check.node.as_deref().unwrap_or_default();
-                wrong.push(format!(
+                violations.push(format!(
                     "{node} offered {release} to a check sent {late} ms after it was stopped (operation {})",
                     check.index
                 ));
             }
         }
-        Verdict::of(wrong)
+        Verdict::of(violations)
     }
 }

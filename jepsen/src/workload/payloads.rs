@@ -1,7 +1,7 @@
-//! A file that belongs to a ready bundle can be fetched, whole and right, from every node and edge.
+//! Every node and edge serves the file of a ready bundle intact.
 //!
-//! Owners upload files and make bundles of them; devices fetch whatever was acknowledged, wherever they like. In the end every file is
-//! fetched everywhere.
+//! Owners upload files and create bundles. Devices download acknowledged files from random hosts. At the end, every file is
+//! downloaded from every host.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -20,22 +20,22 @@ use tokio::task::JoinSet;
 use super::{Work, Workload, World, outcome};
 use crate::checker::Verdict;
 use crate::cluster::Place;
-use crate::history::{Call, Caller, Done, Event, operations};
+use crate::history::{Call, Caller, Completion, Event, operations};
 
-/// See the module.
+/// The `payloads` workload.
 pub struct Payloads;
 
 const NAME: &str = "payloads";
 const OWNERS: u64 = 2;
 const DEVICES: u64 = 2;
-/// Files of each owner; later bundles have one of them again. They all have to fit on a small disk.
+/// Distinct files per owner, limited by the small disks. Later bundles reuse them.
 const FILES_MAX: usize = 40;
-/// Longest wait until a majority has a file.
+/// Timeout for replicating a file to a majority.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(30);
-/// Longest wait for a file.
+/// Timeout for a download.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
-/// Longest wait until a place has what it lacked, once all faults have ended.
-const CALM_MAX: Duration = Duration::from_secs(60);
+/// Timeout for a host to catch up on a missing file after the faults.
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Digests of acknowledged files, shared by owners and devices.
 type Known = Arc<Mutex<Vec<String>>>;
@@ -44,20 +44,20 @@ fn hex(digest: &[u8]) -> String {
     digest.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The SHA-256 of some bytes, as bundles have it.
+/// The SHA-256 in hex, as in bundles.
 pub(super) fn sha256(bytes: &[u8]) -> String {
     hex(&Sha256::digest(bytes))
 }
 
-/// Bytes that nobody had before; one file in sixteen has more than one piece.
-pub(super) fn content(dice: &mut ChaCha8Rng) -> Vec<u8> {
-    let more = if dice.random_ratio(1, 16) { PIECE_BYTES as usize } else { 0 };
-    let mut bytes = vec![0; more + dice.random_range(1..150_000)];
-    dice.fill_bytes(&mut bytes);
+/// Random file content. One file in sixteen spans several pieces.
+pub(super) fn content(rng: &mut ChaCha8Rng) -> Vec<u8> {
+    let more = if rng.random_ratio(1, 16) { PIECE_BYTES as usize } else { 0 };
+    let mut bytes = vec![0; more + rng.random_range(1..150_000)];
+    rng.fill_bytes(&mut bytes);
     bytes
 }
 
-/// Has a majority keep a file.
+/// Uploads a file and waits until a majority stores it.
 pub(super) async fn upload(client: &Client, bytes: &[u8]) -> Result<(), Error> {
     let client = client.for_files();
     let pieces: Vec<&[u8]> = bytes.chunks(PIECE_BYTES as usize).collect();
@@ -74,12 +74,12 @@ pub(super) async fn upload(client: &Client, bytes: &[u8]) -> Result<(), Error> {
     Ok(())
 }
 
-/// Uploads a file, applies what is to be made of it, and publishes a release if one is named.
-pub(super) async fn publish(client: &Client, bytes: &[u8], manifest: String, release: Option<&str>) -> Done {
+/// Uploads a file, applies `manifest`, and publishes `release` if given.
+pub(super) async fn publish(client: &Client, bytes: &[u8], manifest: String, release: Option<&str>) -> Completion {
     match tokio::time::timeout(UPLOAD_TIMEOUT, upload(client, bytes)).await {
         Ok(Ok(())) => {}
-        Ok(Err(error)) => return Done::Fail(format!("upload: {error}")),
-        Err(_) => return Done::Fail("upload: timed out".to_owned()),
+        Ok(Err(error)) => return Completion::Fail(format!("upload: {error}")),
+        Err(_) => return Completion::Fail("upload: timed out".to_owned()),
     }
     let source = tidegate_manifest::Source { name: NAME.to_owned(), text: manifest };
     let parsed = tidegate_manifest::parse(&[source]).expect("the manifest is one");
@@ -91,12 +91,12 @@ pub(super) async fn publish(client: &Client, bytes: &[u8], manifest: String, rel
     });
     let commands: Vec<Command> = std::iter::once(Command::Apply(documents)).chain(publish).collect();
     match client.batch(&commands, &client.request_id(), Run::Commit).await {
-        Ok(written) => Done::OkAt(json!(bytes.len()), written.config_version),
+        Ok(written) => Completion::OkAt(json!(bytes.len()), written.config_version),
         Err(error) => outcome(&error),
     }
 }
 
-/// The bundle of a file.
+/// The manifest of a bundle with this file.
 pub(super) fn bundle(id: &str, product: &str, version: &str, bytes: &[u8]) -> String {
     let (size, sha256) = (bytes.len(), sha256(bytes));
     format!(
@@ -106,24 +106,24 @@ pub(super) fn bundle(id: &str, product: &str, version: &str, bytes: &[u8]) -> St
 }
 
 async fn own(world: Arc<World>, number: u64, known: Known) {
-    let (mut dice, mut caller) = (world.dice(NAME, number), world.recorder.caller(NAME));
+    let (mut rng, mut caller) = (world.rng(NAME, number), world.recorder.caller(NAME));
     let mut files: Vec<Vec<u8>> = Vec::new();
     for count in 0_u64.. {
-        if !world.pause(&mut dice, 300..2_500).await {
+        if !world.pause(&mut rng, 300..2_500).await {
             return;
         }
         if files.len() < FILES_MAX {
-            files.push(content(&mut dice));
+            files.push(content(&mut rng));
         }
-        let bytes = if dice.random_ratio(3, 4) { files.last() } else { files.get(dice.random_range(0..files.len())) };
+        let bytes = if rng.random_ratio(3, 4) { files.last() } else { files.get(rng.random_range(0..files.len())) };
         let bytes = bytes.expect("there is one");
         let (id, digest) = (format!("{NAME}-o{number}-{count}"), sha256(bytes));
         let manifest = bundle(&id, NAME, &format!("1.{number}.{count}"), bytes);
-        let client = world.client(dice.random_range(0..8));
+        let client = world.client(rng.random_range(0..8));
         let call = Call { f: "push", key: Some(&digest), value: json!(id), node: None };
         let pushing = async {
             let done = publish(&client, bytes, manifest, None).await;
-            (matches!(done, Done::Ok(_) | Done::OkAt(..)), done)
+            (matches!(done, Completion::Ok(_) | Completion::OkAt(..)), done)
         };
         if caller.call(call, pushing).await {
             known.lock().expect("no panic under this lock").push(digest);
@@ -131,15 +131,15 @@ async fn own(world: Arc<World>, number: u64, known: Known) {
     }
 }
 
-/// Fetches a file at one place; true if that worked.
+/// Downloads a file from one host. True on success.
 async fn fetch(caller: &mut Caller, f: &str, place: &Place, digest: &str) -> bool {
     let call = Call { f, key: Some(digest), value: Value::Null, node: Some(&place.name) };
     caller
         .call(call, async {
             match http::fetch(&place.device, &format!("/v1/payloads/{digest}"), &[], FETCH_TIMEOUT).await {
-                Ok(answer) if answer.status() == 200 => (true, Done::Ok(json!(sha256(answer.body())))),
-                Ok(answer) => (false, Done::Fail(answer.status().to_string())),
-                Err(error) => (false, Done::Fail(format!("{error:#}"))),
+                Ok(answer) if answer.status() == 200 => (true, Completion::Ok(json!(sha256(answer.body())))),
+                Ok(answer) => (false, Completion::Fail(answer.status().to_string())),
+                Err(error) => (false, Completion::Fail(format!("{error:#}"))),
             }
         })
         .await
@@ -150,7 +150,7 @@ impl Workload for Payloads {
         NAME
     }
 
-    fn promise(&self) -> &'static str {
+    fn guarantee(&self) -> &'static str {
         "the file of a ready bundle can be fetched from every node and edge, and has the right bytes"
     }
 
@@ -166,12 +166,12 @@ impl Workload for Payloads {
         for number in 0..DEVICES {
             let (world, known) = (Arc::clone(world), Arc::clone(&known));
             clients.spawn(async move {
-                let (mut dice, mut caller) = (world.dice(NAME, OWNERS + number), world.recorder.caller(NAME));
-                while world.pause(&mut dice, 50..600).await {
+                let (mut rng, mut caller) = (world.rng(NAME, OWNERS + number), world.recorder.caller(NAME));
+                while world.pause(&mut rng, 50..600).await {
                     let known = known.lock().expect("no panic under this lock").clone();
                     if !known.is_empty() {
-                        let digest = &known[dice.random_range(0..known.len())];
-                        let place = &world.places[dice.random_range(0..world.places.len())];
+                        let digest = &known[rng.random_range(0..known.len())];
+                        let place = &world.places[rng.random_range(0..world.places.len())];
                         fetch(&mut caller, "fetch", place, digest).await;
                     }
                 }
@@ -189,8 +189,8 @@ impl Workload for Payloads {
             for place in nodes.into_iter().chain(edges) {
                 let caller = tokio::sync::Mutex::new(world.recorder.caller(NAME));
                 for digest in &files {
-                    // What it does not get in time is in the history.
-                    let fetched = wait::within(CALM_MAX, || async {
+                    // Failures are recorded in the history for the checker.
+                    let fetched = wait::within(CONVERGENCE_TIMEOUT, || async {
                         fetch(&mut *caller.lock().await, "last", place, digest).await.then_some(())
                     });
                     if fetched.await.is_none() {
@@ -204,7 +204,7 @@ impl Workload for Payloads {
 
     fn check(&self, history: &[Event]) -> Verdict {
         let operations = operations(history, NAME);
-        let mut wrong = Vec::new();
+        let mut violations = Vec::new();
         let mut ready = BTreeSet::new();
         let mut last: BTreeMap<(&str, &str), bool> = BTreeMap::new();
         for operation in &operations {
@@ -214,7 +214,7 @@ impl Workload for Payloads {
                 ("push", Some(_)) => drop(ready.insert(digest)),
                 ("fetch" | "last", Some(found)) if found != digest => {
                     let found = found.as_str().unwrap_or_default();
-                    wrong.push(format!("{place} sent {found} for {digest} (operation {})", operation.index));
+                    violations.push(format!("{place} sent {found} for {digest} (operation {})", operation.index));
                 }
                 _ => {}
             }
@@ -227,9 +227,9 @@ impl Workload for Payloads {
         }
         for ((place, digest), is_there) in last {
             if !is_there && ready.contains(digest) {
-                wrong.push(format!("{place} does not have {digest}, which belongs to a ready bundle"));
+                violations.push(format!("{place} does not have {digest}, which belongs to a ready bundle"));
             }
         }
-        Verdict::of(wrong)
+        Verdict::of(violations)
     }
 }

@@ -1,4 +1,4 @@
-//! Each object is a register with compare-and-set: whatever happens, reads and writes take place one after the other.
+//! Each object is a linearizable register with compare-and-set.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -12,9 +12,9 @@ use tokio::task::JoinSet;
 use super::{Workload, World, outcome, outcome_of_read};
 use crate::checker::{Verdict, linearizable, versions};
 use crate::cluster;
-use crate::history::{Call, Caller, Done, Event, operations};
+use crate::history::{Call, Caller, Completion, Event, operations};
 
-/// See the module.
+/// The `register` workload.
 pub struct Register;
 
 const NAME: &str = "register";
@@ -25,7 +25,7 @@ const ATTRIBUTE: &str = "value";
 struct Registers {
     client: Client,
     caller: Caller,
-    /// Number and value of each object, as this client has seen them last.
+    /// The last version and value that this client saw, per object.
     seen: [Option<(u64, i64)>; OBJECTS],
 }
 
@@ -61,12 +61,16 @@ impl Registers {
             .call(Call { f: "read", key: Some(&name), value: Value::Null, node: None }, async {
                 match client.get(&reference, Consistency::Linearizable).await {
                     Ok(read) => {
-                        let Object::Device(device) = &read.value else { return (None, Done::Fail("another kind".to_owned())) };
+                        let Object::Device(device) = &read.value else {
+                            return (None, Completion::Fail("another kind".to_owned()));
+                        };
                         let text = device.body.attributes.get(ATTRIBUTE).unwrap_or_default();
-                        let Ok(value) = text.parse::<i64>() else { return (None, Done::Fail(format!("no number: {text}"))) };
-                        (Some((device.version, value)), Done::OkAt(json!(value), device.version))
+                        let Ok(value) = text.parse::<i64>() else {
+                            return (None, Completion::Fail(format!("no number: {text}")));
+                        };
+                        (Some((device.version, value)), Completion::OkAt(json!(value), device.version))
                     }
-                    Err(error) if error.code() == "NOT_FOUND" => (None, Done::Ok(Value::Null)),
+                    Err(error) if error.code() == "NOT_FOUND" => (None, Completion::Ok(Value::Null)),
                     Err(error) => (None, outcome_of_read(&error)),
                 }
             })
@@ -87,8 +91,8 @@ impl Registers {
                 let document = document(object, value, expected.map(|(version, _)| version));
                 match client.apply(&[document], &client.request_id(), Run::Commit).await {
                     Ok(written) => match written.objects.first() {
-                        Some(object) => (Some((object.version, value)), Done::OkAt(asked.clone(), object.version)),
-                        None => (None, Done::Info("an answer without the object".to_owned())),
+                        Some(object) => (Some((object.version, value)), Completion::OkAt(asked.clone(), object.version)),
+                        None => (None, Completion::Info("an answer without the object".to_owned())),
                     },
                     Err(error) => (None, outcome(&error)),
                 }
@@ -103,7 +107,7 @@ impl Workload for Register {
         NAME
     }
 
-    fn promise(&self) -> &'static str {
+    fn guarantee(&self) -> &'static str {
         "every object is a linearizable register with compare-and-set"
     }
 
@@ -116,17 +120,17 @@ impl Workload for Register {
         for number in 0..CLIENTS {
             let (world, next) = (Arc::clone(world), Arc::clone(&next));
             clients.spawn(async move {
-                let mut dice = world.dice(NAME, number);
+                let mut rng = world.rng(NAME, number);
                 let mut registers = Registers {
                     client: world.client(usize::try_from(number).expect("small")),
                     caller: world.recorder.caller(NAME),
                     seen: [None; OBJECTS],
                 };
-                while world.pause(&mut dice, 20..250).await {
-                    let object = dice.random_range(0..OBJECTS);
-                    match dice.random_range(0..10) {
+                while world.pause(&mut rng, 20..250).await {
+                    let object = rng.random_range(0..OBJECTS);
+                    match rng.random_range(0..10) {
                         0..4 => registers.read(object).await,
-                        // Mostly from what was there a moment ago, or almost nothing would fit.
+                        // Usually read first, or nearly every compare-and-set would conflict.
                         step @ 4..9 => {
                             if step < 8 {
                                 registers.read(object).await;
@@ -139,15 +143,15 @@ impl Workload for Register {
                 }
             });
         }
-        // Readers that stay with one node, also when it has lost the others and does not know it yet.
+        // Readers pinned to one node, to catch stale reads from a deposed leader.
         for (number, place) in (CLIENTS..).zip(world.places.iter().filter(|place| !place.is_edge).cloned()) {
             let world = Arc::clone(world);
             clients.spawn(async move {
-                let mut dice = world.dice(NAME, number);
+                let mut rng = world.rng(NAME, number);
                 let client = cluster::client_at(&place, super::CHECK_TIMEOUT);
                 let mut registers = Registers { client, caller: world.recorder.caller(NAME), seen: [None; OBJECTS] };
-                while world.pause(&mut dice, 20..150).await {
-                    registers.read(dice.random_range(0..OBJECTS)).await;
+                while world.pause(&mut rng, 20..150).await {
+                    registers.read(rng.random_range(0..OBJECTS)).await;
                 }
             });
         }
@@ -166,7 +170,7 @@ impl Workload for Register {
         })
     }
 
-    /// Two judges that work in different ways have to agree.
+    /// Both checkers must accept the history.
     fn check(&self, history: &[Event]) -> Verdict {
         let operations = operations(history, NAME);
         versions::check(&operations).and(linearizable::check(&operations))

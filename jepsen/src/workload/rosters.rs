@@ -1,4 +1,4 @@
-//! A count admits no more devices than its number, whoever asks where, and keeps whom it has.
+//! A stage with an exact count never admits more devices than that count, and never drops an admitted device.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,15 +13,15 @@ use super::pauses::transition;
 use super::{Workload, World, outcome};
 use crate::checker::Verdict;
 use crate::cluster;
-use crate::history::{Call, Done, Event, Outcome, operations};
+use crate::history::{Call, Completion, Event, Outcome, operations};
 
-/// See the module.
+/// The `rosters` workload.
 pub struct Rosters;
 
 const NAME: &str = "rosters";
 const RELEASE: &str = "rosters-1";
 const DEVICES: u32 = 300;
-const ASKERS: u64 = 4;
+const CLIENTS: u64 = 4;
 const FIRST: u32 = 5;
 const STEP: u32 = 5;
 
@@ -34,8 +34,8 @@ impl Workload for Rosters {
         NAME
     }
 
-    fn promise(&self) -> &'static str {
-        "a count never admits more devices than its number, and keeps whom it has admitted"
+    fn guarantee(&self) -> &'static str {
+        "an exact count is never exceeded, and admitted devices stay admitted"
     }
 
     fn manifest(&self) -> String {
@@ -46,38 +46,38 @@ impl Workload for Rosters {
         let operator = Arc::clone(world);
         clients.spawn(async move {
             let world = operator;
-            let (mut dice, mut caller) = (world.dice(NAME, 0), world.recorder.caller(NAME));
+            let (mut rng, mut caller) = (world.rng(NAME, 0), world.recorder.caller(NAME));
             let publish = Verb::Publish { supersede: false, insert_unphased: false };
             while !transition(&world.client(0), &mut caller, RELEASE, "publish", publish.clone()).await {
-                if !world.pause(&mut dice, 500..1_000).await {
+                if !world.pause(&mut rng, 500..1_000).await {
                     return;
                 }
             }
             let mut count = FIRST;
-            while world.pause(&mut dice, 4_000..12_000).await && count + STEP < DEVICES {
+            while world.pause(&mut rng, 4_000..12_000).await && count + STEP < DEVICES {
                 count += STEP;
-                let client = world.client(dice.random_range(0..8));
+                let client = world.client(rng.random_range(0..8));
                 caller
                     .call(Call { f: "raise", key: Some(RELEASE), value: json!(count), node: None }, async {
                         match cluster::apply(&client, policy(count)).await {
-                            Ok(_) => ((), Done::Ok(json!(count))),
+                            Ok(_) => ((), Completion::Ok(json!(count))),
                             Err(error) => match error.downcast::<tidegate_client::Error>() {
                                 Ok(error) => ((), outcome(&error)),
-                                Err(error) => ((), Done::Info(error.to_string())),
+                                Err(error) => ((), Completion::Info(error.to_string())),
                             },
                         }
                     })
                     .await;
             }
         });
-        for asker in 1..=ASKERS {
+        for client_number in 1..=CLIENTS {
             let world = Arc::clone(world);
             clients.spawn(async move {
-                let (mut dice, mut caller) = (world.dice(NAME, asker), world.recorder.caller(NAME));
+                let (mut rng, mut caller) = (world.rng(NAME, client_number), world.recorder.caller(NAME));
                 let mut devices: Vec<Device> = world.places.iter().map(|place| Device::new(&place.device)).collect();
-                while world.pause(&mut dice, 20..120).await {
-                    let at = dice.random_range(0..devices.len());
-                    let name = format!("d{}", dice.random_range(0..DEVICES));
+                while world.pause(&mut rng, 20..120).await {
+                    let at = rng.random_range(0..devices.len());
+                    let name = format!("d{}", rng.random_range(0..DEVICES));
                     let request = json!({"product": NAME, "device": name, "release": format!("{NAME}-0")});
                     super::check(&mut caller, &mut devices[at], &world.places[at], &request).await;
                 }
@@ -95,32 +95,32 @@ impl Workload for Rosters {
         let mut answers: Vec<_> =
             operations.iter().filter(|operation| operation.f == "check" && operation.output().is_some()).collect();
         answers.sort_by_key(|answer| answer.completed);
-        // The first config version in which a device was offered the release, whenever that was.
+        // Per device, the lowest config version at which it was offered the release.
         let mut since: BTreeMap<&str, u64> = BTreeMap::new();
-        for offer in answers.iter().filter(|answer| answer.output().is_some_and(|heard| heard["release"] == RELEASE)) {
+        for offer in answers.iter().filter(|answer| answer.output().is_some_and(|response| response["release"] == RELEASE)) {
             let (device, version) = (offer.key.as_deref().unwrap_or_default(), offer.version.unwrap_or(0));
             since.entry(device).and_modify(|first| *first = version.min(*first)).or_insert(version);
         }
         let mut admitted: BTreeSet<&str> = BTreeSet::new();
-        let mut wrong = Vec::new();
+        let mut violations = Vec::new();
         for answer in answers {
             let (device, version) = (answer.key.as_deref().unwrap_or_default(), answer.version.unwrap_or(0));
-            let heard = answer.output().expect("only answers are here");
-            if heard["release"] == RELEASE {
+            let response = answer.output().expect("only answers are here");
+            if response["release"] == RELEASE {
                 admitted.insert(device);
                 let asked = raises.iter().filter(|(at, _)| *at <= answer.completed).map(|(_, count)| *count);
                 let most = asked.max().unwrap_or(0).max(u64::from(FIRST));
                 if admitted.len() as u64 > most {
-                    wrong.push(format!(
+                    violations.push(format!(
                         "{device} is the {}th device, {most} were allowed (operation {})",
                         admitted.len(),
                         answer.index
                     ));
                 }
-            } else if heard["reason"] == "NOT_IN_PHASE" && since.get(device).is_some_and(|first| *first <= version) {
-                wrong.push(format!("{device} was admitted and is not any more (operation {})", answer.index));
+            } else if response["reason"] == "NOT_IN_PHASE" && since.get(device).is_some_and(|first| *first <= version) {
+                violations.push(format!("{device} was admitted and is not any more (operation {})", answer.index));
             }
         }
-        Verdict::of(wrong)
+        Verdict::of(violations)
     }
 }

@@ -1,4 +1,4 @@
-//! Who watches the catalog hears every change, in order, once, and the same as everybody else.
+//! Every watch receives the same changes, in order and exactly once.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -10,15 +10,15 @@ use tokio::task::JoinSet;
 
 use super::{Workload, World};
 use crate::checker::Verdict;
-use crate::history::{Call, Done, Event, operations};
+use crate::history::{Call, Completion, Event, operations};
 
-/// See the module.
+/// The `streams` workload.
 pub struct Streams;
 
 const NAME: &str = "streams";
 const WATCHERS: usize = 3;
 
-/// Watches through a node of its own choice first; where changes are no longer kept, it begins anew under another name.
+/// Watches the catalog, trying node `number` first. After compaction, starts a new watch under a new key.
 async fn watch(world: Arc<World>, number: usize) {
     let (client, mut caller) = (world.client(number), world.recorder.caller(NAME));
     for life in 0.. {
@@ -32,10 +32,10 @@ async fn watch(world: Arc<World>, number: usize) {
                         let mut hash = DefaultHasher::new();
                         format!("{:?}", changes.changes).hash(&mut hash);
                         let value = json!([changes.changes.len(), format!("{:016x}", hash.finish())]);
-                        (None, Done::OkAt(value, changes.place.config_version))
+                        (None, Completion::OkAt(value, changes.place.config_version))
                     }
-                    Err(error @ WatchError::Compacted { .. }) => (Some(true), Done::Fail(error.to_string())),
-                    Err(error) => (Some(false), Done::Fail(error.to_string())),
+                    Err(error @ WatchError::Compacted { .. }) => (Some(true), Completion::Fail(error.to_string())),
+                    Err(error) => (Some(false), Completion::Fail(error.to_string())),
                 }
             };
             let mut ended = world.is_over.clone();
@@ -43,7 +43,7 @@ async fn watch(world: Arc<World>, number: usize) {
                 is_over = caller.call(call, is_over) => match is_over {
                     None => {}
                     Some(true) => break,
-                    // Out of reach for long: it goes on from where it stands.
+                    // After a long outage, resume from the current position.
                     Some(false) => watch = client.watch(watch.place(), Filter::default()),
                 },
                 _ = ended.wait_for(|is_over| *is_over) => return,
@@ -57,7 +57,7 @@ impl Workload for Streams {
         NAME
     }
 
-    fn promise(&self) -> &'static str {
+    fn guarantee(&self) -> &'static str {
         "all watches receive the same changes, exactly once and in order"
     }
 
@@ -72,36 +72,36 @@ impl Workload for Streams {
     }
 
     fn check(&self, history: &[Event]) -> Verdict {
-        let mut wrong = Vec::new();
-        let mut heard: BTreeMap<String, BTreeMap<u64, String>> = BTreeMap::new();
+        let mut violations = Vec::new();
+        let mut received: BTreeMap<String, BTreeMap<u64, String>> = BTreeMap::new();
         for operation in operations(history, NAME) {
-            let (Some(said), Some(version), Some(watch)) = (operation.output(), operation.version, &operation.key) else {
+            let (Some(reported), Some(version), Some(watch)) = (operation.output(), operation.version, &operation.key) else {
                 continue;
             };
-            let versions = heard.entry(watch.clone()).or_default();
+            let versions = received.entry(watch.clone()).or_default();
             if let Some((last, _)) = versions.last_key_value().filter(|(last, _)| **last >= version) {
-                wrong.push(format!("{watch} heard {version} after {last} (operation {})", operation.index));
+                violations.push(format!("{watch} received {version} after {last} (operation {})", operation.index));
             }
-            versions.insert(version, said.to_string());
+            versions.insert(version, reported.to_string());
         }
-        // What one has heard, and what was acknowledged, every watch that was there has heard.
+        // Each watch must have every change in its range that another watch received or that was acknowledged.
         let mut known: BTreeMap<u64, Option<String>> = BTreeMap::new();
-        for (watch, versions) in &heard {
-            // The first message of a watch only says where it begins.
-            for (version, said) in versions.iter().skip(1) {
-                let first = known.entry(*version).or_insert_with(|| Some(said.clone()));
-                if first.as_ref() != Some(said) {
-                    wrong.push(format!("{watch} heard {said} at {version}, another watch {first:?}"));
+        for (watch, versions) in &received {
+            // The first message of a watch only gives its starting position.
+            for (version, reported) in versions.iter().skip(1) {
+                let first = known.entry(*version).or_insert_with(|| Some(reported.clone()));
+                if first.as_ref() != Some(reported) {
+                    violations.push(format!("{watch} received {reported} at {version}, another watch {first:?}"));
                 }
             }
         }
         let acknowledged = operations(history, "requests").into_iter().filter(|operation| operation.f != "exists");
         known.extend(acknowledged.filter_map(|operation| Some((operation.version?, None))).collect::<BTreeMap<_, _>>());
-        for (watch, versions) in &heard {
+        for (watch, versions) in &received {
             let (Some((first, _)), Some((last, _))) = (versions.first_key_value(), versions.last_key_value()) else { continue };
             let missing = known.range(first..=last).filter(|(version, _)| !versions.contains_key(version));
-            wrong.extend(missing.map(|(version, _)| format!("{watch} missed the change at {version}")));
+            violations.extend(missing.map(|(version, _)| format!("{watch} missed the change at {version}")));
         }
-        Verdict::of(wrong)
+        Verdict::of(violations)
     }
 }

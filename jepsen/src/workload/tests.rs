@@ -1,7 +1,7 @@
-//! Judges the judges: each checker finds nothing in histories of a cluster that keeps its promise, whatever is slow, lost or
-//! refused in them, and finds each promise that is then broken on purpose.
+//! Tests of the checkers. Each must accept the histories of a correct cluster, including slow, lost and rejected operations, and
+//! detect each injected violation.
 //!
-//! Times are milliseconds here. Every history comes from a seed, which a failure names.
+//! Times are in milliseconds. Histories are generated from seeds, and a failure names its seed.
 
 mod agents;
 mod agreement;
@@ -27,16 +27,16 @@ use super::Workload;
 use crate::checker::Verdict;
 use crate::history::{Event, Kind, Other, Process};
 
-/// Histories that each test looks at.
+/// Number of histories per test.
 const SEEDS: u64 = 100;
-/// Clients from here on are free for what is added to a history to break it.
-const STRANGER: u64 = 1_000;
+/// A client number that generators do not use, for operations that a test adds.
+const EXTRA_CLIENT: u64 = 1_000;
 
-type Dice = ChaCha8Rng;
+type TestRng = ChaCha8Rng;
 
-/// Something that a client did, or that the nemesis told.
+/// A client operation or a nemesis event.
 #[derive(Clone, Debug)]
-struct Did {
+struct Op {
     client: u64,
     workload: &'static str,
     f: &'static str,
@@ -49,36 +49,36 @@ struct Did {
     ending: Ending,
 }
 
-/// What became of it.
+/// The outcome of an operation.
 #[derive(Clone, Debug, PartialEq)]
 enum Ending {
     Ok(Value),
     Fail(String),
-    /// Nobody knows.
-    Lost,
-    /// The run was over before.
+    /// The outcome is unknown.
+    Unknown,
+    /// Still in flight when the run ended.
     Open,
-    /// No operation, but something that was told at one moment.
-    Told,
+    /// An instantaneous nemesis or harness event.
+    Note,
 }
 
-/// An operation from `began` to `ended`, with the answer null until something else is said.
-fn did(workload: &'static str, f: &'static str, client: u64, (began, ended): (u64, u64)) -> Did {
+/// An operation from `began` to `ended` that succeeds with null by default.
+fn op(workload: &'static str, f: &'static str, client: u64, (began, ended): (u64, u64)) -> Op {
     let ending = Ending::Ok(Value::Null);
-    Did { client, workload, f, began, ended, key: None, input: Value::Null, node: None, version: None, ending }
+    Op { client, workload, f, began, ended, key: None, input: Value::Null, node: None, version: None, ending }
 }
 
-/// What the nemesis or the harness tells.
-fn told(f: &'static str, time: u64, value: Value) -> Did {
-    Did { input: value, ending: Ending::Told, ..did("", f, 0, (time, time)) }
+/// A nemesis or harness event.
+fn note(f: &'static str, time: u64, value: Value) -> Op {
+    Op { input: value, ending: Ending::Note, ..op("", f, 0, (time, time)) }
 }
 
-impl Did {
+impl Op {
     fn to(self, key: impl Into<String>) -> Self {
         Self { key: Some(key.into()), ..self }
     }
 
-    fn asks(self, input: impl Into<Value>) -> Self {
+    fn with_input(self, input: impl Into<Value>) -> Self {
         Self { input: input.into(), ..self }
     }
 
@@ -98,16 +98,16 @@ impl Did {
         Self { ending: Ending::Fail(error.into()), version: None, ..self }
     }
 
-    fn gets_lost(self) -> Self {
-        Self { ending: Ending::Lost, version: None, ..self }
+    fn times_out(self) -> Self {
+        Self { ending: Ending::Unknown, version: None, ..self }
     }
 
-    /// The answer, if there was one.
-    fn heard(&self) -> Option<&Value> {
+    /// The result, if the operation succeeded.
+    fn result(&self) -> Option<&Value> {
         if let Ending::Ok(answer) = &self.ending { Some(answer) } else { None }
     }
 
-    fn heard_mut(&mut self) -> Option<&mut Value> {
+    fn result_mut(&mut self) -> Option<&mut Value> {
         if let Ending::Ok(answer) = &mut self.ending { Some(answer) } else { None }
     }
 
@@ -116,129 +116,129 @@ impl Did {
     }
 }
 
-/// The history as a run would have written it: ordered by time, every client under a new number after what got lost.
-fn history(dids: &[Did]) -> Vec<Event> {
-    // At one moment ends come before beginnings, as of a client that goes on at once.
-    let mut halves: Vec<(u64, bool, &Did)> = dids.iter().map(|did| (did.began, true, did)).collect();
-    let is_done = |did: &&Did| !matches!(did.ending, Ending::Open | Ending::Told);
-    halves.extend(dids.iter().filter(is_done).map(|did| (did.ended, false, did)));
+/// Builds a history as a run would: in time order, with a new process number after each unknown outcome.
+fn history(ops: &[Op]) -> Vec<Event> {
+    // On equal times completions sort first, so that a client can start its next operation immediately.
+    let mut halves: Vec<(u64, bool, &Op)> = ops.iter().map(|op| (op.began, true, op)).collect();
+    let is_done = |op: &&Op| !matches!(op.ending, Ending::Open | Ending::Note);
+    halves.extend(ops.iter().filter(is_done).map(|op| (op.ended, false, op)));
     halves.sort_by_key(|(time, is_beginning, _)| (*time, *is_beginning));
     let (mut processes, mut busy, mut next) = (BTreeMap::new(), BTreeSet::new(), 0);
     let mut events = Vec::with_capacity(halves.len());
-    for (time, is_beginning, did) in halves {
-        let (kind, value, error) = match &did.ending {
-            Ending::Told => (Kind::Info, did.input.clone(), None),
-            _ if is_beginning => (Kind::Invoke, did.input.clone(), None),
+    for (time, is_beginning, op) in halves {
+        let (kind, value, error) = match &op.ending {
+            Ending::Note => (Kind::Info, op.input.clone(), None),
+            _ if is_beginning => (Kind::Invoke, op.input.clone(), None),
             Ending::Ok(answer) => (Kind::Ok, answer.clone(), None),
             Ending::Fail(error) => (Kind::Fail, Value::Null, Some(error.clone())),
-            Ending::Lost | Ending::Open => (Kind::Info, Value::Null, Some("DEADLINE_EXCEEDED".to_owned())),
+            Ending::Unknown | Ending::Open => (Kind::Info, Value::Null, Some("DEADLINE_EXCEEDED".to_owned())),
         };
-        let process = if did.ending == Ending::Told {
+        let process = if op.ending == Ending::Note {
             Process::Other(Other::Nemesis)
         } else {
-            let process = *processes.entry(did.client).or_insert_with(|| {
+            let process = *processes.entry(op.client).or_insert_with(|| {
                 next += 1;
                 next - 1
             });
-            assert!(busy.insert(process) == is_beginning && did.began < did.ended, "one thing after the other: {did:?}");
+            assert!(busy.insert(process) == is_beginning && op.began < op.ended, "a client's operations overlap: {op:?}");
             if !is_beginning {
                 busy.remove(&process);
             }
             if kind == Kind::Info {
-                processes.remove(&did.client);
+                processes.remove(&op.client);
             }
             Process::Client(process)
         };
         let index = events.len() as u64;
         events.push(Event {
             index,
-            // No two things happen at once.
+            // Make timestamps unique.
             time: time * 1_000_000 + index,
             process,
             kind,
-            workload: did.workload.to_owned(),
-            f: did.f.to_owned(),
-            key: did.key.clone(),
+            workload: op.workload.to_owned(),
+            f: op.f.to_owned(),
+            key: op.key.clone(),
             value,
-            version: did.version.filter(|_| !is_beginning),
-            node: did.node.clone(),
+            version: op.version.filter(|_| !is_beginning),
+            node: op.node.clone(),
             error,
         });
     }
     events
 }
 
-/// A checker, and what makes histories that it must accept.
-struct Judge {
+/// A checker and a generator of valid histories for it.
+struct CheckerTest {
     workload: &'static dyn Workload,
-    honest: fn(&mut Dice) -> Vec<Did>,
+    valid_history: fn(&mut TestRng) -> Vec<Op>,
 }
 
-/// Changes a history; `None` if there is nothing in it that could be changed so.
-type Change = fn(&mut Vec<Did>, &mut Dice) -> Option<()>;
+/// Mutates a history. `None` if the history has nothing to which the mutation applies.
+type Change = fn(&mut Vec<Op>, &mut TestRng) -> Option<()>;
 
-impl Judge {
+impl CheckerTest {
     fn each(&self, change: Change, is_right: impl Fn(&Verdict) -> bool) {
         for seed in 0..SEEDS {
-            let mut dice = Dice::seed_from_u64(seed);
-            let mut dids = (self.honest)(&mut dice);
-            assert!(change(&mut dids, &mut dice).is_some(), "seed {seed}: this history cannot be changed so");
-            let verdict = self.workload.check(&history(&dids));
+            let mut rng = TestRng::seed_from_u64(seed);
+            let mut ops = (self.valid_history)(&mut rng);
+            assert!(change(&mut ops, &mut rng).is_some(), "seed {seed}: the mutation does not apply to this history");
+            let verdict = self.workload.check(&history(&ops));
             assert!(is_right(&verdict), "seed {seed}: {verdict:?}");
         }
     }
 
-    /// Whatever a whole cluster answers is valid.
-    fn accepts_honest_histories(&self) {
+    /// Asserts that unmodified histories are valid.
+    fn accepts_valid_histories(&self) {
         self.each(|_, _| Some(()), |verdict| *verdict == Verdict::Valid);
     }
 
-    /// A history is as good after this change.
+    /// Asserts that histories stay valid after `change`.
     fn accepts(&self, change: Change) {
         self.each(change, |verdict| *verdict == Verdict::Valid);
     }
 
-    /// After this change a promise is broken, and the verdict says which: it has these words.
-    fn finds(&self, words: &str, change: Change) {
+    /// Asserts that `change` causes a violation whose message contains `words`.
+    fn detects(&self, words: &str, change: Change) {
         let is_named = |verdict: &Verdict| match verdict {
-            Verdict::Invalid(sentences) => sentences.iter().any(|sentence| sentence.contains(words)),
+            Verdict::Invalid(violations) => violations.iter().any(|violation| violation.contains(words)),
             Verdict::Valid | Verdict::Unknown(_) => false,
         };
         self.each(change, is_named);
     }
 }
 
-/// One of them, if there are any.
-fn any<T>(all: impl IntoIterator<Item = T>, dice: &mut Dice) -> Option<T> {
+/// A random element, or `None` if there is none.
+fn any<T>(all: impl IntoIterator<Item = T>, rng: &mut TestRng) -> Option<T> {
     let mut all: Vec<T> = all.into_iter().collect();
-    if all.is_empty() { None } else { Some(all.swap_remove(dice.random_range(0..all.len()))) }
+    if all.is_empty() { None } else { Some(all.swap_remove(rng.random_range(0..all.len()))) }
 }
 
-/// The time of an operation that begins then: short as a rule, now and then up to so long.
-fn from(began: u64, ms_max: u64, dice: &mut Dice) -> (u64, u64) {
-    let ms_max = if dice.random_ratio(1, 8) { ms_max } else { 20 };
-    (began, began + dice.random_range(2..=ms_max))
+/// An interval that starts at `began`: usually short, sometimes up to `ms_max` long.
+fn from(began: u64, ms_max: u64, rng: &mut TestRng) -> (u64, u64) {
+    let ms_max = if rng.random_ratio(1, 8) { ms_max } else { 20 };
+    (began, began + rng.random_range(2..=ms_max))
 }
 
-/// A moment at which the cluster can have done what was asked for from `began` to `ended`.
-fn within((began, ended): (u64, u64), dice: &mut Dice) -> u64 {
-    dice.random_range(began + 1..ended)
+/// A random linearization point inside the interval.
+fn within((began, ended): (u64, u64), rng: &mut TestRng) -> u64 {
+    rng.random_range(began + 1..ended)
 }
 
-/// What a device hears that is offered this release, or nothing.
+/// The recorded response to an update check.
 fn answer(reason: &str, release: Option<&str>) -> Value {
     json!({"reason": reason, "release": release, "age": 100})
 }
 
 #[test]
-fn a_history_is_in_order_and_nobody_is_heard_of_again_after_a_loss() {
-    let dids = [
-        did("w", "write", 7, (5, 9)).to("a").asks(1).on("n1").gets_lost(),
-        did("w", "read", 8, (1, 6)).receives(2).at(3),
-        told("left-alone", 7, json!([])),
-        did("w", "read", 7, (9, 12)).fails("UNREACHABLE"),
+fn histories_are_ordered_and_processes_retire_after_info() {
+    let ops = [
+        op("w", "write", 7, (5, 9)).to("a").with_input(1).on("n1").times_out(),
+        op("w", "read", 8, (1, 6)).receives(2).at(3),
+        note("left-alone", 7, json!([])),
+        op("w", "read", 7, (9, 12)).fails("UNREACHABLE"),
     ];
-    let events = history(&dids);
+    let events = history(&ops);
     let heads: Vec<_> = events.iter().map(|event| (event.time / 1_000_000, event.process, event.kind)).collect();
     let [first, second, third] = [0, 1, 2].map(Process::Client);
     let nemesis = Process::Other(Other::Nemesis);

@@ -1,165 +1,163 @@
-//! The search for an order: depth first over a linked list of beginnings and ends, remembering what was tried.
+//! The search for a linearization: depth-first over a linked list of invocations and completions, with memoization.
 //!
-//! What may come next is what began before the first end in the list, as both ends of an operation leave the list once it
-//! is placed. Three things keep the search short. What changes nothing and fits is placed at once and never taken back by
-//! itself: any order that has it later is as good with it now. A value is kept until all who saw it are placed, as it does
-//! not come again. And a state (value, and what is placed) is entered once.
+//! Linearizing an operation removes both of its entries, so the candidates are the operations invoked before the first completion
+//! in the list. Three rules prune the search. A read or conflict that matches the current value is linearized at once and is no
+//! backtracking point, because delaying it never helps. A value is not overwritten until all its observers are linearized,
+//! because values never recur. Each state (value and set of linearized operations) is visited once.
 
 use std::collections::{BTreeMap, HashMap};
 
-use super::{Act, Step};
+use super::{Action, Step};
 
-/// How far a search for one object may go; beyond, its verdict is `Unknown`.
+/// Limits of the search for one key. Exceeding them gives the verdict `Unknown`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Bounds {
     /// Operations tried.
     pub steps_max: u64,
-    /// States remembered.
+    /// States memoized.
     pub states_max: usize,
 }
 
 impl Default for Bounds {
-    /// Some ten seconds, and half a gibibyte.
+    /// About ten seconds and 512 MiB.
     fn default() -> Self {
         Self { steps_max: 200_000_000, states_max: 7_000_000 }
     }
 }
 
-/// How a search ended.
-pub(super) enum Found {
-    /// There is an order.
+/// The result of a search.
+pub(super) enum SearchResult {
+    /// A linearization exists.
     Order,
-    /// There is none. The longest places so many operations and leaves this value; the operation at `stuck` would have to come.
-    None { placed: usize, held: Held, stuck: usize },
-    /// It would go beyond its bounds.
-    TooMuch(&'static str),
+    /// None exists. The longest prefix has `placed` operations and leaves `current`. Operation `stuck` must come next.
+    None { placed: usize, current: Current, stuck: usize },
+    /// The search exceeded its bounds.
+    Inconclusive(&'static str),
 }
 
-/// What the object holds.
+/// The register's current value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Held {
-    /// This value, or none.
+pub(super) enum Current {
+    /// A known value, or `None` if the object does not exist.
     Value(Option<i64>),
-    /// That of a spare, which no operation sees or expects: which one makes no difference.
+    /// The value of any spare. No operation observes or expects it.
     Other,
 }
 
 /// The search for an order of the operations on one object.
 pub(super) struct Search<'a> {
-    /// What must be placed.
+    /// Operations that must be linearized.
     certain: &'a [Step],
-    /// What may be, to explain a conflict. They are numbered after the certain ones.
+    /// Operations that may be linearized to explain a conflict. They are numbered after the certain ones.
     spares: Spares<'a>,
     list: List,
-    /// Stands for all certain operations that are placed: a bit for each would take more memory than there is for long
-    /// histories. Two sets with one print would make a search miss an order, never find a wrong one; among the states of a
-    /// search that has a chance of less than one in 2^80.
-    print: u128,
-    held: Held,
-    /// How many are still to be placed who saw a value.
-    seers: HashMap<Held, usize>,
-    /// What was placed, latest last, with what was held before if that changed.
-    path: Vec<(usize, Option<Held>)>,
-    /// Certain operations that are still to be placed.
+    /// Hash of the set of linearized certain operations; a bit set would use too much memory for long histories. A collision can
+    /// hide a valid order but never produce an invalid one. Its probability per search is below 2^-80.
+    fingerprint: u128,
+    current: Current,
+    /// Per value, the number of its observers that are not linearized yet.
+    observers: HashMap<Current, usize>,
+    /// The linearized operations in order, each with the previous value if it changed the register.
+    path: Vec<(usize, Option<Current>)>,
+    /// Number of certain operations that are not linearized yet.
     left: usize,
-    /// States, and the fewest writes among the spares with which they were reached: with more of them used nothing new is
-    /// possible.
-    tried: HashMap<(Held, u128), usize>,
+    /// Visited states, each with the fewest spare writes used to reach it. Reaching it with more cannot lead to a new order.
+    visited: HashMap<(Current, u128), usize>,
 }
 
 impl<'a> Search<'a> {
-    /// Both are in the order in which they began. No operation may see or expect what a spare writes.
+    /// Both slices are sorted by invocation time. No operation may observe or expect a value that a spare writes.
     pub fn new(certain: &'a [Step], spares: &'a [Step]) -> Self {
-        let mut seers = HashMap::new();
-        for seen in certain.iter().filter_map(|step| seen(step.act)) {
-            *seers.entry(seen).or_default() += 1;
+        let mut observers = HashMap::new();
+        for seen in certain.iter().filter_map(|step| seen(step.action)) {
+            *observers.entry(seen).or_default() += 1;
         }
         Self {
             certain,
-            seers,
+            observers,
             spares: Spares::new(spares, certain.len()),
             list: List::new(certain),
-            print: 0,
-            held: Held::Value(None),
+            fingerprint: 0,
+            current: Current::Value(None),
             path: Vec::new(),
             left: certain.len(),
-            tried: HashMap::new(),
+            visited: HashMap::new(),
         }
     }
 
-    pub fn run(mut self, bounds: Bounds) -> Found {
+    pub fn run(mut self, bounds: Bounds) -> SearchResult {
         let mut steps = 0;
-        let mut furthest = (usize::MAX, self.held, 0);
+        let mut furthest = (usize::MAX, self.current, 0);
         let mut last = None;
         self.place_all_that_fit();
         while self.left > 0 {
             steps += 1;
             if steps > bounds.steps_max {
-                return Found::TooMuch("takes too long");
+                return SearchResult::Inconclusive("takes too long");
             }
-            if self.tried.len() > bounds.states_max {
-                return Found::TooMuch("needs too much memory");
+            if self.visited.len() > bounds.states_max {
+                return SearchResult::Inconclusive("needs too much memory");
             }
-            if let Some((number, held)) = self.change_after(last) {
-                self.place(number, held);
+            if let Some((number, current)) = self.change_after(last) {
+                self.place(number, current);
                 self.place_all_that_fit();
                 if self.is_new() {
                     last = None;
                     continue;
                 }
             } else if self.left < furthest.0 {
-                furthest = (self.left, self.held, self.list.first_end());
+                furthest = (self.left, self.current, self.list.first_end());
             }
-            last = self.take_back();
+            last = self.backtrack();
             if last.is_none() {
-                let (left, held, stuck) = furthest;
-                return Found::None { placed: self.certain.len() - left, held, stuck };
+                let (left, current, stuck) = furthest;
+                return SearchResult::None { placed: self.certain.len() - left, current, stuck };
             }
         }
-        Found::Order
+        SearchResult::Order
     }
 
-    /// The next operation that can come now and changes what is held, after the one that was tried last.
-    fn change_after(&self, last: Option<usize>) -> Option<(usize, Held)> {
-        let seers = self.seers.get(&self.held).copied().unwrap_or_default();
+    /// The next candidate after `last` that changes the register, and the value that it writes.
+    fn change_after(&self, last: Option<usize>) -> Option<(usize, Current)> {
+        let observers = self.observers.get(&self.current).copied().unwrap_or_default();
         let last_spare = last.filter(|last| *last >= self.certain.len());
         if last_spare.is_none() {
-            let change = self.list.coming_after(last).find_map(|number| {
-                let act = self.certain[number].act;
-                let fits = match act {
-                    Act::Cas(old, _) => Held::Value(old) == self.held && seers == 1,
-                    _ => seers == 0,
+            let change = self.list.candidates_after(last).find_map(|number| {
+                let action = self.certain[number].action;
+                let fits = match action {
+                    Action::Cas(old, _) => Current::Value(old) == self.current && observers == 1,
+                    _ => observers == 0,
                 };
-                act.written().filter(|_| fits).map(|new| (number, Held::Value(Some(new))))
+                action.written().filter(|_| fits).map(|new| (number, Current::Value(Some(new))))
             });
             if change.is_some() {
                 return change;
             }
         }
-        if seers > 0 {
+        if observers > 0 {
             return None;
         }
-        // Used before a conflict waits for it, a spare is used in vain, or could as well be used later.
-        let Held::Value(value) = self.held else { return None };
-        if !self.list.coming_after(None).any(|number| self.certain[number].act == Act::Conflict(value)) {
+        // Use a spare only when a conflict needs it: using it earlier never helps.
+        let Current::Value(value) = self.current else { return None };
+        if !self.list.candidates_after(None).any(|number| self.certain[number].action == Action::Conflict(value)) {
             return None;
         }
         let time = self.certain[self.list.first_end()].ended;
-        self.spares.usable_after(last_spare, value, time).map(|number| (number, Held::Other))
+        self.spares.usable_after(last_spare, value, time).map(|number| (number, Current::Other))
     }
 
-    /// Whether this state was not entered before, or not with as many spares left.
+    /// Records the current state. True if it is unvisited, or was only visited with fewer spares left.
     fn is_new(&mut self) -> bool {
         let used = self.spares.used;
-        let fewest = self.tried.entry((self.held, self.print)).or_insert(usize::MAX);
+        let fewest = self.visited.entry((self.current, self.fingerprint)).or_insert(usize::MAX);
         let is_new = used < *fewest;
         *fewest = used.min(*fewest);
         is_new
     }
 
-    /// Places what fits as the value is, and leaves it.
+    /// Linearizes all reads and conflicts that match the current value.
     fn place_all_that_fit(&mut self) {
-        // Every operation placed may take an end away, and let others begin.
+        // Each step removes a completion from the list, which may add candidates.
         while let Some(number) = self.fitting() {
             self.lift(number);
             self.path.push((number, None));
@@ -168,42 +166,42 @@ impl<'a> Search<'a> {
 
     fn lift(&mut self, number: usize) {
         self.list.lift(number);
-        self.print ^= print(number);
+        self.fingerprint ^= fingerprint(number);
         self.left -= 1;
-        if let Some(left) = seen(self.certain[number].act).and_then(|seen| self.seers.get_mut(&seen)) {
+        if let Some(left) = seen(self.certain[number].action).and_then(|seen| self.observers.get_mut(&seen)) {
             *left -= 1;
         }
     }
 
     fn unlift(&mut self, number: usize) {
         self.list.unlift(number);
-        self.print ^= print(number);
+        self.fingerprint ^= fingerprint(number);
         self.left += 1;
-        if let Some(left) = seen(self.certain[number].act).and_then(|seen| self.seers.get_mut(&seen)) {
+        if let Some(left) = seen(self.certain[number].action).and_then(|seen| self.observers.get_mut(&seen)) {
             *left += 1;
         }
     }
 
     fn fitting(&self) -> Option<usize> {
-        self.list.coming_after(None).find(|number| match self.certain[*number].act {
-            Act::Read(seen) => Held::Value(seen) == self.held,
-            Act::Conflict(old) => Held::Value(old) != self.held,
-            Act::Write(_) | Act::Cas(..) => false,
+        self.list.candidates_after(None).find(|number| match self.certain[*number].action {
+            Action::Read(seen) => Current::Value(seen) == self.current,
+            Action::Conflict(old) => Current::Value(old) != self.current,
+            Action::Write(_) | Action::Cas(..) => false,
         })
     }
 
-    fn place(&mut self, number: usize, held: Held) {
+    fn place(&mut self, number: usize, current: Current) {
         if number < self.certain.len() {
             self.lift(number);
         } else if self.spares.is_write(number) {
             self.spares.used += 1;
         }
-        self.path.push((number, Some(self.held)));
-        self.held = held;
+        self.path.push((number, Some(self.current)));
+        self.current = current;
     }
 
-    /// Takes the last change back, with what was placed after it. Returns who made it.
-    fn take_back(&mut self) -> Option<usize> {
+    /// Undoes the last write and everything linearized after it. Returns that write.
+    fn backtrack(&mut self) -> Option<usize> {
         while let Some((number, before)) = self.path.pop() {
             if number < self.certain.len() {
                 self.unlift(number);
@@ -211,7 +209,7 @@ impl<'a> Search<'a> {
                 self.spares.used -= 1;
             }
             if let Some(before) = before {
-                self.held = before;
+                self.current = before;
                 return Some(number);
             }
         }
@@ -219,25 +217,24 @@ impl<'a> Search<'a> {
     }
 }
 
-/// What an operation must find.
-const fn seen(act: Act) -> Option<Held> {
-    match act {
-        Act::Read(seen) | Act::Cas(seen, _) => Some(Held::Value(seen)),
-        Act::Write(_) | Act::Conflict(_) => None,
+/// The value that an operation must observe.
+const fn seen(action: Action) -> Option<Current> {
+    match action {
+        Action::Read(seen) | Action::Cas(seen, _) => Some(Current::Value(seen)),
+        Action::Write(_) | Action::Conflict(_) => None,
     }
 }
 
-/// Operations that may be placed or not, and whose values nobody sees or expects.
+/// Indeterminate operations whose values no operation observes or expects.
 struct Spares<'a> {
     steps: &'a [Step],
-    /// Their numbers begin here.
+    /// The number of the first spare.
     first: usize,
-    /// Writes. They all do the same, so that they are used in the order in which they began: an order that uses a later one
-    /// first is as good with the two exchanged.
+    /// Writes. They are interchangeable, so they are used in invocation order.
     writes: Vec<usize>,
-    /// How many of these are used.
+    /// Number of `writes` in use.
     used: usize,
-    /// Compare-and-sets by what they expect. As no value comes twice, nobody needs to know which were used.
+    /// Compare-and-sets by expected value. Values never recur, so their use need not be tracked.
     changes: BTreeMap<Option<i64>, Vec<usize>>,
 }
 
@@ -245,16 +242,16 @@ impl<'a> Spares<'a> {
     fn new(steps: &'a [Step], first: usize) -> Self {
         let mut spares = Self { steps, first, writes: Vec::new(), used: 0, changes: BTreeMap::new() };
         for (number, step) in (first..).zip(steps) {
-            match step.act {
-                Act::Cas(old, _) => spares.changes.entry(old).or_default().push(number),
-                Act::Write(_) => spares.writes.push(number),
-                Act::Read(_) | Act::Conflict(_) => {}
+            match step.action {
+                Action::Cas(old, _) => spares.changes.entry(old).or_default().push(number),
+                Action::Write(_) => spares.writes.push(number),
+                Action::Read(_) | Action::Conflict(_) => {}
             }
         }
         spares
     }
 
-    /// The next that can be used on this value, after the one that was tried last, if it began by this time.
+    /// The next spare after `last` that applies to `value` and was invoked by `time`.
     fn usable_after(&self, last: Option<usize>, value: Option<i64>, time: u64) -> Option<usize> {
         let write = self.writes.get(self.used).into_iter();
         let mut all = write.chain(self.changes.get(&value).into_iter().flatten()).copied();
@@ -265,12 +262,12 @@ impl<'a> Spares<'a> {
     }
 
     fn is_write(&self, number: usize) -> bool {
-        matches!(self.steps[number - self.first].act, Act::Write(_))
+        matches!(self.steps[number - self.first].action, Action::Write(_))
     }
 }
 
-/// A number that looks random, for a set of operations the exclusive or of all: two rounds of SplitMix64.
-fn print(number: usize) -> u128 {
+/// Hashes an operation number with two rounds of SplitMix64. The hash of a set is the XOR of its members' hashes.
+fn fingerprint(number: usize) -> u128 {
     let mixed = |number: u64| {
         let z = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -281,28 +278,28 @@ fn print(number: usize) -> u128 {
     mixed(number + 1) << 64 | mixed(number + 2)
 }
 
-/// One end of an operation.
+/// An invocation or a completion.
 #[derive(Clone, Copy)]
 enum Entry {
-    /// Where the list is held.
+    /// The sentinel of the list.
     Head,
     Begin(usize),
     End(usize),
 }
 
-/// Beginnings and ends as they happened, in a ring without those of what is placed. What is taken out last must be put back
-/// first.
+/// Circular doubly linked list of the invocations and completions of unlinearized operations, in time order. Operations must be
+/// restored in reverse order of removal.
 struct List {
     entries: Vec<Entry>,
     next: Vec<usize>,
     previous: Vec<usize>,
-    /// Where an operation begins and ends.
+    /// Positions of each operation's invocation and completion.
     ends: Vec<[usize; 2]>,
 }
 
 impl List {
     fn new(steps: &[Step]) -> Self {
-        // Of what happened at one time the beginnings come first: then the two operations touched, and either may be first.
+        // On equal timestamps invocations sort first, so that the two operations count as concurrent.
         let begins = steps.iter().enumerate().map(|(number, step)| ((step.began, false, number), Entry::Begin(number)));
         let ends = steps.iter().enumerate().map(|(number, step)| ((step.ended, true, number), Entry::End(number)));
         let mut sorted: Vec<_> = begins.chain(ends).collect();
@@ -322,8 +319,8 @@ impl List {
         Self { entries, next, previous, ends }
     }
 
-    /// What may come next, from the first, or after this one.
-    fn coming_after(&self, last: Option<usize>) -> impl Iterator<Item = usize> {
+    /// The candidates for the next step, starting after `last` if given.
+    fn candidates_after(&self, last: Option<usize>) -> impl Iterator<Item = usize> {
         let mut at = last.map_or(0, |last| self.ends[last][0]);
         std::iter::from_fn(move || {
             at = self.next[at];

@@ -1,4 +1,4 @@
-//! Tries every order, for histories of a few operations: slow, and too simple to be wrong.
+//! Brute-force reference checker for short histories: tries every order.
 
 use rand::RngExt as _;
 use rand_chacha::ChaCha8Rng;
@@ -6,12 +6,12 @@ use serde_json::Value;
 
 use crate::history::{Operation, Outcome};
 
-/// Whether some order explains all answers, with their versions or without.
+/// Whether some order explains all responses, optionally including their versions.
 pub fn has_order(operations: &[Operation], with_versions: bool) -> bool {
-    goes_on(&operations.iter().collect::<Vec<_>>(), with_versions, &Value::Null, 0)
+    can_extend(&operations.iter().collect::<Vec<_>>(), with_versions, &Value::Null, 0)
 }
 
-fn goes_on(left: &[&Operation], with_versions: bool, value: &Value, version: u64) -> bool {
+fn can_extend(left: &[&Operation], with_versions: bool, value: &Value, version: u64) -> bool {
     if left.iter().all(|operation| operation.outcome == Outcome::Unknown) {
         return true;
     }
@@ -32,12 +32,12 @@ fn goes_on(left: &[&Operation], with_versions: bool, value: &Value, version: u64
         let fits = fits && (!with_versions || !answered || operation.version.unwrap_or(0) == version);
         let mut rest = left.to_vec();
         rest.remove(place);
-        fits && goes_on(&rest, with_versions, after.unwrap_or(value), version)
+        fits && can_extend(&rest, with_versions, after.unwrap_or(value), version)
     })
 }
 
-/// Changes an answer, or when it came, to something that is often wrong.
-pub fn spoil(operations: &mut [Operation], random: &mut ChaCha8Rng) {
+/// Randomly changes a response or a timestamp, which often makes the history invalid.
+pub fn mutate(operations: &mut [Operation], random: &mut ChaCha8Rng) {
     let other = operations[random.random_range(0..operations.len())].clone();
     let place = random.random_range(0..operations.len());
     let operation = &mut operations[place];

@@ -1,4 +1,4 @@
-//! Registers that do what they should, or once do not, and clients who ask them: histories as a run would write them.
+//! Generates histories from simulated clients and registers, optionally with one injected bug.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -9,34 +9,34 @@ use serde_json::{Value, json};
 
 use crate::history::{Event, Kind, Process};
 
-/// What is simulated.
+/// Parameters of a simulation.
 #[derive(Clone, Copy, Debug)]
 pub struct Plan {
     pub seed: u64,
     pub operations: u64,
     pub clients: u64,
     pub keys: u64,
-    /// How many operations in a hundred nobody hears of again.
+    /// Percentage of operations with an unknown outcome.
     pub unknown_percent: u32,
     pub bug: Option<Bug>,
 }
 
-/// What goes wrong, once, somewhere in the middle.
+/// A bug that occurs once, after a third of the operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bug {
     /// A read gets an earlier value, with its version.
     StaleRead,
-    /// A write is answered and not done.
+    /// A write is acknowledged but not applied.
     LostWrite,
-    /// A write is done again later.
+    /// A write is applied again later.
     AppliedTwice,
-    /// A write is answered at once and done later, so that others pass it.
+    /// A write is acknowledged at once but applied after later writes.
     SwappedOrder,
-    /// A read gets what nobody wrote.
+    /// A read returns a value that was never written.
     InventedValue,
 }
 
-/// The history of this plan; the same for the same plan.
+/// Generates the history. Deterministic for a given plan.
 pub fn history(plan: Plan) -> Vec<Event> {
     let mut simulation = Simulation {
         plan,
@@ -54,7 +54,7 @@ pub fn history(plan: Plan) -> Vec<Event> {
         simulation.plan(0, 10, Next::Begin(client));
     }
     while let Some(Reverse((time, next))) = simulation.agenda.pop() {
-        simulation.act(time, next);
+        simulation.action(time, next);
     }
     simulation.events
 }
@@ -62,7 +62,7 @@ pub fn history(plan: Plan) -> Vec<Event> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Next {
     Begin(u64),
-    /// The register does what this call asks for.
+    /// The register applies this call.
     Effect(usize),
     End(usize),
 }
@@ -72,14 +72,14 @@ struct Call {
     key: String,
     f: &'static str,
     input: Value,
-    /// Whether its client still waits when it is answered.
-    is_heard: bool,
+    /// Whether the response reaches the client.
+    is_delivered: bool,
     answer: Answer,
 }
 
 #[derive(Clone)]
 enum Answer {
-    /// Nobody hears it.
+    /// The client received no response.
     Nothing,
     Ok(Value, Option<u64>),
     Fail(&'static str),
@@ -90,9 +90,9 @@ struct Simulation {
     random: ChaCha8Rng,
     agenda: BinaryHeap<Reverse<(u64, Next)>>,
     calls: Vec<Call>,
-    /// All values that each had.
+    /// Per key, every value written.
     registers: BTreeMap<String, Vec<i64>>,
-    /// All values of each that clients were told of.
+    /// Per key, every value returned to a client.
     known: BTreeMap<String, Vec<i64>>,
     events: Vec<Event>,
     processes: u64,
@@ -106,13 +106,13 @@ impl Simulation {
         self.agenda.push(Reverse((time, next)));
     }
 
-    fn act(&mut self, now: u64, next: Next) {
+    fn action(&mut self, now: u64, next: Next) {
         match next {
             Next::Begin(process) if (self.calls.len() as u64) < self.plan.operations => self.begin(now, process),
             Next::Begin(_) => {}
             Next::Effect(call) => {
                 let answer = self.answer(now, call);
-                if self.calls[call].is_heard {
+                if self.calls[call].is_delivered {
                     self.calls[call].answer = answer;
                 }
             }
@@ -129,7 +129,7 @@ impl Simulation {
                     Answer::Fail(error) => (Kind::Fail, Value::Null, None, Some(error)),
                     Answer::Nothing => (Kind::Info, Value::Null, None, Some("DEADLINE_EXCEEDED")),
                 };
-                self.tell(now, call, (kind, value, version, error));
+                self.record(now, call, (kind, value, version, error));
                 let process = if kind == Kind::Info { self.next_process() } else { process };
                 self.plan(now, 10, Next::Begin(process));
             }
@@ -157,22 +157,22 @@ impl Simulation {
             }
         };
         let call = self.calls.len();
-        let is_heard = !self.random.random_ratio(self.plan.unknown_percent, 100);
-        self.calls.push(Call { process, key, f, input: input.clone(), is_heard, answer: Answer::Nothing });
-        self.tell(now, call, (Kind::Invoke, input, None, None));
-        if is_heard {
+        let is_delivered = !self.random.random_ratio(self.plan.unknown_percent, 100);
+        self.calls.push(Call { process, key, f, input: input.clone(), is_delivered, answer: Answer::Nothing });
+        self.record(now, call, (Kind::Invoke, input, None, None));
+        if is_delivered {
             let effect = now + self.random.random_range(1..20);
             self.agenda.push(Reverse((effect, Next::Effect(call))));
             self.plan(effect, 20, Next::End(call));
             return;
         }
         match self.random.random_range(0..4) {
-            // It never arrives, is done in time, or long after.
+            // The request is dropped, applied in time, or applied long after the timeout.
             0 => {}
             1 => self.plan(now, 20, Next::Effect(call)),
             _ => self.plan(now, 300, Next::Effect(call)),
         }
-        // Its client gives it up, or is never heard of again, too, and another one comes.
+        // The client times out, or crashes and is replaced.
         if self.random.random_bool(0.8) {
             self.plan(now + 20, 20, Next::End(call));
         } else {
@@ -181,7 +181,7 @@ impl Simulation {
         }
     }
 
-    /// What the register does, and says.
+    /// Applies a call, injecting the bug when it is due, and returns the response.
     fn answer(&mut self, now: u64, call: usize) -> Answer {
         let Call { key, f, input, .. } = &self.calls[call];
         let values = self.registers.entry(key.clone()).or_default();
@@ -233,7 +233,7 @@ impl Simulation {
         Answer::Ok(if *f == "read" { json!(values.last()) } else { input.clone() }, version)
     }
 
-    fn tell(&mut self, time: u64, call: usize, (kind, value, version, error): (Kind, Value, Option<u64>, Option<&str>)) {
+    fn record(&mut self, time: u64, call: usize, (kind, value, version, error): (Kind, Value, Option<u64>, Option<&str>)) {
         let Call { process, key, f, .. } = &self.calls[call];
         self.events.push(Event {
             index: self.events.len() as u64,

@@ -1,41 +1,41 @@
-//! Journals that lack something, or have it twice.
+//! The `audit` checker: missing and duplicate records.
 
 use super::super::audit::Audit;
 use super::*;
 
-const JUDGE: Judge = Judge { workload: &Audit, honest };
+const CHECKER: CheckerTest = CheckerTest { workload: &Audit, valid_history };
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 const OBJECTS: [&str; 3] = ["a0", "a1", "a2"];
-/// Versions that are kept of an object.
+/// Versions retained per object.
 const KEPT: usize = 8;
 
-/// Writers of whom some hear nothing or a refusal, and what is in the journal of every node in the end.
-fn honest(dice: &mut Dice) -> Vec<Did> {
-    let mut dids = Vec::new();
-    // What reaches the log, and when: request, object, and the operation that waits for it.
+/// Writes, some failed or indeterminate, and the final journal of every node.
+fn valid_history(rng: &mut TestRng) -> Vec<Op> {
+    let mut ops = Vec::new();
+    // Committed writes: time, request, object, and the operation that waits for it.
     let mut writes: Vec<(u64, String, usize, Option<usize>)> = Vec::new();
     for client in 0..3 {
         let mut now = 0;
         for count in 0..12 {
-            let began = now + dice.random_range(1..100);
-            let time = (began, began + dice.random_range(3..200));
+            let began = now + rng.random_range(1..100);
+            let time = (began, began + rng.random_range(3..200));
             now = time.1;
-            // The first write to each object is acknowledged, the last object has most.
+            // The first write to each object is acknowledged. The last object gets the most writes.
             let is_first = count < OBJECTS.len();
-            let object = if is_first { count } else { dice.random_range(0..5).min(OBJECTS.len() - 1) };
+            let object = if is_first { count } else { rng.random_range(0..5).min(OBJECTS.len() - 1) };
             let request = format!("audit-{client}-{count}");
-            let write = did("audit", "write", client, time).to(OBJECTS[object]).asks(request.as_str());
-            match if is_first { 9 } else { dice.random_range(0..10) } {
-                0 => dids.push(write.fails("UNREACHABLE")),
+            let write = op("audit", "write", client, time).to(OBJECTS[object]).with_input(request.as_str());
+            match if is_first { 9 } else { rng.random_range(0..10) } {
+                0 => ops.push(write.fails("UNREACHABLE")),
                 1 => {
-                    if dice.random() {
-                        writes.push((time.0 + dice.random_range(1..2_000), request, object, None));
+                    if rng.random() {
+                        writes.push((time.0 + rng.random_range(1..2_000), request, object, None));
                     }
-                    dids.push(write.gets_lost());
+                    ops.push(write.times_out());
                 }
                 _ => {
-                    writes.push((within(time, dice), request.clone(), object, Some(dids.len())));
-                    dids.push(write.receives(request));
+                    writes.push((within(time, rng), request.clone(), object, Some(ops.len())));
+                    ops.push(write.receives(request));
                 }
             }
         }
@@ -43,59 +43,59 @@ fn honest(dice: &mut Dice) -> Vec<Did> {
     writes.sort();
     let (mut records, mut versions) = (Vec::new(), vec![Vec::new(); OBJECTS.len()]);
     for (_, request, object, waits) in writes {
-        // Others write, too.
-        for is_ours in [vec![false; dice.random_range(0..2)], vec![true]].concat() {
+        // Interleave records of other workloads.
+        for is_ours in [vec![false; rng.random_range(0..2)], vec![true]].concat() {
             let number = records.len() + 1;
-            records.push(json!([number, format!("{:012x}", dice.random::<u32>()), is_ours.then_some(&request)]));
+            records.push(json!([number, format!("{:012x}", rng.random::<u32>()), is_ours.then_some(&request)]));
         }
         let version = versions[object].len() + 1;
         versions[object].push(json!([version, request]));
         if let Some(place) = waits {
-            dids[place].version = Some(version as u64);
+            ops[place].version = Some(version as u64);
         }
     }
     let mut now = 100_000;
     let mut read = |f, node: &str, rows: &[Value]| {
         now += 10;
-        did("audit", f, STRANGER, (now - 9, now)).on(node).receives(rows)
+        op("audit", f, EXTRA_CLIENT, (now - 9, now)).on(node).receives(rows)
     };
     for node in NODES {
-        dids.push(read("records", node, &records));
+        ops.push(read("records", node, &records));
         for (object, rows) in OBJECTS.iter().zip(&versions) {
-            dids.push(read("versions", node, &rows[rows.len().saturating_sub(KEPT)..]).to(*object));
+            ops.push(read("versions", node, &rows[rows.len().saturating_sub(KEPT)..]).to(*object));
         }
     }
-    dids
+    ops
 }
 
-/// What one node has in its journal: its audit records, or the versions of some object.
-fn journal<'a>(dids: &'a mut [Did], f: &str, dice: &mut Dice) -> Option<&'a mut Vec<Value>> {
-    any(dids.iter_mut().filter(|did| did.f == f), dice)?.heard_mut()?.as_array_mut()
+/// One node's audit records, or its versions of one object.
+fn journal<'a>(ops: &'a mut [Op], f: &str, rng: &mut TestRng) -> Option<&'a mut Vec<Value>> {
+    any(ops.iter_mut().filter(|op| op.f == f), rng)?.result_mut()?.as_array_mut()
 }
 
 /// A row that is neither the first nor the last.
-fn inner(rows: &[Value], dice: &mut Dice) -> usize {
-    dice.random_range(1..rows.len() - 1)
+fn inner(rows: &[Value], rng: &mut TestRng) -> usize {
+    rng.random_range(1..rows.len() - 1)
 }
 
 /// Requests that were acknowledged.
-fn acknowledged(dids: &[Did]) -> BTreeSet<String> {
-    dids.iter()
-        .filter(|did| did.f == "write" && did.heard().is_some())
-        .filter_map(|did| Some(did.input.as_str()?.to_owned()))
+fn acknowledged(ops: &[Op]) -> BTreeSet<String> {
+    ops.iter()
+        .filter(|op| op.f == "write" && op.result().is_some())
+        .filter_map(|op| Some(op.input.as_str()?.to_owned()))
         .collect()
 }
 
 #[test]
-fn books_that_are_whole_are_fine() {
-    JUDGE.accepts_honest_histories();
+fn complete_journals_are_fine() {
+    CHECKER.accepts_valid_histories();
 }
 
 #[test]
-fn a_node_whose_books_cannot_be_read_says_nothing() {
-    JUDGE.accepts(|dids, dice| {
-        let node = any(NODES, dice)?;
-        let reads = dids.iter_mut().filter(|did| did.node.as_deref() == Some(node));
+fn an_unreadable_journal_is_no_violation() {
+    CHECKER.accepts(|ops, rng| {
+        let node = any(NODES, rng)?;
+        let reads = ops.iter_mut().filter(|op| op.node.as_deref() == Some(node));
         reads.for_each(|read| read.ending = Ending::Fail("REBUILDING".to_owned()));
         Some(())
     });
@@ -103,20 +103,20 @@ fn a_node_whose_books_cannot_be_read_says_nothing() {
 
 #[test]
 fn an_acknowledged_write_without_a_record_is_found() {
-    JUDGE.finds("was acknowledged and has no audit record", |dids, dice| {
-        let written = acknowledged(dids);
-        let rows = journal(dids, "records", dice)?;
+    CHECKER.detects("was acknowledged and has no audit record", |ops, rng| {
+        let written = acknowledged(ops);
+        let rows = journal(ops, "records", rng)?;
         let rows = rows.iter_mut().filter(|row| row[2].as_str().is_some_and(|request| written.contains(request)));
-        any(rows, dice)?[2] = Value::Null;
+        any(rows, rng)?[2] = Value::Null;
         Some(())
     });
 }
 
 #[test]
 fn a_write_that_was_carried_out_twice_is_found() {
-    JUDGE.finds("was applied 2 times", |dids, dice| {
-        let rows = journal(dids, "records", dice)?;
-        let again = any(rows.iter().filter(|row| !row[2].is_null()), dice)?[2].clone();
+    CHECKER.detects("was applied 2 times", |ops, rng| {
+        let rows = journal(ops, "records", rng)?;
+        let again = any(rows.iter().filter(|row| !row[2].is_null()), rng)?[2].clone();
         let number = rows.len() + 1;
         rows.push(json!([number, "of one node", again]));
         Some(())
@@ -125,18 +125,18 @@ fn a_write_that_was_carried_out_twice_is_found() {
 
 #[test]
 fn a_gap_in_the_records_is_found() {
-    JUDGE.finds(": record ", |dids, dice| {
-        let rows = journal(dids, "records", dice)?;
+    CHECKER.detects(": record ", |ops, rng| {
+        let rows = journal(ops, "records", rng)?;
         let strangers: Vec<usize> = (1..rows.len() - 1).filter(|row| rows[*row][2].is_null()).collect();
-        rows.remove(any(strangers, dice)?);
+        rows.remove(any(strangers, rng)?);
         Some(())
     });
 }
 
 #[test]
 fn records_that_begin_late_are_found() {
-    JUDGE.finds("was acknowledged and has no audit record", |dids, dice| {
-        let rows = journal(dids, "records", dice)?;
+    CHECKER.detects("was acknowledged and has no audit record", |ops, rng| {
+        let rows = journal(ops, "records", rng)?;
         rows.drain(..rows.len() / 2);
         Some(())
     });
@@ -144,17 +144,17 @@ fn records_that_begin_late_are_found() {
 
 #[test]
 fn a_node_without_any_record_is_found() {
-    JUDGE.finds("was acknowledged and has no audit record", |dids, dice| {
-        journal(dids, "records", dice)?.clear();
+    CHECKER.detects("was acknowledged and has no audit record", |ops, rng| {
+        journal(ops, "records", rng)?.clear();
         Some(())
     });
 }
 
 #[test]
 fn heads_that_differ_are_found() {
-    JUDGE.finds("differs on", |dids, dice| {
-        let rows = journal(dids, "records", dice)?;
-        let row = inner(rows, dice);
+    CHECKER.detects("differs on", |ops, rng| {
+        let rows = journal(ops, "records", rng)?;
+        let row = inner(rows, rng);
         rows[row][1] = json!("another");
         Some(())
     });
@@ -162,9 +162,9 @@ fn heads_that_differ_are_found() {
 
 #[test]
 fn a_version_that_is_missing_in_a_history_is_found() {
-    JUDGE.finds(" are missing between ", |dids, dice| {
-        let rows = journal(dids, "versions", dice)?;
-        let row = inner(rows, dice);
+    CHECKER.detects(" are missing between ", |ops, rng| {
+        let rows = journal(ops, "versions", rng)?;
+        let row = inner(rows, rng);
         rows.remove(row);
         Some(())
     });
@@ -172,9 +172,9 @@ fn a_version_that_is_missing_in_a_history_is_found() {
 
 #[test]
 fn the_newest_versions_must_be_there_too() {
-    JUDGE.finds("its history has None", |dids, dice| {
-        let written = acknowledged(dids);
-        let rows = journal(dids, "versions", dice)?;
+    CHECKER.detects("its history has None", |ops, rng| {
+        let written = acknowledged(ops);
+        let rows = journal(ops, "versions", rng)?;
         let last = rows.iter().rposition(|row| row[1].as_str().is_some_and(|request| written.contains(request)))?;
         rows.truncate(last);
         Some(())
@@ -183,28 +183,28 @@ fn the_newest_versions_must_be_there_too() {
 
 #[test]
 fn an_object_without_any_history_is_found() {
-    JUDGE.finds("its history has None", |dids, dice| {
-        journal(dids, "versions", dice)?.clear();
+    CHECKER.detects("its history has None", |ops, rng| {
+        journal(ops, "versions", rng)?.clear();
         Some(())
     });
 }
 
 #[test]
 fn a_version_of_another_request_is_found() {
-    JUDGE.finds("its history has Some", |dids, dice| {
-        let written = acknowledged(dids);
-        let rows = journal(dids, "versions", dice)?;
+    CHECKER.detects("its history has Some", |ops, rng| {
+        let written = acknowledged(ops);
+        let rows = journal(ops, "versions", rng)?;
         let rows = rows.iter_mut().filter(|row| row[1].as_str().is_some_and(|request| written.contains(request)));
-        any(rows, dice)?[1] = json!("somebody-else");
+        any(rows, rng)?[1] = json!("somebody-else");
         Some(())
     });
 }
 
 #[test]
 fn a_write_that_made_two_versions_is_found() {
-    JUDGE.finds("made versions", |dids, dice| {
-        let rows = journal(dids, "versions", dice)?;
-        let again = rows[inner(rows, dice)][1].clone();
+    CHECKER.detects("made versions", |ops, rng| {
+        let rows = journal(ops, "versions", rng)?;
+        let again = rows[inner(rows, rng)][1].clone();
         let next = rows.last()?[0].as_u64()? + 1;
         rows.push(json!([next, again]));
         Some(())

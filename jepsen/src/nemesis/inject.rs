@@ -1,4 +1,4 @@
-//! How each fault begins and ends.
+//! Injects and heals each kind of fault.
 
 use std::time::Duration;
 
@@ -14,19 +14,19 @@ use super::rolling::Rolling;
 use super::votes::Votes;
 use super::{Active, Nemesis, Skipped, Work, filling, links};
 use crate::cluster;
-use crate::fault::{Fault, Step, Whom};
+use crate::fault::{Fault, Step, Target};
 use crate::history::Other;
 use crate::network::{Conditions, Host};
 
 impl Nemesis {
-    /// Begins a fault.
-    pub(super) async fn strike(&mut self, step: Step) -> Result<Active, Skipped> {
+    /// Injects a fault.
+    pub(super) async fn inject(&mut self, step: Step) -> Result<Active, Skipped> {
         let mut hosts = self.victims(step).await?;
         let can_hit_all = matches!(
             step.fault,
             Fault::Kill | Fault::CrashLoop | Fault::Stop | Fault::PowerLoss | Fault::DiskFull | Fault::DiskSlow
         );
-        if step.whom != Whom::All || !can_hit_all {
+        if step.target != Target::All || !can_hit_all {
             hosts.truncate(1);
         }
         let mut active = Active { step, hosts, conditions: Conditions::new(), work: Work::None };
@@ -41,20 +41,20 @@ impl Nemesis {
             | Fault::Delay
             | Fault::Loss => {
                 let (nodes, edges) = (self.cluster.node_hosts(), self.cluster.edge_hosts());
-                active.conditions = links::conditions(step.fault, active.hosts[0], &nodes, &edges, step.dice);
+                active.conditions = links::conditions(step.fault, active.hosts[0], &nodes, &edges, step.seed);
             }
-            Fault::StaleDns => self.strike_dns(&mut active)?,
-            Fault::ClockStep | Fault::ClockDrift => self.strike_clock(step, active.hosts[0]),
-            Fault::DiskSlow | Fault::DiskFailing | Fault::DiskFull | Fault::PowerLoss => self.strike_disks(&mut active)?,
-            Fault::Kill | Fault::CrashLoop | Fault::Stop | Fault::Edges => self.strike_processes(&mut active),
+            Fault::StaleDns => self.inject_dns(&mut active)?,
+            Fault::ClockStep | Fault::ClockDrift => self.inject_clock(step, active.hosts[0]),
+            Fault::DiskSlow | Fault::DiskFailing | Fault::DiskFull | Fault::PowerLoss => self.inject_disks(&mut active)?,
+            Fault::Kill | Fault::CrashLoop | Fault::Stop | Fault::Edges => self.inject_processes(&mut active),
             Fault::Votes | Fault::Leadership | Fault::Membership | Fault::RollingRestart | Fault::Upgrade => {
-                self.strike_cluster(&mut active).await?;
+                self.inject_cluster(&mut active).await?;
             }
         }
         Ok(active)
     }
 
-    fn strike_dns(&mut self, active: &mut Active) -> Result<(), Skipped> {
+    fn inject_dns(&mut self, active: &mut Active) -> Result<(), Skipped> {
         self.require_stable_names()?;
         active.hosts = self.cluster.node_hosts();
         let dns = self.cluster.network.dns().ok_or("hosts have no names on loopback")?;
@@ -70,51 +70,51 @@ impl Nemesis {
         if is_changing { Err("names or members are being changed already".to_owned()) } else { Ok(()) }
     }
 
-    fn strike_clock(&mut self, step: Step, host: Host) {
-        let is_ahead = step.dice & 1 == 0;
+    fn inject_clock(&mut self, step: Step, host: Host) {
+        let is_ahead = step.seed & 1 == 0;
         if step.fault == Fault::ClockDrift {
-            self.each(host, |node| node.set_clock_drift(if is_ahead { 50_000 } else { -50_000 }));
+            self.with_node(host, |node| node.set_clock_drift(if is_ahead { 50_000 } else { -50_000 }));
             return;
         }
-        // From a tenth of a second to years.
-        let ms = [100, 3_000, 3_600_000, 30 * 365 * 86_400_000][usize::try_from(step.dice >> 8 & 3).expect("two bits")];
-        self.each(host, |node| node.set_clock(if is_ahead { ms } else { -ms }));
-        // It forgets how fresh it is: time may have passed in which it did not run.
+        // From 100 ms to 30 years.
+        let ms = [100, 3_000, 3_600_000, 30 * 365 * 86_400_000][usize::try_from(step.seed >> 8 & 3).expect("two bits")];
+        self.with_node(host, |node| node.set_clock(if is_ahead { ms } else { -ms }));
+        // A clock step invalidates the node's freshness proof, because it looks like a suspend.
         self.starting.insert(host);
     }
 
-    fn strike_disks(&mut self, active: &mut Active) -> Result<(), Skipped> {
+    fn inject_disks(&mut self, active: &mut Active) -> Result<(), Skipped> {
         let step = active.step;
         for host in active.hosts.clone() {
             match step.fault {
                 Fault::DiskSlow => {
-                    let by = Duration::from_millis(10 + (step.dice >> 8) % 800);
-                    self.each(host, |node| node.slow_disk(by));
+                    let by = Duration::from_millis(10 + (step.seed >> 8) % 800);
+                    self.with_node(host, |node| node.slow_disk(by));
                 }
-                Fault::DiskFailing => self.each(host, Process::fail_disk),
+                Fault::DiskFailing => self.with_node(host, Process::fail_disk),
                 Fault::DiskFull => self.cluster.disk(host).ok_or_else(|| self.without_disks())?.fill(),
                 _ => self.cluster.disk(host).ok_or_else(|| self.without_disks())?.kill()?,
             }
         }
         if step.fault == Fault::DiskFull {
-            active.work = Work::Writing(tokio::spawn(filling::until_stopped(self.client(active.hosts[0]), step.dice)));
+            active.work = Work::Writing(tokio::spawn(filling::until_stopped(self.client(active.hosts[0]), step.seed)));
         }
         if step.fault == Fault::PowerLoss {
-            // All disks are dead before the first process is.
+            // Cut all disks before killing any process.
             active.hosts.iter().for_each(|host| self.kill(*host, Fault::PowerLoss));
         }
         Ok(())
     }
 
-    fn strike_processes(&mut self, active: &mut Active) {
+    fn inject_processes(&mut self, active: &mut Active) {
         let step = active.step;
         match step.fault {
-            Fault::CrashLoop => active.work = Work::Crashing(Box::new(ChaCha8Rng::seed_from_u64(step.dice))),
+            Fault::CrashLoop => active.work = Work::Crashing(Box::new(ChaCha8Rng::seed_from_u64(step.seed))),
             Fault::Kill => active.hosts.iter().for_each(|host| self.kill(*host, Fault::Kill)),
-            Fault::Stop => active.hosts.iter().for_each(|host| self.each(*host, |node| node.signal(Signal::STOP))),
+            Fault::Stop => active.hosts.iter().for_each(|host| self.with_node(*host, |node| node.signal(Signal::STOP))),
             _ => {
                 active.hosts = self.cluster.edge_hosts();
-                if step.dice & 1 == 0 {
+                if step.seed & 1 == 0 {
                     active.hosts.truncate(1);
                 }
                 active.hosts.iter().for_each(|host| self.kill(*host, Fault::Edges));
@@ -122,7 +122,7 @@ impl Nemesis {
         }
     }
 
-    async fn strike_cluster(&mut self, active: &mut Active) -> Result<(), Skipped> {
+    async fn inject_cluster(&mut self, active: &mut Active) -> Result<(), Skipped> {
         let first = active.hosts[0];
         match active.step.fault {
             Fault::Votes => {
@@ -157,19 +157,19 @@ impl Nemesis {
         self.cluster.without_disks.clone().unwrap_or_else(|| "the node has no disk of its own".to_owned())
     }
 
-    /// A client that asks the node of this host first.
+    /// A client that tries this host's node first.
     fn client(&self, host: Host) -> Client {
         cluster::client(&self.cluster.places, usize::from(host) - 1, Duration::from_secs(10))
     }
 
-    /// Does this to the node of a host, if it runs.
-    fn each(&mut self, host: Host, act: impl FnOnce(&mut Process)) {
+    /// Calls `act` on the host's node if it is running.
+    fn with_node(&mut self, host: Host, act: impl FnOnce(&mut Process)) {
         if let Some(node) = self.cluster.node(host).filter(|node| node.pid().is_some()) {
             act(node);
         }
     }
 
-    /// Kills the node or edge of a host, if it runs, and writes that down.
+    /// Kills the host's node or edge if it is running, and records the kill.
     pub(super) fn kill(&mut self, host: Host, fault: Fault) {
         let runs = if fault == Fault::Edges {
             self.cluster.edge(host).filter(|edge| edge.pid().is_some()).map(|edge| edge.kill()).is_some()
@@ -182,36 +182,36 @@ impl Nemesis {
         }
     }
 
-    /// Ends a fault.
+    /// Heals a fault.
     pub(super) async fn end(&mut self, number: usize) {
         let Some(active) = self.active.remove(&number) else { return };
         let Active { step, hosts, work, .. } = active;
         match step.fault {
             Fault::Stop => {
                 for host in hosts {
-                    if !self.is_kept(host, Fault::Stop) {
-                        self.each(host, |node| node.signal(Signal::CONT));
+                    if !self.is_affected(host, Fault::Stop) {
+                        self.with_node(host, |node| node.signal(Signal::CONT));
                     }
                 }
             }
             Fault::ClockStep | Fault::ClockDrift => {
-                self.each(hosts[0], |node| node.set_clock(0));
+                self.with_node(hosts[0], |node| node.set_clock(0));
                 self.starting.insert(hosts[0]);
             }
             Fault::DiskSlow | Fault::DiskFailing => {
-                hosts.iter().for_each(|host| self.each(*host, |node| node.set_disk_stalled(false)));
+                hosts.iter().for_each(|host| self.with_node(*host, |node| node.set_disk_stalled(false)));
             }
             Fault::DiskFull => {
                 hosts.iter().filter_map(|host| self.cluster.disk(*host)).for_each(|disk| disk.empty());
             }
             Fault::PowerLoss => {
                 for host in &hosts {
-                    // Killed by another fault, too, it may hold its files for a moment longer.
+                    // The process must be gone before the remount.
                     self.kill(*host, Fault::PowerLoss);
-                    let is_full = self.is_kept(*host, Fault::DiskFull);
+                    let is_full = self.is_affected(*host, Fault::DiskFull);
                     if let Some(disk) = self.cluster.disk(*host) {
                         disk.remount(false);
-                        // It may have been emptied while it was dead, which did nothing.
+                        // Emptying the disk while it was down had no effect.
                         if !is_full {
                             disk.empty();
                         }

@@ -1,49 +1,48 @@
-//! The machine's clocks, with a wall clock that a test sets and lets drift.
+//! The system clock, with a wall clock that tests can step and drift.
 
 use std::sync::Mutex;
 use std::time::{Duration, SystemTime};
 
 use tidegate_platform::{BootTime, Clock, SystemClock};
 
-/// How far a wall clock is ahead, and how that goes on.
+/// A wall clock's offset and drift.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Course {
-    /// Since when it has held, by the time since boot.
+struct Skew {
+    /// The boot time at which the offset was `ahead_us`.
     from: Duration,
     ahead_us: i128,
-    /// Microseconds gained in a second.
+    /// Microseconds gained per second.
     drift_ppm: i32,
 }
 
-impl Course {
+impl Skew {
     fn ahead_us(self, now: Duration) -> i128 {
         let elapsed_us = now.saturating_sub(self.from).as_micros().cast_signed();
         self.ahead_us + elapsed_us * i128::from(self.drift_ppm) / 1_000_000
     }
 
-    /// From now on so fast, beginning where it is.
+    /// Changes the drift from `now` on, without a step.
     fn drifting(self, now: Duration, drift_ppm: i32) -> Self {
         Self { from: now, ahead_us: self.ahead_us(now), drift_ppm }
     }
 }
 
-/// See the module text. The time since boot stays the machine's.
+/// A clock whose wall time tests control. Boot time is unchanged.
 #[derive(Default)]
 pub struct CommandedClock {
-    course: Mutex<Course>,
+    skew: Mutex<Skew>,
 }
 
 impl CommandedClock {
-    /// Sets the wall clock so far ahead of the machine's and ends a drift.
+    /// Sets the wall clock's offset from the system clock, and stops any drift.
     pub fn set(&self, ahead_ms: i64) {
-        *self.course.lock().expect("no panic under this lock") =
-            Course { ahead_us: i128::from(ahead_ms) * 1_000, ..Course::default() };
+        *self.skew.lock().expect("no panic under this lock") = Skew { ahead_us: i128::from(ahead_ms) * 1_000, ..Skew::default() };
     }
 
-    /// Lets the wall clock run so fast from now on, without a jump.
+    /// Sets the drift rate without stepping the clock.
     pub fn drift(&self, drift_ppm: i32) {
-        let mut course = self.course.lock().expect("no panic under this lock");
-        *course = course.drifting(self.boot().0, drift_ppm);
+        let mut skew = self.skew.lock().expect("no panic under this lock");
+        *skew = skew.drifting(self.boot().0, drift_ppm);
     }
 }
 
@@ -53,10 +52,10 @@ impl Clock for CommandedClock {
     }
 
     fn wall_ms(&self) -> i64 {
-        let course = *self.course.lock().expect("no panic under this lock");
+        let skew = *self.skew.lock().expect("no panic under this lock");
         let machine_us = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_micros().cast_signed();
-        // Added before it is rounded: a slow clock never goes back.
-        let wall_ms = (machine_us + course.ahead_us(self.boot().0)).div_euclid(1_000);
+        // Add before rounding, so that a slow clock never goes backwards.
+        let wall_ms = (machine_us + skew.ahead_us(self.boot().0)).div_euclid(1_000);
         i64::try_from(wall_ms).unwrap_or(i64::MAX)
     }
 }
@@ -68,7 +67,7 @@ mod tests {
     #[test]
     fn a_drift_begins_where_the_clock_is_and_goes_both_ways() {
         let at = Duration::from_secs;
-        let set = Course { ahead_us: 5_000_000, ..Course::default() };
+        let set = Skew { ahead_us: 5_000_000, ..Skew::default() };
         assert_eq!([0, 100].map(|secs| set.ahead_us(at(secs))), [5_000_000; 2]);
         let fast = set.drifting(at(100), 500);
         assert_eq!([100, 101, 1_100].map(|secs| fast.ahead_us(at(secs))), [5_000_000, 5_000_500, 5_500_000]);

@@ -1,5 +1,4 @@
-//! The machine's files on a disk that a test commands: it stands still, as one whose controller does not answer, is slow, or
-//! fails.
+//! The real file system with fault injection: tests can make it hang, slow down or fail.
 
 use std::io;
 use std::path::Path;
@@ -8,15 +7,15 @@ use std::time::Duration;
 
 use tidegate_platform::{OpenMode, StdVfs, Vfs, VfsFile};
 
-/// What the disk does.
+/// The disk's behaviour.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Mode {
-    /// What it is asked to.
+    /// No fault.
     #[default]
-    Goes,
-    /// Nothing: every call that changes something hangs until it is another mode.
+    Normal,
+    /// Every mutating call blocks until the mode changes.
     Stalls,
-    /// Every sync takes at least so long more.
+    /// Every sync is delayed by this long.
     Slow(Duration),
     /// Every sync fails.
     Fails,
@@ -30,13 +29,13 @@ struct Gate {
 }
 
 impl Gate {
-    /// Waits until the disk does not stall.
+    /// Blocks while the disk is stalled.
     fn pass(&self) -> Mode {
         let mode = self.mode.lock().expect("no panic under this lock");
         *self.changed.wait_while(mode, |mode| *mode == Mode::Stalls).expect("no panic under this lock")
     }
 
-    /// The same for a sync: waits as long as it is to take, and fails if it is to.
+    /// Like `pass`, and also applies the delay or failure of a sync.
     fn pass_sync(&self) -> io::Result<()> {
         if let Mode::Slow(longer) = self.pass() {
             let mode = self.mode.lock().expect("no panic under this lock");
@@ -47,14 +46,14 @@ impl Gate {
     }
 }
 
-/// The machine's own file system with a gate before it.
+/// `StdVfs` with injectable faults.
 #[derive(Clone, Debug, Default)]
 pub struct CommandedVfs {
     gate: Arc<Gate>,
 }
 
 impl CommandedVfs {
-    /// Says what the disk does from now on, to all files.
+    /// Sets the mode for all files.
     pub fn set(&self, mode: Mode) {
         *self.gate.mode.lock().expect("no panic under this lock") = mode;
         self.gate.changed.notify_all();
@@ -179,7 +178,7 @@ mod tests {
         disk.set(Mode::Slow(Duration::from_secs(3_600)));
         std::thread::scope(|scope| {
             let syncing = scope.spawn(|| early.sync_data());
-            disk.set(Mode::Goes);
+            disk.set(Mode::Normal);
             syncing.join().unwrap().unwrap();
         });
     }

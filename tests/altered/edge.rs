@@ -1,4 +1,4 @@
-//! An edge with something altered: the flags of `tidegate edge` that do without TLS and tokens, and `--sabotage NAME`.
+//! An edge for tests. Accepts the flags of `tidegate edge` except those for TLS and tokens, plus `--sabotage NAME`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use tidegate_process::{LogFormat, logging};
 use tidegate_server::config::duration;
 use tokio::sync::oneshot;
 
-/// What `tidegate edge` does without being told.
+/// The defaults of `tidegate edge`.
 fn defaults() -> Config {
     Config {
         name: "edge".to_owned(),
@@ -36,12 +36,12 @@ fn defaults() -> Config {
     }
 }
 
-/// The configuration, and whether the edge is careless.
+/// Parses the arguments. Also returns whether the edge skips verification of deltas.
 fn read(mut words: impl Iterator<Item = String>) -> anyhow::Result<(Config, bool)> {
-    let (mut config, mut is_careless) = (defaults(), false);
+    let (mut config, mut skips_verification) = (defaults(), false);
     while let Some(word) = words.next() {
         match word.as_str() {
-            // It does anyway.
+            // This binary always stops when standard input closes.
             "--stop-with-stdin" => continue,
             "--insecure" => {
                 config.is_insecure = true;
@@ -52,8 +52,8 @@ fn read(mut words: impl Iterator<Item = String>) -> anyhow::Result<(Config, bool
         let value = words.next().with_context(|| format!("{word} needs a value"))?;
         let time = || duration(&value).map_err(|rule| anyhow::anyhow!("{word} {value}: {rule}"));
         match word.as_str() {
-            "--sabotage" if value == "delta-on-wrong-base" => is_careless = true,
-            "--sabotage" => bail!("there is no sabotage {value} of an edge"),
+            "--sabotage" if value == "delta-on-wrong-base" => skips_verification = true,
+            "--sabotage" => bail!("unknown edge sabotage {value}"),
             "--name" => config.name = value,
             "--upstream" => {
                 let upstreams = Options::new(&value.split(',').collect::<Vec<_>>())?;
@@ -67,18 +67,18 @@ fn read(mut words: impl Iterator<Item = String>) -> anyhow::Result<(Config, bool
             "--max-staleness" => config.max_staleness = time()?,
             "--probe" => config.probe_interval = time()?,
             "--drain" => config.drain = time()?,
-            _ => bail!("there is no argument {word}"),
+            _ => bail!("unknown argument {word}"),
         }
     }
-    Ok((config, is_careless))
+    Ok((config, skips_verification))
 }
 
 /// Runs the edge until `end`.
 pub async fn run(words: impl Iterator<Item = String>, platform: Platform, end: oneshot::Receiver<()>) -> anyhow::Result<()> {
-    let (config, is_careless) = read(words)?;
+    let (config, skips_verification) = read(words)?;
     logging::start("info", LogFormat::Text);
     let upstream = std::sync::Arc::new(TcpNetwork);
-    let mut edge = if is_careless {
+    let mut edge = if skips_verification {
         Edge::start_without_verification(config, platform, upstream).await?
     } else {
         Edge::start(config, platform, upstream).await?

@@ -1,8 +1,8 @@
-//! The product's node with something altered, for tests that the product itself cannot serve: broken on purpose, to prove that
-//! an oracle would notice; a wall clock and a disk that a test commands; the knowledge of an older or newer build.
+//! Nodes and edges with test-only modifications: deliberate bugs that oracles must detect, clock and disk fault injection, and
+//! the command versions of an older or newer build.
 //!
-//! `altered-node FILE ...` is a node, see `node`; `altered-node edge ...` an edge, see `edge`. Lines of standard input command
-//! clock and disk, see `orders`; its end stops the process.
+//! `altered-node FILE ...` runs a node (see `node`), and `altered-node edge ...` an edge (see `edge`). Lines on standard input
+//! control the clock and the disk (see `orders`). Closing it stops the process.
 
 mod clock;
 mod disk;
@@ -13,7 +13,7 @@ mod orders;
 fn main() -> anyhow::Result<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     let outcome = runtime.block_on(run());
-    // As the product: a thread that hangs at the disk does not keep the process.
+    // As in the real binary, do not wait for threads that are blocked on the disk.
     runtime.shutdown_background();
     outcome
 }

@@ -1,4 +1,4 @@
-//! A node with something altered: the configuration file and, after it, `--sabotage NAME` and `--supports VERSION`.
+//! A node for tests. Takes the configuration file, then `--sabotage NAME` and `--supports VERSION`.
 
 use anyhow::{Context as _, bail};
 use tidegate_consensus::freshness::Sabotage as Freshness;
@@ -12,12 +12,12 @@ use tidegate_server::{Config, Fragment, Node};
 use tidegate_store::Sabotage as Log;
 use tokio::sync::oneshot;
 
-/// As if deletion had come with version 2.
+/// Pretends that `Delete` was added in cluster version 2.
 fn version_needed(command: &Command) -> u32 {
     if matches!(command, Command::Delete(_)) { 2 } else { 1 }
 }
 
-fn break_it(altered: &mut TestOverrides, name: &str) -> anyhow::Result<()> {
+fn apply_sabotage(altered: &mut TestOverrides, name: &str) -> anyhow::Result<()> {
     match name {
         "clock-first" => altered.freshness = Some(Freshness::ClockReadFirst),
         "reused-start" => altered.freshness = Some(Freshness::ReusedStart),
@@ -29,7 +29,7 @@ fn break_it(altered: &mut TestOverrides, name: &str) -> anyhow::Result<()> {
         "apply-reads-clock" => altered.application = Some(Application::ApplyReadsClock),
         "request-id-ignored" => altered.application = Some(Application::RequestIdIgnored),
         "events-count-again" => altered.application = Some(Application::EventsCountAgain),
-        _ => bail!("there is no sabotage {name} of a node"),
+        _ => bail!("unknown node sabotage {name}"),
     }
     Ok(())
 }
@@ -39,9 +39,9 @@ fn overrides(mut words: impl Iterator<Item = String>) -> anyhow::Result<TestOver
     while let Some(word) = words.next() {
         let value = words.next().with_context(|| format!("{word} needs a value"))?;
         match word.as_str() {
-            "--sabotage" => break_it(&mut altered, &value)?,
+            "--sabotage" => apply_sabotage(&mut altered, &value)?,
             "--supports" => altered.command_versions = CommandVersions::of_another_build(value.parse()?, version_needed),
-            _ => bail!("there is no argument {word}"),
+            _ => bail!("unknown argument {word}"),
         }
     }
     Ok(altered)

@@ -1,4 +1,4 @@
-//! What a test commands, one line of standard input each.
+//! Fault injection commands, one per line of standard input.
 
 use std::io::BufRead as _;
 use std::sync::Arc;
@@ -12,9 +12,9 @@ use crate::disk::{CommandedVfs, Mode};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Order {
-    /// `clock MS`: the wall clock is so far ahead of the machine's, and does not drift.
+    /// `clock MS`: sets the wall clock's offset and stops any drift.
     Clock { ahead_ms: i64 },
-    /// `drift PPM`: from now on the wall clock runs so fast.
+    /// `drift PPM`: sets the wall clock's drift rate.
     Drift { ppm: i32 },
     /// `disk go`, `disk stall`, `disk slow MS`, `disk fail`.
     Disk(Mode),
@@ -25,7 +25,7 @@ fn read(line: &str) -> Option<Order> {
     Some(match words[..] {
         ["clock", ahead_ms] => Order::Clock { ahead_ms: ahead_ms.parse().ok()? },
         ["drift", ppm] => Order::Drift { ppm: ppm.parse().ok()? },
-        ["disk", "go"] => Order::Disk(Mode::Goes),
+        ["disk", "go"] => Order::Disk(Mode::Normal),
         ["disk", "stall"] => Order::Disk(Mode::Stalls),
         ["disk", "slow", longer_ms] => Order::Disk(Mode::Slow(Duration::from_millis(longer_ms.parse().ok()?))),
         ["disk", "fail"] => Order::Disk(Mode::Fails),
@@ -33,7 +33,7 @@ fn read(line: &str) -> Option<Order> {
     })
 }
 
-/// The machine with a clock and a disk that follow standard input, and the end of that.
+/// A platform whose clock and disk follow standard input, and a channel that fires when it closes.
 pub fn platform() -> (Platform, oneshot::Receiver<()>) {
     let (clock, disk) = (Arc::new(CommandedClock::default()), CommandedVfs::default());
     let (files, wall) = (Arc::new(disk.clone()), Arc::clone(&clock) as Arc<dyn Clock>);
@@ -44,7 +44,7 @@ pub fn platform() -> (Platform, oneshot::Receiver<()>) {
                 Some(Order::Clock { ahead_ms }) => clock.set(ahead_ms),
                 Some(Order::Drift { ppm }) => clock.drift(ppm),
                 Some(Order::Disk(mode)) => disk.set(mode),
-                None => eprintln!("there is no order {line:?}"),
+                None => eprintln!("unknown command {line:?}"),
             }
         }
         ended.send(()).ok();
@@ -59,7 +59,7 @@ mod tests {
     #[test]
     fn every_order_is_understood_and_nothing_else() {
         let orders = ["clock -5", "drift -200", "disk go", "disk stall", "disk slow 30", "disk fail"].map(read);
-        let modes = [Mode::Goes, Mode::Stalls, Mode::Slow(Duration::from_millis(30)), Mode::Fails];
+        let modes = [Mode::Normal, Mode::Stalls, Mode::Slow(Duration::from_millis(30)), Mode::Fails];
         assert_eq!(orders[..2], [Some(Order::Clock { ahead_ms: -5 }), Some(Order::Drift { ppm: -200 })]);
         assert_eq!(orders[2..], modes.map(|mode| Some(Order::Disk(mode))));
         assert_eq!(["", "clock", "drift fast", "disk slow", "disk melt"].map(read), [None; 5]);

@@ -1,5 +1,5 @@
-//! One node's wall clock is set an hour ahead or back, during load: it opens nothing early, says what is wrong, and stamps
-//! nothing.
+//! Steps one node's wall clock an hour forwards or backwards under load. No release starts early, the node raises an alarm, and
+//! it does not timestamp writes.
 
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,7 @@ use tidegate_harness::load::{Load, Routing, assert_no_write_lost, device_documen
 const HOUR_MS: i64 = 3_600_000;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A release that begins in half an hour, and one whose ramp does.
+/// One release whose trigger, and one whose ramp, starts in half an hour.
 fn manifest(begins: &str) -> String {
     format!(
         "{{kind: product, id: late, default_cohort: stable, allow_unregistered: true, version_scheme: semver}}
@@ -52,14 +52,14 @@ stages:
     )
 }
 
-/// RFC 3339 text of half an hour from now.
+/// The time half an hour from now, in RFC 3339.
 fn in_half_an_hour() -> String {
     let now = std::time::UNIX_EPOCH.elapsed().expect("after 1970").as_millis();
     let at = i64::try_from(now).expect("not that far in the future") + HOUR_MS / 2;
     tidegate_model::Timestamp::from_millis(at).to_string()
 }
 
-/// Asks all nodes for what has not begun, until the one with the wrong clock shows the alarm; returns the number of answers.
+/// Asserts that no node offers the future releases, until the victim raises its clock alarm. Returns the number of checks.
 async fn until_alarmed(cluster: &Cluster, victim: usize) -> usize {
     let mut devices: Vec<_> = (0..3).map(|node| cluster.device(node)).collect();
     let (begun, mut answers) = (Instant::now(), 0);
@@ -79,7 +79,7 @@ async fn until_alarmed(cluster: &Cluster, victim: usize) -> usize {
         }
         let page = devices[victim].get("/v1/status", TIMEOUT).await.expect("every node answers").body;
         let is_alarmed = page.to_string().contains("the wall clock is");
-        // Some probes and heartbeats later nothing has changed, either.
+        // Keep checking for a few more probes and heartbeats.
         if is_alarmed && begun.elapsed() > Duration::from_millis(800) {
             return answers;
         }
@@ -87,7 +87,7 @@ async fn until_alarmed(cluster: &Cluster, victim: usize) -> usize {
     }
 }
 
-async fn until_calm(cluster: &Cluster, victim: usize) {
+async fn until_alarm_clears(cluster: &Cluster, victim: usize) {
     let device = Mutex::new(cluster.device(victim));
     wait::until("the alarm is cleared and the node is fresh", TIMEOUT, || async {
         let page = device.lock().await.get("/v1/status", TIMEOUT).await.ok()?.body;
@@ -98,10 +98,10 @@ async fn until_calm(cluster: &Cluster, victim: usize) {
     .await;
 }
 
-/// A process that was stopped for seconds, or a machine that was suspended, has no wrong clock: nothing is refused for it, and no alarm
-/// is raised.
+/// A process that was suspended for several seconds does not mistake the gap for a wrong clock: it rejects no write and raises no
+/// alarm.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_gap_in_the_running_of_a_node_is_no_wrong_clock() {
+async fn a_suspended_node_raises_no_clock_alarm() {
     use rustix::process::Signal;
     let _permit = permit::exclusive().await;
     let cluster = Cluster::start(3).await;
@@ -120,12 +120,12 @@ async fn a_gap_in_the_running_of_a_node_is_no_wrong_clock() {
             elsewhere.apply(&documents, &elsewhere.request_id(), Run::Commit).await.expect("two of three nodes are a majority");
         }
         cluster.nodes[victim].signal(Signal::CONT);
-        let (here, went_on) = (fleet::client(&cluster, &[victim], TIMEOUT), Instant::now());
-        while went_on.elapsed() < Duration::from_secs(2) {
+        let (here, resumed) = (fleet::client(&cluster, &[victim], TIMEOUT), Instant::now());
+        while resumed.elapsed() < Duration::from_secs(2) {
             number += 1;
             let documents = device_document(&format!("{role}-{number}"));
             here.apply(&documents, &here.request_id(), Run::Commit).await.unwrap_or_else(|error| {
-                panic!("{role}, {:?} after it went on: {error}", went_on.elapsed());
+                panic!("{role}, {:?} after it resumed: {error}", resumed.elapsed());
             });
         }
     }
@@ -135,8 +135,8 @@ async fn a_gap_in_the_running_of_a_node_is_no_wrong_clock() {
     }
 }
 
-/// P-43: whatever its clock says, no node opens a trigger or a ramp early; a leader with a wrong clock hands over, and writes
-/// go on without anybody's help.
+/// P-43: no node starts a trigger or a ramp early, whatever its clock says. A leader with a wrong clock transfers leadership, and
+/// writes continue without an operator.
 #[tokio::test(flavor = "multi_thread")]
 async fn p_43_a_wrong_clock_opens_nothing_early_and_stops_no_writes() {
     let _permit = permit::exclusive().await;
@@ -159,16 +159,16 @@ async fn p_43_a_wrong_clock_opens_nothing_early_and_stops_no_writes() {
             load.written(set, 10).await;
             let has_handed_over = || async { (cluster.leader().await != victim).then_some(()) };
             wait::until("the node with the wrong clock does not lead", TIMEOUT, has_handed_over).await;
-            report::line(format!("{role} set by {ahead_ms} ms: {answers} answers, nothing early, writes go on"));
+            report::line(format!("{role} set by {ahead_ms} ms: {answers} answers, nothing early, writes continue"));
             cluster.nodes[victim].set_clock(0);
-            until_calm(&cluster, victim).await;
+            until_alarm_clears(&cluster, victim).await;
             steps.push((victim, set, Instant::now()));
         }
     }
     let outcome = load.stop().await;
     for one in &outcome.seen {
         let is_victim = steps.iter().any(|(node, from, to)| *node == one.node && one.sent + one.took >= *from && one.sent <= *to);
-        let is_stale = one.result.as_deref().is_ok_and(|heard| heard.starts_with("SNAPSHOT_STALE"));
+        let is_stale = one.result.as_deref().is_ok_and(|reason| reason.starts_with("SNAPSHOT_STALE"));
         assert!(
             one.result.as_deref() == Ok("OFFER_LATEST r1") || (is_victim && is_stale),
             "node index {} at {:?}: {:?}; wrong clocks: {steps:?}",

@@ -1,9 +1,9 @@
-//! Pages with commands: what a `console` block says to type, and whether what was printed is what the page says.
+//! Runs the `console` blocks of documentation pages and compares the output with the page.
 //!
-//! `$ ` begins a command; one with `<<'END'` goes on until a line `END`; what follows is its output, standard error included. In
-//! output `[..]` stands for any text within a line, `...` on a line of its own for any lines; runs of blanks are as one. A
-//! command whose output begins with `error:` must fail, any other must not. What the cluster does takes a moment: a
-//! command that may be asked again is, until it prints what is promised, or the time is up.
+//! `$ ` starts a command. One with `<<'END'` continues until a line `END`. The following lines are its expected output, including
+//! standard error. In the output, `[..]` matches any text within a line, a line `...` matches any lines, and whitespace is
+//! collapsed. A command must fail if its expected output has a line that starts with `error:`, and must succeed otherwise.
+//! Because the cluster works asynchronously, repeatable commands are retried until they match or time out.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -11,12 +11,12 @@ use std::time::{Duration, Instant};
 use tidegate_harness::binary;
 use tokio::process::Command;
 
-/// How long the cluster may take for what a page promises.
+/// Timeout for a command to produce the expected output.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// `start-node` and the other stand-ins for a service manager.
 const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/cluster/bin");
 
-/// One command and what it is to print.
+/// A command and its expected output.
 #[derive(Debug, Default)]
 pub struct Step {
     pub line: usize,
@@ -45,26 +45,30 @@ pub fn steps(text: &str) -> Vec<Step> {
     steps
 }
 
-/// What `export NAME=VALUE ...` sets for the commands after it.
+/// The variables that `export NAME=VALUE ...` sets for later commands.
 pub fn exported(command: &str) -> Option<Vec<(&str, String)>> {
     let pairs = command.strip_prefix("export ")?.split(' ');
     Some(pairs.filter_map(|pair| pair.split_once('=')).map(|(name, value)| (name, value.to_owned())).collect())
 }
 
-/// True if the printed lines are what the guide says.
-fn fits(said: &[String], printed: &[String]) -> bool {
-    match said.split_first() {
+/// Whether the printed lines match the expected ones.
+fn matches_output(pattern: &[String], printed: &[String]) -> bool {
+    match pattern.split_first() {
         None => printed.is_empty(),
-        Some((dots, rest)) if dots.trim() == "..." => (0..=printed.len()).any(|skipped| fits(rest, &printed[skipped..])),
-        Some((line, rest)) => printed.split_first().is_some_and(|(first, others)| fits_line(line, first) && fits(rest, others)),
+        Some((dots, rest)) if dots.trim() == "..." => {
+            (0..=printed.len()).any(|skipped| matches_output(rest, &printed[skipped..]))
+        }
+        Some((line, rest)) => {
+            printed.split_first().is_some_and(|(first, others)| matches_line(line, first) && matches_output(rest, others))
+        }
     }
 }
 
-fn fits_line(said: &str, printed: &str) -> bool {
+fn matches_line(pattern: &str, printed: &str) -> bool {
     let squeeze = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let (said, printed) = (squeeze(said), squeeze(printed));
-    let parts: Vec<&str> = said.split("[..]").collect();
-    let [first, middle @ .., last] = parts.as_slice() else { return said == printed };
+    let (pattern, printed) = (squeeze(pattern), squeeze(printed));
+    let parts: Vec<&str> = pattern.split("[..]").collect();
+    let [first, middle @ .., last] = parts.as_slice() else { return pattern == printed };
     let Some(mut rest) = printed.strip_prefix(first) else { return false };
     for part in middle {
         let Some(at) = rest.find(part) else { return false };
@@ -73,25 +77,25 @@ fn fits_line(said: &str, printed: &str) -> bool {
     rest.ends_with(last)
 }
 
-/// Runs a step in `folder`, with `variables` set and the product in the path, until it prints what the page says.
+/// Runs a step in `folder`, with `variables` set and `tidegate` in `PATH`, until its output matches.
 ///
 /// # Panics
-/// When it does not, or not in time; `page` is named.
+/// The output does not match, and the command is not repeatable or has timed out.
 pub async fn run(page: &str, step: &Step, folder: &Path, variables: &[(&str, String)], may_repeat: fn(&str) -> bool) {
     let deadline = Instant::now() + TIMEOUT;
-    let is_to_fail = step.output.iter().any(|line| line.starts_with("error:"));
+    let must_fail = step.output.iter().any(|line| line.starts_with("error:"));
     let mut rounds = tokio::time::interval(Duration::from_millis(150));
     rounds.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         rounds.tick().await;
         let (has_succeeded, printed) = run_once(&step.command, folder, variables).await;
-        if has_succeeded != is_to_fail && fits(&step.output, &printed) {
+        if has_succeeded != must_fail && matches_output(&step.output, &printed) {
             return;
         }
         let is_over = !may_repeat(&step.command) || Instant::now() > deadline;
         assert!(
             !is_over,
-            "{page}:{}\n$ {}\n--- the page says\n{}\n--- it printed\n{}",
+            "{page}:{}\n$ {}\n--- expected\n{}\n--- actual\n{}",
             step.line,
             step.command,
             step.output.join("\n"),
@@ -118,7 +122,7 @@ async fn run_once(command: &str, folder: &Path, variables: &[(&str, String)]) ->
 #[test]
 fn placeholders_stand_for_what_differs() {
     let lines = |text: &str| text.lines().map(str::to_owned).collect::<Vec<_>>();
-    for (said, printed, expected) in [
+    for (pattern, printed, expected) in [
         ("a b", " a   b", true),
         ("a b", "a c", false),
         ("at [..] by ops", "at noon by ops", true),
@@ -128,12 +132,12 @@ fn placeholders_stand_for_what_differs() {
         ("a\n...\nd", "a\nb", false),
         ("", "something", false),
     ] {
-        assert_eq!(fits(&lines(said), &lines(printed)), expected, "{said:?} {printed:?}");
+        assert_eq!(matches_output(&lines(pattern), &lines(printed)), expected, "{pattern:?} {printed:?}");
     }
 }
 
 #[test]
-fn commands_and_their_output_are_told_apart() {
+fn steps_separate_commands_from_output() {
     let steps = steps("text\n```console\n$ cat > a <<'END'\n$ not a command\nEND\n$ run a\nout\n```\n```text\n$ not one\n```\n");
     let shown: Vec<_> = steps.iter().map(|step| (step.line, step.command.as_str(), step.output.len())).collect();
     assert_eq!(shown, [(3, "cat > a <<'END'\n$ not a command\nEND", 0), (6, "run a", 1)]);

@@ -1,4 +1,4 @@
-//! Damage on disk, met by a node that starts: it names the file and the place, says where to read on, and does not run.
+//! A node refuses to start on corrupt data, and reports the file, the offset and the error code to look up.
 
 use std::path::{Path, PathBuf};
 
@@ -15,7 +15,7 @@ fn flip(path: &Path, offset: usize) {
     std::fs::write(path, bytes).expect("the test's folder can be written");
 }
 
-/// Starts the node of that configuration, which must end by itself; returns what it said.
+/// Starts a node that must exit with 1. Returns its standard error.
 async fn refused(config: &Path) -> String {
     let starting = Command::new(binary::path()).args(["serve", "--config"]).arg(config).kill_on_drop(true).output();
     let output = tokio::time::timeout(std::time::Duration::from_secs(30), starting).await.expect("it ends by itself");
@@ -24,7 +24,7 @@ async fn refused(config: &Path) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// The files in a folder with that ending, sorted by name.
+/// The files in `folder` with this extension, sorted by name.
 fn files(folder: &Path, ending: &str) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(folder).expect("the folder is there");
     let mut paths: Vec<PathBuf> = entries.map(|entry| entry.expect("the folder can be read").path()).collect();
@@ -54,20 +54,20 @@ async fn a_flipped_bit_is_named_at_start_and_nothing_runs() {
         [(segment.clone(), 10), (segment, 300), (snapshot.clone(), 40), (snapshot, middle), (data.join("identity"), 30)]
     {
         flip(&path, offset);
-        let said = refused(&config).await;
+        let stderr = refused(&config).await;
         for part in [path.to_str().expect("temporary folders have plain names"), "at offset ", "tidegate explain STORE_DAMAGED"] {
-            assert!(said.contains(part), "{} at {offset}: no {part:?} in {said}", path.display());
+            assert!(stderr.contains(part), "{} at {offset}: no {part:?} in {stderr}", path.display());
         }
         flip(&path, offset);
     }
-    // Whole again, it comes back.
+    // With the damage undone, the node starts.
     cluster.start_node(0);
     cluster.wait_ready().await;
 
-    // A folder of the old epoch is not taken for one of the new.
+    // A data directory of the old epoch is rejected in the new one.
     cluster.nodes[0].stop();
     let text = std::fs::read_to_string(&config).expect("the configuration is there");
     std::fs::write(&config, format!("{text}\ncluster.epoch = 2\n")).expect("the test's folder can be written");
-    let said = refused(&config).await;
-    assert!(said.contains("WRONG_EPOCH") && said.contains("is of epoch 1, this node is configured for epoch 2"), "{said}");
+    let stderr = refused(&config).await;
+    assert!(stderr.contains("WRONG_EPOCH") && stderr.contains("is of epoch 1, this node is configured for epoch 2"), "{stderr}");
 }

@@ -1,4 +1,4 @@
-//! What a newcomer does first: `tidegate dev`, and the commands that it suggests.
+//! First use: `tidegate dev` and the commands that it suggests.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -55,7 +55,7 @@ fn next_port_offset() -> u16 {
     3_000 + number / 20 * 500 + number % 20 * 5
 }
 
-/// Nothing if the cluster has ended before it was ready.
+/// `None` if the process exits before the cluster is ready.
 async fn try_start(folder: &Path, port_offset: u16, flags: &[&str]) -> Option<(Child, Vec<String>)> {
     let mut child = Command::new(binary::path())
         .args(["dev", "--port-offset", &port_offset.to_string()])
@@ -71,7 +71,7 @@ async fn try_start(folder: &Path, port_offset: u16, flags: &[&str]) -> Option<(C
         let is_last = line.starts_with("Ctrl-C");
         printed.push(line);
         if is_last {
-            // Whatever comes later is read and dropped, so that the cluster never blocks on its output.
+            // Drain the remaining output, so that the process never blocks on the pipe.
             tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
             return Some((child, printed));
         }
@@ -112,7 +112,7 @@ async fn dev_comes_up_and_its_suggestions_work_as_printed() {
     dev.stop().await;
 }
 
-/// Whoever starts a second one without a thought is told, and the first one does not notice.
+/// A second `tidegate dev` on the same ports fails with a hint and does not affect the first.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_cluster_at_the_same_ports_ends_and_writes_nothing_into_the_first() {
     let folder = tempfile::TempDir::new().expect("there is a temporary folder");
@@ -128,9 +128,9 @@ async fn a_second_cluster_at_the_same_ports_ends_and_writes_nothing_into_the_fir
         .stdin(Stdio::null())
         .output();
     let second = tokio::time::timeout(Duration::from_secs(30), second).await.expect("it ends").expect("the binary starts");
-    let said = String::from_utf8_lossy(&second.stderr);
-    assert_eq!(second.status.code(), Some(1), "{said}");
-    assert!(said.contains("PORT_IN_USE") && said.contains("--port-offset"), "{said}");
+    let stderr = String::from_utf8_lossy(&second.stderr);
+    assert_eq!(second.status.code(), Some(1), "{stderr}");
+    assert!(stderr.contains("PORT_IN_USE") && stderr.contains("--port-offset"), "{stderr}");
     assert!(!folder.path().join("second").exists(), "nothing was begun");
     assert_eq!(status().await.expect("the binary starts"), before);
     dev.stop().await;

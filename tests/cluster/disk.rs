@@ -13,21 +13,21 @@ use tidegate_harness::folder::bytes_of;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How many entries lie behind the cluster; `TIDEGATE_TEST_ENTRIES=990000` for the real thing, just below the number of requests
-/// that a cluster answers in one day.
+/// Number of log entries to write. `TIDEGATE_TEST_ENTRIES=990000` runs the full-size test, just below a cluster's daily request
+/// limit.
 fn entries() -> u64 {
     std::env::var("TIDEGATE_TEST_ENTRIES").ok().and_then(|text| text.parse().ok()).unwrap_or(6_000)
 }
 
-/// Bytes of one answer in a snapshot, and of the part of the log that is kept for it.
+/// Upper bound on the bytes per stored response, in a snapshot and in the retained log.
 const ANSWER_BYTES_MAX: u64 = 256;
-/// Bytes of one record of the audit in a journal, with the space that its tree leaves between records.
+/// Upper bound on the bytes per audit record in the journal, including tree overhead.
 const RECORD_BYTES_MAX: u64 = 2_048;
-/// Writes under way at once.
+/// Concurrent writes.
 const WRITERS: u64 = 96;
 const WRITERS_STEP: usize = 96;
 
-/// Rewrites a few devices over and over, many writes at a time, each an entry of its own, through all nodes.
+/// Rewrites a few devices concurrently through all nodes, one log entry per write.
 async fn churn(cluster: &Cluster, numbers: std::ops::Range<u64>) {
     let clients = [0, 1, 2].map(|first| fleet::client(cluster, &[first, (first + 1) % 3, (first + 2) % 3], TIMEOUT));
     let mut writers = JoinSet::new();
@@ -47,18 +47,18 @@ async fn churn(cluster: &Cluster, numbers: std::ops::Range<u64>) {
     writers.join_all().await;
 }
 
-/// Bytes of log and snapshots, and of the journal, of the node that has most of each.
+/// The largest size on any node of log plus snapshots, and of the journal, in bytes.
 fn sizes(cluster: &Cluster) -> (u64, u64) {
     let journals = cluster.nodes.iter().map(|node| bytes_of(&node.data().join("journal")));
     let logs = cluster.nodes.iter().map(|node| bytes_of(&node.data().join("group-0")));
     (logs.max().unwrap_or_default(), journals.max().unwrap_or_default())
 }
 
-/// Log and snapshots are bounded by what is kept, not by what was written; a restart reads only that. What is kept besides the
-/// catalog are the answers to requests, for a day of log time and a million at most: here they are all of one day. The journal
-/// is bounded by the records that the audit keeps, here a fifth of what is written.
+/// Disk usage and restart time depend on the retained state, not on the number of writes. Besides the catalog, that state has the
+/// responses kept for deduplication: one day of log time and at most a million, so all of them here. The journal is bounded by
+/// audit retention, here a fifth of the writes.
 #[tokio::test(flavor = "multi_thread")]
-async fn many_entries_behind_a_cluster_cost_neither_disk_nor_restart() {
+async fn disk_usage_stays_bounded_with_a_long_history() {
     let log_max = (16 << 20) + 2 * entries() * ANSWER_BYTES_MAX;
     let records = (entries() / 5).max(1_000);
     let journal_max = (32 << 20) + 2 * records * RECORD_BYTES_MAX;

@@ -1,4 +1,4 @@
-//! What a node leaves behind when it is told to stop: no write without a word about it, and no edge that goes stale.
+//! Graceful shutdown: every in-flight write gets a response, and no edge goes stale.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,13 +16,13 @@ use tokio::task::JoinSet;
 use tonic::transport::{Channel, Endpoint};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Longest wait for an answer to a write: the hand-over (2 s), what is left for the answer (1 s), and the machine's own
-/// slowness. A write that is forgotten hears nothing for the 10 s of `limits.write_timeout`.
+/// Maximum write latency: 2 s for the leadership transfer, 1 s for the response, and slack for a slow machine. A dropped write
+/// would wait for the 10 s of `limits.write_timeout`.
 const ANSWER_MAX: Duration = Duration::from_secs(6);
-/// Writers per node, each with a connection of its own and one write under way at any moment.
+/// Writers per node, each with its own connection and one write in flight.
 const WRITERS: usize = 8;
 
-/// One write, as its author saw it.
+/// One write as its client saw it.
 #[derive(Debug)]
 struct Written {
     sent: Instant,
@@ -47,7 +47,7 @@ async fn write(client: &mut ApplyServiceClient<Channel>, name: String, seen: &Se
     is_written
 }
 
-/// Writes one after the other until told to stop, or until nobody listens any more.
+/// Writes in a loop until stopped, or until the node refuses connections.
 async fn keep_writing(address: String, name: String, stop: watch::Receiver<bool>, seen: Seen) {
     let mut client = connect(&address).await.expect("the node runs");
     for number in 0.. {
@@ -63,16 +63,16 @@ async fn keep_writing(address: String, name: String, stop: watch::Receiver<bool>
     }
 }
 
-/// The slowest answer, which must have come in time.
-async fn judge(seen: &Seen, told: Instant) -> Duration {
+/// Asserts that the slowest response came in time, and returns its latency.
+async fn assert_answered_in_time(seen: &Seen, signalled: Instant) -> Duration {
     let seen = seen.lock().await;
     let slowest = seen.iter().max_by_key(|one| one.took).expect("something was written");
-    let before = told.saturating_duration_since(slowest.sent);
+    let before = signalled.saturating_duration_since(slowest.sent);
     assert!(slowest.took < ANSWER_MAX + before, "of {} writes this one waited longest: {slowest:?}", seen.len());
     slowest.took
 }
 
-/// Whoever is asked, the leader that stops or a node that still passes writes on to it.
+/// Covers writes to the draining leader and writes that followers forward to it.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_write_under_way_while_the_leader_drains_is_answered() {
     let _permit = permit::exclusive().await;
@@ -95,21 +95,22 @@ async fn every_write_under_way_while_the_leader_drains_is_answered() {
         .await;
     };
     written(Instant::now()).await;
-    let told = Instant::now();
+    let signalled = Instant::now();
     cluster.nodes[leader].signal(Signal::TERM);
     assert_eq!(cluster.nodes[leader].ended(TIMEOUT).await, Some(0));
-    let took = told.elapsed();
+    let took = signalled.elapsed();
     written(Instant::now()).await;
     stop.send_replace(true);
     writers.join_all().await;
-    let slowest = judge(&seen, told).await;
+    let slowest = assert_answered_in_time(&seen, signalled).await;
     let count = seen.lock().await.len();
     report::line(format!("drained in {} ms; slowest of {count} writes {} ms", took.as_millis(), slowest.as_millis()));
 }
 
-/// Both others are stopped: nobody takes over, and what was proposed can never be committed here. Those who wait are told.
+/// Both followers are suspended, so no node can take over and the proposals cannot commit. The waiting clients still get a
+/// response.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_without_a_successor_does_not_let_anybody_wait_while_it_drains() {
+async fn a_draining_leader_without_a_quorum_answers_pending_writes() {
     let _permit = permit::exclusive().await;
     let mut cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
@@ -133,15 +134,15 @@ async fn a_leader_without_a_successor_does_not_let_anybody_wait_while_it_drains(
         (proposals(&cluster, leader).await >= before + WRITERS as u64).then_some(())
     })
     .await;
-    let told = Instant::now();
+    let signalled = Instant::now();
     cluster.nodes[leader].signal(Signal::TERM);
     let written = writers.join_all().await;
-    assert!(written.iter().all(|is_written| !is_written), "one of three acknowledged a write");
-    let slowest = judge(&seen, told).await;
+    assert!(written.iter().all(|is_written| !is_written), "a write was acknowledged without a quorum");
+    let slowest = assert_answered_in_time(&seen, signalled).await;
     assert_eq!(cluster.nodes[leader].ended(TIMEOUT).await, Some(0));
-    report::line(format!("drained in {} ms; slowest answer {} ms", told.elapsed().as_millis(), slowest.as_millis()));
-    let said = |one: &Written| one.answer.as_ref().is_err_and(|status| status.message().contains("the outcome is unknown"));
-    assert!(seen.lock().await.iter().any(said), "what was proposed may yet be committed by the others: {seen:?}");
+    report::line(format!("drained in {} ms; slowest answer {} ms", signalled.elapsed().as_millis(), slowest.as_millis()));
+    let is_unknown = |one: &Written| one.answer.as_ref().is_err_and(|status| status.message().contains("the outcome is unknown"));
+    assert!(seen.lock().await.iter().any(is_unknown), "proposed writes must be reported as having an unknown outcome: {seen:?}");
     for other in others {
         cluster.nodes[other].signal(Signal::CONT);
     }
@@ -149,13 +150,13 @@ async fn a_leader_without_a_successor_does_not_let_anybody_wait_while_it_drains(
 
 /// Entries that a node has proposed as the leader.
 async fn proposals(cluster: &Cluster, node: usize) -> u64 {
-    let page = cluster.device(node).get("/metrics", TIMEOUT).await.expect("a running node tells its metrics").body;
+    let page = cluster.device(node).get("/metrics", TIMEOUT).await.expect("a running node serves metrics").body;
     let page = page.as_str().expect("metrics are text");
     let line = page.lines().find_map(|line| line.strip_prefix("tidegate_proposals "));
     line.and_then(|count| count.trim().parse().ok()).unwrap_or_else(|| panic!("no count of proposals in\n{page}"))
 }
 
-/// The node that an edge follows, by what it said last.
+/// The number of "following" lines in the edge's log, and the node that it follows now.
 fn followed(cluster: &Cluster, edge: &Edge) -> Option<(usize, usize)> {
     let log = edge.logged();
     let lines: Vec<&str> = log.lines().filter(|line| line.contains(" following ")).collect();
@@ -164,20 +165,20 @@ fn followed(cluster: &Cluster, edge: &Edge) -> Option<(usize, usize)> {
     (!last.contains("not following")).then_some((lines.len(), node))
 }
 
-/// Asks at a steady rate until told to stop; returns what was heard.
-async fn ask(mut device: Device, stop: watch::Receiver<bool>) -> Vec<String> {
-    let mut heard = Vec::new();
+/// Sends checks at a steady rate until stopped. Returns their reasons.
+async fn poll(mut device: Device, stop: watch::Receiver<bool>) -> Vec<String> {
+    let mut reasons = Vec::new();
     let mut ticks = tokio::time::interval(Duration::from_millis(20));
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     while !*stop.borrow() {
         ticks.tick().await;
         let answer = device.check(&fleet::request("dev-1"), TIMEOUT).await.expect("an edge never stops answering");
-        heard.push(answer.body["reason"].as_str().unwrap_or("no reason").to_owned());
+        reasons.push(answer.body["reason"].as_str().unwrap_or("no reason").to_owned());
     }
-    heard
+    reasons
 }
 
-/// P-41 at an edge whose upstream is drained: it goes elsewhere before anything is stale, and holds nobody up.
+/// P-41 at an edge whose upstream drains: the edge switches upstreams before it goes stale, and does not delay the drain.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_edge_leaves_an_upstream_that_drains_and_is_never_stale() {
     let mut cluster = Cluster::start(3).await;
@@ -185,25 +186,25 @@ async fn an_edge_leaves_an_upstream_that_drains_and_is_never_stale() {
     let edge = Edge::start(cluster.folder.path(), "edge-1", &cluster.endpoints(), &[]);
     edge.wait_for_reason(&fleet::request("dev-1"), "OFFER_LATEST", TIMEOUT).await;
     let (stop, stopped) = watch::channel(false);
-    let asker = tokio::spawn(ask(Device::new(&edge.device), stopped));
+    let poller = tokio::spawn(poll(Device::new(&edge.device), stopped));
     for _ in 0..2 {
         let (lines, node) = wait::until("it follows a node", TIMEOUT, || async { followed(&cluster, &edge) }).await;
-        let told = Instant::now();
+        let signalled = Instant::now();
         cluster.nodes[node].signal(Signal::TERM);
         let now = wait::until("it follows another node", TIMEOUT, || async {
             followed(&cluster, &edge).filter(|(after, now)| *after > lines && *now != node)
         });
         now.await;
-        let elsewhere = told.elapsed();
+        let elsewhere = signalled.elapsed();
         assert_eq!(cluster.nodes[node].ended(TIMEOUT).await, Some(0));
-        let drained = told.elapsed();
-        assert!(drained < Duration::from_secs(8), "the drain took {drained:?}, as long as it may");
-        report::line(format!("elsewhere after {} ms, drained in {} ms", elsewhere.as_millis(), drained.as_millis()));
+        let drained = signalled.elapsed();
+        assert!(drained < Duration::from_secs(8), "the drain took {drained:?}, close to its timeout");
+        report::line(format!("switched upstream after {} ms, drained in {} ms", elsewhere.as_millis(), drained.as_millis()));
         cluster.start_node(node);
         cluster.wait_node_ready(&cluster.nodes[node]).await;
     }
     stop.send_replace(true);
-    let heard = asker.await.expect("the asker ends");
-    let stale = heard.iter().filter(|reason| *reason != "OFFER_LATEST").count();
-    assert_eq!(stale, 0, "of {} answers", heard.len());
+    let reasons = poller.await.expect("the poller finishes");
+    let stale = reasons.iter().filter(|reason| *reason != "OFFER_LATEST").count();
+    assert_eq!(stale, 0, "of {} answers", reasons.len());
 }

@@ -1,5 +1,5 @@
-//! Edges as real processes: what is offered and stopped reaches them, also through another edge, and none offers anything
-//! that it cannot prove.
+//! Edge processes: offers and pauses propagate to them, also through another edge, and they offer nothing without a freshness
+//! proof.
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,7 @@ const BOUND: Duration = Duration::from_secs(5);
 
 async fn metadata(edge: &Edge) -> serde_json::Value {
     let device = Mutex::new(Device::new(&edge.device));
-    let what = format!("{} tells about its snapshot", edge.name);
+    let what = format!("{} serves its snapshot metadata", edge.name);
     wait::until(&what, TIMEOUT, || async {
         let answer = device.lock().await.get("/v1/snapshot", Duration::from_secs(1)).await.ok()?;
         (answer.status == 200).then_some(answer.body)
@@ -25,7 +25,7 @@ async fn metadata(edge: &Edge) -> serde_json::Value {
     .await
 }
 
-/// P-42 on the wire: an offer and a pause reach an edge and an edge of an edge, and what they have is what a node has.
+/// P-42 end to end: an offer and a pause reach an edge and a chained edge, and both have the same catalog as a node.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_offer_and_a_pause_reach_an_edge_and_an_edge_of_it() {
     let cluster = Cluster::start(3).await;
@@ -59,11 +59,10 @@ async fn an_offer_and_a_pause_reach_an_edge_and_an_edge_of_it() {
         let copy = metadata(edge).await;
         assert_eq!((&copy["config_version"], &copy["digest"]), (&node["config_version"], &node["digest"]), "{copy}");
     }
-    assert_eq!(one.stop(), Some(0), "an edge stops in order");
+    assert_eq!(one.stop(), Some(0), "an edge shuts down gracefully");
 }
 
-/// P-41 at an edge: without the cluster it goes stale within its bound, with or without a restart in between, and comes back
-/// by itself.
+/// P-41 at an edge: without the cluster it goes stale within its bound, stays stale across a restart, and recovers automatically.
 #[tokio::test(flavor = "multi_thread")]
 async fn p_41_an_edge_without_its_cluster_stops_offering_and_recovers_by_itself() {
     let mut cluster = Cluster::start(3).await;
@@ -88,7 +87,7 @@ async fn p_41_an_edge_without_its_cluster_stops_offering_and_recovers_by_itself(
     }
     assert_eq!(edge.readiness().await, 503);
 
-    // A restart finds the copy on the disk, and believes it for its content alone.
+    // After a restart the edge loads its disk copy, but does not treat it as fresh.
     edge.kill();
     edge.run();
     assert_eq!(edge.readiness().await, 503);
@@ -108,51 +107,51 @@ async fn p_41_an_edge_without_its_cluster_stops_offering_and_recovers_by_itself(
     assert!(log.contains("disk copy read"), "{log}");
 }
 
-/// An upstream of another cluster among the right ones: what the edge has stays, and what it hears is never the stranger's.
+/// An edge rejects an upstream from another cluster and keeps its own catalog.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_of_another_cluster_is_not_believed_and_changes_nothing() {
+async fn an_upstream_of_another_cluster_is_rejected() {
     let cluster = Cluster::start(1).await;
     fleet::load(&cluster).await;
-    let stranger = Cluster::start_with(1, "cluster.name = \"another\"").await;
-    fleet::load(&stranger).await;
-    stranger.run(&["rollout", "pause", fleet::NEW]).await;
+    let foreign = Cluster::start_with(1, "cluster.name = \"another\"").await;
+    fleet::load(&foreign).await;
+    foreign.run(&["rollout", "pause", fleet::NEW]).await;
     let mut edge = Edge::start(cluster.folder.path(), "edge-1", &cluster.endpoints(), &[]);
     let request = fleet::request("dev-1");
     edge.wait_for_reason(&request, "OFFER_LATEST", TIMEOUT).await;
     let known = metadata(&edge).await;
     assert_eq!(edge.stop(), Some(0));
 
-    edge.set_upstream(&stranger.endpoints());
+    edge.set_upstream(&foreign.endpoints());
     edge.run();
     let metrics = Mutex::new(Device::new(&edge.device));
-    wait::until("the stranger is counted", TIMEOUT, || async {
+    wait::until("the rejection is counted", TIMEOUT, || async {
         let page = metrics.lock().await.get("/metrics", Duration::from_secs(1)).await.ok()?.body;
         let count = page.as_str()?.lines().find_map(|line| line.strip_prefix("tidegate_edge_refused_total "))?;
         (count.trim().parse::<u64>().ok()? > 0).then_some(())
     })
     .await;
-    let said = "rejected the upstream's catalog";
-    let logged = || async { edge.logged().lines().find(|line| line.contains(said)).map(str::to_owned) };
+    let message = "rejected the upstream's catalog";
+    let logged = || async { edge.logged().lines().find(|line| line.contains(message)).map(str::to_owned) };
     let line = wait::until("the rejection is logged", TIMEOUT, logged).await;
-    assert!(line.contains(&stranger.nodes[0].addresses.admin) && line.contains("was offered that of cluster"), "{line}");
+    assert!(line.contains(&foreign.nodes[0].addresses.admin) && line.contains("was offered that of cluster"), "{line}");
     edge.wait_for_reason(&request, "SNAPSHOT_STALE", TIMEOUT).await;
     assert_eq!(edge.readiness().await, 503);
     let kept = metadata(&edge).await;
     assert_eq!((&kept["config_version"], &kept["digest"]), (&known["config_version"], &known["digest"]), "{kept}");
     assert_eq!(edge.stop(), Some(0));
 
-    // With the right one beside it, whichever is tried first.
-    edge.set_upstream(&format!("{},{}", stranger.endpoints(), cluster.endpoints()));
+    // With both upstreams configured, it follows the right one.
+    edge.set_upstream(&format!("{},{}", foreign.endpoints(), cluster.endpoints()));
     edge.run();
     edge.wait_for_reason(&request, "OFFER_LATEST", TIMEOUT).await;
     cluster.run(&["rollout", "pause", fleet::NEW]).await;
     edge.wait_for_reason(&request, "PAUSED", TIMEOUT).await;
 }
 
-/// A cluster that was made anew under the same name has less than the edge: the edge says which it holds and what to do, once, and counts
+/// A cluster that was recreated under the same name is behind the edge. The edge logs the cause and the fix once, and counts
 /// every attempt.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_made_anew_under_the_same_name_is_named_once_and_counted() {
+async fn a_recreated_cluster_is_rejected_logged_once_and_counted() {
     let cluster = Cluster::start(1).await;
     fleet::load(&cluster).await;
     for number in 0..5 {
@@ -164,9 +163,9 @@ async fn a_cluster_made_anew_under_the_same_name_is_named_once_and_counted() {
     let known = metadata(&edge).await;
     assert_eq!(edge.stop(), Some(0));
 
-    let anew = Cluster::start(1).await;
-    fleet::load(&anew).await;
-    edge.set_upstream(&anew.endpoints());
+    let recreated = Cluster::start(1).await;
+    fleet::load(&recreated).await;
+    edge.set_upstream(&recreated.endpoints());
     edge.run();
     let metrics = Mutex::new(Device::new(&edge.device));
     wait::until("several attempts are counted", TIMEOUT, || async {
@@ -176,9 +175,9 @@ async fn a_cluster_made_anew_under_the_same_name_is_named_once_and_counted() {
     })
     .await;
     let log = edge.logged();
-    let said: Vec<&str> = log.lines().filter(|line| line.contains("rejected the upstream's catalog")).collect();
-    assert!(said.len() == 1 && said[0].contains("the same name") && said[0].contains("catalog.copy"), "{log}");
+    let rejections: Vec<&str> = log.lines().filter(|line| line.contains("rejected the upstream's catalog")).collect();
+    assert!(rejections.len() == 1 && rejections[0].contains("the same name") && rejections[0].contains("catalog.copy"), "{log}");
     let ready = metrics.lock().await.get("/readyz", TIMEOUT).await.expect("it answers");
     assert!(ready.status == 503 && ready.body["why"].to_string().contains("the same name"), "{}", ready.body);
-    assert_eq!(metadata(&edge).await["digest"], known["digest"], "what it had, it has");
+    assert_eq!(metadata(&edge).await["digest"], known["digest"], "the edge keeps its catalog");
 }

@@ -1,5 +1,5 @@
-//! Edges with TLS and tokens, as real processes: who trusts the right authority and shows the token follows, over two hops;
-//! who does not says so, and is not ready.
+//! Edge processes with TLS and tokens. With the right CA and token they follow over two hops. Otherwise they log the reason and
+//! are not ready.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -16,9 +16,9 @@ use tidegate_platform::{Network as _, Platform, TlsNetwork};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Files of one authority and of a certificate that it gave to somebody on loopback.
+/// PEM files of a CA, and of a loopback certificate that it signed.
 struct Files {
-    authority: String,
+    ca: String,
     cert: String,
     key: String,
 }
@@ -27,28 +27,28 @@ impl Files {
     fn make(folder: &Path, name: &str) -> Self {
         let mut params = CertificateParams::new(Vec::new()).expect("no names");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let key = KeyPair::generate().expect("keys can be drawn");
-        let authority = params.self_signed(&key).expect("a well-formed certificate").pem();
+        let key = KeyPair::generate().expect("a key can be generated");
+        let ca = params.self_signed(&key).expect("a well-formed certificate").pem();
         let issuer = Issuer::new(params, key);
         let names = vec!["localhost".to_owned(), "127.0.0.1".to_owned()];
-        let key = KeyPair::generate().expect("keys can be drawn");
+        let key = KeyPair::generate().expect("a key can be generated");
         let cert = CertificateParams::new(names).expect("names").signed_by(&key, &issuer).expect("a well-formed certificate");
         let file = |part: &str, text: String| {
             let path = folder.join(format!("{name}-{part}.pem"));
             std::fs::write(&path, text).expect("the test's folder can be written");
             path.display().to_string()
         };
-        Self { authority: file("ca", authority), cert: file("cert", cert.pem()), key: file("key", key.serialize_pem()) }
+        Self { ca: file("ca", ca), cert: file("cert", cert.pem()), key: file("key", key.serialize_pem()) }
     }
 
-    /// Arguments of an edge that shows this certificate to those who come.
+    /// Edge flags that serve this certificate on both listeners.
     fn listening(&self) -> Vec<&str> {
         let Self { cert, key, .. } = self;
         vec!["--tls-device-cert", cert, "--tls-device-key", key, "--tls-admin-cert", cert, "--tls-admin-key", key]
     }
 }
 
-/// Runs the command line with these credentials; returns what it printed.
+/// Runs the CLI with these credentials and returns its standard output.
 async fn tidegate(credentials: &[&str], arguments: &[&str]) -> String {
     let mut command = tokio::process::Command::new(binary::path());
     let output = command.args(credentials).args(arguments).output().await.expect("the binary starts");
@@ -57,11 +57,11 @@ async fn tidegate(credentials: &[&str], arguments: &[&str]) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// The reason that a device hears over TLS; nothing if it is not answered.
-async fn check(address: &str, authority: &str) -> Option<String> {
+/// Sends a check over TLS and returns its reason, or `None` on failure.
+async fn check(address: &str, ca: &str) -> Option<String> {
     let system = Platform::system();
-    let connect = ConnectTls { authority: PathBuf::from(authority), identity: None, protocols: vec!["http/1.1".to_owned()] };
-    let network = TlsNetwork::new(system.network, system.vfs, system.clock, None, Some(connect)).expect("the authority is whole");
+    let connect = ConnectTls { authority: PathBuf::from(ca), identity: None, protocols: vec!["http/1.1".to_owned()] };
+    let network = TlsNetwork::new(system.network, system.vfs, system.clock, None, Some(connect)).expect("the CA file is valid");
     let io = network.connect(address).await.ok()?;
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(io)).await.ok()?;
     tokio::spawn(connection);
@@ -73,16 +73,16 @@ async fn check(address: &str, authority: &str) -> Option<String> {
     answer["reason"].as_str().map(str::to_owned)
 }
 
-async fn wait_for_reason(edge: &Edge, authority: &str, reason: &str) {
+async fn wait_for_reason(edge: &Edge, ca: &str, reason: &str) {
     wait::until(&format!("{} answers {reason} over TLS", edge.name), TIMEOUT, || async {
-        (check(&edge.device, authority).await? == reason).then_some(())
+        (check(&edge.device, ca).await? == reason).then_some(())
     })
     .await;
 }
 
-/// Waits until the edge has said that it does not follow, and why; it is not ready then.
+/// Waits until the edge logs that it is not following because of `why`, and asserts that it is not ready.
 async fn refuses(edge: &Edge, why: &str) {
-    wait::until(&format!("{} says {why:?}", edge.name), TIMEOUT, || async {
+    wait::until(&format!("{} logs {why:?}", edge.name), TIMEOUT, || async {
         let log = edge.logged();
         log.lines().any(|line| line.contains("not following") && line.contains(why)).then_some(())
     })
@@ -93,13 +93,13 @@ async fn refuses(edge: &Edge, why: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn edges_follow_over_tls_with_a_token_and_say_what_is_missing() {
     let pki = tempfile::TempDir::new().expect("there is a temporary folder");
-    let (ours, strangers) = (Files::make(pki.path(), "ours"), Files::make(pki.path(), "strangers"));
+    let (ours, untrusted) = (Files::make(pki.path(), "ours"), Files::make(pki.path(), "strangers"));
     let tls = format!("tls.admin.cert = {:?}\ntls.admin.key = {:?}", ours.cert, ours.key);
     let cluster = Arc::new(Cluster::start_with(1, &tls).await);
     let upstream = format!("https://{}", cluster.nodes[0].addresses.admin);
     let manifest = pki.path().join("fleet.yaml").display().to_string();
     std::fs::write(&manifest, fleet::MANIFEST).expect("the test's folder can be written");
-    let open = ["--endpoint", &upstream, "--ca", &ours.authority];
+    let open = ["--endpoint", &upstream, "--ca", &ours.ca];
     tidegate(&open, &["apply", "-f", &manifest]).await;
     tidegate(&open, &["rollout", "publish", fleet::NEW]).await;
     let token = pki.path().join("token").display().to_string();
@@ -107,21 +107,21 @@ async fn edges_follow_over_tls_with_a_token_and_say_what_is_missing() {
     std::fs::write(&token, secret.split_whitespace().last().expect("a secret is printed")).expect("the folder can be written");
 
     let folder = cluster.folder.path();
-    let known = ["--ca", &ours.authority, "--token-file", &token];
+    let known = ["--ca", &ours.ca, "--token-file", &token];
     let arguments: Vec<&str> = known.into_iter().chain(ours.listening()).collect();
     let near = Edge::start_with(folder, "edge-near", &upstream, &[], &arguments);
-    wait_for_reason(&near, &ours.authority, "OFFER_LATEST").await;
+    wait_for_reason(&near, &ours.ca, "OFFER_LATEST").await;
     let below = format!("https://{}", near.admin);
     let far = Edge::start_with(folder, "edge-far", &below, &[], &arguments);
-    wait_for_reason(&far, &ours.authority, "OFFER_LATEST").await;
-    assert_eq!(check(&far.device, &strangers.authority).await, None, "whoever trusts others does not talk to it");
+    wait_for_reason(&far, &ours.ca, "OFFER_LATEST").await;
+    assert_eq!(check(&far.device, &untrusted.ca).await, None, "a client with another CA cannot connect");
 
-    // At a node and at an edge alike.
+    // Test with both a node and an edge as the upstream.
     for (place, upstream) in [("node", &upstream), ("edge", &below)] {
-        let wrong = ["--ca", &strangers.authority, "--token-file", &token];
+        let wrong = ["--ca", &untrusted.ca, "--token-file", &token];
         let distrusts = Edge::start_with(folder, &format!("wrong-ca-{place}"), upstream, &[], &wrong);
         refuses(&distrusts, "certificate").await;
-        let missing = Edge::start_with(folder, &format!("no-token-{place}"), upstream, &[], &["--ca", &ours.authority]);
+        let missing = Edge::start_with(folder, &format!("no-token-{place}"), upstream, &[], &["--ca", &ours.ca]);
         refuses(&missing, "The request does not have valid authentication credentials").await;
         let plain = upstream.replace("https://", "http://");
         refuses(&Edge::start_with(folder, &format!("no-tls-{place}"), &plain, &[], &[]), "write https://").await;
@@ -132,5 +132,5 @@ async fn edges_follow_over_tls_with_a_token_and_say_what_is_missing() {
 
     let operator: Vec<&str> = ["--endpoint", upstream.as_str()].into_iter().chain(known).collect();
     tidegate(&operator, &["rollout", "pause", fleet::NEW]).await;
-    wait_for_reason(&far, &ours.authority, "PAUSED").await;
+    wait_for_reason(&far, &ours.ca, "PAUSED").await;
 }

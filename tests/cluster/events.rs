@@ -1,4 +1,4 @@
-//! Devices behind an edge count as those that ask a node do, also if the edge was cut off meanwhile.
+//! Devices behind an edge count like devices that contact a node, even if the edge was temporarily disconnected.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tidegate_harness::wait;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A release for three devices first, whoever they are.
+/// A release whose first stage admits any three devices.
 const MANIFEST: &str = "{kind: product, id: app, default_cohort: stable, allow_unregistered: true, version_scheme: semver}
 ---
 {kind: cohort, id: stable, product: app}
@@ -68,7 +68,7 @@ async fn devices_behind_an_edge_enter_rosters_and_count_once_though_it_was_cut_o
 
     cluster.nodes.iter_mut().for_each(tidegate_harness::process::Process::kill);
     assert_eq!(report(&mut device, json!([event(2, "failed"), event(1, "succeeded")])).await, (202, json!({"queued": 2})));
-    // What is acknowledged outlives the edge's process.
+    // Acknowledged events survive a crash of the edge.
     edge.kill();
     edge.run();
     assert!(edge.readiness().await > 0);
@@ -79,7 +79,7 @@ async fn devices_behind_an_edge_enter_rosters_and_count_once_though_it_was_cut_o
         cluster.start_node(index);
     }
     cluster.wait_ready().await;
-    wait::until("what the edge had kept", TIMEOUT, || async {
+    wait::until("the edge's queued events are counted", TIMEOUT, || async {
         let counts = progress(&cluster).await["counts"].clone();
         (counts["succeeded"] == 2 && counts["failed"] == 1 && counts["attempted"] == 3).then_some(())
     })

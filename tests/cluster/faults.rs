@@ -1,6 +1,6 @@
-//! A member that dies or whose disk stalls during load: the others answer as before, nobody offers beyond the bound what was
-//! paused, no acknowledged write is lost, and everything is right again without an operator. All other faults, alone and
-//! together, are made in `jepsen`.
+//! A member is killed or its disk stalls under load. The others keep serving, no node offers a paused release beyond the
+//! staleness bound, no acknowledged write is lost, and the cluster recovers without an operator. `jepsen` covers all other faults
+//! and their combinations.
 
 use std::time::{Duration, Instant};
 
@@ -11,23 +11,23 @@ use tidegate_harness::load::{Load, Routing, assert_no_write_lost};
 use tidegate_harness::small_disk::large;
 use tidegate_harness::{fleet, permit, report};
 
-/// How long a fault lasts at least; it is longer than the bound in any case.
+/// Minimum duration of a fault. It always outlasts the staleness bound.
 const LASTING: Duration = Duration::ZERO;
 
-/// Longest check on a healthy node or the edge. It normally takes milliseconds.
+/// Maximum check latency on a healthy node or the edge. A check normally takes milliseconds.
 const CHECK_MAX: Duration = Duration::from_millis(1_500);
 
-/// Runs these faults one after the other on one cluster, and judges what everybody has to keep.
+/// Injects the faults in sequence into one cluster, and asserts the guarantees for each.
 async fn run(faults: &[Fault]) {
     let _permit = permit::exclusive().await;
     let mut scene = Scene::set(faults).await.expect("these faults need no privileges");
-    run_on(&mut scene, faults).await.iter().for_each(judge);
+    run_on(&mut scene, faults).await.iter().for_each(assert_guarantees);
 }
 
 async fn run_on(scene: &mut Scene, faults: &[Fault]) -> Vec<Figures> {
     let mut all = Vec::new();
     for fault in faults {
-        let figures = scene.run(*fault, LASTING).await.expect("the run shows something");
+        let figures = scene.run(*fault, LASTING).await.expect("the run is conclusive");
         report::line(line(&figures));
         all.push(figures);
     }
@@ -38,8 +38,8 @@ fn line(figures: &Figures) -> String {
     let offer = |side: Option<Duration>| side.map_or("none".to_owned(), |at| format!("{} ms", at.as_millis()));
     format!(
         "{}: {} checks on the healthy side, {} unanswered, {} stale, slowest {} ms; last offer after the pause: affected {}, \
-         healthy {}, edge {} (bound {} ms); edge {} stale; {} writes, {} lost, {} refused, gap {} ms; paused after {} ms, right \
-         again after {} ms",
+         healthy {}, edge {} (bound {} ms); edge {} stale; {} writes, {} lost, {} refused, gap {} ms; paused after {} ms, \
+         recovered after {} ms",
         figures.fault,
         figures.healthy_side.checks,
         figures.healthy_side.unanswered,
@@ -55,11 +55,11 @@ fn line(figures: &Figures) -> String {
         figures.writes_refused.len(),
         figures.writes_gap.as_millis(),
         figures.paused_after.as_millis(),
-        figures.right_again_after.map_or("ever".to_owned(), |after| after.as_millis().to_string()),
+        figures.right_again_after.map_or("never".to_owned(), |after| after.as_millis().to_string()),
     )
 }
 
-fn judge(figures: &Figures) {
+fn assert_guarantees(figures: &Figures) {
     let Figures { fault, affected_side, healthy_side, edge, .. } = figures;
     for (name, side) in [("affected", affected_side), ("healthy", healthy_side), ("edge", edge)] {
         assert_eq!(side.late_offers, 0, "{fault}: offers beyond the bound on the {name} side: {figures:?}");
@@ -81,28 +81,28 @@ async fn p_41_a_killed_member_costs_no_check_on_the_others_and_no_acknowledged_w
     run(&[Fault::Kill(Role::Leader), Fault::Kill(Role::Follower)]).await;
 }
 
-/// A disk that answers nothing any more costs the leader its leadership within seconds, and the node its life soon after; the
-/// others go on, and with a disk that answers it is back.
+/// A leader whose disk hangs loses leadership within seconds and then exits. The others keep serving, and the node recovers once
+/// its disk does.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_that_stalls_ends_its_node_and_costs_no_check_on_the_others() {
     let _permit = permit::exclusive().await;
-    let mut scene = Scene::set(&[Fault::StalledDisk(Role::Leader)]).await.expect("it needs no rights");
+    let mut scene = Scene::set(&[Fault::StalledDisk(Role::Leader)]).await.expect("this fault needs no privileges");
     for figures in run_on(&mut scene, &[Fault::StalledDisk(Role::Leader)]).await {
-        judge(&figures);
+        assert_guarantees(&figures);
         let log = scene.cluster.nodes[figures.affected[0]].logged();
-        assert!(log.contains("the disk did not finish a write"), "the node says why it ended: {log}");
+        assert!(log.contains("the disk did not finish a write"), "the node logs why it exited: {log}");
     }
 }
 
-/// Size of a file beyond which a write fails: well below that of a log segment, and above that of what the node says, which
-/// goes to a file, too.
+/// File size limit: well below a log segment, but above the size of the node's own log output.
 const FILE_SIZE_MAX: u64 = 160 * 1024;
-/// Writes that fill more than that of a log segment.
+/// Enough large writes to push a log segment past the limit.
 const LARGE_WRITES: u32 = 6;
 
-/// `ulimit -f`: the node ends with a message, not by a signal; what it had is whole, and the others go on.
+/// Under `ulimit -f` the node exits with an error message instead of a signal. Its data stays intact, and the others keep
+/// serving.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_limit_on_the_size_of_files_ends_a_node_by_name_and_damages_nothing() {
+async fn a_file_size_limit_stops_a_node_with_an_error_and_no_corruption() {
     let mut cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
     let victim = (cluster.leader().await + 1) % 3;
@@ -113,7 +113,7 @@ async fn a_limit_on_the_size_of_files_ends_a_node_by_name_and_damages_nothing() 
     for number in 0..LARGE_WRITES {
         client.apply(&large(number), &client.request_id(), Run::Commit).await.expect("two of three nodes are a majority");
     }
-    assert_eq!(cluster.nodes[victim].ended(Duration::from_secs(60)).await, Some(1), "no signal ended it");
+    assert_eq!(cluster.nodes[victim].ended(Duration::from_secs(60)).await, Some(1), "the node exits with 1, not by a signal");
     load.written(Instant::now(), 20).await;
     cluster.start_node(victim);
     cluster.wait_ready().await;

@@ -1,4 +1,4 @@
-//! What a node says before it knows how old it is.
+//! What a restarted node answers before it has a freshness proof.
 
 use std::time::{Duration, Instant};
 
@@ -27,19 +27,19 @@ async fn reason(device: &mut Device) -> String {
 async fn until_everywhere(cluster: &Cluster, wanted: &str) {
     for node in 0..3 {
         let device = Mutex::new(cluster.device(node));
-        wait::until(&format!("node index {node} says {wanted}"), TIMEOUT, || async {
+        wait::until(&format!("node index {node} answers {wanted}"), TIMEOUT, || async {
             (reason(&mut *device.lock().await).await == wanted).then_some(())
         })
         .await;
     }
 }
 
-/// A node is not ready before it has proven itself fresh, however good what it has on disk.
+/// A node is not ready before its first freshness proof, even if its data on disk is current.
 #[tokio::test(flavor = "multi_thread")]
 async fn p_41_a_restarted_node_says_nothing_before_its_first_proof() {
     let mut cluster = Cluster::start_with(3, &settings()).await;
     fleet::load(&cluster).await;
-    // Until nothing has been written for a while, so that every log ends with what is known to be committed.
+    // Wait without writing, so that every node knows its whole log to be committed.
     let quiet = Instant::now() + Duration::from_secs(1);
     while Instant::now() < quiet {
         until_everywhere(&cluster, "OFFER_LATEST").await;
@@ -49,7 +49,7 @@ async fn p_41_a_restarted_node_says_nothing_before_its_first_proof() {
     }
     cluster.start_node(0);
     let device = Mutex::new(cluster.device(0));
-    wait::until("the node lives", TIMEOUT, || async {
+    wait::until("the node is live", TIMEOUT, || async {
         let answer = device.lock().await.get("/livez", Duration::from_millis(500)).await.ok()?;
         (answer.status == 200).then_some(())
     })
@@ -64,14 +64,14 @@ async fn p_41_a_restarted_node_says_nothing_before_its_first_proof() {
         assert!(!reason.starts_with("OFFER"), "{}", answer.body);
         assert!(answer.status == 503 || reason == "SNAPSHOT_STALE", "{}: {}", answer.status, answer.body);
     }
-    // It had nothing under way: without the others it says what it has, after a while.
-    let lonely = Mutex::new(device);
-    wait::until("the lonely node answers", TIMEOUT, || async {
-        let answer = lonely.lock().await.check(&fleet::request("dev-1"), TIMEOUT).await.expect("it answers");
+    // It has no uncommitted entries, so without its peers it eventually answers from its stale snapshot.
+    let isolated = Mutex::new(device);
+    wait::until("the isolated node answers", TIMEOUT, || async {
+        let answer = isolated.lock().await.check(&fleet::request("dev-1"), TIMEOUT).await.expect("it answers");
         (answer.body["reason"] == "SNAPSHOT_STALE").then_some(())
     })
     .await;
-    let ready = lonely.lock().await.get("/readyz", TIMEOUT).await.expect("it answers");
+    let ready = isolated.lock().await.get("/readyz", TIMEOUT).await.expect("it answers");
     let why = ready.body["why"].as_str().unwrap_or_default();
     assert!(ready.status == 503 && why.starts_with("no proof of freshness: "), "{}", ready.body);
     cluster.start_node(1);
@@ -80,7 +80,7 @@ async fn p_41_a_restarted_node_says_nothing_before_its_first_proof() {
     until_everywhere(&cluster, "OFFER_LATEST").await;
 }
 
-/// P-05: whatever a node that was killed answers after its start, it answers from nothing older than before.
+/// P-05: after a crash, a node never answers from an older config version than before.
 #[tokio::test(flavor = "multi_thread")]
 async fn p_05_no_answer_goes_back_when_a_node_is_killed() {
     let mut cluster = Cluster::start(3).await;
@@ -99,7 +99,7 @@ async fn p_05_no_answer_goes_back_when_a_node_is_killed() {
         cluster.start_node(victim);
         let (mut device, client) = (cluster.device(victim), fleet::client(&cluster, &[victim], Duration::from_millis(500)));
         let (mut answers, started) = (0, Instant::now());
-        // Until it offers again, and has done so for a while.
+        // Continue until it has made 200 offers.
         while answers < 200 {
             assert!(started.elapsed() < TIMEOUT, "node index {victim} does not come back");
             let check = device.check(&fleet::request("dev-1"), TIMEOUT).await.ok();

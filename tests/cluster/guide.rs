@@ -1,5 +1,5 @@
-//! The guides run as they are written: every command of every `console` block, in order, in an empty folder beside a clean
-//! `tidegate dev`, and what they print is what the guide says. `console` says how that is written.
+//! Runs the guides as tests: every command of every `console` block, in order, in an empty folder against a new `tidegate dev`.
+//! See `console` for the syntax.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use crate::runbook;
 
 const GUIDES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/guide");
 
-/// True for a command that changes nothing, and may be asked again.
+/// Whether a command is read-only and so may be retried.
 fn is_read_only(command: &str) -> bool {
     [
         "check",
@@ -39,13 +39,13 @@ async fn follow(name: &str) {
     follow_all(&[name]).await;
 }
 
-/// Follows guides one after the other, beside one cluster.
+/// Runs several guides in sequence against one cluster.
 async fn follow_all(names: &[&str]) {
-    follow_beside(names, &[]).await;
+    follow_with_flags(names, &[]).await;
 }
 
-/// The same beside a cluster that was started with further flags.
-async fn follow_beside(names: &[&str], more: &[&str]) {
+/// Like [`follow_all`], with extra flags for `tidegate dev`.
+async fn follow_with_flags(names: &[&str], more: &[&str]) {
     let folder = tempfile::TempDir::new().expect("there is a temporary folder");
     let dev = Dev::start(folder.path(), more).await;
     let endpoints: Vec<String> = (1..=3).map(|node| format!("http://{}", dev.address(7_500 + node))).collect();
@@ -66,7 +66,7 @@ async fn follow_beside(names: &[&str], more: &[&str]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn services_with_agents() {
-    follow_beside(&["services-with-agents.md"], &["--agents", "20"]).await;
+    follow_with_flags(&["services-with-agents.md"], &["--agents", "20"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -78,7 +78,7 @@ async fn updaters_that_devices_have() {
     follow_all(&names.iter().map(String::as_str).collect::<Vec<_>>()).await;
 }
 
-/// The nodes that the installation starts by itself. They end with it.
+/// Kills, on drop, the nodes that a guide started.
 struct Nodes<'f>(&'f Path);
 
 impl Drop for Nodes<'_> {
@@ -86,14 +86,14 @@ impl Drop for Nodes<'_> {
         for node in 1..=3 {
             let pid = std::fs::read_to_string(self.0.join(format!("node-{node}.pid"))).unwrap_or_default();
             if let Some(pid) = pid.trim().parse().ok().and_then(rustix::process::Pid::from_raw) {
-                // The page has stopped it, if all went well.
+                // The guide has normally stopped it already.
                 rustix::process::kill_process(pid, rustix::process::Signal::KILL).ok();
             }
         }
     }
 }
 
-/// The installation brings its own cluster in place of `tidegate dev`; free addresses stand for those of the page.
+/// The installation guide starts its own cluster. Its addresses are replaced by free ones.
 #[tokio::test(flavor = "multi_thread")]
 async fn installation() {
     const PAGE: &str = "install.md";
@@ -118,7 +118,7 @@ async fn installation() {
     }
 }
 
-/// Three addresses of loopback stand for three machines.
+/// Three loopback addresses stand in for three machines.
 #[tokio::test(flavor = "multi_thread")]
 async fn production() {
     const PAGE: &str = "production.md";
@@ -133,13 +133,13 @@ async fn production() {
         ("s/@N@/$n/", "s/@N@/$n/g"),
     ]
     .iter()
-    .fold(text, |text, (said, meant)| text.replace(said, meant));
+    .fold(text, |text, (documented, actual)| text.replace(documented, actual));
     let folder = tempfile::TempDir::new().expect("there is a temporary folder");
     let _nodes = Nodes(folder.path());
     let may_repeat = |command: &str| {
-        let looks =
+        let retryable =
             ["tidegate cluster verify", "tidegate cluster join", "tidegate doctor", "tidegate cluster token create", "curl -s "];
-        is_read_only(command) || looks.iter().any(|start| command.trim_start_matches("(umask 077; ").starts_with(start))
+        is_read_only(command) || retryable.iter().any(|start| command.trim_start_matches("(umask 077; ").starts_with(start))
     };
     let mut variables = Vec::new();
     let steps = console::steps(&text);
@@ -153,14 +153,14 @@ async fn production() {
             None => console::run(&format!("docs/guide/{PAGE}"), step, folder.path(), &variables, may_repeat).await,
         }
     }
-    for (command, said) in MISTAKES {
-        let output = vec![format!("error: {}", said.replace("10.0.0.", &network)), "...".to_owned()];
+    for (command, message) in MISTAKES {
+        let output = vec![format!("error: {}", message.replace("10.0.0.", &network)), "...".to_owned()];
         let step = Step { line: 0, command: command.replace("10.0.0.", &network), output };
         console::run("a mistake", &step, folder.path(), &variables, |_| false).await;
     }
 }
 
-/// What is typed wrong in that guide, and what the answer says of it.
+/// Likely mistakes when following the production guide, and their error messages.
 const MISTAKES: [(&str, &str); 14] = [
     ("tidegate --token-file '' get product", "a value is required for '--token-file <FILE>' but none was supplied"),
     ("echo tidegate_00 > old.token; tidegate --token-file old.token get product", "UNAUTHENTICATED: [..]"),
@@ -227,7 +227,7 @@ fn every_guide_is_in_the_index_and_has_a_test() {
     for name in names("") {
         match name.as_str() {
             "README.md" => {}
-            // A test follows whatever is there.
+            // One test runs every page in this folder.
             "updaters" => names(&name)
                 .iter()
                 .for_each(|one| assert!(index.contains(&format!("({name}/{one})")), "{one} is not in the index")),

@@ -1,4 +1,4 @@
-//! Members come, read, vote, go, and are replaced.
+//! Membership changes: learners, promotion, removal and replacement.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 async fn wait_for_reason(device: Device, reason: &str) -> serde_json::Value {
     let device = Mutex::new(device);
-    wait::until(&format!("a check hears {reason}"), TIMEOUT, || async {
+    wait::until(&format!("a check returns {reason}"), TIMEOUT, || async {
         let answer = device.lock().await.check(&fleet::request("dev-1"), Duration::from_secs(1)).await.ok()?;
         (answer.body["reason"] == reason).then_some(answer.body)
     })
@@ -31,7 +31,7 @@ async fn refused(cluster: &Cluster, arguments: &[&str], code: &str) {
     assert!(error.contains(code), "{arguments:?}: {error}");
 }
 
-/// Number of writes that a learner may not lack when it is promoted, and more.
+/// More writes than a learner may lag when it is promoted.
 const BACKLOG: usize = 300;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -47,9 +47,9 @@ async fn a_learner_answers_checks_and_votes_once_it_has_caught_up() {
     cluster.run(&["rollout", "pause", fleet::NEW]).await;
     let paused = Instant::now();
     wait_for_reason(cluster.device(learner), "PAUSED").await;
-    report::line(format!("a learner heard of the pause {} ms after its acknowledgement", paused.elapsed().as_millis()));
+    report::line(format!("a learner applied the pause {} ms after its acknowledgement", paused.elapsed().as_millis()));
 
-    // Cut off, it lacks what is written meanwhile, and stays what it is.
+    // A partitioned learner falls behind and cannot be promoted.
     cluster.links.isolate(4, [1, 2, 3]);
     let client = fleet::client(&cluster, &[0, 1, 2], TIMEOUT);
     let mut writes = JoinSet::new();
@@ -81,7 +81,7 @@ async fn a_dead_node_is_replaced_by_an_empty_one_under_a_new_id() {
     let load = Load::start(&cluster, Routing::WithOneRetry);
     load.written(Instant::now(), 5).await;
     cluster.nodes[0].kill();
-    // With one of three gone, neither of the others can be spared.
+    // With one of three nodes down, removing another would lose the quorum.
     wait::until("the last healthy majority is kept", TIMEOUT, || async {
         let (exit, _, error) = cluster.try_run(&["cluster", "remove", "2"]).await;
         assert_ne!(exit, Some(0), "node 2 was needed");
@@ -90,7 +90,7 @@ async fn a_dead_node_is_replaced_by_an_empty_one_under_a_new_id() {
     .await;
     let fresh = cluster.add(4, "", Build::Product).await;
     let peer = cluster.nodes[fresh].addresses.peer_proxy.clone();
-    // A new leader refuses until it has heard from the other survivor.
+    // A new leader rejects the removal until the other survivor has responded to it.
     let is_removed = || async { (cluster.try_run(&["cluster", "remove", "1"]).await.0 == Some(0)).then_some(()) };
     wait::until("the dead node is removed", TIMEOUT, is_removed).await;
     cluster.run(&["cluster", "join", &peer]).await;
@@ -100,7 +100,7 @@ async fn a_dead_node_is_replaced_by_an_empty_one_under_a_new_id() {
     assert_all_offered(&outcome.seen);
     assert_no_write_lost(&cluster, &[1, 2, fresh], &outcome.acknowledged).await;
 
-    // Who was removed does not come back under its id, neither as it was nor empty.
+    // A removed node cannot rejoin under its id, with or without its data.
     let removed = cluster.nodes[0].addresses.peer_proxy.clone();
     cluster.start_node(0);
     refused(&cluster, &["cluster", "join", &removed], "NODE_ID_TAKEN").await;
@@ -109,7 +109,7 @@ async fn a_dead_node_is_replaced_by_an_empty_one_under_a_new_id() {
     cluster.start_node(0);
     wait::until("the empty node is refused by its id", TIMEOUT, || async {
         let (exit, _, error) = cluster.try_run(&["cluster", "join", &removed]).await;
-        assert_eq!(exit.map(|code| code == 0), Some(false), "the id was given again");
+        assert_eq!(exit.map(|code| code == 0), Some(false), "the id was reused");
         error.contains("NODE_ID_TAKEN").then_some(())
     })
     .await;
@@ -117,32 +117,32 @@ async fn a_dead_node_is_replaced_by_an_empty_one_under_a_new_id() {
     fleet::agree(&cluster).await;
 }
 
-/// The members as one node tells of them: id, whether it is there, since when it is away, and whether something is said of it.
-type Told = Vec<(u64, MemberState, Option<i64>, bool)>;
+/// One node's view of the members: id, state, since when it is away, and whether a reason is given.
+type MemberView = Vec<(u64, MemberState, Option<i64>, bool)>;
 
-async fn told(cluster: &Cluster, node: usize) -> Option<Told> {
+async fn member_view(cluster: &Cluster, node: usize) -> Option<MemberView> {
     let status = fleet::client(cluster, &[node], Duration::from_secs(2)).cluster_status().await.ok()?;
     let line = |member: &Member| (member.id, member.state(), member.away_since_ms, !member.why.is_empty());
     Some(status.members.iter().map(line).collect())
 }
 
-/// What this node tells once it says that everybody is there but these.
-async fn away(cluster: &Cluster, node: usize, ids: &[u64]) -> Told {
-    wait::until(&format!("node index {node} tells that {ids:?} are away"), TIMEOUT, || async {
-        let told = told(cluster, node).await?;
+/// Waits until `node` reports exactly `ids` as away, and returns its view.
+async fn away(cluster: &Cluster, node: usize, ids: &[u64]) -> MemberView {
+    wait::until(&format!("node index {node} reports that {ids:?} are away"), TIMEOUT, || async {
+        let view = member_view(cluster, node).await?;
         let is_right = |(id, state, since, has_reason): &(u64, MemberState, Option<i64>, bool)| {
             let is_away = ids.contains(id);
             let expected = if is_away { MemberState::Away } else { MemberState::Up };
             *state == expected && since.is_some() == is_away && *has_reason == is_away
         };
-        told.iter().all(is_right).then_some(told)
+        view.iter().all(is_right).then_some(view)
     })
     .await
 }
 
-/// Whichever node is asked, a member that is dead or hangs is away, and nobody else is; and it has not diverged.
+/// Every node reports a dead or suspended member, and only that member, as away. It is not reported as diverged.
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_tells_the_same_of_the_members() {
+async fn all_nodes_report_the_same_member_states() {
     use rustix::process::Signal;
     let mut cluster = Cluster::start(3).await;
     fleet::load(&cluster).await;
@@ -155,7 +155,7 @@ async fn every_node_tells_the_same_of_the_members() {
             cluster.nodes[victim].signal(Signal::STOP);
         }
         let others: Vec<usize> = (0..3).filter(|node| *node != victim).collect();
-        wait::until("both tell the same", TIMEOUT, || async {
+        wait::until("both nodes report the same", TIMEOUT, || async {
             (away(&cluster, others[0], &[id]).await == away(&cluster, others[1], &[id]).await).then_some(())
         })
         .await;
@@ -183,7 +183,8 @@ async fn every_node_tells_the_same_of_the_members() {
     }
 }
 
-/// SIGTERM: the leader hands over, finishes what runs, and ends with 0; whoever tries once more elsewhere notices nothing.
+/// On SIGTERM the leader transfers leadership, finishes in-flight requests and exits with 0. Clients that retry once on another
+/// node see no error.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_drained_leader_hands_over_and_no_call_with_one_retry_fails() {
     let mut cluster = Cluster::start(3).await;
@@ -191,10 +192,10 @@ async fn a_drained_leader_hands_over_and_no_call_with_one_retry_fails() {
     let leader = cluster.leader().await;
     let load = Load::start(&cluster, Routing::WithOneRetry);
     load.written(Instant::now(), 20).await;
-    let told = Instant::now();
+    let signalled = Instant::now();
     cluster.nodes[leader].signal(rustix::process::Signal::TERM);
     assert_eq!(cluster.nodes[leader].ended(TIMEOUT).await, Some(0));
-    let took = told.elapsed();
+    let took = signalled.elapsed();
     load.written(Instant::now(), 20).await;
     let outcome = load.stop().await;
     assert_all_offered(&outcome.seen);

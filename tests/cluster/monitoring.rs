@@ -1,4 +1,4 @@
-//! What is there for Prometheus and Grafana fits what nodes say: no alert and no panel asks for a metric that there is not.
+//! The Prometheus alerts and the Grafana dashboard use only metrics that nodes export.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -17,7 +17,7 @@ fn read(file: &str) -> String {
     std::fs::read_to_string(Path::new(FOLDER).join(file)).expect("it is part of the repository")
 }
 
-/// Words that begin like a metric.
+/// All words with the metric prefix.
 fn metrics(text: &str) -> BTreeSet<&str> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     words.filter(|word| word.starts_with("tidegate_")).collect()
@@ -31,13 +31,13 @@ async fn every_metric_of_alerts_and_dashboard_is_there() {
     let timeout = Duration::from_secs(5);
     device.check(&serde_json::json!({"product": "phone-os", "device": "d1"}), timeout).await.expect("the node answers");
     let page = device.get("/metrics", timeout).await.expect("the node answers").body;
-    let there = metrics(page.as_str().expect("metrics are text"));
+    let exported = metrics(page.as_str().expect("metrics are text"));
     for file in ["alerts.yaml", "dashboard.json"] {
         let text = read(file);
         let wanted = metrics(&text);
-        assert!(wanted.len() > 8, "{file} asks for metrics");
-        let missing: Vec<_> = wanted.difference(&there).filter(|name| !ELSEWHERE.contains(name)).collect();
-        assert!(missing.is_empty(), "{file} asks for {missing:?}, which no node has");
+        assert!(wanted.len() > 8, "{file} uses metrics");
+        let missing: Vec<_> = wanted.difference(&exported).filter(|name| !ELSEWHERE.contains(name)).collect();
+        assert!(missing.is_empty(), "{file} uses {missing:?}, which no node exports");
     }
     dev.stop().await;
 }
@@ -49,9 +49,9 @@ fn every_alert_names_an_action() {
     assert_eq!(alerts.matches("- alert: ").count(), alerts.matches("action: ").count());
 }
 
-/// The nodes of the compose file have settings that a node takes.
+/// The settings in the Compose file are valid.
 #[test]
-fn containers_are_started_with_settings_that_hold() {
+fn the_compose_file_has_valid_settings() {
     let text =
         std::fs::read_to_string(Path::new(FOLDER).join("../container/compose.yaml")).expect("it is part of the repository");
     let folder = tempfile::TempDir::new().expect("there is a temporary folder");

@@ -1,4 +1,4 @@
-//! What operators do with a running cluster.
+//! Operator actions on a running cluster.
 
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ async fn leadership_moves_and_every_node_takes_every_call() {
     cluster.run(&["cluster", "verify"]).await;
 }
 
-/// P-07, G-94: the same request id has one effect and the same answer; G-93: of two writers one hears CONFLICT.
+/// P-07, G-94: a repeated request id has one effect and the same response; G-93: of two competing writers, one gets CONFLICT.
 #[tokio::test(flavor = "multi_thread")]
 async fn p_07_repeated_and_competing_writes() {
     let cluster = Cluster::start(3).await;
@@ -58,7 +58,8 @@ async fn p_07_repeated_and_competing_writes() {
     assert!(error.contains("CONFLICT"), "{error}");
 }
 
-/// Keys as makers print them on their devices. A record is found by each, and only a record lets in.
+/// Device keys with special characters, as manufacturers assign them, find the same record through every API. The product admits
+/// only registered devices.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_device_key_is_the_same_device_on_every_way_in() {
     const KEYS: [&str; 6] =
@@ -73,9 +74,9 @@ async fn a_device_key_is_the_same_device_on_every_way_in() {
         let by_post = device.check(&json!({"product": "racks", "device": key}), Duration::from_secs(5)).await.expect("an answer");
         let escaped: String = key.bytes().map(|byte| format!("%{byte:02X}")).collect();
         let by_get = device.get(&format!("/v1/check?product=racks&device={escaped}"), Duration::from_secs(5)).await;
-        let by_hand = cluster.run(&["-o", "json", "check", "--product", "racks", "--device", key]).await;
-        let by_hand: serde_json::Value = serde_json::from_str(&by_hand).expect("JSON");
-        for (way, answer) in [("POST", &by_post.body), ("GET", &by_get.expect("an answer").body), ("command line", &by_hand)] {
+        let by_cli = cluster.run(&["-o", "json", "check", "--product", "racks", "--device", key]).await;
+        let by_cli: serde_json::Value = serde_json::from_str(&by_cli).expect("JSON");
+        for (way, answer) in [("POST", &by_post.body), ("GET", &by_get.expect("an answer").body), ("command line", &by_cli)] {
             assert_eq!(answer["reason"], "NO_RELEASES", "{way}, {key}: {answer}");
         }
         for name in [key.to_owned(), format!("racks/{key}")] {
@@ -86,11 +87,11 @@ async fn a_device_key_is_the_same_device_on_every_way_in() {
         }
     }
 
-    // What may be two devices is neither, until somebody says which.
+    // An ambiguous name is rejected until `--product` resolves it.
     cluster.apply(r#"{"kind": "device", "id": "d1", "product": "app"}"#).await;
-    let (code, _, said) = cluster.try_run(&["delete", "device", "app/d1"]).await;
-    assert_eq!(code, Some(2), "{said}");
-    assert!(said.contains("device d1 of product app or device app/d1 of product racks"), "{said}");
+    let (code, _, stderr) = cluster.try_run(&["delete", "device", "app/d1"]).await;
+    assert_eq!(code, Some(2), "{stderr}");
+    assert!(stderr.contains("device d1 of product app or device app/d1 of product racks"), "{stderr}");
     cluster.run(&["delete", "device", "d1", "--product", "app"]).await;
     for key in KEYS {
         cluster.run(&["delete", "device", key]).await;
@@ -99,8 +100,8 @@ async fn a_device_key_is_the_same_device_on_every_way_in() {
     assert_eq!(cluster.run(&["-o", "json", "get", "devices"]).await.trim(), "[]");
 }
 
-/// P-08: checks, of devices known or not, well formed or not, leave the replicated state of every node as it was. The
-/// requests are drawn from a seed, which is printed.
+/// P-08: no check, valid or malformed, from a known or unknown device, changes any node's replicated state. The requests are
+/// random, and the seed is printed.
 #[tokio::test(flavor = "multi_thread")]
 async fn p_08_checks_write_nothing_replicated() {
     let cluster = Cluster::start(3).await;

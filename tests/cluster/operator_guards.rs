@@ -96,7 +96,7 @@ async fn edges_offer_only_while_their_token_is_valid() {
     reload(&far);
     far.wait_for_reason(&check, "OFFER_LATEST", TIMEOUT).await;
 
-    // An edge that loads an invalid token cannot deliver reports, so it must not live on its old stream.
+    // An edge that loads an invalid token cannot deliver reports, so it must drop its old stream.
     let secret = std::fs::read_to_string(cluster.folder.path().join("edges")).expect("the token was saved");
     for (content, reason) in [("wrong", "SNAPSHOT_STALE"), (&secret, "OFFER_LATEST")] {
         write(&cluster, "edges", content);

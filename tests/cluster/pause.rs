@@ -1,4 +1,4 @@
-//! A follower is cut off while a rollout is paused: an oracle outside judges when it stops offering.
+//! A follower is partitioned while a rollout is paused. An external oracle checks when it stops offering.
 
 use std::time::{Duration, Instant};
 
@@ -14,14 +14,14 @@ use tidegate_harness::report;
 
 const BOUND: Duration = Duration::from_secs(5);
 
-/// What the oracle saw of one node: when each check was sent, and what it heard.
+/// The oracle's observations of one node: each check's send time and reason.
 struct Record {
     acknowledged: Instant,
-    heard: Vec<(Instant, String)>,
+    reasons: Vec<(Instant, String)>,
 }
 
-/// Cuts one follower off, pauses the rollout on the others, and listens to the follower until well beyond the bound.
-async fn listen_to_a_cut_off_follower(build: Build) -> Record {
+/// Partitions a follower, pauses the rollout on the others, and polls the follower until well after the bound.
+async fn poll_partitioned_follower(build: Build) -> Record {
     let cluster = Cluster::start_build(3, &format!("freshness.max_staleness = \"{}s\"", BOUND.as_secs()), build).await;
     fleet::load(&cluster).await;
     let leader = cluster.leader().await;
@@ -42,7 +42,7 @@ async fn listen_to_a_cut_off_follower(build: Build) -> Record {
     client.transition(&pause, &client.request_id()).await.expect("two of three nodes are a majority");
     let acknowledged = Instant::now();
 
-    let mut heard = Vec::new();
+    let mut reasons = Vec::new();
     let mut ticks = tokio::time::interval(Duration::from_millis(10));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut late_checks = 0;
@@ -52,46 +52,46 @@ async fn listen_to_a_cut_off_follower(build: Build) -> Record {
         late_checks += u32::from(sent > acknowledged + BOUND);
         let answer = device.check(&fleet::request("dev-1"), Duration::from_secs(2)).await.expect("a node never stops answering");
         assert_eq!(answer.status, 200);
-        heard.push((sent, answer.body["reason"].as_str().expect("a decision has a reason").to_owned()));
+        reasons.push((sent, answer.body["reason"].as_str().expect("a decision has a reason").to_owned()));
     }
-    Record { acknowledged, heard }
+    Record { acknowledged, reasons }
 }
 
 impl Record {
-    /// Offers that were asked for after the bound: the decision came later still.
+    /// Number of offers to checks that were sent after the bound.
     fn late_offers(&self) -> usize {
         self.after_bound().filter(|reason| reason.starts_with("OFFER")).count()
     }
 
     fn after_bound(&self) -> impl Iterator<Item = &str> {
-        self.heard.iter().filter(|(sent, _)| *sent > self.acknowledged + BOUND).map(|(_, reason)| reason.as_str())
+        self.reasons.iter().filter(|(sent, _)| *sent > self.acknowledged + BOUND).map(|(_, reason)| reason.as_str())
     }
 }
 
-/// P-41: let pause be acknowledged at T; no node offers the release later than T + max_staleness.
+/// P-41: if a pause is acknowledged at T, no node offers the release later than T + max_staleness.
 #[tokio::test(flavor = "multi_thread")]
 async fn p_41_a_cut_off_follower_stops_offering_within_the_bound() {
-    let record = listen_to_a_cut_off_follower(Build::Product).await;
-    let last = record.heard.iter().filter(|(_, reason)| reason.starts_with("OFFER")).map(|(sent, _)| *sent).max();
+    let record = poll_partitioned_follower(Build::Product).await;
+    let last = record.reasons.iter().filter(|(_, reason)| reason.starts_with("OFFER")).map(|(sent, _)| *sent).max();
     let last = last.map_or(0, |at| at.saturating_duration_since(record.acknowledged).as_millis());
     report::line(format!(
         "{} checks; last offer {last} ms after the acknowledgement, bound {} ms",
-        record.heard.len(),
+        record.reasons.len(),
         BOUND.as_millis()
     ));
     assert_eq!(record.late_offers(), 0);
-    assert!(record.after_bound().count() >= 50, "the oracle listened beyond the bound");
+    assert!(record.after_bound().count() >= 50, "the oracle polled beyond the bound");
     assert!(record.after_bound().all(|reason| reason == "SNAPSHOT_STALE"));
 }
 
-/// The oracle is worth something: a build whose freshness never expires is caught by it.
+/// Tests the oracle: it must detect a build whose snapshots never go stale.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_build_that_never_expires_is_caught() {
-    let record = listen_to_a_cut_off_follower(Build::NeverExpires).await;
+    let record = poll_partitioned_follower(Build::NeverExpires).await;
     assert!(record.late_offers() > 0, "the broken build was not caught");
 }
 
-/// Where everything is connected, a pause is everywhere within milliseconds of its acknowledgement.
+/// Without partitions, a pause takes effect on all nodes within milliseconds of its acknowledgement.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pause_reaches_connected_nodes_at_once() {
     let _permit = permit::exclusive().await;
@@ -101,7 +101,7 @@ async fn a_pause_reaches_connected_nodes_at_once() {
     let acknowledged = Instant::now();
     for node in 0..3 {
         let device = Mutex::new(cluster.device(node));
-        wait::until("the node has heard of the pause", Duration::from_secs(2), || async {
+        wait::until("the node has applied the pause", Duration::from_secs(2), || async {
             let request = fleet::request("dev-1");
             let answer = device.lock().await.check(&request, Duration::from_secs(1)).await.ok()?;
             (answer.body["reason"] == "PAUSED").then_some(())

@@ -1,4 +1,4 @@
-//! Files that the cluster keeps: pushed once, served by every node and edge, and there again after a disk was lost.
+//! Hosted files: pushed once, served by every node and edge, and restored after a disk is lost.
 
 mod losses;
 
@@ -23,7 +23,7 @@ const PRODUCT: &str = "
 {kind: cohort, id: stable, product: pump}
 ";
 
-/// The nodes that have the whole file of the only bundle.
+/// The nodes that have the complete file of the only bundle.
 async fn nodes(cluster: &Cluster) -> BTreeSet<u64> {
     let row: Value =
         serde_json::from_str(&cluster.run(&["-o", "json", "bundle", "get", "pump-1.0.0"]).await).expect("it is JSON");
@@ -46,7 +46,7 @@ async fn a_file_that_was_pushed_is_served_everywhere_and_outlives_a_disk() {
     let file = path.to_str().expect("it is text").to_owned();
     let push = ["bundle", "push", &file, "--product", "pump", "--version", "1.0.0"];
     cluster.run(&push).await;
-    assert!(cluster.run(&push).await.contains("unchanged"), "pushed again, nothing happens");
+    assert!(cluster.run(&push).await.contains("unchanged"), "a repeated push changes nothing");
     cluster.apply("{kind: release, id: pump-1, product: pump, cohort: stable, bundle: pump-1.0.0, version: 1.0.0, version_requirement: <1.0.0, adopt: completed}").await;
     everywhere(&cluster).await;
 
@@ -54,14 +54,14 @@ async fn a_file_that_was_pushed_is_served_everywhere_and_outlives_a_disk() {
     let ask = json!({"product": "pump", "device": "d1", "version": "0.9.0"});
     let offer = edge.wait_for_reason(&ask, "OFFER_LATEST", TIMEOUT).await;
     let url = offer["artifacts"][0]["url"].as_str().expect("it has an address").to_owned();
-    let (host, at) = url.strip_prefix("http://").and_then(|rest| rest.split_once('/')).expect("it is a whole address");
-    assert_eq!(host, edge.device, "a device fetches from where it has asked");
+    let (host, at) = url.strip_prefix("http://").and_then(|rest| rest.split_once('/')).expect("the URL is absolute");
+    assert_eq!(host, edge.device, "the download URL points at the edge that answered");
     let at = format!("/{at}");
     let listeners: Vec<String> = cluster.nodes.iter().map(|node| node.addresses.device.to_string()).collect();
     for listener in listeners.iter().chain([&edge.device]) {
         let whole = http::fetch(listener, &at, &[], TIMEOUT).await.expect("it answers");
         assert!(whole.status() == 200 && whole.body()[..] == bytes, "{listener}: the whole file");
-        // Across the end of a piece.
+        // A range that spans two pieces.
         let (from, to) = (4 * 1024 * 1024 - 5, 4 * 1024 * 1024 + 5);
         let part = http::fetch(listener, &at, &[("range", &format!("bytes={from}-{}", to - 1))], TIMEOUT).await;
         let part = part.expect("it answers");
@@ -91,7 +91,7 @@ async fn a_file_that_was_pushed_is_served_everywhere_and_outlives_a_disk() {
     }
 }
 
-/// A cluster that has kept files itself puts them into a bucket, and becomes its owner.
+/// A cluster with files on its own disks copies them into a bucket and takes ownership of it.
 #[tokio::test(flavor = "multi_thread")]
 async fn files_can_move_to_an_object_store() {
     let mut cluster = Cluster::start(3).await;
@@ -132,28 +132,28 @@ async fn files_can_move_to_an_object_store() {
     }
 }
 
-/// What cannot be done is said, and changes nothing.
+/// Invalid pushes and manifests are rejected with a reason.
 async fn refusals(cluster: &Cluster, path: &Path, push: &[&str]) {
     std::fs::write(path, "something else").expect("the test's folder can be written");
-    let (code, _, said) = cluster.try_run(push).await;
-    assert!(code == Some(1) && said.contains("IMMUTABLE"), "{said}");
+    let (code, _, stderr) = cluster.try_run(push).await;
+    assert!(code == Some(1) && stderr.contains("IMMUTABLE"), "{stderr}");
     let missing = "0a".repeat(32);
     let manifest = format!(
         "{{kind: bundle, id: pump-x, product: pump, artifacts: [{{name: a, size: 1, sha256: {missing}, url: /v1/payloads/{missing}}}]}}"
     );
     std::fs::write(path, manifest).expect("the test's folder can be written");
     let apply = ["apply", "-f", path.to_str().expect("it is text")];
-    let (code, _, said) = cluster.try_run(&apply).await;
-    assert!(code == Some(1) && said.contains("NOT_AVAILABLE") && said.contains("0 of the 2 nodes"), "{said}");
+    let (code, _, stderr) = cluster.try_run(&apply).await;
+    assert!(code == Some(1) && stderr.contains("NOT_AVAILABLE") && stderr.contains("0 of the 2 nodes"), "{stderr}");
     let manifest = format!(
         "{{kind: bundle, id: pump-x, product: pump, artifacts: [{{name: a, size: 1, sha256: {missing}, url: /v1/payloads/x}}]}}"
     );
     std::fs::write(path, manifest).expect("the test's folder can be written");
-    let (code, _, said) = cluster.try_run(&apply).await;
-    assert!(code != Some(0) && said.contains("the artifact's own sha256"), "{said}");
+    let (code, _, stderr) = cluster.try_run(&apply).await;
+    assert!(code != Some(0) && stderr.contains("the artifact's own sha256"), "{stderr}");
 }
 
-/// The three calls that owners of services know: upload, say where it goes, hear what runs where.
+/// The three calls of `DeploymentService`: upload, deploy to targets, and report the running version.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_is_uploaded_sent_to_machines_and_reported() {
     let cluster = Cluster::start(3).await;
@@ -170,7 +170,7 @@ async fn a_service_is_uploaded_sent_to_machines_and_reported() {
         ..UploadNewPayloadsRequest::default()
     });
     let parts: Vec<_> = parts.collect();
-    let uploaded = owner.upload_new_payloads(futures_util::stream::iter(parts)).await.expect("it is taken in").into_inner();
+    let uploaded = owner.upload_new_payloads(futures_util::stream::iter(parts)).await.expect("the request succeeds").into_inner();
     assert_eq!((uploaded.bundle.as_str(), uploaded.size), ("web-1.0.0", bytes.len() as u64));
 
     let deploy = RequestDeployPayloadToTargetsRequest {
@@ -181,14 +181,14 @@ async fn a_service_is_uploaded_sent_to_machines_and_reported() {
     };
     let release = owner.request_deploy_payload_to_targets(deploy).await.expect("it is published").into_inner().release;
     fleet::catch_up(&cluster).await;
-    for (machine, is_meant) in [("m1", true), ("m2", true), ("m3", false)] {
+    for (machine, is_target) in [("m1", true), ("m2", true), ("m3", false)] {
         let ask = json!({"product": "web", "device": machine, "version": "0.9.0"});
         let answer = cluster.device(1).check(&ask, TIMEOUT).await.expect("it answers").body;
-        assert_eq!(answer["target_release"] == release.as_str(), is_meant, "{machine}: {answer}");
+        assert_eq!(answer["target_release"] == release.as_str(), is_target, "{machine}: {answer}");
     }
     let running =
         ReportRunningVersionRequest { machine: "m1".to_owned(), service: "web".to_owned(), version: "1.0.0".to_owned() };
-    owner.report_running_version(running).await.expect("it is taken in");
+    owner.report_running_version(running).await.expect("the request succeeds");
     let runs = || async { cluster.run(&["device", "versions", "--product", "web"]).await.contains("web-1.0.0").then_some(()) };
-    wait::until("it is seen what runs", TIMEOUT, runs).await;
+    wait::until("the running version is listed", TIMEOUT, runs).await;
 }

@@ -1,8 +1,8 @@
-//! The runbook runs as it is written: every command of every page, in order, in a folder that holds the configurations of
-//! a small cluster which runs and has two releases. `console` says how pages are written.
+//! Runs the runbook as tests: every command of every page, in order, against a small running cluster with two releases. See
+//! `console` for the syntax.
 //!
-//! `start-node N` and `stop-node N` stand for whatever starts and stops the service on the machine of node N, `start-edge NAME`
-//! and `stop-edge NAME` for the same of an edge. Addresses of loopback in the pages are replaced by free ones.
+//! `start-node N`, `stop-node N`, `start-edge NAME` and `stop-edge NAME` stand in for the service manager. Loopback addresses in
+//! the pages are replaced by free ones.
 
 use std::path::Path;
 
@@ -20,10 +20,10 @@ const EDGES: u16 = 2;
 
 pub const LOSE_CLUSTER: &str = "for n in 1 2 3; do stop-node $n; rm -r data-$n; done";
 
-/// A folder with configurations. Whatever was started in it ends with it.
+/// A folder with node configurations. Dropping it kills the processes started there.
 struct Site {
     folder: tempfile::TempDir,
-    /// What a page says and what is meant: addresses.
+    /// Pairs of documented and actual addresses.
     addresses: Vec<(String, String)>,
 }
 
@@ -53,7 +53,7 @@ impl Site {
                 7_500 + node,
                 7_600 + node
             );
-            site.write(&format!("node-{node}.toml"), &site.meant(&text));
+            site.write(&format!("node-{node}.toml"), &site.substitute_addresses(&text));
         }
         site.write("fleet.yaml", fleet::MANIFEST);
         site
@@ -63,23 +63,23 @@ impl Site {
         std::fs::write(self.folder.path().join(name), text).expect("the test's folder can be written");
     }
 
-    /// The text with real addresses.
-    fn meant(&self, text: &str) -> String {
-        self.addresses.iter().fold(text.to_owned(), |text, (said, meant)| text.replace(said.as_str(), meant))
+    /// Replaces the documented addresses with the actual ones.
+    fn substitute_addresses(&self, text: &str) -> String {
+        self.addresses.iter().fold(text.to_owned(), |text, (documented, actual)| text.replace(documented.as_str(), actual))
     }
 
     fn variables(&self) -> [(&'static str, String); 1] {
         let endpoints: Vec<String> = (1..=NODES).map(|node| format!("http://127.0.0.1:{}", 7_500 + node)).collect();
-        [("TIDEGATE_ENDPOINT", self.meant(&endpoints.join(",")))]
+        [("TIDEGATE_ENDPOINT", self.substitute_addresses(&endpoints.join(",")))]
     }
 
     async fn run(&self, page: &str, step: Step) {
-        let output = step.output.iter().map(|line| self.meant(line)).collect();
-        let step = Step { command: self.meant(&step.command), output, ..step };
+        let output = step.output.iter().map(|line| self.substitute_addresses(line)).collect();
+        let step = Step { command: self.substitute_addresses(&step.command), output, ..step };
         console::run(page, &step, self.folder.path(), &self.variables(), may_repeat).await;
     }
 
-    /// Runs commands that no page says.
+    /// Runs setup commands that are not on the page.
     async fn prepare(&self, commands: &[&str]) {
         for command in commands {
             let step = Step { line: 0, command: (*command).to_owned(), output: vec!["...".to_owned()] };
@@ -94,7 +94,7 @@ impl Drop for Site {
         for node in (1..=NODES).map(|node| node.to_string()).chain(edges) {
             let pid = std::fs::read_to_string(self.folder.path().join(format!("node-{node}.pid"))).unwrap_or_default();
             if let Some(pid) = pid.trim().parse().ok().and_then(rustix::process::Pid::from_raw) {
-                // It may have ended by itself.
+                // It may have exited already.
                 rustix::process::kill_process(pid, rustix::process::Signal::KILL).ok();
             }
             if std::thread::panicking() {
@@ -107,7 +107,7 @@ impl Drop for Site {
     }
 }
 
-/// True for a command that only looks, or that has the same effect when it is repeated.
+/// Whether a command is read-only or idempotent, and so may be retried.
 fn may_repeat(command: &str) -> bool {
     let verbs = [
         "check",

@@ -1,4 +1,4 @@
-//! The controller on the leader: rollouts go on by themselves, whoever dies and whoever else has a hand in them.
+//! The rollout controller: rollouts advance automatically, despite leader failures and concurrent operator actions.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use tidegate_proto::storage::v1::HistoryRow;
 const BAKE: Duration = Duration::from_secs(3);
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A product with three registered devices and a release in three stages; the first two are left through their gates.
+/// A product with three registered devices, and a release with three stages, of which the first two have gates.
 fn manifest(gate: &str) -> String {
     let devices: String = (1..=3).map(|number| format!("---\n{{kind: device, id: d{number}, product: app}}\n")).collect();
     format!(
@@ -40,8 +40,8 @@ stages:
     )
 }
 
-/// Where r1 stands: number of its stage (from 1) and its version.
-async fn stands(cluster: &Cluster) -> (u64, u64, serde_json::Value) {
+/// The stage number (from 1), version and full status of r1.
+async fn position(cluster: &Cluster) -> (u64, u64, serde_json::Value) {
     let text = cluster.run(&["--output", "json", "rollout", "status", "r1"]).await;
     let status: serde_json::Value = serde_json::from_str(&text).expect("status is JSON");
     let number = |key: &str| status[key].as_u64().unwrap_or_else(|| panic!("{key} in {status}"));
@@ -50,7 +50,7 @@ async fn stands(cluster: &Cluster) -> (u64, u64, serde_json::Value) {
 
 async fn reaches(cluster: &Cluster, stage: u64) -> serde_json::Value {
     wait::until(&format!("stage {stage}"), TIMEOUT, || async {
-        let (at, _, status) = stands(cluster).await;
+        let (at, _, status) = position(cluster).await;
         (at >= stage).then_some(status)
     })
     .await
@@ -64,9 +64,9 @@ async fn advance(client: &Client, expected_version: u64) -> Result<(), Error> {
     client.transition(&transition, &client.request_id()).await.map(|_| ())
 }
 
-/// Stages pass when their bake is over, also if the leader that began it dies meanwhile.
+/// A stage advances after its bake time, even if the leader dies in the meantime.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rollout_goes_on_by_itself_and_survives_its_leader() {
+async fn a_rollout_advances_automatically_across_a_leader_failure() {
     let mut cluster = Cluster::start(3).await;
     cluster.apply(&manifest(&format!("{{bake: {}s}}", BAKE.as_secs()))).await;
     cluster.run(&["rollout", "publish", "r1"]).await;
@@ -78,19 +78,19 @@ async fn a_rollout_goes_on_by_itself_and_survives_its_leader() {
     let status = reaches(&cluster, 3).await;
     report::line(format!("stage 3 came {} ms after the leader was killed, bake {BAKE:?}", killed.elapsed().as_millis()));
     assert_eq!(status["stage"], "last", "{status}");
-    let (stage, _, _) = stands(&cluster).await;
+    let (stage, _, _) = position(&cluster).await;
     assert_eq!(stage, 3, "the last stage has no gate");
     cluster.start_node(leader);
     cluster.wait_ready().await;
-    // Nodes that still hold a connection to the one that died need a moment to ask it again.
+    // Nodes with a connection to the killed process need a moment to reconnect.
     wait::until("all nodes agree", TIMEOUT, || async {
         (cluster.try_run(&["cluster", "verify"]).await.0 == Some(0)).then_some(())
     })
     .await;
 }
 
-/// G-71: an operator advances at the moment at which the controller does. One of them wins, the other hears CONFLICT, and
-/// the stage moves by one.
+/// G-71: an operator and the controller advance at the same time. One wins, the other gets CONFLICT, and the rollout advances by
+/// one stage.
 #[tokio::test(flavor = "multi_thread")]
 async fn g_71_an_operator_and_the_controller_advance_by_one_together() {
     let cluster = Cluster::start(3).await;
@@ -101,9 +101,8 @@ async fn g_71_an_operator_and_the_controller_advance_by_one_together() {
     let margin = Duration::from_millis(150);
     for (stage, at) in [(1, BAKE - margin), (2, BAKE + margin)] {
         reaches(&cluster, stage).await;
-        let (_, version, _) = stands(&cluster).await;
-        // The bake ends about when this tick comes, a little later or earlier: whoever is first, the version has moved on
-        // for the other.
+        let (_, version, _) = position(&cluster).await;
+        // This tick comes just before or after the end of the bake. The loser of the race has an outdated version.
         let mut ticks = tokio::time::interval(at);
         ticks.tick().await;
         ticks.tick().await;
@@ -151,11 +150,11 @@ async fn events_open_the_gate_that_waits_for_them() {
         ..InstallEvent::default()
     };
     let first = vec![event("d1", InstallEventKind::Succeeded), event("d2", InstallEventKind::Downloading)];
-    let answer = client.record_install_events(first.clone()).await.expect("taken in");
+    let answer = client.record_install_events(first.clone()).await.expect("the events are accepted");
     assert_eq!((answer.accepted, answer.duplicates, answer.unattributed), (2, 0, 0));
-    let again = client.record_install_events(first).await.expect("taken in");
+    let again = client.record_install_events(first).await.expect("the events are accepted");
     assert_eq!((again.accepted, again.duplicates), (0, 2));
-    let (stage, _, status) = stands(&cluster).await;
+    let (stage, _, status) = position(&cluster).await;
     assert_eq!(stage, 1);
     let counts = &status["progress"]["counts"];
     assert_eq!((counts["attempted"].as_u64(), counts["succeeded"].as_u64()), (Some(2), Some(1)), "{status}");
@@ -165,6 +164,6 @@ async fn events_open_the_gate_that_waits_for_them() {
     let refused = client.record_install_events(vec![event("d3", InstallEventKind::Failed), nameless]).await;
     assert_eq!(refused.expect_err("one has no id").code(), "INVALID_REQUEST");
 
-    client.record_install_events(vec![event("d2", InstallEventKind::Succeeded)]).await.expect("taken in");
+    client.record_install_events(vec![event("d2", InstallEventKind::Succeeded)]).await.expect("the events are accepted");
     reaches(&cluster, 2).await;
 }

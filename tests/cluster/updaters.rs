@@ -1,4 +1,4 @@
-//! Protocols whose devices are remembered between their requests: any node goes on where another one has stopped.
+//! Stateful updater protocols: any node can continue a device's session from another node.
 
 mod conformance;
 
@@ -36,7 +36,7 @@ artifacts:
 {kind: release, id: pump-2, product: pump, cohort: stable, bundle: p2, version: 2.0.0, version_requirement: <2.0.0, adopt: completed}
 ";
 
-/// The path behind a link of the device's poll.
+/// Polls as the device and returns the path of the link `name`.
 async fn link(device: &mut Device, name: &str) -> Option<String> {
     let poll = device.get(DEVICE, TIMEOUT).await.ok()?;
     assert_eq!(poll.status, 200, "{}", poll.body);
@@ -45,74 +45,75 @@ async fn link(device: &mut Device, name: &str) -> Option<String> {
     Some(format!("{DEVICE}{}", path.split('?').next().unwrap_or_default()))
 }
 
-/// The same once a node has it: one that cannot say what it is about now answers that there is nothing, and is asked again.
-async fn in_the_end(device: &Mutex<Device>, name: &str) -> String {
+/// Polls until the link appears. A node that cannot yet determine the device's state returns no link.
+async fn wait_for_link(device: &Mutex<Device>, name: &str) -> String {
     let again = || async { link(&mut *device.lock().await, name).await };
     wait::until(&format!("{name} is in the answer"), TIMEOUT, again).await
 }
 
-async fn tell(device: &mut Device, path: &str, execution: &str, finished: &str) -> u16 {
+async fn send_feedback(device: &mut Device, path: &str, execution: &str, finished: &str) -> u16 {
     let body = json!({"status": {"execution": execution, "result": {"finished": finished}}});
     device.post(&format!("{path}/feedback"), &[], &body, TIMEOUT).await.map_or(0, |answer| answer.status.as_u16())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_device_of_hawkbit_goes_on_at_any_node_and_edge() {
+async fn a_hawkbit_device_continues_on_any_node_or_edge() {
     let mut cluster = Cluster::start(3).await;
     cluster.apply(MANIFEST).await;
     fleet::catch_up(&cluster).await;
     let edge = Edge::start(cluster.folder.path(), "edge-1", &cluster.endpoints(), &[]);
     let nodes = [0, 1, 2].map(|node| Mutex::new(cluster.device(node)));
-    let offered = in_the_end(&nodes[0], "deploymentBase").await;
+    let offered = wait_for_link(&nodes[0], "deploymentBase").await;
     let known = || async {
         let answer = nodes[1].lock().await.get(&offered, TIMEOUT).await.ok()?;
         (answer.body["id"] == "1").then_some(())
     };
     wait::until("another node knows it", TIMEOUT, known).await;
-    let heard = || async { (tell(&mut *nodes[2].lock().await, &offered, "proceeding", "none").await == 200).then_some(()) };
-    wait::until("a third one is told", TIMEOUT, heard).await;
+    let is_accepted =
+        || async { (send_feedback(&mut *nodes[2].lock().await, &offered, "proceeding", "none").await == 200).then_some(()) };
+    wait::until("a third node accepts feedback", TIMEOUT, is_accepted).await;
 
     cluster.nodes[0].kill();
     let at_edge = Mutex::new(Device::new(&edge.device));
-    assert_eq!(in_the_end(&at_edge, "deploymentBase").await, offered, "the edge has found another node");
-    let done = || async { (tell(&mut *at_edge.lock().await, &offered, "closed", "success").await == 200).then_some(()) };
-    wait::until("the device is heard", TIMEOUT, done).await;
-    in_the_end(&nodes[2], "installedBase").await;
-    assert_eq!(link(&mut *nodes[1].lock().await, "deploymentBase").await, None, "it is done, whoever is asked");
+    assert_eq!(wait_for_link(&at_edge, "deploymentBase").await, offered, "the edge has found another node");
+    let done = || async { (send_feedback(&mut *at_edge.lock().await, &offered, "closed", "success").await == 200).then_some(()) };
+    wait::until("the edge accepts feedback", TIMEOUT, done).await;
+    wait_for_link(&nodes[2], "installedBase").await;
+    assert_eq!(link(&mut *nodes[1].lock().await, "deploymentBase").await, None, "no node offers a finished deployment");
 
     cluster.nodes[1].kill();
     let mut left = nodes[2].lock().await;
     let quiet = left.get("/pump/controller/v1/d2", TIMEOUT).await.expect("a node without a majority answers").body;
     assert!(quiet["config"].is_object() && quiet["_links"]["deploymentBase"].is_null(), "and offers nothing: {quiet}");
-    assert_eq!(tell(&mut left, &offered, "closed", "success").await, 429);
+    assert_eq!(send_feedback(&mut left, &offered, "closed", "success").await, 429);
 }
 
-async fn ask(device: &mut Device, what: &str, id: &str) -> Answer {
+async fn fleet_lock(device: &mut Device, what: &str, id: &str) -> Answer {
     let body = json!({"client_params": {"group": "web", "id": id}});
     device.post(what, &[("fleet-lock-protocol", "true")], &body, TIMEOUT).await.expect("a node answers")
 }
 
-/// Everybody asks everywhere at once, again and again: at no time has more than one machine a slot.
+/// Machines compete for a reboot slot on all nodes at once. At most one holds it at a time.
 #[tokio::test(flavor = "multi_thread")]
 async fn machines_that_ask_at_once_reboot_one_after_the_other() {
     const MACHINES: usize = 12;
     let cluster = Cluster::start(3).await;
     cluster.apply(MANIFEST).await;
     fleet::catch_up(&cluster).await;
-    let (rebooting, asked) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let (rebooting, requests) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let machine = async |number: usize| {
         let (device, id) = (Mutex::new(cluster.device(number % 3)), format!("m{number}"));
         let may_reboot = || async {
-            asked.fetch_add(1, SeqCst);
-            (ask(&mut *device.lock().await, "/v1/pre-reboot", &id).await.status == 200).then_some(())
+            requests.fetch_add(1, SeqCst);
+            (fleet_lock(&mut *device.lock().await, "/v1/pre-reboot", &id).await.status == 200).then_some(())
         };
         wait::until("it may reboot", Duration::from_secs(60), may_reboot).await;
         assert_eq!(rebooting.fetch_add(1, SeqCst), 0, "two reboot at once");
         let mut other = cluster.device((number + 1) % 3);
-        assert_ne!(ask(&mut other, "/v1/pre-reboot", "stranger").await.status, 200);
+        assert_ne!(fleet_lock(&mut other, "/v1/pre-reboot", "stranger").await.status, 200);
         rebooting.fetch_sub(1, SeqCst);
-        assert_eq!(ask(&mut other, "/v1/steady-state", &id).await.status, 200);
+        assert_eq!(fleet_lock(&mut other, "/v1/steady-state", &id).await.status, 200);
     };
     join_all((0..MACHINES).map(machine)).await;
-    report::line(format!("{MACHINES} machines have rebooted, after {} requests", asked.into_inner()));
+    report::line(format!("{MACHINES} machines have rebooted, after {} requests", requests.into_inner()));
 }

@@ -1,4 +1,4 @@
-//! A cluster changes to a newer build, node by node: two builds that differ in a kind of command, under load.
+//! Rolling upgrade under load, between two builds that differ in one supported command.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,7 @@ use tidegate_harness::report;
 const TIMEOUT: Duration = Duration::from_secs(30);
 const RAISE: &[&str] = &["cluster", "settings", "cluster_version=2"];
 
-/// Runs a command that has to be refused with `code`; returns what was said.
+/// Runs a command that must be rejected with `code`. Returns its standard error.
 async fn refused(cluster: &Cluster, arguments: &[&str], code: &str) -> String {
     let (exit, _, error) = cluster.try_run(arguments).await;
     assert_eq!(exit, Some(1), "{arguments:?}: {error}");
@@ -19,8 +19,8 @@ async fn refused(cluster: &Cluster, arguments: &[&str], code: &str) -> String {
     error
 }
 
-/// Raises the cluster version too early; returns what is said of who is too old. One that began to lead just now has not heard
-/// from everybody yet, says so, and is asked again.
+/// Tries to raise the cluster version too early, and returns the error. Retries while a new leader still lacks some members'
+/// versions.
 async fn raised_too_early(cluster: &Cluster) -> String {
     let began = Instant::now();
     loop {
@@ -31,8 +31,8 @@ async fn raised_too_early(cluster: &Cluster) -> String {
     }
 }
 
-/// Stops a node in order and starts it with another build.
-async fn exchange(cluster: &mut Cluster, node: usize, build: Build) {
+/// Stops a node gracefully and restarts it with another build.
+async fn restart_with(cluster: &mut Cluster, node: usize, build: Build) {
     assert_eq!(cluster.nodes[node].stop(), Some(0));
     cluster.nodes[node].set_build(build);
     cluster.start_node(node);
@@ -51,7 +51,7 @@ async fn a_rolling_upgrade_costs_no_check_and_a_newer_command_waits_for_everybod
         refused(&cluster, DELETE, "CLUSTER_TOO_OLD").await;
         let error = raised_too_early(&cluster).await;
         assert!(error.contains("supports only version 1"), "{error}");
-        exchange(&mut cluster, node, Build::Later).await;
+        restart_with(&mut cluster, node, Build::Later).await;
     }
     // A learner counts as well.
     let learner = cluster.add(4, "", Build::Earlier).await;
@@ -61,7 +61,7 @@ async fn a_rolling_upgrade_costs_no_check_and_a_newer_command_waits_for_everybod
     let error = raised_too_early(&cluster).await;
     assert!(error.contains("node 4 supports only version 1"), "{error}");
     refused(&cluster, DELETE, "CLUSTER_TOO_OLD").await;
-    exchange(&mut cluster, learner, Build::Later).await;
+    restart_with(&mut cluster, learner, Build::Later).await;
 
     cluster.run(RAISE).await;
     cluster.run(DELETE).await;
@@ -77,7 +77,7 @@ async fn a_rolling_upgrade_costs_no_check_and_a_newer_command_waits_for_everybod
     ));
     assert_no_write_lost(&cluster, &[0, 1, 2, 3], &outcome.acknowledged).await;
 
-    // The earlier build must not come back: it stops and says why.
+    // The older build refuses to start after the raise, and logs why.
     assert_eq!(cluster.nodes[learner].stop(), Some(0));
     cluster.nodes[learner].set_build(Build::Earlier);
     cluster.start_node(learner);

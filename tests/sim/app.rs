@@ -1,5 +1,4 @@
-//! The application of production under observation: the real state machine and compiler, judged after every entry and at
-//! every publication.
+//! Wraps the production state machine and compiler, and reports every applied entry and publication to the oracles.
 
 use std::io;
 use std::sync::Arc;
@@ -20,7 +19,7 @@ use tidegate_store::ContentId;
 use crate::world::{Applied, Digest, Position, World};
 
 /// The digest of a command's result, which every caller with the same request id must receive.
-pub fn verdict(result: Result<&types::Outcome, &types::Rejection>) -> Digest {
+pub fn result_digest(result: Result<&types::Outcome, &types::Rejection>) -> Digest {
     let (tag, bytes) = match result {
         Ok(outcome) => (0, outcome.encode_to_vec()),
         Err(rejection) => (1, rejection.encode_to_vec()),
@@ -28,14 +27,14 @@ pub fn verdict(result: Result<&types::Outcome, &types::Rejection>) -> Digest {
     Sha256::new_with_prefix([tag]).chain_update(bytes).finalize().into()
 }
 
-fn verdict_of(response: &[u8]) -> Option<Digest> {
+fn response_digest(response: &[u8]) -> Option<Digest> {
     match codec::decode_result(response).ok()?.kind? {
-        types::result::Kind::Outcome(outcome) => Some(verdict(Ok(&outcome))),
-        types::result::Kind::Rejection(rejection) => Some(verdict(Err(&rejection))),
+        types::result::Kind::Outcome(outcome) => Some(result_digest(Ok(&outcome))),
+        types::result::Kind::Rejection(rejection) => Some(result_digest(Err(&rejection))),
     }
 }
 
-/// Where a state stands. Blank entries move the applied index and nothing of this.
+/// The version and digests of a state. Blank entries change only the applied index, which is not included.
 pub fn position(state: &State) -> Position {
     let audit = state.audit();
     let mut hash = Sha256::new();
@@ -64,7 +63,8 @@ impl Application for Observed {
         }
         self.applied_index = index;
         let response = self.inner.apply(index, payload);
-        let (Ok(LogEntry::Command(entry)), Some(verdict)) = (codec::decode_entry(payload), verdict_of(&response)) else {
+        let (Ok(LogEntry::Command(entry)), Some(result_digest)) = (codec::decode_entry(payload), response_digest(&response))
+        else {
             self.world.violated(format!("node {} could not apply index {index}", self.node));
             return response;
         };
@@ -72,7 +72,7 @@ impl Application for Observed {
         let artifacts = bundles.filter(|bundle| bundle.state == BundleState::Ready).flat_map(|bundle| &bundle.artifacts);
         self.world.files_ready(artifacts.filter_map(|artifact| ContentId::parse(&artifact.sha256)));
         let request = format!("{}/{}", entry.principal, entry.request_id);
-        self.world.applied(self.node, index, Applied { request, verdict, position: position(self.inner.state()) });
+        self.world.applied(self.node, index, Applied { request, result_digest, position: position(self.inner.state()) });
         response
     }
 
@@ -97,7 +97,7 @@ impl Application for Observed {
     }
 }
 
-/// A frozen state whose writing is counted.
+/// A frozen state that counts the snapshots written from it.
 pub struct ObservedFrozen {
     inner: Box<dyn Frozen>,
     world: Arc<World>,

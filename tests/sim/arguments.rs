@@ -1,4 +1,4 @@
-//! The command line.
+//! Command-line arguments.
 
 use std::path::PathBuf;
 
@@ -16,13 +16,13 @@ pub struct Arguments {
     pub seed: u64,
     pub json: bool,
     pub verbose: bool,
-    /// One node draws from the operating system instead of its seed.
+    /// One node uses the OS random source instead of its seed.
     pub leak: bool,
     pub dump: Option<PathBuf>,
     pub broken: Broken,
 }
 
-/// What the nodes do wrong on purpose.
+/// Deliberate bugs in the nodes.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Broken {
     pub freshness: Option<Freshness>,
@@ -87,6 +87,6 @@ fn broken(name: &str) -> Result<Broken, String> {
         "pieces-withheld" => defect(Defect::PiecesWithheld),
         "downloads-corrupted" => defect(Defect::DownloadsCorrupted),
         "idle" => defect(Defect::Idle),
-        _ => return Err(format!("there is no sabotage {name}")),
+        _ => return Err(format!("unknown sabotage {name}")),
     })
 }

@@ -1,15 +1,14 @@
-//! A client of a run: writes what its script says, reads and checks, one call at a time, on any node.
+//! A simulated client: sends its script's writes, reads and update checks to random nodes, one at a time.
 //!
-//! A write without a definite answer is repeated under the same request id, or given up; then nobody knows what became
-//! of it.
+//! A write without a definite response is retried under the same request id, or abandoned with an unknown outcome.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::connection::Connection;
 use crate::protocol::{Request, Response};
-use crate::script::{DEVICES, Meaning, Order, Script};
-use crate::seams::Dice;
+use crate::script::{DEVICES, Effect, Script, ScriptedWrite};
+use crate::seams::SimRng;
 use crate::trace::Kind;
 use crate::world::{CLIENTS_END, World};
 
@@ -19,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub struct Client {
     pub number: u64,
     pub world: Arc<World>,
-    pub dice: Dice,
+    pub rng: SimRng,
     pub script: Script,
 }
 
@@ -28,58 +27,58 @@ impl Client {
         format!("client-{}", self.number)
     }
 
-    /// Calls until it is time to end.
+    /// Sends requests until `CLIENTS_END`.
     pub async fn run(mut self) {
-        let mut connection = Connection::new(self.name(), &self.world, self.dice.clone(), TIMEOUT);
-        let mut open: Option<Order> = None;
+        let mut connection = Connection::new(self.name(), &self.world, self.rng.clone(), TIMEOUT);
+        let mut open: Option<ScriptedWrite> = None;
         while self.world.now() < CLIENTS_END {
-            tokio::time::sleep(self.dice.between_ms(5, 60)).await;
+            tokio::time::sleep(self.rng.between_ms(5, 60)).await;
             let request = self.request(&mut open);
             let needed = self.world.acknowledged_so_far();
             let response = connection.send(&request).await;
             self.record(connection.node, needed, &request, response.as_ref());
             if matches!(request, Request::Write { .. }) {
-                open = open.and_then(|order| self.after(order, response));
+                open = open.and_then(|write| self.after(write, response));
             }
         }
     }
 
-    /// A write is repeated until it is done with; in between and otherwise, reads and checks.
-    fn request(&mut self, open: &mut Option<Order>) -> Request {
-        match self.dice.below(10) {
+    /// Picks the next request: the pending or a new write, a read, or a check.
+    fn request(&mut self, open: &mut Option<ScriptedWrite>) -> Request {
+        match self.rng.below(10) {
             0..5 => {
-                let order = open.get_or_insert_with(|| self.script.next());
-                if let Meaning::GoesOn(release) = &order.meaning {
-                    self.world.note(|oracle, _| oracle.goes_on(release));
+                let write = open.get_or_insert_with(|| self.script.next());
+                if let Effect::Resumes(release) = &write.effect {
+                    self.world.note(|oracle, _| oracle.resumes(release));
                 }
-                Request::Write { request_id: order.request_id.clone(), command: order.command.clone() }
+                Request::Write { request_id: write.request_id.clone(), command: write.command.clone() }
             }
             5 => Request::Read,
             _ => {
-                let is_stopped = self.dice.below(25) == 0;
-                let stopped_ms = if is_stopped { 100 + self.dice.below(6_500) } else { 0 };
-                // On the newest release but one, or further back.
-                let release = self.script.release.saturating_sub(1 + self.dice.below(3));
-                Request::Check { client: self.number, device: self.dice.below(DEVICES), release, stopped_ms }
+                let is_stopped = self.rng.below(25) == 0;
+                let stopped_ms = if is_stopped { 100 + self.rng.below(6_500) } else { 0 };
+                // The device runs an older release than the newest.
+                let release = self.script.release.saturating_sub(1 + self.rng.below(3));
+                Request::Check { client: self.number, device: self.rng.below(DEVICES), release, stopped_ms }
             }
         }
     }
 
-    /// What is left of an order after an attempt.
-    fn after(&self, order: Order, response: Option<Response>) -> Option<Order> {
+    /// Handles the response to a write. Returns the write if it should be retried.
+    fn after(&self, write: ScriptedWrite, response: Option<Response>) -> Option<ScriptedWrite> {
         match response {
             Some(Response::Done { .. }) => {
-                if let Meaning::Stops(release) = &order.meaning {
+                if let Effect::Stops(release) = &write.effect {
                     self.world.note(|oracle, now| oracle.stopped(release, now));
                 }
                 None
             }
             Some(Response::Rejected) => None,
-            // Also without an answer it may have been executed.
-            Some(_) | None if order.is_vital || self.dice.below(3) > 0 => Some(order),
+            // It may have been executed even without a response.
+            Some(_) | None if write.is_required || self.rng.below(3) > 0 => Some(write),
             Some(_) | None => {
-                if let Meaning::GoesOn(release) = &order.meaning {
-                    self.world.note(|oracle, _| oracle.lost_track(release));
+                if let Effect::Resumes(release) = &write.effect {
+                    self.world.note(|oracle, _| oracle.mark_unknown(release));
                 }
                 None
             }

@@ -8,14 +8,14 @@ use tidegate_platform::{Io, Network as _};
 use tokio::time::timeout;
 
 use crate::protocol::{self, Method, Request, Response};
-use crate::seams::{Dice, SimNetwork};
+use crate::seams::{SimNetwork, SimRng};
 use crate::world::{NODES, World};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub struct Connection {
     pub world: Arc<World>,
-    pub dice: Dice,
+    pub rng: SimRng,
     /// The node of the last request.
     pub node: u64,
     is_pinned: bool,
@@ -25,9 +25,9 @@ pub struct Connection {
 }
 
 impl Connection {
-    pub fn new(name: String, world: &Arc<World>, dice: Dice, timeout: Duration) -> Self {
+    pub fn new(name: String, world: &Arc<World>, rng: SimRng, timeout: Duration) -> Self {
         let network = SimNetwork { world: Arc::clone(world), node: name };
-        Self { world: Arc::clone(world), dice, node: 0, is_pinned: false, timeout, network, io: None }
+        Self { world: Arc::clone(world), rng, node: 0, is_pinned: false, timeout, network, io: None }
     }
 
     /// Sends all further requests to `node`.
@@ -38,8 +38,8 @@ impl Connection {
     /// `None` if no response arrives in time. The request may have been executed anyway.
     pub async fn send(&mut self, request: &Request) -> Option<Response> {
         let previous = self.node;
-        if !self.is_pinned && (self.io.is_none() || self.dice.below(4) == 0) {
-            self.node = 1 + self.dice.below(NODES);
+        if !self.is_pinned && (self.io.is_none() || self.rng.below(4) == 0) {
+            self.node = 1 + self.rng.below(NODES);
         }
         let address = format!("node-{}:{}", self.node, protocol::PORT);
         let mut io = match self.io.take().filter(|_| self.node == previous) {

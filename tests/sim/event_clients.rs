@@ -11,17 +11,17 @@ use crate::world::CLIENTS_END;
 
 /// Sends batches of events. Most failed batches are retried, and some acknowledged events are sent again.
 pub async fn report(mut connection: Connection) {
-    let (world, dice) = (connection.world.clone(), connection.dice.clone());
+    let (world, rng) = (connection.world.clone(), connection.rng.clone());
     let mut request = admin::RecordInstallEventRequest::default();
     let mut sent: Vec<InstallEvent> = Vec::new();
     while world.now() < CLIENTS_END {
-        sleep(dice.between_ms(10, 500)).await;
+        sleep(rng.between_ms(10, 500)).await;
         let Some((device, release)) = world.last_offer() else { continue };
         if request.events.is_empty() {
-            for _ in 0..=dice.below(2) {
-                let kind = *dice.pick(&[Kind::Downloading, Kind::Installing, Kind::Succeeded, Kind::Succeeded, Kind::Failed]);
+            for _ in 0..=rng.below(2) {
+                let kind = *rng.pick(&[Kind::Downloading, Kind::Installing, Kind::Succeeded, Kind::Succeeded, Kind::Failed]);
                 request.events.push(InstallEvent {
-                    event_id: format!("e{:016x}", dice.u64()),
+                    event_id: format!("e{:016x}", rng.u64()),
                     product: PRODUCT.into(),
                     device: device.clone(),
                     release: Some(release.clone()),
@@ -30,13 +30,13 @@ pub async fn report(mut connection: Connection) {
                 });
             }
             sent.extend(request.events.clone());
-            if dice.below(3) == 0 {
-                request.events.push(dice.pick(&sent).clone());
+            if rng.below(3) == 0 {
+                request.events.push(rng.pick(&sent).clone());
             }
         }
         match connection.call::<admin::RecordInstallEventResponse>(Method::RecordEvents, &request).await {
             Some(response) => world.events_acknowledged(std::mem::take(&mut request.events), &response),
-            None if dice.below(8) == 0 => request.events.clear(),
+            None if rng.below(8) == 0 => request.events.clear(),
             None => {}
         }
     }
@@ -46,8 +46,8 @@ pub async fn report(mut connection: Connection) {
 pub async fn export(mut connection: Connection) {
     let mut cursor = 0_u64;
     while connection.world.now() < CLIENTS_END {
-        sleep(connection.dice.between_ms(100, 1_200)).await;
-        let after = cursor.saturating_sub(connection.dice.below(20));
+        sleep(connection.rng.between_ms(100, 1_200)).await;
+        let after = cursor.saturating_sub(connection.rng.below(20));
         cursor = read_to_end(&mut connection, after).await.unwrap_or(cursor);
     }
 }

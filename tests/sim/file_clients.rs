@@ -15,24 +15,24 @@ const ATTEMPTS_MAX: usize = 4;
 /// Uploads files of one piece. It also applies bundles whose upload failed or was skipped, which only the cluster can prevent from
 /// becoming ready, and leaves some files to garbage collection.
 pub async fn publish(mut connection: Connection) {
-    let (world, dice) = (connection.world.clone(), connection.dice.clone());
+    let (world, rng) = (connection.world.clone(), connection.rng.clone());
     while world.now() < CLIENTS_END {
-        sleep(dice.between_ms(50, 1_000)).await;
-        let data: Bytes = (0..=dice.below(500)).flat_map(|_| dice.u64().to_le_bytes()).collect();
-        let attempts = if dice.below(8) == 0 { 0 } else { ATTEMPTS_MAX };
+        sleep(rng.between_ms(50, 1_000)).await;
+        let data: Bytes = (0..=rng.below(500)).flat_map(|_| rng.u64().to_le_bytes()).collect();
+        let attempts = if rng.below(8) == 0 { 0 } else { ATTEMPTS_MAX };
         for _ in 0..attempts {
             if upload(&mut connection, &data).await == Some(true) {
                 break;
             }
-            sleep(dice.between_ms(20, 200)).await;
+            sleep(rng.between_ms(20, 200)).await;
         }
-        if dice.below(8) > 0 {
-            let id = format!("hosted-{:016x}", dice.u64());
+        if rng.below(8) > 0 {
+            let id = format!("hosted-{:016x}", rng.u64());
             connection.send(&Request::Write { command: script::hosted_bundle(&id, &data), request_id: id }).await;
         }
         let ready = world.ready_files();
         if !ready.is_empty() {
-            download(&mut connection, *dice.pick(&ready)).await;
+            download(&mut connection, *rng.pick(&ready)).await;
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Serves the clients of a run, with the calls that the admin and device listeners make in production.
+//! Serves the simulated clients, with the same calls that the admin and device listeners make in production.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use tidegate_server::{Services, Source};
 use tidegate_store::ContentId;
 use tokio::time::Instant;
 
-use crate::app::verdict;
+use crate::app::result_digest;
 use crate::arguments::Defect;
 use crate::oracle::Claim;
 use crate::protocol::{Method, Request, Response, message, receive, send};
@@ -22,7 +22,7 @@ use crate::script::{self, PRODUCT};
 use crate::trace::Kind;
 use crate::world::World;
 
-/// What the frontend of one node needs.
+/// The client-facing server of one node.
 #[derive(Clone)]
 pub struct Frontend {
     pub node: u64,
@@ -32,7 +32,7 @@ pub struct Frontend {
     pub defect: Option<Defect>,
 }
 
-/// What a decision comes to, without the snapshot that it borrows from.
+/// An owned copy of a decision, independent of its snapshot.
 struct Decided {
     reason: String,
     offered: Option<String>,
@@ -97,11 +97,11 @@ impl Frontend {
         let request = format!("{}/{request_id}", caller.principal());
         match self.services.admin.execute(&caller, request_id, command).await {
             Ok(outcome) => {
-                self.world.responded(&request, verdict(Ok(&outcome)), Some(outcome.config_version));
+                self.world.responded(&request, result_digest(Ok(&outcome)), Some(outcome.config_version));
                 Response::Done { config_version: outcome.config_version }
             }
             Err(RequestError::Rejected(rejection)) => {
-                self.world.responded(&request, verdict(Err(&rejection)), None);
+                self.world.responded(&request, result_digest(Err(&rejection)), None);
                 Response::Rejected
             }
             Err(RequestError::UnknownOutcome { .. }) => {

@@ -4,12 +4,12 @@
 //! ```text
 //! sim --seed 7 --json                  one line: {seed, simulated_s, crashes, partitions, writes, trace_hash, ok, ...}
 //! sim --seed 7 --dump trace.txt        every packet, file operation and applied entry, one per line
-//! sim --seed 7 --leak                  one node draws from the operating system: the trace must differ
-//! sim --seed 7 --sabotage never-expires  broken freshness: the oracle must object
+//! sim --seed 7 --leak                  one node uses the OS random source: the trace must differ
+//! sim --seed 7 --sabotage never-expires  broken freshness: the oracle must detect it
 //! ```
 //!
 //! One process runs one seed: tokio numbers tasks per process, and their order of destruction depends on it. Start
-//! reading with `run` (what happens), then `world` (what is recorded and judged) and `seams` (what is simulated).
+//! reading with `run` (what happens), then `world` (the invariants) and `seams` (what is simulated).
 
 #![allow(clippy::print_stdout, reason = "a command-line program")]
 

@@ -1,5 +1,5 @@
-//! One simulated node: its disk and clock outlive its processes, each of which runs the real server without its listeners:
-//! consensus, state machine, compiler, the ways of reads and writes, and what runs beside them.
+//! One simulated node. Its disk and clock survive crashes. Each process runs the real server without its listeners: consensus,
+//! state machine, compiler, read and write paths, and background tasks.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,13 +23,13 @@ use crate::broken_peer::BrokenPeer;
 use crate::event_app::ObservedEvents;
 use crate::frontend::Frontend;
 use crate::protocol;
-use crate::seams::{Dice, SimClock, SimNetwork, SimSpawner, Skew};
+use crate::seams::{SimClock, SimNetwork, SimRng, SimSpawner, Skew};
 use crate::trace::Kind;
 use crate::world::World;
 
 const PEER_PORT: u16 = 7000;
 
-/// What outlives a process.
+/// The state of a node that survives crashes.
 pub struct Node {
     pub id: u64,
     pub seed: u64,
@@ -39,9 +39,9 @@ pub struct Node {
     pub leak: bool,
     pub broken: Broken,
     disk: Mutex<FaultVfs>,
-    lives: AtomicU64,
+    incarnations: AtomicU64,
     services: Mutex<Option<Arc<Services>>>,
-    hand_over: Notify,
+    transfer_requested: Notify,
 }
 
 impl Node {
@@ -61,9 +61,9 @@ impl Node {
             leak,
             broken,
             disk: Mutex::new(disk),
-            lives: AtomicU64::new(0),
+            incarnations: AtomicU64::new(0),
             services: Mutex::new(None),
-            hand_over: Notify::new(),
+            transfer_requested: Notify::new(),
         }
     }
 
@@ -80,7 +80,7 @@ impl Node {
         self.services.lock().expect("no panic happens under this lock").clone()
     }
 
-    /// Its Raft group of the configuration.
+    /// The handle of its configuration Raft group.
     pub fn handle(&self) -> Option<Handle> {
         Some(self.services()?.replica.consensus.clone())
     }
@@ -102,8 +102,8 @@ impl Node {
         read() == Some(file) && disk.exists(&root.join("lists").join(&name)).unwrap_or(false)
     }
 
-    /// Ends the process; with a power loss, unsynced bytes and names are lost too.
-    pub fn die(&self, power_loss: Option<u64>) {
+    /// Kills the process. A power loss also discards unsynced data and directory entries.
+    pub fn crash(&self, power_loss: Option<u64>) {
         let mut disk = self.disk.lock().expect("no panic happens under this lock");
         *disk = match power_loss {
             Some(seed) => disk.crash(seed),
@@ -112,7 +112,7 @@ impl Node {
         *self.services.lock().expect("no panic happens under this lock") = None;
     }
 
-    /// Cuts the power in the middle of one of the next file operations; [`die`](Self::die) has to follow.
+    /// Cuts the power during a later file operation. The caller must then call [`crash`](Self::crash).
     pub fn cut_power_after(&self, operations: u64) {
         self.disk().cut_power_after(operations);
     }
@@ -121,29 +121,29 @@ impl Node {
         self.disk().is_off()
     }
 
-    /// Lets the living process hand leadership over, from a task of its own.
-    pub fn ask_to_hand_over(&self) {
-        self.hand_over.notify_one();
+    /// Asks the running process to transfer leadership.
+    pub fn request_transfer(&self) {
+        self.transfer_requested.notify_one();
     }
 
-    async fn hand_over_when_asked(self: Arc<Self>, handle: Handle) {
+    async fn transfer_on_request(self: Arc<Self>, handle: Handle) {
         loop {
-            self.hand_over.notified().await;
+            self.transfer_requested.notified().await;
             let outcome = handle.transfer_leader(None, Instant::now() + Duration::from_secs(2)).await;
             self.world.trace(Kind::Leader, &self.name(), &format!("handed over: {outcome:?}"), &[]);
         }
     }
 
-    fn platform(&self, life: u64) -> Platform {
-        let purpose = self.id * 1_000 + life;
+    fn platform(&self, incarnation: u64) -> Platform {
+        let purpose = self.id * 1_000 + incarnation;
         let random: Arc<dyn Random> =
-            if self.leak { Arc::new(OsRandom) } else { Arc::new(SeededRandom::new(Dice::new(self.seed, purpose).u64())) };
+            if self.leak { Arc::new(OsRandom) } else { Arc::new(SeededRandom::new(SimRng::new(self.seed, purpose).u64())) };
         Platform {
             clock: Arc::new(SimClock { world: Arc::clone(&self.world), skew: Arc::clone(&self.skew) }),
             random,
             vfs: Arc::new(self.disk()),
             network: Arc::new(SimNetwork { world: Arc::clone(&self.world), node: self.name() }),
-            spawner: Arc::new(SimSpawner { dice: Dice::new(self.seed, purpose + 500_000) }),
+            spawner: Arc::new(SimSpawner { rng: SimRng::new(self.seed, purpose + 500_000) }),
         }
     }
 
@@ -164,17 +164,17 @@ impl Node {
             fragment.set_flag(key, value).expect("the settings of a run exist");
         }
         let (mut config, _) = Config::load([fragment]).expect("the settings of a run are valid");
-        // Smaller than a deployment may choose, so that a short run meets rotation, snapshots, purges and garbage collection.
+        // Below the configurable minimums, so that a short run covers segment rotation, snapshots, purges and garbage collection.
         config.retention = Retention { snapshot_entries: 120, log_entries_kept: 60, segment_bytes: 128 * 1024 };
         config.payload_gc_grace = Duration::from_secs(20);
         config.cluster_id = u128::from(self.seed) + 1;
         config
     }
 
-    /// One life of the process, until it fails or is ended from outside: what `server::Node` starts, except listeners.
+    /// Runs one process until it fails or is killed. Starts the same services as `server::Node`, except the listeners.
     pub async fn live(self: Arc<Self>) {
-        let life = self.lives.fetch_add(1, Ordering::Relaxed);
-        let (platform, config) = (self.platform(life), self.config());
+        let incarnation = self.incarnations.fetch_add(1, Ordering::Relaxed);
+        let (platform, config) = (self.platform(incarnation), self.config());
         self.world.began(self.id);
         let wiring = Wiring {
             peer_network: Arc::clone(&platform.network),
@@ -193,16 +193,16 @@ impl Node {
         *self.services.lock().expect("no panic happens under this lock") = Some(Arc::clone(&services));
         let spawner = &services.replica.platform.spawner;
         spawner.spawn("watch", Box::pin(Arc::clone(&self).watch_leadership(handle.clone())));
-        spawner.spawn("hand-over", Box::pin(Arc::clone(&self).hand_over_when_asked(handle.clone())));
+        spawner.spawn("hand-over", Box::pin(Arc::clone(&self).transfer_on_request(handle.clone())));
         spawner.spawn("frontend", Box::pin(Arc::clone(&self).open_frontend(Arc::clone(&services))));
-        if life == 0 && self.id == 1 {
+        if incarnation == 0 && self.id == 1 {
             self.initialize(&services).await;
         }
         let fault = services.failed().await;
         self.failed(&fault.to_string());
     }
 
-    /// A process may fail only because its power went.
+    /// A process failure is a violation unless the power was cut.
     fn failed(&self, reason: &str) {
         self.world.trace(Kind::Fault, &self.name(), reason, &[]);
         if !self.disk().is_off() {

@@ -1,9 +1,9 @@
-//! The freshness oracle (P-41): it stands outside, knows when everything was acknowledged, and judges every answer.
+//! The freshness oracle (P-41): checks every response against the times at which writes were acknowledged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// What a node said when it answered an update check.
+/// A node's response to an update check.
 #[derive(Clone, Debug)]
 pub struct Claim {
     pub node: u64,
@@ -11,7 +11,7 @@ pub struct Claim {
     pub answered_at: Duration,
     /// Age that the node claimed for the snapshot it decided on.
     pub staleness: Duration,
-    /// Oldest snapshot that it may answer from.
+    /// The staleness bound.
     pub max_staleness: Duration,
     /// Config version of the snapshot that it decided on.
     pub decided_on: u64,
@@ -26,7 +26,7 @@ pub struct Oracle {
     acknowledged: Vec<(Duration, u64)>,
     /// Releases whose stop was acknowledged, and when.
     stopped: BTreeMap<String, Duration>,
-    /// Releases that somebody may have let go on without knowing: nothing can be said about them any more.
+    /// Releases with a resume of unknown outcome. Their offers are no longer checked.
     unknown: BTreeSet<String>,
 }
 
@@ -41,24 +41,24 @@ impl Oracle {
         self.stopped.entry(release.to_owned()).or_insert(at);
     }
 
-    /// Somebody is about to let the release go on.
-    pub fn goes_on(&mut self, release: &str) {
+    /// A client is about to publish, resume or enable the release.
+    pub fn resumes(&mut self, release: &str) {
         self.stopped.remove(release);
     }
 
-    /// Nobody will ever know whether, or when, the release was let go on.
-    pub fn lost_track(&mut self, release: &str) {
+    /// A client abandoned such a request, so its outcome is unknown.
+    pub fn mark_unknown(&mut self, release: &str) {
         self.unknown.insert(release.to_owned());
     }
 
-    /// The snapshot decided on contains everything acknowledged at least the claimed staleness before the answer, and no
-    /// release is offered later than the bound after its stop was acknowledged.
-    pub fn judge(&self, claim: &Claim) -> Result<(), String> {
+    /// Checks that the snapshot contains every write acknowledged before its claimed age, and that no release is offered later
+    /// than the bound after its stop was acknowledged.
+    pub fn check(&self, claim: &Claim) -> Result<(), String> {
         let Claim { node, answered_at, staleness, max_staleness, decided_on, offered } = claim;
         if staleness > max_staleness {
             return Err(format!("node {node} answered from a snapshot {staleness:?} old, the bound is {max_staleness:?}"));
         }
-        self.judge_offer(claim, offered.as_deref())?;
+        self.check_offer(claim, offered.as_deref())?;
         let Some(covered) = answered_at.checked_sub(*staleness) else { return Ok(()) };
         let before = self.acknowledged.partition_point(|(at, _)| *at < covered);
         let needed = before.checked_sub(1).map_or(0, |last| self.acknowledged[last].1);
@@ -71,7 +71,7 @@ impl Oracle {
         Ok(())
     }
 
-    fn judge_offer(&self, claim: &Claim, offered: Option<&str>) -> Result<(), String> {
+    fn check_offer(&self, claim: &Claim, offered: Option<&str>) -> Result<(), String> {
         let Some(release) = offered.filter(|release| !self.unknown.contains(*release)) else { return Ok(()) };
         let Some(stopped_at) = self.stopped.get(release) else { return Ok(()) };
         if claim.answered_at > *stopped_at + claim.max_staleness {
@@ -96,15 +96,15 @@ mod tests {
     }
 
     #[test]
-    fn claims_are_judged_by_what_was_acknowledged_before_them() {
+    fn claims_are_checked_against_earlier_acknowledgements() {
         let mut oracle = Oracle::default();
         oracle.acknowledged(MS(100), 7);
         oracle.acknowledged(MS(200), 8);
-        assert!(oracle.judge(&claim(300, 150, 7)).is_ok(), "8 came after 150 ms");
-        assert!(oracle.judge(&claim(300, 50, 7)).is_err(), "8 came before 250 ms");
-        assert!(oracle.judge(&claim(300, 50, 8)).is_ok());
-        assert!(oracle.judge(&claim(9_000, 5_001, 8)).is_err(), "beyond the bound");
-        assert!(oracle.judge(&claim(100, 200, 0)).is_ok(), "older than the run");
+        assert!(oracle.check(&claim(300, 150, 7)).is_ok(), "8 came after 150 ms");
+        assert!(oracle.check(&claim(300, 50, 7)).is_err(), "8 came before 250 ms");
+        assert!(oracle.check(&claim(300, 50, 8)).is_ok());
+        assert!(oracle.check(&claim(9_000, 5_001, 8)).is_err(), "beyond the bound");
+        assert!(oracle.check(&claim(100, 200, 0)).is_ok(), "older than the run");
     }
 
     #[test]
@@ -113,12 +113,12 @@ mod tests {
         let offer = |at| Claim { offered: Some("r1".to_owned()), ..claim(at, 0, 0) };
         oracle.stopped("r1", MS(1_000));
         oracle.stopped("r1", MS(4_000));
-        assert!(oracle.judge(&offer(6_000)).is_ok());
-        assert!(oracle.judge(&offer(6_001)).is_err(), "the first stop counts");
-        oracle.goes_on("r1");
-        assert!(oracle.judge(&offer(9_000)).is_ok());
+        assert!(oracle.check(&offer(6_000)).is_ok());
+        assert!(oracle.check(&offer(6_001)).is_err(), "the first stop counts");
+        oracle.resumes("r1");
+        assert!(oracle.check(&offer(9_000)).is_ok());
         oracle.stopped("r1", MS(1_000));
-        oracle.lost_track("r1");
-        assert!(oracle.judge(&offer(9_000)).is_ok(), "a lost resume may come late");
+        oracle.mark_unknown("r1");
+        assert!(oracle.check(&offer(9_000)).is_ok(), "a lost resume may come late");
     }
 }

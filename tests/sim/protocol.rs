@@ -13,10 +13,9 @@ pub const PORT: u16 = 8000;
 pub enum Request {
     /// Execute a command, under a request id.
     Write { request_id: String, command: Vec<u8> },
-    /// The state, linearizably.
+    /// A linearizable read of the state.
     Read,
-    /// An update check of a device on a release, whose process is stopped for a while between deciding and reading the
-    /// clock.
+    /// An update check. The node suspends for `stopped_ms` between deciding and reading the clock.
     Check { client: u64, device: u64, release: u64, stopped_ms: u64 },
     /// A method with its encoded request.
     Call(Method, Vec<u8>),
@@ -26,7 +25,7 @@ pub enum Request {
 pub enum Response {
     /// The command took effect.
     Done { config_version: u64 },
-    /// It was understood and refused.
+    /// The state machine rejected it.
     Rejected,
     /// Certainly not executed.
     Refused,

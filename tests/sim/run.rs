@@ -1,4 +1,4 @@
-//! One run: builds the simulated cluster, lets clients and faults loose on it, calms it down, and judges.
+//! One run: builds the simulated cluster, runs clients and faults, waits for convergence, and reports.
 
 use std::fmt;
 use std::sync::Arc;
@@ -13,23 +13,23 @@ use crate::connection::Connection;
 use crate::faults::Faults;
 use crate::node::Node;
 use crate::script::Script;
-use crate::seams::Dice;
+use crate::seams::SimRng;
 use crate::trace::Trace;
 use crate::world::{NODES, RunCounts, World};
 use crate::{event_clients, file_clients};
 
 const CLIENTS: u64 = 3;
 
-/// Faults happen until then.
+/// Fault injection ends at this time.
 const FAULTS_END: Duration = Duration::from_secs(32);
-/// All nodes have to agree by then.
-const CALM_MAX: Duration = Duration::from_secs(70);
+/// Deadline for all nodes to converge.
+const CONVERGENCE_DEADLINE: Duration = Duration::from_secs(70);
 
-/// A run counts only with at least this much in it.
+/// A run below these minimums is inconclusive.
 const SIMULATED_MIN: Duration = Duration::from_secs(30);
 const ACKNOWLEDGED_MIN: u64 = 100;
 
-/// What came of a run.
+/// The result of a run.
 pub struct Report {
     seed: u64,
     simulated: Duration,
@@ -37,7 +37,7 @@ pub struct Report {
     trace_lines: u64,
     trace_hash: String,
     failure: Option<String>,
-    /// Why the run shows nothing, even if nothing failed.
+    /// Why the run is inconclusive.
     inconclusive: Option<String>,
 }
 
@@ -46,7 +46,7 @@ impl Report {
         self.failure.is_none() && self.inconclusive.is_none()
     }
 
-    /// 0 if everything was kept, 1 if something failed, 2 if the run shows nothing.
+    /// 0 on success, 1 after a violation, 2 if the run is inconclusive.
     pub fn exit_code(&self) -> u8 {
         match (&self.failure, &self.inconclusive) {
             (Some(_), _) => 1,
@@ -117,7 +117,7 @@ impl fmt::Display for Report {
         )?;
         match (&self.failure, &self.inconclusive) {
             (Some(failure), _) => write!(f, "  FAILED: {failure}"),
-            (None, Some(reason)) => write!(f, "  shows nothing: {reason}"),
+            (None, Some(reason)) => write!(f, "  inconclusive: {reason}"),
             (None, None) => write!(f, "  ok"),
         }
     }
@@ -127,13 +127,13 @@ impl fmt::Display for Report {
 pub fn seed(arguments: &Arguments) -> Report {
     let dump = arguments.dump.as_ref().map(|path| std::fs::File::create(path).expect("the dump can be created"));
     let world = Arc::new(World::new(Trace::new(dump)));
-    let dice = Dice::new(arguments.seed, 1);
+    let rng = SimRng::new(arguments.seed, 1);
     let mut sim = turmoil::Builder::new()
-        .rng_seed(dice.u64())
+        .rng_seed(rng.u64())
         .tick_duration(Duration::from_millis(1))
-        .simulation_duration(CALM_MAX * 2)
+        .simulation_duration(CONVERGENCE_DEADLINE * 2)
         .min_message_latency(Duration::from_millis(1))
-        .max_message_latency(Duration::from_millis(1 + dice.below(12)))
+        .max_message_latency(Duration::from_millis(1 + rng.below(12)))
         .tcp_capacity(1 << 16)
         .build();
     let leaky = |id| arguments.leak && id == 2;
@@ -153,9 +153,9 @@ pub fn seed(arguments: &Arguments) -> Report {
         });
     }
     for number in 1..=CLIENTS {
-        let dice = Dice::new(arguments.seed, 100 + number);
-        let script = Script::new(number, Dice::new(arguments.seed, 200 + number));
-        let client = Client { number, world: Arc::clone(&world), dice, script };
+        let rng = SimRng::new(arguments.seed, 100 + number);
+        let script = Script::new(number, SimRng::new(arguments.seed, 200 + number));
+        let client = Client { number, world: Arc::clone(&world), rng, script };
         sim.client(format!("client-{number}"), async move {
             client.run().await;
             Ok(())
@@ -169,7 +169,7 @@ pub fn seed(arguments: &Arguments) -> Report {
     let counts = world.counts();
     let failure = stepped.err().or_else(|| world.violation()).or_else(|| unexercised(&counts));
     let inconclusive = insufficient(simulated, &counts);
-    // What the hosts do when they are torn down is no part of the run.
+    // Finish the trace now, so that it excludes the teardown of the hosts.
     let (trace_lines, trace_hash) = world.finish();
     Report { seed: arguments.seed, simulated, counts, trace_lines, trace_hash, failure, inconclusive }
 }
@@ -179,7 +179,7 @@ async fn fleet(arguments: Arguments, nodes: Vec<Arc<Node>>, world: Arc<World>) -
     // Shorter than the nodes' own timeouts, so that a retry can race with the original request.
     let timeout = Duration::from_millis(1_200);
     let connect =
-        |number: u64| Connection::new(format!("fleet-{number}"), &world, Dice::new(arguments.seed, 300 + number), timeout);
+        |number: u64| Connection::new(format!("fleet-{number}"), &world, SimRng::new(arguments.seed, 300 + number), timeout);
     if arguments.broken.defect != Some(Defect::Idle) {
         tokio::join!(
             event_clients::report(connect(1)),
@@ -208,14 +208,14 @@ fn steps(sim: &mut turmoil::Sim<'_>, mut faults: Faults, nodes: &[Arc<Node>], wo
         if have_clients_ended && agree(nodes, world) {
             return Ok(());
         }
-        if sim.elapsed() > CALM_MAX {
+        if sim.elapsed() > CONVERGENCE_DEADLINE {
             return Err(format!("the nodes do not agree after all faults ended: {}", positions(nodes)));
         }
     }
     Ok(())
 }
 
-/// All nodes have applied everything that anybody applied, under one leader, and know themselves fresh.
+/// Whether all nodes agree on the leader and have applied every entry that any node applied.
 fn agree(nodes: &[Arc<Node>], world: &World) -> bool {
     let last = world.last_applied();
     let statuses: Vec<_> = nodes.iter().filter_map(|node| node.handle()).map(|handle| handle.status()).collect();

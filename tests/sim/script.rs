@@ -1,12 +1,12 @@
-//! What a client of a run writes: the life of one cohort, release after release, with everything that operators do to
-//! rollouts. Each client has a cohort of its own, so it knows what its releases were told; the product is shared.
+//! Generates a client's writes: successive releases of one cohort, with random operator actions. Clients share the product, but
+//! each has its own cohort and so knows every command that its releases received.
 
 use prost::Message as _;
 use tidegate_proto::types::v1 as types;
 use tidegate_proto::types::v1::document::Spec;
 use tidegate_proto::types::v1::transition::Verb;
 
-use crate::seams::Dice;
+use crate::seams::SimRng;
 
 /// The one product of a run.
 pub const PRODUCT: &str = "os";
@@ -28,75 +28,75 @@ pub fn device(client: u64, number: u64) -> String {
     format!("d{client}-{number}")
 }
 
-/// What an order does to the offers of a release.
+/// How a write affects the offers of a release.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Meaning {
+pub enum Effect {
     /// Once acknowledged, the release is not offered any more.
     Stops(String),
     /// From now on it may be offered again.
-    GoesOn(String),
+    Resumes(String),
     /// Neither.
     Other,
 }
 
 /// A command under its request id.
 #[derive(Clone, Debug)]
-pub struct Order {
+pub struct ScriptedWrite {
     pub request_id: String,
     /// A `types.v1.Command`.
     pub command: Vec<u8>,
-    pub meaning: Meaning,
-    /// Nothing later makes sense without it.
-    pub is_vital: bool,
+    pub effect: Effect,
+    /// Later writes depend on it, so it is never abandoned.
+    pub is_required: bool,
 }
 
-/// The orders of one client.
+/// The write generator of one client.
 pub struct Script {
     client: u64,
-    dice: Dice,
-    orders: u64,
+    rng: SimRng,
+    writes: u64,
     /// Number of the newest release.
     pub release: u64,
     next: Next,
 }
 
 enum Next {
-    Found,
+    Setup,
     Draft,
     Publish,
     Move { left: u64 },
 }
 
 impl Script {
-    pub fn new(client: u64, dice: Dice) -> Self {
-        Self { client, dice, orders: 0, release: 0, next: Next::Found }
+    pub fn new(client: u64, rng: SimRng) -> Self {
+        Self { client, rng, writes: 0, release: 0, next: Next::Setup }
     }
 
-    pub fn next(&mut self) -> Order {
-        self.orders += 1;
-        let (op, meaning) = match self.next {
-            Next::Found => {
+    pub fn next(&mut self) -> ScriptedWrite {
+        self.writes += 1;
+        let (op, effect) = match self.next {
+            Next::Setup => {
                 self.next = Next::Draft;
-                (apply(self.founding()), Meaning::Other)
+                (apply(self.initial_objects()), Effect::Other)
             }
             Next::Draft => {
                 self.next = Next::Publish;
                 self.release += 1;
-                (apply(self.draft()), Meaning::Other)
+                (apply(self.draft()), Effect::Other)
             }
             Next::Publish => {
-                self.next = Next::Move { left: 2 + self.dice.below(6) };
+                self.next = Next::Move { left: 2 + self.rng.below(6) };
                 let verb = Verb::Publish(types::Publish { supersede: true, insert_unphased: false });
-                (self.transition(verb), Meaning::GoesOn(self.current()))
+                (self.transition(verb), Effect::Resumes(self.current()))
             }
             Next::Move { left } => {
                 self.next = if left > 1 { Next::Move { left: left - 1 } } else { Next::Draft };
-                self.some_move()
+                self.random_action()
             }
         };
         let command = types::Command { op: Some(op) }.encode_to_vec();
-        let request_id = format!("w{}-{}", self.client, self.orders);
-        Order { request_id, command, meaning, is_vital: self.orders == 1 }
+        let request_id = format!("w{}-{}", self.client, self.writes);
+        ScriptedWrite { request_id, command, effect, is_required: self.writes == 1 }
     }
 
     fn current(&self) -> String {
@@ -108,24 +108,24 @@ impl Script {
         types::command::Op::Transition(transition)
     }
 
-    fn some_move(&mut self) -> (types::command::Op, Meaning) {
-        let (stops, goes_on) = (Meaning::Stops(self.current()), Meaning::GoesOn(self.current()));
-        match self.dice.below(16) {
+    fn random_action(&mut self) -> (types::command::Op, Effect) {
+        let (stops, resumes) = (Effect::Stops(self.current()), Effect::Resumes(self.current()));
+        match self.rng.below(16) {
             0..4 => (self.transition(Verb::Pause(types::Unit {})), stops),
-            4..7 => (self.transition(Verb::Resume(types::Resume { acknowledge: true })), goes_on),
-            7..9 => (self.transition(Verb::Advance(types::Advance::default())), Meaning::Other),
+            4..7 => (self.transition(Verb::Resume(types::Resume { acknowledge: true })), resumes),
+            7..9 => (self.transition(Verb::Advance(types::Advance::default())), Effect::Other),
             9 => (self.transition(Verb::Disable(types::Unit {})), stops),
-            10 => (self.transition(Verb::Enable(types::Unit {})), goes_on),
+            10 => (self.transition(Verb::Enable(types::Unit {})), resumes),
             11 => (self.transition(Verb::Withdraw(types::Withdraw::default())), stops),
-            12 => (self.transition(Verb::Complete(types::Unit {})), Meaning::Other),
-            // Payloads of very different sizes meet rotation, byte bounds and split packets.
-            13 => (apply(self.registered(200)), Meaning::Other),
-            _ => (apply(self.registered(1)), Meaning::Other),
+            12 => (self.transition(Verb::Complete(types::Unit {})), Effect::Other),
+            // Very different payload sizes exercise segment rotation, byte limits and split packets.
+            13 => (apply(self.registered(200)), Effect::Other),
+            _ => (apply(self.registered(1)), Effect::Other),
         }
     }
 
-    /// Product, cohort and a first release that everybody has.
-    fn founding(&self) -> Vec<Spec> {
+    /// The product, the cohort and a completed first release.
+    fn initial_objects(&self) -> Vec<Spec> {
         let product = types::Product {
             id: PRODUCT.into(),
             version_scheme: types::VersionScheme::Semver.into(),
@@ -140,7 +140,7 @@ impl Script {
 
     fn release_of(&self, number: u64) -> [Spec; 2] {
         let (bundle, version) = (format!("b{}-{number}", self.client), Some(format!("1.{number}.0")));
-        let notes = "n".repeat(usize::try_from(self.dice.below(2_000)).expect("small"));
+        let notes = "n".repeat(usize::try_from(self.rng.below(2_000)).expect("small"));
         [
             Spec::Bundle(types::Bundle {
                 id: bundle.clone(),
@@ -168,12 +168,12 @@ impl Script {
             let exposure = types::Exposure { kind: Some(types::exposure::Kind::Percent(share)) };
             types::Stage { name: name.into(), exposure: Some(exposure), ..types::Stage::default() }
         };
-        let first = u32::try_from(self.dice.below(900_000)).expect("below a million");
+        let first = u32::try_from(self.rng.below(900_000)).expect("below a million");
         let mut stages = vec![stage("some", first), stage("all", 1_000_000)];
-        // As often as not the controller leads the release on.
-        let is_steered = self.dice.below(2) == 0;
+        // The controller advances half of the releases.
+        let is_steered = self.rng.below(2) == 0;
         if is_steered {
-            let bake_ms = 200 + self.dice.below(1_500);
+            let bake_ms = 200 + self.rng.below(1_500);
             stages[0].gate = Some(types::Gate { bake_ms, allow_empty: true, ..types::Gate::default() });
         }
         let policy = types::Policy { release: self.current(), stages, auto_complete: is_steered, ..types::Policy::default() };
@@ -186,11 +186,11 @@ impl Script {
                 key: device(self.client, number),
                 product: PRODUCT.into(),
                 cohort: Some(cohort(self.client)),
-                security_epoch: self.dice.below(2),
+                security_epoch: self.rng.below(2),
                 ..types::Device::default()
             })
         };
-        let first = self.dice.below(DEVICES);
+        let first = self.rng.below(DEVICES);
         (first..first + count).map(device).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! The simulated machine: clock, randomness, tasks and network of one node. Files are the store's own lossy file system.
+//! The simulated platform of one node: clock, randomness, tasks and network. Files use the store's `FaultVfs`.
 
 use std::io;
 use std::net::SocketAddr;
@@ -21,12 +21,12 @@ use crate::world::World;
 /// Wall time at the beginning of every run: 2026-01-01.
 const EPOCH_MS: i64 = 1_767_225_600_000;
 
-/// A repeatable source of choices.
+/// A seeded random generator.
 #[derive(Clone)]
-pub struct Dice(Arc<SeededRandom>);
+pub struct SimRng(Arc<SeededRandom>);
 
-impl Dice {
-    /// The stream of choices for one purpose within a run.
+impl SimRng {
+    /// An independent stream for one purpose within a run.
     pub fn new(seed: u64, purpose: u64) -> Self {
         // Purposes are small numbers; the multiplication spreads them over all bits.
         Self(Arc::new(SeededRandom::new(seed ^ purpose.wrapping_mul(0x9e37_79b9_7f4a_7c15))))
@@ -71,14 +71,14 @@ impl Clock for SimClock {
     }
 }
 
-/// Starts tasks inside the scope that consensus draws its random numbers from; blocking work is done in place.
+/// Spawns tasks in the scope of openraft's deterministic random generator. Runs blocking work inline.
 pub struct SimSpawner {
-    pub dice: Dice,
+    pub rng: SimRng,
 }
 
 impl Spawner for SimSpawner {
     fn spawn(&self, _name: &'static str, task: Task) {
-        tokio::spawn(DeterministicRng::<TokioRuntime>::scope(self.dice.u64(), task));
+        tokio::spawn(DeterministicRng::<TokioRuntime>::scope(self.rng.u64(), task));
     }
 
     fn spawn_blocking(&self, _name: &'static str, work: Box<dyn FnOnce() + Send + 'static>) {

@@ -1,4 +1,4 @@
-//! A small fixed set of simulated runs, each in two processes; `cargo xtask sim` does the same for as many as wanted.
+//! Runs a few fixed seeds, each in two processes. `cargo xtask sim` sweeps more.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -18,8 +18,8 @@ fn run(seed: u64, more: &[&str]) -> Output {
 
 fn report(seed: u64, more: &[&str]) -> Value {
     let output = run(seed, more);
-    let said = String::from_utf8_lossy(&output.stderr);
-    serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("seed {seed} gave no report ({error}): {said}"))
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("seed {seed} gave no report ({error}): {stderr}"))
 }
 
 /// Runs the same seed in two processes at a time.
@@ -30,7 +30,7 @@ fn twice(seed: u64, first: &[&str], second: &[&str]) -> (Value, Value) {
     })
 }
 
-/// P-01, P-03, P-05, P-07, P-41, and that the runs can be repeated: both processes report the same, trace included.
+/// P-01, P-03, P-05, P-07, P-41, and determinism: both processes produce the same report and trace hash.
 #[test]
 fn fixed_seeds_keep_every_law_and_repeat_exactly() {
     let mut event_snapshots = 0;
@@ -46,18 +46,17 @@ fn fixed_seeds_keep_every_law_and_repeat_exactly() {
     assert!(event_snapshots > 0, "no node needed a snapshot of the event log with the seeds {SEEDS:?}");
 }
 
-/// A single unseeded draw somewhere shows in the trace.
+/// Any unseeded randomness changes the trace.
 #[test]
 fn an_unseeded_random_source_is_noticed() {
-    let (whole, leaky) = twice(SEEDS[0], &[], &["--leak"]);
-    assert_ne!(whole["trace_hash"], leaky["trace_hash"]);
+    let (seeded, leaky) = twice(SEEDS[0], &[], &["--leak"]);
+    assert_ne!(seeded["trace_hash"], leaky["trace_hash"]);
     let (leaky, again) = twice(SEEDS[0], &["--leak"], &["--leak"]);
     assert_ne!(leaky["trace_hash"], again["trace_hash"]);
 }
 
-/// P-41: the oracle objects to builds that read the clock first, never expire, or ask no majority. The one that counts a
-/// late answer for a later question needs an answer delayed longer than a question lives; it is caught where time can be
-/// held still, in the tests of freshness.
+/// P-41: the oracle detects builds that read the clock first, never go stale, or skip the quorum round. `reused-start` needs a
+/// response that is delayed beyond its probe's lifetime, so the freshness tests cover it with a paused clock.
 #[test]
 fn the_oracle_catches_broken_freshness() {
     for (sabotage, seeds) in [("clock-first", 1..3), ("never-expires", 1..3), ("no-quorum-round", 9..14)] {

@@ -1,6 +1,6 @@
-//! The trace of a run: every packet's bytes, every file operation, every applied entry, folded into one hash.
+//! The trace of a run: a hash over every packet, file operation and applied entry.
 //!
-//! Two runs of one seed are the same run exactly if their traces are. The dump is for finding where two differ.
+//! Equal hashes show that two runs of a seed were identical. Use the dump to find where they diverge.
 
 use std::io::{BufWriter, Write};
 use std::time::Duration;
@@ -38,7 +38,7 @@ impl Trace {
         Self { hash: Sha256::new(), lines: 0, dump: dump.map(BufWriter::new) }
     }
 
-    /// Adds a line: when, what, who, about what, and the bytes concerned.
+    /// Adds a line with the time, kind, actor, description and payload.
     pub fn line(&mut self, at: Duration, kind: Kind, who: &str, text: &str, bytes: &[u8]) {
         self.lines += 1;
         self.hash.update(at.as_nanos().to_le_bytes());

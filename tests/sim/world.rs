@@ -1,14 +1,12 @@
-//! What a run records, and the laws it has to keep. Everything is judged as it happens; the first broken law is kept.
+//! The shared record of a run and its invariants. They are checked as events happen, and the first violation is reported.
 //!
-//! - Every index is applied with the same command and gives the same state on every node and in every life of a node
-//!   (P-03).
-//! - A command has one effect, however often it is sent: a later entry of the same request changes nothing and says what
-//!   the first one said (P-07).
-//! - What a caller received is what was applied, and stays.
-//! - Equal config versions have equal digests, in catalog and compiled snapshot, on every node (P-01).
-//! - Config versions of a process never go down, nor do those that a node answers with, in whichever life of it (P-05).
-//! - One node leads a term.
-//! - A linearizable read sees everything acknowledged before it began.
+//! - Each index has the same command and resulting state on every node and across restarts (P-03).
+//! - A command has one effect however often it is sent: a duplicate changes nothing and returns the first result (P-07).
+//! - Every response matches the applied result, which is never lost.
+//! - Equal config versions have equal catalog and compiled snapshot digests on every node (P-01).
+//! - Config versions never decrease within a process, nor in a node's responses across restarts (P-05).
+//! - Each term has at most one leader.
+//! - A linearizable read sees every write acknowledged before it began.
 //! - No staleness claim is false, and no stopped release is offered past the bound (P-41, `oracle`).
 //!
 //! The invariants of events and files are in `event_oracle` and `audit`.
@@ -33,7 +31,7 @@ pub const CLIENTS_END: Duration = Duration::from_secs(38);
 /// A SHA-256.
 pub type Digest = [u8; 32];
 
-/// Counts that a run has to reach, and its outcome.
+/// Counters for the report and for the minimum activity of a run.
 #[derive(Clone, Debug, Default)]
 pub struct RunCounts {
     pub crashes: u64,
@@ -45,7 +43,7 @@ pub struct RunCounts {
     pub rejected: u64,
     pub unknown: u64,
     pub repeated: u64,
-    /// Entries of the controller.
+    /// Entries proposed by the controller.
     pub steered: u64,
     pub reads: u64,
     pub checks: u64,
@@ -62,7 +60,7 @@ pub struct RunCounts {
     pub files: u64,
 }
 
-/// Where a state stands.
+/// The version and digests of a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
     pub config_version: u64,
@@ -75,10 +73,10 @@ pub struct Position {
 /// One applied entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied {
-    /// Who asked, under which request id.
+    /// The principal and request id.
     pub request: String,
-    /// What became of it.
-    pub verdict: Digest,
+    /// Digest of its result.
+    pub result_digest: Digest,
     /// The state after it.
     pub position: Position,
 }
@@ -89,7 +87,7 @@ struct State {
     counts: RunCounts,
     violation: Option<String>,
     applied: BTreeMap<u64, Applied>,
-    /// Where each request was applied first, and what became of it.
+    /// Per request, the index at which it was first applied and the digest of its result.
     first_of: BTreeMap<String, (u64, Digest)>,
     /// What callers received.
     responses: BTreeMap<String, Digest>,
@@ -97,7 +95,7 @@ struct State {
     acknowledged: u64,
     /// Digest of the catalog by config version.
     digests: BTreeMap<u64, Digest>,
-    /// Config version that the living process of each node shows.
+    /// The config version that each node's current process has published.
     shown: BTreeMap<u64, u64>,
     /// Highest config version that each node ever answered with.
     answered: BTreeMap<u64, u64>,
@@ -145,7 +143,7 @@ impl World {
         act(&mut state)
     }
 
-    /// Simulated time since the beginning; stands still outside the hosts' turns.
+    /// Simulated time since the start. It advances only while a host runs.
     pub fn now(&self) -> Duration {
         self.with(|state| state.now)
     }
@@ -166,12 +164,12 @@ impl World {
         self.with(|state| state.violation.clone())
     }
 
-    /// Notes a broken law; the first one counts.
-    pub fn violated(&self, law: impl Into<String>) {
-        self.with(|state| state.violate(law.into()));
+    /// Records a violation. Only the first is reported.
+    pub fn violated(&self, violation: impl Into<String>) {
+        self.with(|state| state.violate(violation.into()));
     }
 
-    /// A process of a node begins.
+    /// Records that a node's process has started.
     pub fn began(&self, node: u64) {
         self.with(|state| state.shown.remove(&node));
     }
@@ -187,19 +185,21 @@ impl World {
                     let first = first.request.clone();
                     state.violate(format!("node {node} applied {} at index {index}, another node {first}", entry.request));
                 }
-                Some(_) => state.violate(format!("node {node} came to another state or answer by index {index}")),
+                Some(_) => state.violate(format!("node {node} has a different state or response at index {index}")),
                 None => state.apply_first(index, entry),
             }
         });
     }
 
-    /// A node shows the state at an index to its readers: it must be the one that the log gives.
+    /// Checks that the state that a node publishes matches the log at that index.
     pub fn published(&self, node: u64, applied_index: u64, position: Position, snapshot: Digest) {
         self.with(|state| {
             if snapshot != position.catalog {
-                state.violate(format!("node {node} compiled another catalog than it has at index {applied_index}"));
+                state.violate(format!(
+                    "node {node} has a compiled snapshot that differs from its catalog at index {applied_index}"
+                ));
             }
-            state.stands_at(node, applied_index, &position);
+            state.check_position(node, applied_index, &position);
             let shown = state.shown.insert(node, position.config_version).unwrap_or(0);
             if position.config_version < shown {
                 let now = position.config_version;
@@ -208,7 +208,7 @@ impl World {
         });
     }
 
-    /// A node takes this config version to answer from, stale or not.
+    /// Checks that the config version a node answers from, stale or not, has not decreased.
     pub fn answers_from(&self, node: u64, config_version: u64) {
         self.with(|state| {
             let before = state.answered.insert(node, config_version).unwrap_or(0);
@@ -219,9 +219,9 @@ impl World {
     }
 
     /// A caller received a definite response; `config_version` is that of an accepted command.
-    pub fn responded(&self, request: &str, verdict: Digest, config_version: Option<u64>) {
+    pub fn responded(&self, request: &str, result_digest: Digest, config_version: Option<u64>) {
         self.with(|state| {
-            state.responses.insert(request.to_owned(), verdict);
+            state.responses.insert(request.to_owned(), result_digest);
             match config_version {
                 None => state.counts.rejected += 1,
                 Some(config_version) => {
@@ -233,17 +233,17 @@ impl World {
         });
     }
 
-    /// Lets the oracle note something at this moment.
+    /// Calls `note` with the freshness oracle and the current time.
     pub fn note(&self, note: impl FnOnce(&mut Oracle, Duration)) {
         self.with(|state| note(&mut state.oracle, state.now));
     }
 
-    /// A client begins a read: the config version that it has to see at least.
+    /// The lowest config version that a read starting now may return.
     pub fn acknowledged_so_far(&self) -> u64 {
         self.with(|state| state.acknowledged)
     }
 
-    /// A linearizable read that had to see `needed` saw this.
+    /// Checks that a linearizable read returned at least the config version `needed`.
     pub fn read(&self, node: u64, needed: u64, config_version: u64, catalog: Digest) {
         self.with(|state| {
             state.counts.reads += 1;
@@ -252,7 +252,7 @@ impl World {
                     "a read on node {node} saw config version {config_version}, {needed} was acknowledged before it"
                 ));
             }
-            state.same_digest(node, config_version, catalog);
+            state.check_digest(node, config_version, catalog);
         });
     }
 
@@ -261,8 +261,8 @@ impl World {
         self.with(|state| {
             state.counts.checks += 1;
             state.counts.offers += u64::from(claim.offered.is_some());
-            if let Err(law) = state.oracle.judge(claim) {
-                state.violate(law);
+            if let Err(violation) = state.oracle.check(claim) {
+                state.violate(violation);
             }
         });
     }
@@ -278,7 +278,7 @@ impl World {
 
     /// Runs a check of the event log's oracle, and records its violation.
     pub fn check_events(&self, check: impl FnOnce(&mut EventOracle) -> Result<(), String>) {
-        self.with(|state| check(&mut state.events).unwrap_or_else(|law| state.violate(law)));
+        self.with(|state| check(&mut state.events).unwrap_or_else(|violation| state.violate(violation)));
     }
 
     pub fn events_acknowledged(&self, events: Vec<InstallEvent>, response: &RecordInstallEventResponse) {
@@ -313,7 +313,7 @@ impl World {
         self.with(|state| state.ready_files.clone())
     }
 
-    /// A node says that it leads a term.
+    /// Records that a node is the leader of a term.
     pub fn leads(&self, node: u64, term: u64) {
         self.with(|state| {
             let name = format!("node-{node}");
@@ -325,21 +325,20 @@ impl World {
         });
     }
 
-    /// At the end: whatever callers received was applied, and is what they received.
+    /// Checks, at the end, that every response matches an applied entry.
     pub fn check_responses(&self) {
         self.with(|state| {
-            let wrong = state
-                .responses
-                .iter()
-                .find(|(request, verdict)| state.first_of.get(*request).is_none_or(|(_, applied)| applied != *verdict));
+            let wrong = state.responses.iter().find(|(request, result_digest)| {
+                state.first_of.get(*request).is_none_or(|(_, applied)| applied != *result_digest)
+            });
             if let Some(request) = wrong.map(|(request, _)| request.clone()) {
                 let index = state.first_of.get(&request).map(|(index, _)| *index);
-                state.violate(format!("{request} was answered otherwise than it was applied (at index {index:?})"));
+                state.violate(format!("{request} got a response that differs from its applied result (at index {index:?})"));
             }
         });
     }
 
-    /// Last index that anybody applied a command at.
+    /// The highest index at which any node applied a command.
     pub fn last_applied(&self) -> u64 {
         self.with(|state| state.applied.keys().next_back().copied().unwrap_or(0))
     }
@@ -351,41 +350,41 @@ impl World {
 }
 
 impl State {
-    /// Nobody has applied this index before.
+    /// Records the first application of an index.
     fn apply_first(&mut self, index: u64, entry: Applied) {
         self.counts.steered += u64::from(entry.request.starts_with(CONTROLLER));
-        if let Some((first, verdict)) = self.first_of.get(&entry.request) {
+        if let Some((first, result_digest)) = self.first_of.get(&entry.request) {
             self.counts.repeated += 1;
             let before = self.applied.range(..index).next_back().map(|(_, before)| before.position.catalog);
-            if *verdict != entry.verdict || before != Some(entry.position.catalog) {
-                let law = format!("{} had an effect at index {first} and another at {index}", entry.request);
-                self.violate(law);
+            if *result_digest != entry.result_digest || before != Some(entry.position.catalog) {
+                let violation = format!("{} had an effect at index {first} and another at {index}", entry.request);
+                self.violate(violation);
             }
         } else {
-            self.first_of.insert(entry.request.clone(), (index, entry.verdict));
+            self.first_of.insert(entry.request.clone(), (index, entry.result_digest));
         }
         self.applied.insert(index, entry);
     }
 
-    fn stands_at(&mut self, node: u64, applied_index: u64, position: &Position) {
+    fn check_position(&mut self, node: u64, applied_index: u64, position: &Position) {
         let last = self.applied.range(..=applied_index).next_back().map(|(index, applied)| (*index, applied.position));
         if let Some((index, expected)) = last
             && expected != *position
         {
             self.violate(format!("node {node} at index {applied_index} is not in the state of index {index}"));
         }
-        self.same_digest(node, position.config_version, position.catalog);
+        self.check_digest(node, position.config_version, position.catalog);
     }
 
-    fn same_digest(&mut self, node: u64, config_version: u64, catalog: Digest) {
+    fn check_digest(&mut self, node: u64, config_version: u64, catalog: Digest) {
         if *self.digests.entry(config_version).or_insert(catalog) != catalog {
-            self.violate(format!("node {node} has another catalog at config version {config_version} than others"));
+            self.violate(format!("node {node} has a divergent catalog at config version {config_version}"));
         }
     }
 
-    fn violate(&mut self, law: String) {
+    fn violate(&mut self, violation: String) {
         let at = self.now.as_secs_f64();
-        self.trace.line(self.now, Kind::Fault, "world", &law, &[]);
-        self.violation.get_or_insert(format!("at {at:.3} s: {law}"));
+        self.trace.line(self.now, Kind::Fault, "world", &violation, &[]);
+        self.violation.get_or_insert(format!("at {at:.3} s: {violation}"));
     }
 }

@@ -1,5 +1,5 @@
-//! Disks that are full, read-only or dead for a while: nothing that was acknowledged is lost by it, history included, and nobody
-//! has to do anything but make room, or mend the disk.
+//! Full, read-only and failed disks. No acknowledged write or history is lost, and freeing space or repairing the disk is the
+//! only action needed.
 
 use std::time::{Duration, Instant};
 
@@ -12,12 +12,12 @@ use tidegate_harness::{fleet, permit, report, wait};
 use tidegate_model::{ObjectRef, ReleaseId};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// On a smaller one btrfs has hardly any room for its own records, and refuses even what is written in place.
+/// On a smaller disk btrfs runs out of metadata space and rejects even in-place writes.
 const DISK_MIB: u64 = 420;
-/// Log segments that are used up quickly, and snapshots that are due while there is no room for them.
+/// Small log segments that fill quickly, and frequent snapshots that fall due while the disk is full.
 const SMALL_LOG: &str = "storage.segment_bytes = 1048576\nstorage.snapshot_entries = 20\nstorage.log_entries_kept = 5";
 
-/// Nodes that are not started yet, each on a disk of its own.
+/// Prepares nodes on dedicated disks, without starting them.
 async fn on_disks(file_system: FileSystem, count: u64) -> (Cluster, Vec<SmallDisk>) {
     let cluster = Cluster::prepare(count, SMALL_LOG, Build::Product).await;
     let disks = cluster.nodes.iter().map(|node| SmallDisk::format(file_system, &node.data(), DISK_MIB));
@@ -25,12 +25,12 @@ async fn on_disks(file_system: FileSystem, count: u64) -> (Cluster, Vec<SmallDis
     (cluster, disks)
 }
 
-/// One client for each node, which asks no other.
+/// One client per node, without failover.
 fn clients(cluster: &Cluster) -> Vec<Client> {
     (0..cluster.nodes.len()).map(|node| fleet::client(cluster, &[node], TIMEOUT)).collect()
 }
 
-/// Switches the release off and on; each is an entry, and a version in its history.
+/// Disables and enables the release. Each change adds a log entry and a version to its history.
 async fn toggle(cluster: &Cluster, times: u32) {
     for _ in 0..times {
         cluster.run(&["rollout", "disable", fleet::NEW]).await;
@@ -38,15 +38,15 @@ async fn toggle(cluster: &Cluster, times: u32) {
     }
 }
 
-/// Versions of the release that this node remembers.
+/// Number of versions in this node's history of the release.
 async fn versions(client: &Client) -> usize {
     let release = ObjectRef::Release(ReleaseId::new(fleet::NEW).expect("a release id"));
-    // A node that has caught up a moment ago may still be storing them.
+    // A node that has just caught up may still be storing them.
     wait::until("history is read", TIMEOUT, || async { client.history(&release, 1_000).await.ok() }).await.len()
 }
 
-/// Every node remembers so many versions, and so many records of the audit at least.
-async fn remembers(cluster: &Cluster, count: usize, records: usize) {
+/// Asserts that every node has `count` versions and at least `records` audit records.
+async fn assert_history(cluster: &Cluster, count: usize, records: usize) {
     for (client, node) in clients(cluster).iter().zip(&cluster.nodes) {
         wait::until(&format!("node {} has the whole history", node.id), TIMEOUT, || async {
             (versions(client).await == count).then_some(())
@@ -55,21 +55,21 @@ async fn remembers(cluster: &Cluster, count: usize, records: usize) {
         let audit = client.audit(None, 10_000).await.expect("the audit is read");
         assert!(audit.len() >= records, "node {}: {} records of {records}", node.id, audit.len());
         let data = node.data();
-        assert!(!data.join("journal.damaged").exists(), "a full disk is no damage");
+        assert!(!data.join("journal.damaged").exists(), "a full disk does not corrupt the journal");
     }
 }
 
 async fn is_answered(cluster: &Cluster, expected: &str) {
     for node in 0..cluster.nodes.len() {
         let mut device = cluster.device(node);
-        let answer = device.check(&fleet::request("a-device"), TIMEOUT).await.expect("a full disk costs no check");
+        let answer = device.check(&fleet::request("a-device"), TIMEOUT).await.expect("checks are answered on a full disk");
         assert_eq!((answer.status.as_u16(), answer.body["reason"].as_str()), (200, Some(expected)), "{}", answer.body);
     }
 }
 
-/// All disks fill up, writes go on until the log has no more to give, what stops a release still goes through, the nodes are
-/// stopped and started while there is no room, and then there is some.
-async fn a_while_without_room(file_system: FileSystem, count: u64) {
+/// Fills all disks and writes until the nodes report low space. Disabling a release must still work, as must a restart. Then
+/// frees the space.
+async fn survive_full_disks(file_system: FileSystem, count: u64) {
     let _permit = permit::exclusive().await;
     let (mut cluster, disks) = on_disks(file_system, count).await;
     cluster.launch().await;
@@ -87,17 +87,17 @@ async fn a_while_without_room(file_system: FileSystem, count: u64) {
     assert_eq!(status["disk_low"].as_bool(), Some(true), "{status}");
 
     for node in &mut cluster.nodes {
-        assert_eq!(node.stop(), Some(0), "a full disk does not keep a node from stopping in order");
+        assert_eq!(node.stop(), Some(0), "a full disk does not keep a node from stopping gracefully");
     }
     cluster.launch().await;
     is_answered(&cluster, "DISABLED").await;
 
     disks.iter().for_each(SmallDisk::empty);
-    wait::until("ordinary writes go on by themselves", TIMEOUT, || async {
+    wait::until("ordinary writes resume", TIMEOUT, || async {
         client.apply(&device_document("after"), &client.request_id(), Run::Commit).await.ok()
     })
     .await;
-    remembers(&cluster, before + 1, records + written + 2).await;
+    assert_history(&cluster, before + 1, records + written + 2).await;
     fleet::agree(&cluster).await;
     report::line(format!(
         "{file_system:?}, {count} nodes: {written} large writes until the disk was low, {before} versions before"
@@ -107,27 +107,27 @@ async fn a_while_without_room(file_system: FileSystem, count: u64) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_costs_a_lone_node_nothing_on_ext4() {
-    a_while_without_room(FileSystem::Ext4, 1).await;
+    survive_full_disks(FileSystem::Ext4, 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_costs_a_lone_node_nothing_on_btrfs() {
-    a_while_without_room(FileSystem::Btrfs, 1).await;
+    survive_full_disks(FileSystem::Btrfs, 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn full_disks_of_all_nodes_cost_nothing_on_ext4() {
-    a_while_without_room(FileSystem::Ext4, 3).await;
+    survive_full_disks(FileSystem::Ext4, 3).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn full_disks_of_all_nodes_cost_nothing_on_btrfs() {
-    a_while_without_room(FileSystem::Btrfs, 3).await;
+    survive_full_disks(FileSystem::Btrfs, 3).await;
 }
 
-/// A disk that refuses everything ends its node by name; so does one that is read-only. Mended, it has everything.
+/// On a failed or read-only disk the node exits and logs the I/O error. After the repair it has all its data.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dead_and_a_read_only_disk_end_a_node_by_name_and_cost_nothing() {
+async fn a_failed_or_read_only_disk_stops_a_node_with_an_error_and_no_data_loss() {
     let _permit = permit::exclusive().await;
     let (mut cluster, disks) = on_disks(FileSystem::Ext4, 1).await;
     cluster.launch().await;
@@ -136,10 +136,10 @@ async fn a_dead_and_a_read_only_disk_end_a_node_by_name_and_cost_nothing() {
     let client = fleet::client(&cluster, &[0], TIMEOUT);
     let (before, records) = (versions(&client).await, client.audit(None, 10_000).await.expect("the audit is read").len());
     disks[0].kill().expect("this test needs xfs_io");
-    // Whether it was heard or not, it was not acknowledged.
+    // The write may or may not be applied, but it is not acknowledged.
     cluster.try_run(&["rollout", "disable", fleet::NEW]).await;
     assert_eq!(cluster.nodes[0].ended(TIMEOUT).await, Some(1));
-    // Its file system has to be mended before it can be mounted for reading only.
+    // The file system needs journal recovery before it can be mounted read-only.
     disks[0].remount(false);
     disks[0].remount(true);
     cluster.start_node(0);
@@ -149,14 +149,14 @@ async fn a_dead_and_a_read_only_disk_end_a_node_by_name_and_cost_nothing() {
 
     disks[0].remount(false);
     cluster.launch().await;
-    remembers(&cluster, before, records).await;
+    assert_history(&cluster, before, records).await;
     toggle(&cluster, 1).await;
-    remembers(&cluster, before + 2, records + 2).await;
+    assert_history(&cluster, before + 2, records + 2).await;
     drop(cluster);
 }
 
-/// The leader's disk is full: what stops a rollout goes through, everything else is refused by name, checks go on, and with
-/// room so does everything, without anybody's help.
+/// With the leader's disk full, pauses and checks still work and other writes fail with DISK_LOW. Writes resume automatically
+/// once there is space.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_disk_of_the_leader_lets_pauses_through_and_clears_by_itself() {
     let _permit = permit::exclusive().await;
@@ -178,7 +178,7 @@ async fn a_full_disk_of_the_leader_lets_pauses_through_and_clears_by_itself() {
     assert!(status.to_string().contains("the disk is nearly full"), "{status}");
     disk.empty();
     let emptied = Instant::now();
-    wait::until("ordinary writes go on by themselves", TIMEOUT, || async {
+    wait::until("ordinary writes resume", TIMEOUT, || async {
         client.apply(&device_document("after"), &client.request_id(), Run::Commit).await.ok()
     })
     .await;
@@ -186,10 +186,10 @@ async fn a_full_disk_of_the_leader_lets_pauses_through_and_clears_by_itself() {
     cluster.run(&["rollout", "resume", fleet::NEW]).await;
     load.written(Instant::now(), 5).await;
     let outcome = load.stop().await;
-    report::line(format!("low after {written} large writes; cleared {} ms after there was room", took.as_millis()));
+    report::line(format!("low after {written} large writes; cleared {} ms after space was freed", took.as_millis()));
     for one in &outcome.seen {
-        let heard = one.result.as_deref().expect("every check is answered");
-        assert!(heard == "OFFER_LATEST r1" || heard.starts_with("PAUSED"), "node index {}: {heard}", one.node);
+        let response = one.result.as_deref().expect("every check is answered");
+        assert!(response == "OFFER_LATEST r1" || response.starts_with("PAUSED"), "node index {}: {response}", one.node);
     }
     for refused in &outcome.refused {
         assert!(refused.contains("DISK_LOW"), "{refused}");

@@ -1,5 +1,5 @@
-//! The Debian package: made of the program of this build, installed into a folder in place of a system, and what its units start
-//! are three nodes that go on through an upgrade and leave their data behind.
+//! Builds the Debian package from this binary and installs it into a temporary root. Three nodes started with the unit's command
+//! stay available through an upgrade, and removing the package keeps their data.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -20,7 +20,7 @@ fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// A folder that stands for a system.
+/// A folder that stands in for the root file system.
 struct System(PathBuf);
 
 impl System {
@@ -40,7 +40,7 @@ impl System {
     fn dpkg(&self, arguments: &[&str]) {
         let mut dpkg = Command::new("dpkg");
         dpkg.arg(format!("--root={}", self.0.display()));
-        // There is no C library in that folder, and perhaps nobody may become another user.
+        // The temporary root has no C library, and the test may not run as root.
         let force = "--force-not-root,depends,script-chrootless,bad-path,unsafe-io";
         run(dpkg.args([force, "--log=/dev/null"]).args(arguments));
     }
@@ -49,12 +49,12 @@ impl System {
         self.0.join(path.trim_start_matches('/'))
     }
 
-    /// The command of a unit as it would run there, with the paths of that system.
+    /// The unit's `ExecStart` command, with paths inside the temporary root.
     fn command(&self, unit: &str) -> Vec<String> {
         let unit = std::fs::read_to_string(self.path(&format!("lib/systemd/system/{unit}"))).expect("the unit is installed");
         let line = unit.lines().find_map(|line| line.strip_prefix("ExecStart=")).expect("a service starts something");
-        let in_there = |word: &str| if word.starts_with('/') { self.path(word).display().to_string() } else { word.to_owned() };
-        line.split(' ').map(in_there).collect()
+        let rooted = |word: &str| if word.starts_with('/') { self.path(word).display().to_string() } else { word.to_owned() };
+        line.split(' ').map(rooted).collect()
     }
 }
 
@@ -70,7 +70,7 @@ fn build(folder: &Path, version: &str) -> String {
     made.path().display().to_string()
 }
 
-/// Nodes that run as the unit says, each with its own configuration.
+/// Node processes, killed on drop.
 struct Nodes(Vec<std::process::Child>);
 
 impl Drop for Nodes {
@@ -99,9 +99,9 @@ async fn a_package_brings_three_nodes_up_and_leaves_their_data() {
         assert!(system.path(file).is_file(), "{file} is installed");
     }
     let passwd = std::fs::read_to_string(system.path("etc/passwd")).expect("it is there");
-    assert!(passwd.contains("\ntidegate:"), "the package makes its user: {passwd}");
+    assert!(passwd.contains("\ntidegate:"), "the package creates its user: {passwd}");
 
-    // The configuration that comes with it is one; three nodes here need their own addresses.
+    // Start from the packaged configuration, and give each node its own addresses.
     let command = system.command("tidegate.service");
     let example = std::fs::read_to_string(system.path("etc/tidegate/node.toml")).expect("it is a file of the package");
     assert!(example.contains("# freshness.max_staleness = \"5s\""), "{example}");
@@ -132,7 +132,7 @@ async fn a_package_brings_three_nodes_up_and_leaves_their_data() {
         wait::until("a node of the package is ready", Duration::from_secs(60), || answers(node)).await;
     }
 
-    // The running nodes are left alone; each is then started again with the new program, while the others answer.
+    // The upgrade does not stop running nodes. Restart each with the new binary while the others serve.
     system.dpkg(&["--install", &new]);
     for node in 0..3 {
         let old = &mut nodes.0[node];
@@ -147,5 +147,5 @@ async fn a_package_brings_three_nodes_up_and_leaves_their_data() {
     drop(nodes);
     system.dpkg(&["--remove", "tidegate"]);
     assert!(!system.path("usr/bin/tidegate").exists() && system.path("etc/tidegate/node.toml").exists());
-    assert!(system.path("var/lib/tidegate-1/identity").is_file(), "what a node keeps stays");
+    assert!(system.path("var/lib/tidegate-1/identity").is_file(), "removing the package keeps the data");
 }

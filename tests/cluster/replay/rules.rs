@@ -1,9 +1,8 @@
-//! The update rules of Fedora CoreOS, written from their description alone, as the judge of the import.
+//! Reference implementation of the Fedora CoreOS update rules, written only from their description.
 //!
-//! Releases are ordered by age. Let P(x) be the nearest barrier strictly before x, or the oldest release. A release with
-//! a rollout can be reached from everything in [P(x), x); a barrier without one from everything in [P(x), x); nothing
-//! leaves a dead end; of what can be reached, a throttled release is hidden from a device whose wariness is above the
-//! throttle; the device takes the newest that is left.
+//! Releases are ordered by age. Let P(x) be the nearest barrier strictly before x, or the oldest release. A release x with a
+//! rollout or a barrier is reachable from every release in [P(x), x). A dead end has no outgoing edges. A throttled release is
+//! hidden from a device whose wariness exceeds the throttle. The device takes the newest remaining release.
 
 use serde::Deserialize;
 
@@ -19,22 +18,22 @@ pub struct Document {
 pub struct Entry {
     /// Dotted version.
     pub version: String,
-    /// What is said about it.
+    /// Its update rules.
     pub metadata: Metadata,
 }
 
-/// What a document says about a release.
+/// The update rules of a release.
 #[derive(Clone, Debug, Default, Deserialize)]
 pub struct Metadata {
-    /// Must be passed through.
+    /// Devices must install it before any later release.
     pub barrier: Option<Reason>,
-    /// Nobody leaves it.
+    /// Devices cannot update from it.
     pub deadend: Option<Reason>,
-    /// Let out over time.
+    /// Rolled out gradually.
     pub rollout: Option<Rollout>,
 }
 
-/// For humans.
+/// A human-readable reason.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Reason {
     /// Text.
@@ -45,15 +44,15 @@ pub struct Reason {
 /// A throttle.
 #[derive(Clone, Debug, Deserialize)]
 pub struct Rollout {
-    /// Unix seconds; absent: always has been.
+    /// Start in Unix seconds. If absent, the rollout has already started.
     pub start_epoch: Option<i64>,
     /// A fraction, in spite of its name.
     pub start_percentage: f64,
-    /// Until everybody; absent: stays at the start value.
+    /// Time to reach 100%. If absent, the throttle stays at the start value.
     pub duration_minutes: Option<u64>,
 }
 
-/// Versions in the order of their age.
+/// Sort key that orders versions from oldest to newest.
 pub fn age(version: &str) -> Vec<u64> {
     version.split('.').map(|part| part.parse().expect("stream versions are dotted numbers")).collect()
 }
@@ -72,7 +71,7 @@ impl Rollout {
         if elapsed >= minutes { 1.0 } else { self.start_percentage + (1.0 - self.start_percentage) * elapsed / minutes }
     }
 
-    /// True if it is never below everybody.
+    /// Whether it is always at 100%.
     pub fn is_full(&self) -> bool {
         self.start_epoch.is_none() && self.start_percentage >= 1.0
     }
@@ -80,7 +79,7 @@ impl Rollout {
 
 /// The graph of one document over all versions known so far.
 pub struct Graph<'d> {
-    /// Known versions, oldest first, with what the document says.
+    /// Known versions, oldest first, with their metadata in the document.
     nodes: Vec<(&'d str, Option<&'d Metadata>)>,
 }
 
@@ -111,7 +110,7 @@ impl<'d> Graph<'d> {
         (0..index).rev().find(|i| self.is_barrier(*i)).unwrap_or(0)
     }
 
-    /// What can be reached from the node at `from`, newest first.
+    /// The releases reachable from node `from`, newest first.
     pub fn targets(&self, from: usize) -> Vec<Target<'d>> {
         if self.nodes[from].1.is_some_and(|metadata| metadata.deadend.is_some()) {
             return Vec::new();
@@ -160,12 +159,12 @@ fn the_rules_of_barriers_dead_ends_and_throttles() {
     let document: Document = serde_json::from_str(text).expect("a document");
     let known: Vec<String> = ["1", "2", "3", "4", "5"].map(str::to_owned).to_vec();
     let graph = Graph::new(&document, &known);
-    let hears = |from: usize, wariness: f64| choose(&graph.targets(from), 5 * 60_000, |_| wariness);
-    assert_eq!(hears(0, 0.1), Some("2"), "a barrier is passed through");
-    assert_eq!(hears(1, 0.1), Some("5"));
-    assert_eq!(hears(1, 0.6), Some("4"), "too wary for the newest at half time");
-    assert_eq!(hears(2, 0.1), None, "nothing leaves a dead end");
-    assert_eq!(hears(3, 0.6), None);
+    let offer = |from: usize, wariness: f64| choose(&graph.targets(from), 5 * 60_000, |_| wariness);
+    assert_eq!(offer(0, 0.1), Some("2"), "a barrier is passed through");
+    assert_eq!(offer(1, 0.1), Some("5"));
+    assert_eq!(offer(1, 0.6), Some("4"), "too wary for the newest at half time");
+    assert_eq!(offer(2, 0.1), None, "nothing leaves a dead end");
+    assert_eq!(offer(3, 0.6), None);
     assert_eq!(graph.len(), 5);
     assert_eq!(graph.version(4), "5");
 }

@@ -1,4 +1,5 @@
-//! Documents that no real stream has shown yet: dead ends, barriers that are let out over time, entries that go and come.
+//! Generates documents with cases that the real stream lacks: dead ends, throttled barriers, and entries that disappear and
+//! return.
 
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -10,7 +11,7 @@ pub const INTERVAL_S: i64 = 4 * 86_400;
 /// A stream of `count` documents, the same for the same seed. As in real streams only the newest release is throttled.
 pub fn documents(seed: u64, count: usize) -> Vec<String> {
     let mut random = StdRng::seed_from_u64(seed);
-    // Version and what is said about it; `None`: no entry for now.
+    // Version and metadata. `None` if the document currently omits the release.
     let mut releases: Vec<(String, Option<Value>)> = Vec::new();
     let mut start = 1_700_000_000i64;
     let mut texts = Vec::new();
@@ -41,7 +42,7 @@ fn full() -> Value {
     json!({"rollout": {"start_percentage": 1.0}})
 }
 
-/// What is said about the newest release: a ramp of some kind, perhaps of a barrier.
+/// Metadata of the newest release: a random ramp, sometimes with a barrier.
 fn newest(random: &mut StdRng, start: i64) -> Value {
     let from = [0.0, 0.1, 0.3][random.random_range(0..3)];
     let mut rollout = json!({"start_epoch": start + random.random_range(0..86_400), "start_percentage": from});
@@ -55,14 +56,14 @@ fn newest(random: &mut StdRng, start: i64) -> Value {
     metadata
 }
 
-/// What is said about a release once it is not the newest any more.
+/// Metadata of a release that is no longer the newest.
 fn settle(random: &mut StdRng, entry: Value) -> Option<Value> {
     let was_newest = entry["rollout"].get("start_epoch").is_some();
     if entry.get("deadend").is_some() {
         return Some(entry);
     }
     if entry.get("barrier").is_some() {
-        // A barrier stays one; let out to everybody, or without rollout, which means the same.
+        // A barrier stays a barrier, either at 100% or, equivalently, without a rollout.
         let barrier = entry["barrier"].clone();
         let is_bare = random.random_bool(0.5);
         return Some(if is_bare {

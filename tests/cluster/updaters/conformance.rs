@@ -87,7 +87,7 @@ impl Suite {
                 let native = self.check(&case, place, Updater::Native, &key, OLD).await.expect("/v1/check responds");
                 admitted += u32::from(native.is_some());
                 sampled += 1;
-                self.judge(&case, updater, &key, found, native.as_deref().filter(|_| updater != Updater::Sparkle));
+                self.record(&case, updater, &key, found, native.as_deref().filter(|_| updater != Updater::Sparkle));
             }
         }
         self.run(&["rollout", "advance", &case.release, "--yes"]).await;
@@ -224,7 +224,7 @@ impl Suite {
             (self.check(case, place, updater, &key, version).await, updater, key)
         };
         for (found, updater, key) in join_all(clients(updaters).map(check)).await {
-            self.judge(case, updater, &key, found, expected);
+            self.record(case, updater, &key, found, expected);
         }
     }
 
@@ -240,7 +240,14 @@ impl Suite {
         updater.check(&mut self.connect(place), subject, TIMEOUT).await
     }
 
-    fn judge(&mut self, case: &Case, updater: Updater, key: &str, found: anyhow::Result<Option<String>>, expected: Option<&str>) {
+    fn record(
+        &mut self,
+        case: &Case,
+        updater: Updater,
+        key: &str,
+        found: anyhow::Result<Option<String>>,
+        expected: Option<&str>,
+    ) {
         let found = found.map_err(|error| format!("{error:#}"));
         if found.as_ref().is_ok_and(|found| found.as_deref() == expected) {
             *self.passed.entry(case.rule.clone()).or_default().entry(format!("{updater:?}")).or_default() += 1;

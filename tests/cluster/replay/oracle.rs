@@ -1,4 +1,4 @@
-//! Compares the nodes' decisions with those of the rules.
+//! Compares the nodes' decisions with those of the reference implementation in `rules`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,13 +10,13 @@ use tidegate_model::{Object, ObjectKind, ProductId, RolloutState, Salt, Timestam
 use super::rules::{Document, Graph, Target, age, choose};
 use tidegate_harness::fleet;
 
-/// Versions asked about in one call.
+/// Versions per fleet check.
 const VERSIONS_PER_CALL: usize = 20;
-/// Differences worth printing.
+/// Maximum number of differences to report.
 const DIFFERENCES_MAX: usize = 20;
 
-/// What a run has found so far.
-pub struct Judge {
+/// The comparison and its results so far.
+pub struct Oracle {
     clients: Vec<Client>,
     product: String,
     keys: Vec<String>,
@@ -26,7 +26,7 @@ pub struct Judge {
     instants: usize,
     decisions: usize,
     offers: usize,
-    /// Differences that nothing explains; empty is a pass.
+    /// Unexplained differences. Must be empty.
     pub differences: Vec<String>,
     /// Edits with explained differences.
     pub explained_edits: BTreeSet<usize>,
@@ -37,14 +37,14 @@ pub struct Judge {
     pub rolling_barriers: usize,
 }
 
-/// What the cluster says about the releases of the stream.
+/// The stream's releases as stored in the cluster.
 struct Releases {
     version_of: BTreeMap<String, String>,
     salt_of: BTreeMap<String, Salt>,
 }
 
-impl Judge {
-    /// A judge who asks the nodes of `cluster` for `devices` devices.
+impl Oracle {
+    /// An oracle that queries the nodes of `cluster` for `devices` devices.
     pub fn new(cluster: &Cluster, product: &str, devices: usize) -> Self {
         let clients = (0..cluster.nodes.len()).map(|node| fleet::client(cluster, &[node], Duration::from_secs(60))).collect();
         Self {
@@ -64,7 +64,7 @@ impl Judge {
         }
     }
 
-    /// The versions of a document are known from now on.
+    /// Adds a document's versions to the known ones.
     pub fn learn(&mut self, document: &Document) {
         for entry in &document.releases {
             if !self.known.contains(&entry.version) {
@@ -77,8 +77,8 @@ impl Judge {
         self.known.sort_by_key(|version| age(version));
     }
 
-    /// Asks about all devices on all versions at all instants. All nodes hold the same, as their digests show, so each is asked about
-    /// a part of the devices, which moves on with every edit.
+    /// Checks all devices on all versions at all instants. The nodes have equal digests, so each gets a share of the devices. The
+    /// shares rotate with every edit.
     pub async fn compare(&mut self, edit: usize, document: &Document, at_ms: &[i64]) {
         assert!(at_ms.len() >= 20, "edit {edit} has only {} instants", at_ms.len());
         self.edits += 1;
@@ -100,7 +100,7 @@ impl Judge {
         let wariness: Vec<BTreeMap<&str, f64>> = keys.iter().map(wariness_of).collect();
         for first in (0..graph.len()).step_by(VERSIONS_PER_CALL) {
             let versions = first..graph.len().min(first + VERSIONS_PER_CALL);
-            // What each node is asked about: versions, and numbers of devices.
+            // One node's share, as (version, device number) pairs.
             let part = |node: usize| {
                 let mine = (0..keys.len()).filter(move |number| (number + edit) % nodes == node);
                 versions.clone().flat_map(move |version| mine.clone().map(move |number| (version, number))).collect()
@@ -120,16 +120,16 @@ impl Judge {
             let targets: Vec<_> = versions.clone().map(|version| graph.targets(version)).collect();
             for (node, (answer, part)) in answers.iter().zip(&parts).enumerate() {
                 let version_of =
-                    |heard: &admin::v1::FleetAnswer| heard.target_release.as_ref().map(|id| releases.version_of[id].as_str());
-                let heard = answer.instants.iter().map(|column| column.answers.iter().map(version_of).collect());
-                let heard: Vec<Vec<Option<&str>>> = heard.collect();
+                    |actual: &admin::v1::FleetAnswer| actual.target_release.as_ref().map(|id| releases.version_of[id].as_str());
+                let actual = answer.instants.iter().map(|column| column.answers.iter().map(version_of).collect());
+                let actual: Vec<Vec<Option<&str>>> = actual.collect();
                 for (place, (version, number)) in part.iter().enumerate() {
                     let (key, targets) = (&keys[*number], &targets[version - first]);
                     for (instant, now_ms) in at_ms.iter().enumerate() {
                         let expected = choose(targets, *now_ms, |target| wariness[*number][target]);
                         let column = &answer.instants[instant];
                         let which = column.answer_of_device[place] as usize;
-                        let target = heard[instant][which];
+                        let target = actual[instant][which];
                         self.decisions += 1;
                         self.offers += usize::from(target.is_some());
                         if target != expected {
@@ -142,8 +142,8 @@ impl Judge {
         }
     }
 
-    /// Files a difference as explained or not. Explained is one thing only: of two throttled releases the rules offer the
-    /// older one, and the cluster offers something older still, or nothing.
+    /// Records a difference. The only explained one: with two throttled releases, the rules offer the older, and the cluster
+    /// offers an even older release or nothing.
     fn note(
         &mut self,
         question: &Question<'_>,
@@ -185,7 +185,7 @@ impl Judge {
             let Object::Release(stored) = object else { continue };
             let release = &stored.body;
             let version = release.version.as_ref().expect("imported releases have versions").to_string();
-            // Of several attempts at one version the running one throttles it.
+            // If a version has several rollouts, the active one determines its throttle.
             if let Some(salt) = release.rollout.salt
                 && (release.rollout.state == RolloutState::Active || !releases.salt_of.contains_key(&version))
             {
@@ -196,8 +196,8 @@ impl Judge {
         releases
     }
 
-    /// What was compared, for people.
-    pub fn figure(&self) -> String {
+    /// A one-line summary of the comparison.
+    pub fn summary(&self) -> String {
         format!(
             "replay of {}: {} edits, {} instants, {} devices on each of {} versions, {} decisions ({} offers) on {} nodes, \
              {} differences, {} explained (edits {:?})",

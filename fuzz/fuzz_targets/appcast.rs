@@ -1,4 +1,4 @@
-//! Any text as a Sparkle feed: no panic, no hang. What can be imported plans the same again.
+//! Fuzzes the Sparkle feed import. It must not panic or hang, and must be deterministic.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

@@ -1,5 +1,5 @@
-//! Any bytes as a backup file, and any records in a whole one: no panic, no hang; what was written is read back, and no
-//! changed byte goes unnoticed.
+//! Fuzzes backup files, as raw bytes and as well-formed files with arbitrary records. Reading must not panic or hang, records
+//! must round-trip, and any changed byte must be detected.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -11,7 +11,7 @@ fuzz_target!(|bytes: &[u8]| {
         drop(fuzzing::backup(rest));
         return;
     }
-    // Which byte to change and how, then records, each with a byte of length before it.
+    // The input is the offset and mask of the byte to corrupt, then records with a one-byte length prefix.
     let Some(([low, high, change], mut rest)) = rest.split_first_chunk::<3>() else { return };
     let mut records = Vec::new();
     while let Some((len, after)) = rest.split_first() {

@@ -1,4 +1,5 @@
-//! Any bytes as a check request, as body and as query: no panic, and what is accepted is within its bounds.
+//! Fuzzes check requests, as JSON body and as query string. Parsing must not panic, and accepted requests must be within the
+//! limits.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

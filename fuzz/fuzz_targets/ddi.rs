@@ -1,4 +1,4 @@
-//! Any bytes as a DDI or FleetLock request: no panic, and action ids stay in order.
+//! Fuzzes DDI and FleetLock requests. Handling must not panic, and action ids must stay sequential.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -16,15 +16,15 @@ fuzz_target!(|bytes: &[u8]| {
         action::decide(&mut device, Some(&wanted).filter(|_| part.len() % 2 == 0));
         let id = device.action.as_ref().map_or(0, |action| action.id);
         if let Ok(feedback) = Feedback::read(part) {
-            let hear = if part.len() % 3 == 0 { action::apply_cancel_feedback } else { action::apply_feedback };
-            let _heard = hear(&mut device, id, &feedback);
+            let apply = if part.len() % 3 == 0 { action::apply_cancel_feedback } else { action::apply_feedback };
+            let _applied = apply(&mut device, id, &feedback);
         }
-        if let Ok(told) = ConfigData::read(part) {
-            told.apply(&mut device);
+        if let Ok(body) = ConfigData::read(part) {
+            body.apply(&mut device);
         }
-        let _confirmed = Confirmation::read(part).map(|told| action::confirm(&mut device, id, told.is_confirmed, &told.details));
+        let _confirmed = Confirmation::read(part).map(|body| action::confirm(&mut device, id, body.is_confirmed, &body.details));
         let next = device.action.as_ref().map_or(0, |action| action.id);
-        assert!(next == id || next == id + 1, "numbers count up");
+        assert!(next == id || next == id + 1, "action ids are sequential");
         let poll = ddi::poll(&device, Links { base: "http://x" }, 300);
         assert!(serde_json::from_str::<serde_json::Value>(&poll).is_ok());
         let mut group = RebootGroup::default();

@@ -1,14 +1,14 @@
-//! Any text as an address of Cincinnati, Tauri or electron-updater, or as the context of a flag: no panic, and what is accepted is a check
-//! within its bounds.
+//! Fuzzes Cincinnati, Tauri and electron-updater URLs, and OpenFeature contexts. Parsing must not panic, and accepted product
+//! names must be within the limits.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
 use tidegate_dialects::{cincinnati, electron, openfeature, segments, tauri};
 
 fuzz_target!(|text: &str| {
-    if let Ok(asked) = cincinnati::parse_request(text) {
-        let _check = asked.to_check("app").is_ok();
-        assert!(serde_json::from_str::<serde_json::Value>(&asked.response(None, None)).is_ok());
+    if let Ok(request) = cincinnati::parse_request(text) {
+        let _check = request.to_check("app").is_ok();
+        assert!(serde_json::from_str::<serde_json::Value>(&request.response(None, None)).is_ok());
     }
     if let Some(parts) = segments(text)
         && let Ok(check) = tauri::parse_request(parts, None)

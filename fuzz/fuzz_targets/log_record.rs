@@ -1,5 +1,5 @@
-//! Any bytes as what the log holds: as a whole segment, as records whose checksums fit around them, and as the entry
-//! inside a record. No panic, no hang; an entry that is accepted is written as it was read.
+//! Fuzzes the write-ahead log: whole segments, records with valid checksums, and the entry inside a record. Reading must not
+//! panic or hang, and accepted entries must round-trip.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -14,7 +14,7 @@ fuzz_target!(|bytes: &[u8]| {
         _ => {
             if let Ok(entry) = decode_entry(0, rest) {
                 let again = decode_entry(0, &encode_entry(0, &entry));
-                assert_eq!(again.as_ref().ok(), Some(&entry), "what is written reads the same");
+                assert_eq!(again.as_ref().ok(), Some(&entry), "entries round-trip");
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Any text as manifests and as an update stream: no panic; what is accepted prints as manifests that read the same.
+//! Fuzzes manifests and update streams. Parsing must not panic, and accepted manifests must round-trip through the printer.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -12,7 +12,7 @@ fuzz_target!(|text: &str| {
         let printed: Vec<_> = documents.iter().map(print::document).collect();
         let again = parse(&[Source { name: "printed".to_owned(), text: print::to_yaml(&printed) }]);
         let again = again.map(|again| again.into_iter().map(|located| located.value).collect::<Vec<_>>());
-        assert_eq!(again.as_ref(), Ok(&documents), "what is printed reads the same");
+        assert_eq!(again.as_ref(), Ok(&documents), "manifests round-trip");
     }
     let ids = (ProductId::new("os").expect("an id"), CohortId::new("stable").expect("an id"));
     let _ = fcos::import("fuzz", text, &ids.0, &ids.1, &Known::default());

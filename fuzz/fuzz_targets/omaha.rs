@@ -1,4 +1,4 @@
-//! Any bytes as an Omaha request, in both forms: no panic, and every app gets an answer that reads back with its id.
+//! Fuzzes Omaha requests in XML and JSON. Handling must not panic, and a JSON response must have one entry per app.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

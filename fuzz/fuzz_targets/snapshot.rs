@@ -1,4 +1,4 @@
-//! Any bytes as a snapshot file, and as the records inside one. No panic, no hang.
+//! Fuzzes snapshot files and their records. Reading must not panic or hang.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -11,7 +11,7 @@ fuzz_target!(|bytes: &[u8]| {
         drop(fuzzing::snapshot(rest));
         return;
     }
-    // Records, each with two bytes of length before it.
+    // Records with a two-byte length prefix.
     let (mut reader, mut rest) = (RecordReader::new(), rest);
     while let Some((length, after)) = rest.split_first_chunk::<2>() {
         let (record, after) = after.split_at(usize::from(u16::from_le_bytes(*length)).min(after.len()));

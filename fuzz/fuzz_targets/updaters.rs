@@ -1,4 +1,4 @@
-//! Any text as a file of another updater: no panic, and every imported artifact has a URL.
+//! Fuzzes the import of other updaters' files. It must not panic, and every imported artifact must have a URL.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

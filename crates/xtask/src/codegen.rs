@@ -1,8 +1,8 @@
-//! Generated protobuf code: `proto/**/*.proto` in, `crates/proto/src/gen/` out, byte for byte the same everywhere.
+//! Generates `crates/proto/src/gen/` from `proto/**/*.proto`, reproducibly.
 //!
-//! The compiler is `protox`, so that no machine needs protoc; layout comes from `prettyplease`, both pinned by the lock
-//! file. The generated code is committed: readers see what they call, and a build needs no generator. Clients and
-//! servers are made without a transport, because every connection goes through the seams of `platform`.
+//! It uses `protox`, so protoc is not needed, and formats with `prettyplease`; the lock file pins both. The output is committed,
+//! so that it can be read and a build needs no generator. Clients and servers are generated without a transport, because all
+//! connections go through `platform`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,15 +12,15 @@ use anyhow::{Context as _, Result, bail};
 
 use crate::workspace::{relative, walk};
 
-/// Where the generated files go, from the root.
+/// The output directory, relative to the root.
 const OUT: &str = "crates/proto/src/gen";
 /// The descriptors of all files, for the reflection service.
 const DESCRIPTORS: &str = "descriptors.bin";
 
-/// Writes the generated files and removes those that are no longer made. Returns how many changed.
+/// Writes the generated files and removes obsolete ones. Returns the number of changes.
 ///
 /// # Errors
-/// A `.proto` that does not compile, or a file that cannot be written.
+/// A `.proto` file does not compile, or a file cannot be written.
 pub fn write(root: &Path) -> Result<usize> {
     let made = generate(root)?;
     let out = root.join(OUT);
@@ -43,10 +43,10 @@ pub fn write(root: &Path) -> Result<usize> {
     Ok(changed)
 }
 
-/// Names every generated file that is not what the `.proto` files make.
+/// Lists the generated files that are out of date.
 ///
 /// # Errors
-/// A `.proto` that does not compile.
+/// A `.proto` file does not compile.
 pub fn differences(root: &Path) -> Result<Vec<String>> {
     let mut made = generate(root)?;
     let out = root.join(OUT);
@@ -54,7 +54,7 @@ pub fn differences(root: &Path) -> Result<Vec<String>> {
     for path in walk(&out, |_| true)? {
         let name = relative(&out, &path);
         match made.remove(&name) {
-            None => differences.push(format!("{OUT}/{name}: nothing generates it any more")),
+            None => differences.push(format!("{OUT}/{name}: is no longer generated")),
             Some(content) if fs::read(&path)? != content => differences.push(format!("{OUT}/{name}: differs from proto/")),
             Some(_) => {}
         }

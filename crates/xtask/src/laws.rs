@@ -1,9 +1,9 @@
-//! The laws that Tidegate keeps, by the ids that tests cite.
+//! The properties that Tidegate guarantees, with the ids that tests cite.
 
-/// A group of laws: its title, and each law with its id.
+/// A title and its properties, each as id and statement.
 pub type Group = (&'static str, &'static [(&'static str, &'static str)]);
 
-/// All laws. Numbers leave gaps by group.
+/// All properties.
 pub const LAWS: &[Group] = &[
     (
         "Determinism and replication",

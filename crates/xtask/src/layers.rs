@@ -1,9 +1,8 @@
-//! Floors and owners: which crate may depend on which, and who may name the heavy dependencies.
+//! Checks the dependency rules between crates.
 //!
-//! The tables stand in the root manifest, under `[workspace.metadata]`: `floors` gives every crate its floor, and
-//! dependencies go down only; `within` lists the few edges that may run within one floor; `owners` gives a heavy
-//! dependency the crates that may name it. Dev-dependencies may go sideways too, never up. The top floor (tests) may
-//! use everything.
+//! The rules are in the root manifest under `[workspace.metadata]`. `floors` assigns each crate a layer, and dependencies must
+//! point to lower ones. `within` lists the allowed edges inside a layer. `owners` lists the crates that may use each heavy
+//! dependency. Dev-dependencies may also point sideways, but never up. The top floor (tests) may use everything.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -26,15 +25,15 @@ pub const PURE: [&str; 9] = [
     "tidegate-scenario",
 ];
 
-/// What a pure crate may not depend on, however indirectly it would be used.
+/// Dependencies that pure crates must not have.
 const IMPURE: [&str; 8] = ["tokio", "tokio-stream", "rand", "getrandom", "tracing", "prometheus-client", "rustix", "hyper"];
 
 const PREFIX: &str = "tidegate";
 
-/// Every edge that breaks a rule, each as one sentence.
+/// Describes every dependency that breaks a rule.
 ///
 /// # Errors
-/// A manifest that cannot be read.
+/// A manifest cannot be read.
 pub fn violations(root: &Path) -> Result<Vec<String>> {
     let crates: Vec<_> = manifests(root)?.iter().map(|(_, manifest)| Crate::from_manifest(manifest)).collect::<Result<_>>()?;
     Ok(check(&Rules::from_manifest(&manifest(root)?)?, &crates))
@@ -48,11 +47,11 @@ pub struct Rules {
     owners: BTreeMap<String, Vec<String>>,
 }
 
-/// One crate, as far as these rules care.
+/// A crate's name and dependencies.
 pub struct Crate {
     /// Its name.
     pub name: String,
-    /// Dependencies for building and running it.
+    /// Normal and build dependencies.
     pub dependencies: Vec<String>,
     /// Dependencies of its tests.
     pub dev_dependencies: Vec<String>,
@@ -107,7 +106,7 @@ impl Crate {
     }
 }
 
-/// The rules over plain data.
+/// Checks the rules without reading any file.
 #[must_use]
 pub fn check(rules: &Rules, crates: &[Crate]) -> Vec<String> {
     let top = rules.floors.values().copied().max().unwrap_or(0);
@@ -122,8 +121,8 @@ pub fn check(rules: &Rules, crates: &[Crate]) -> Vec<String> {
             continue;
         }
         for (dependency, is_dev) in krate.edges() {
-            violations.extend(climb(rules, name, floor, dependency, is_dev));
-            violations.extend(foreign(rules, name, dependency));
+            violations.extend(floor_violation(rules, name, floor, dependency, is_dev));
+            violations.extend(owner_violation(rules, name, dependency));
             if !is_dev && PURE.contains(&name.as_str()) && IMPURE.contains(&dependency) {
                 violations.push(format!("{name}: is pure and must not depend on {dependency}"));
             }
@@ -141,7 +140,7 @@ impl Crate {
 }
 
 /// A dependency between workspace crates that does not lead to a lower floor.
-fn climb(rules: &Rules, name: &str, floor: i64, dependency: &str, is_dev: bool) -> Option<String> {
+fn floor_violation(rules: &Rules, name: &str, floor: i64, dependency: &str, is_dev: bool) -> Option<String> {
     let is_ours = dependency == PREFIX || dependency.starts_with("tidegate-");
     if !is_ours || dependency == name {
         return None;
@@ -155,10 +154,10 @@ fn climb(rules: &Rules, name: &str, floor: i64, dependency: &str, is_dev: bool) 
 }
 
 /// A heavy dependency in a crate that does not own it.
-fn foreign(rules: &Rules, name: &str, dependency: &str) -> Option<String> {
+fn owner_violation(rules: &Rules, name: &str, dependency: &str) -> Option<String> {
     let owners = rules.owners.get(dependency)?;
     let is_owner = owners.iter().any(|owner| owner == name);
-    (!is_owner).then(|| format!("{name}: must not name {dependency}, which belongs to {}", owners.join(", ")))
+    (!is_owner).then(|| format!("{name}: must not use {dependency}, which belongs to {}", owners.join(", ")))
 }
 
 /// Table entries without a crate, such as those left by a rename.
@@ -166,7 +165,7 @@ fn unknown(rules: &Rules, crates: &[Crate]) -> Vec<String> {
     let mentioned = rules.floors.keys().chain(rules.within.keys()).chain(rules.owners.values().flatten());
     let mut unknown: Vec<_> = mentioned
         .filter(|name| !crates.iter().any(|krate| krate.name == **name))
-        .map(|name| format!("{name}: stands in [workspace.metadata] and is no crate"))
+        .map(|name| format!("{name}: is listed in [workspace.metadata] but is not a crate"))
         .collect();
     unknown.dedup();
     unknown
@@ -242,7 +241,7 @@ mod tests {
         check_with(
             "tidegate-platform",
             "[dependencies]\nsled = {}",
-            &["tidegate-platform: must not name sled, which belongs to tidegate-store"],
+            &["tidegate-platform: must not use sled, which belongs to tidegate-store"],
         );
         check_with("tidegate-model", "[dependencies]\ntokio = {}", &["tidegate-model: is pure and must not depend on tokio"]);
         check_with("tidegate-model", "[dev-dependencies]\ntokio = {}", &[]);
@@ -254,7 +253,7 @@ mod tests {
         let krate = |name: &str| Crate { name: name.to_owned(), dependencies: vec![], dev_dependencies: vec![] };
         let found = check(&rules, &[krate("tidegate-new"), krate("tidegate-model")]);
         assert!(found.contains(&"tidegate-new: has no floor in [workspace.metadata.floors]".to_owned()), "{found:?}");
-        assert!(found.contains(&"tidegate-store: stands in [workspace.metadata] and is no crate".to_owned()), "{found:?}");
+        assert!(found.contains(&"tidegate-store: is listed in [workspace.metadata] but is not a crate".to_owned()), "{found:?}");
     }
 
     #[test]

@@ -81,7 +81,7 @@ pub fn run(binary: &Path, sweep: Sweep) -> Result<()> {
                         return;
                     }
                     let seed = sweep.first + number;
-                    let result = judge(binary, seed, number.is_multiple_of(sweep.twice_every.max(1)));
+                    let result = run_seed(binary, seed, number.is_multiple_of(sweep.twice_every.max(1)));
                     totals.lock().expect("no thread panics with the lock").add(seed, result, &bar);
                     bar.inc(1);
                 }
@@ -119,7 +119,7 @@ impl Totals {
             ("inconclusive", self.inconclusive.len().to_string()),
             ("simulated hours", format!("{:.2} (each seed counted once)", self.simulated_s / 3600.0)),
             ("crashes", self.crashes.to_string()),
-            ("of them power lost", self.power_losses.to_string()),
+            ("power losses", self.power_losses.to_string()),
             ("partitions", self.partitions.to_string()),
             ("acknowledged writes", self.writes.to_string()),
             ("took", format!("{:.0} s", took.as_secs_f64())),
@@ -164,8 +164,8 @@ pub fn build(root: &Path, is_release: bool) -> Result<PathBuf> {
     executable.context("cargo names no executable of the simulation")
 }
 
-/// One run of a seed, or both.
-fn judge(binary: &Path, seed: u64, is_twice: bool) -> Result<Report, String> {
+/// Runs a seed once, or twice to verify determinism.
+fn run_seed(binary: &Path, seed: u64, is_twice: bool) -> Result<Report, String> {
     let first = run_once(binary, seed)?;
     let second = if is_twice { run_once(binary, seed)? } else { first.clone() };
     compare(first, &second)
@@ -235,7 +235,7 @@ fn wait(child: &mut Child) -> Result<bool, String> {
 fn parse(line: &str) -> Option<Report> {
     let value: Value = serde_json::from_str(line).ok()?;
     let number = |name: &str| value[name].as_u64();
-    let said = |name: &str| value[name].as_str().map(str::to_owned);
+    let text = |name: &str| value[name].as_str().map(str::to_owned);
     Some(Report {
         simulated_s: value["simulated_s"].as_f64()?,
         crashes: number("crashes")?,
@@ -246,8 +246,8 @@ fn parse(line: &str) -> Option<Report> {
             Value::String(hash) => hash.clone(),
             hash => hash.as_u64()?.to_string(),
         },
-        error: said("error"),
-        inconclusive: said("inconclusive"),
+        error: text("error"),
+        inconclusive: text("inconclusive"),
     })
 }
 
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_promise_fails_the_seed_even_if_little_happened() {
+    fn a_violation_fails_an_inconclusive_seed() {
         let bad =
             GOOD.replace("\"error\":null,\"inconclusive\":null", "\"error\":\"lost a write\",\"inconclusive\":\"5 writes\"");
         let bad = parse(&bad).unwrap();
@@ -282,15 +282,15 @@ mod tests {
     }
 
     #[test]
-    fn a_sweep_that_shows_nothing_fails() {
+    fn too_many_inconclusive_seeds_fail_the_sweep() {
         let sweep = Sweep { first: 1, seeds: 20, jobs: 1, twice_every: 10 };
         let quiet = Report { inconclusive: Some("5 writes".to_owned()), ..parse(GOOD).unwrap() };
         let mut totals = Totals::default();
-        for (count, is_worth_it) in [(2, true), (3, false)] {
+        for (count, passes) in [(2, true), (3, false)] {
             while totals.inconclusive.len() < count {
                 totals.add(7, Ok(quiet.clone()), &ProgressBar::hidden());
             }
-            assert_eq!(totals.print(sweep, Duration::ZERO).is_ok(), is_worth_it, "{count} of 20 seeds show nothing");
+            assert_eq!(totals.print(sweep, Duration::ZERO).is_ok(), passes, "{count} of 20 seeds are inconclusive");
         }
     }
 }

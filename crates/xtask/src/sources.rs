@@ -1,7 +1,7 @@
-//! Per-file lints: headers, lengths, forbidden markers, I/O outside the seams, sleeping tests.
+//! Per-file lints: headers, lengths, forbidden markers, I/O that bypasses `platform`, and sleeping tests.
 //!
-//! They are read off formatted text, line by line. A line that must break the rule of the seams says why in a comment
-//! that begins with `past the seam:`, on the line or above it.
+//! The lints scan formatted source line by line. To allow direct I/O, give the reason in a comment that starts with `past the
+//! seam:`, on that line or just above it.
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +16,7 @@ const FILE_LINES_GOOD: usize = 600;
 const FILE_LINES_MAX: usize = 1_000;
 /// A longer function gets a notice.
 const FUNCTION_LINES_GOOD: usize = 70;
-/// How far above a sleep in a test the deadline of its polling loop is looked for.
+/// Number of lines above a test's sleep that are searched for a polling deadline.
 const DEADLINE_LINES: usize = 6;
 
 /// The result of linting.
@@ -99,7 +99,7 @@ pub fn lint_file(path: &str, text: &str) -> Findings {
         } else if let Some(call) = past_the_seam(path, line)
             && !is_excused(&lines, i)
         {
-            findings.errors.push(format!("{place}: {call} goes past a seam; see docs/architecture.md"));
+            findings.errors.push(format!("{place}: {call} is not allowed in this crate; see docs/architecture.md"));
         }
     }
     let product = lines.get(..tests_from).filter(|_| !is_test_file(path)).unwrap_or_default();
@@ -110,7 +110,7 @@ pub fn lint_file(path: &str, text: &str) -> Findings {
     findings
 }
 
-/// Put together from halves, so that this file does not find itself.
+/// Split in halves, so that this file does not match them.
 const FORBIDDEN: [(&str, &str); 6] =
     [("FIX", "ME"), ("#[ign", "ore"), ("should_", "panic"), ("to", "do!("), ("unimple", "mented!("), ("XX", "X:")];
 const MACHINE: [(&str, &str); 2] = [("/wo", "rk/"), ("../sha", "red")];
@@ -139,7 +139,8 @@ fn is_polling(above: &[&str]) -> bool {
     above.iter().any(|line| words.iter().any(|word| line.contains(word)))
 }
 
-/// Calls that only `platform` (and binaries on a person's machine) may make, and those that no pure crate may.
+/// The forbidden call on this line, if any: direct I/O outside `platform` and the command-line tools, or impurity in a pure
+/// crate.
 fn past_the_seam(path: &str, line: &str) -> Option<&'static str> {
     const REAL: [&str; 10] = [
         "SystemTime::now(",
@@ -153,7 +154,7 @@ fn past_the_seam(path: &str, line: &str) -> Option<&'static str> {
         "std::fs::",
         "rand::rng(",
     ];
-    // Nothing can be awaited outside of what is async.
+    // Banning `async` also bans `.await`.
     const IMPURE: [&str; 7] = ["HashMap", "HashSet", "async fn", "async move", "async {", "println!", "std::env::"];
     let krate = path.strip_prefix("crates/")?.split('/').next()?;
     let code = line.split("//").next().unwrap_or(line);
@@ -174,8 +175,7 @@ fn is_excused(lines: &[&str], at: usize) -> bool {
     lines[at.saturating_sub(2)..=at].iter().any(|line| line.contains("past the seam:"))
 }
 
-/// Functions that do not fit a screen: line, name and length. Formatted code ends a function with a brace in the column
-/// where it began.
+/// Line, name and length of each overlong function. Relies on rustfmt putting the closing brace at the function's indentation.
 fn long_functions<'t>(lines: &'t [&'t str]) -> impl Iterator<Item = (usize, &'t str, usize)> {
     lines.iter().enumerate().filter_map(|(i, line)| {
         let code = line.trim_start();
@@ -236,7 +236,7 @@ mod tests {
         check(
             "crates/server/src/a.rs",
             text,
-            &["crates/server/src/a.rs:3: SystemTime::now( goes past a seam; see docs/architecture.md"],
+            &["crates/server/src/a.rs:3: SystemTime::now( is not allowed in this crate; see docs/architecture.md"],
         );
         check("crates/platform/src/a.rs", text, &[]);
         let excused = "//! A.\n// past the seam: the library asks for it.\nlet now = SystemTime::now();\n";
@@ -246,7 +246,7 @@ mod tests {
         check(
             "crates/model/src/a.rs",
             "//! A.\nuse std::collections::HashMap;\n",
-            &["crates/model/src/a.rs:2: HashMap goes past a seam; see docs/architecture.md"],
+            &["crates/model/src/a.rs:2: HashMap is not allowed in this crate; see docs/architecture.md"],
         );
     }
 

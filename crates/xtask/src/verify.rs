@@ -13,7 +13,7 @@ use crate::{codegen, cycles, docs, layers, sources, targets};
 /// How much is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Extent {
-    /// Only what needs no compiler: seconds.
+    /// Only the checks that compile nothing. Takes seconds.
     Fast,
     /// Everything but the tests.
     NoTests,

@@ -1,5 +1,4 @@
-//! The checkout: where its root is and which files it has. Paths come sorted and with `/`, so that every output of
-//! these tasks is the same on every machine.
+//! The repository's root and files. Paths are sorted and use `/`, so that output is the same on every machine.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 use toml::Table;
 
-/// Folders that hold nothing of ours.
+/// Folders without sources.
 const SKIPPED: [&str; 4] = ["target", ".git", ".tidegate-dev", "node_modules"];
 
 /// The root of the checkout that this program was built from.
@@ -17,10 +16,10 @@ pub fn root() -> PathBuf {
     crate_dir.ancestors().nth(2).expect("crates/xtask lies two folders below the root").to_path_buf()
 }
 
-/// All files below `dir` that `keep` keeps, sorted; a folder that does not exist has none.
+/// All files below `dir` that match `keep`, sorted. A missing folder has none.
 ///
 /// # Errors
-/// A folder that cannot be read.
+/// A folder cannot be read.
 pub fn walk(dir: &Path, keep: impl Fn(&Path) -> bool) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     let mut open = vec![dir.to_path_buf()];
@@ -76,7 +75,7 @@ pub fn is_rust(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "rs")
 }
 
-/// `path` as seen from `base`, with `/`.
+/// `path` relative to `base`, with `/` as the separator.
 #[must_use]
 pub fn relative(base: &Path, path: &Path) -> String {
     let path = path.strip_prefix(base).unwrap_or(path);

@@ -1,4 +1,4 @@
-//! Clients that others wrote, unmodified, each asking once and doing what it is told. `run.sh` drives them.
+//! Runs one update check with an unmodified third-party client and acts on the response. `run.sh` drives it.
 
 mod zincati {
     include!(concat!(env!("OUT_DIR"), "/zincati.rs"));
@@ -27,11 +27,11 @@ async fn main() -> Result<()> {
         ["packager", url, version, key] => packager(url, version, key),
         ["zincati", url, stream, version, checksum] => graph(url, stream, version, checksum).await,
         ["sign", file, key] => sign(file, key),
-        _ => bail!("say hawkbit, omaha, packager, zincati or sign, and what run.sh gives them"),
+        _ => bail!("usage: clients hawkbit|omaha|packager|zincati|sign ARGS...; see run.sh"),
     }
 }
 
-/// `outcome`: success, failure, or begin to stop after the description.
+/// `outcome` is `success`, `failure`, or `begin` to stop after fetching the deployment.
 async fn hawkbit(url: &str, tenant: &str, device: &str, outcome: &str) -> Result<()> {
     let client = Client::new(url, tenant, device, ClientAuthorization::None, None, None, None)?;
     let reply = client.poll().await?;
@@ -90,14 +90,14 @@ async fn omaha(url: &str, id: &str, version: &str, key: &str) -> Result<()> {
     let app = App::builder().id(id).version(version.parse::<Version>().map_err(|error| anyhow::anyhow!("{error:?}"))?).build();
     let (request, metadata) =
         RequestBuilder::new(&config, &RequestParams::default()).add_update_check(&app).build(Some(&handler))?;
-    let metadata = metadata.context("the request asks for a signature")?;
+    let metadata = metadata.context("the request has no CUP metadata")?;
     let sent = reqwest::Client::new().post(request.uri().to_string()).body(metadata.request_body.clone()).send().await?;
     let mut response = http_response(&sent);
     *response.body_mut() = sent.bytes().await?.to_vec();
     let signature = handler.verify_response(&metadata, &response, metadata.public_key_id);
     signature.map_err(|error| anyhow::anyhow!("the signature is wrong: {error:?}"))?;
     for app in parse_json_response(response.body())?.apps {
-        let check = app.update_check.context("there is an answer to the check")?;
+        let check = app.update_check.context("the response has no update check")?;
         let urls: Vec<String> = check.get_all_full_urls().collect();
         println!("valid signature; {:?} {} {}", check.status, check.manifest.map(|manifest| manifest.version).unwrap_or_default(), urls.join(" "));
     }
@@ -114,7 +114,7 @@ fn http_response(sent: &reqwest::Response) -> http::Response<Vec<u8>> {
 fn packager(url: &str, version: &str, key: &str) -> Result<()> {
     let config = cargo_packager_updater::Config { endpoints: vec![url.parse()?], pubkey: std::fs::read_to_string(key)?, ..Default::default() };
     let found = std::thread::scope(|scope| {
-        // It runs a runtime of its own.
+        // The updater starts its own runtime, so it needs its own thread.
         let asking = scope.spawn(|| -> Result<String> {
             let Some(update) = cargo_packager_updater::check_update(version.parse()?, config)? else { return Ok("no update".to_owned()) };
             let bytes = update.download()?;
@@ -139,7 +139,7 @@ async fn graph(url: &str, stream: &str, version: &str, checksum: &str) -> Result
     let parameters = parameters.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
     let client = zincati::client::ClientBuilder::new(url).query_params(Some(parameters)).build()?;
     let graph = client.fetch_graph().await.map_err(|error| anyhow::anyhow!("{error}"))?;
-    let own = graph.nodes.iter().position(|node| node.payload == checksum).context("the machine finds itself")?;
+    let own = graph.nodes.iter().position(|node| node.payload == checksum).context("the graph lacks the machine's own release")?;
     let targets = graph.edges.iter().filter(|(from, _)| *from == own as u64).filter_map(|(_, to)| graph.nodes.get(*to as usize));
     let targets: Vec<String> = targets.map(|node| format!("{} {}", node.version, node.payload)).collect();
     println!("{}", if targets.is_empty() { "no update".to_owned() } else { format!("update {}", targets.join(", ")) });

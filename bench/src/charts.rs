@@ -1,30 +1,30 @@
-//! `charts`: the results in `bench/results` as pictures in `docs/charts`. The same results give the same bytes; a test holds
-//! the committed pictures to the committed results.
+//! `charts`: renders the results in `bench/results` as SVG files in `docs/charts`. The output is deterministic, and a test
+//! compares it with the committed files.
 //!
-//! [`pictures`] says which charts there are, [`plot`] how a chart looks, [`scale`] where a value lies, [`paper`] is the SVG.
-//! A crate for plots would bring more code than these, and pictures that change with its versions.
+//! [`definitions`] lists the charts, [`plot`] lays them out, [`scale`] maps values to positions, and [`svg`] writes the file. A
+//! plotting crate would be more code, and its output would change between versions.
 
-mod paper;
-mod pictures;
+mod definitions;
 mod plot;
 mod scale;
+mod svg;
 
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use serde_json::Value;
 
-use crate::charts::pictures::Results;
+use crate::charts::definitions::Results;
 use crate::table;
 
 /// Draws all charts.
 pub fn run() -> anyhow::Result<()> {
     let folder = charts();
-    std::fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
-    for (name, picture) in drawn()? {
+    std::fs::create_dir_all(&folder).with_context(|| format!("cannot create {}", folder.display()))?;
+    for (name, svg) in render_all()? {
         let file = folder.join(name);
-        std::fs::write(&file, picture).with_context(|| format!("cannot write {}", file.display()))?;
-        table::say(file.display());
+        std::fs::write(&file, svg).with_context(|| format!("cannot write {}", file.display()))?;
+        table::print_line(file.display());
     }
     Ok(())
 }
@@ -33,11 +33,11 @@ fn charts() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/charts")
 }
 
-fn drawn() -> anyhow::Result<Vec<(&'static str, String)>> {
+fn render_all() -> anyhow::Result<Vec<(&'static str, String)>> {
     let read = |name: &str| -> anyhow::Result<Value> {
         let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("results").join(name);
         let text = std::fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
-        serde_json::from_str(&text).with_context(|| format!("{} is no JSON", file.display()))
+        serde_json::from_str(&text).with_context(|| format!("{} is not JSON", file.display()))
     };
     let results = Results {
         compare: read("compare.json")?,
@@ -46,7 +46,7 @@ fn drawn() -> anyhow::Result<Vec<(&'static str, String)>> {
         cost: read("cost.json")?,
         fleet: read("fleet.json")?,
     };
-    Ok(pictures::all(&results))
+    Ok(definitions::all(&results))
 }
 
 #[cfg(test)]
@@ -55,19 +55,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn committed_charts_are_those_of_the_committed_results() {
-        for (name, picture) in drawn().unwrap() {
+    fn committed_charts_match_the_committed_results() {
+        for (name, svg) in render_all().unwrap() {
             let committed = std::fs::read_to_string(charts().join(name)).unwrap_or_default();
-            assert!(committed == picture, "docs/charts/{name} differs from the results: run `tidegate-bench charts`");
+            assert!(committed == svg, "docs/charts/{name} differs from the results: run `tidegate-bench charts`");
         }
     }
 
     #[test]
-    fn every_chart_has_lines_to_show_and_says_where_they_are_from() {
-        for (name, picture) in drawn().unwrap() {
-            assert!(picture.matches("<polyline").count() >= 4, "{name} shows next to nothing");
-            assert!(picture.contains("bench/results/") && picture.contains(" cores"), "{name} does not say its source");
-            assert!(!picture.contains("NaN") && !picture.contains("inf"), "{name} has a place that is none");
+    fn every_chart_has_lines_and_names_its_source() {
+        for (name, svg) in render_all().unwrap() {
+            assert!(svg.matches("<polyline").count() >= 4, "{name} has too few lines");
+            assert!(svg.contains("bench/results/") && svg.contains(" cores"), "{name} does not name its source");
+            assert!(!svg.contains("NaN") && !svg.contains("inf"), "{name} has a non-finite coordinate");
         }
     }
 }

@@ -13,10 +13,10 @@ use crate::baseline::{Clusters, leader_address};
 use crate::comparison::{Comparison, Peer};
 use crate::http1::{self, Workload};
 use crate::http2::{Connection, Method};
-use crate::peers::hyper::Bare;
+use crate::peers::hyper::HyperServer;
 use crate::peers::nginx::{self, Nginx};
 use crate::peers::unleash::{self, Unleash};
-use crate::slices::{Client, Plan, Slice, closed_loop, in_turn};
+use crate::slices::{Client, Plan, Slice, alternate, closed_loop};
 
 const CONNECTIONS: [usize; 3] = [1, 64, 512];
 const DEVICES: usize = 64;
@@ -29,10 +29,10 @@ pub async fn compare(plan: Plan, cluster: &Cluster, skipped: &mut Vec<String>) -
     let address = &cluster.nodes[0].addresses.device;
     let ours = http1_checks(address);
     let length = ours.first_response().await?.len();
-    let hyper = Bare::start(length)?;
+    let hyper = HyperServer::start(length)?;
     let mut rows = http1_rows(plan, &ours, &http1_checks(&hyper.address), HYPER).await?;
     let response = GrpcClient::connect(address, &grpc_checks(), 1).await?.check().await?;
-    let hyper = Bare::start(prost::Message::encoded_len(&response))?;
+    let hyper = HyperServer::start(prost::Message::encoded_len(&response))?;
     rows.extend(grpc_rows(plan, address, &hyper.address, HYPER).await?);
     if nginx::is_installed() {
         let nginx = Nginx::start(&vec![b' '; length]).await?;
@@ -43,7 +43,7 @@ pub async fn compare(plan: Plan, cluster: &Cluster, skipped: &mut Vec<String>) -
     } else {
         skipped.push("nginx is not installed (Debian: nginx-light)".to_owned());
     }
-    if unleash::program().is_some() {
+    if unleash::binary().is_some() {
         match unleash_rows(plan, &ours).await {
             Ok(more) => rows.extend(more),
             // Its options change between major versions.
@@ -90,7 +90,7 @@ async fn http1_rows(plan: Plan, ours: &Workload, theirs: &Workload, peer: Peer) 
     for count in CONNECTIONS {
         let what = format!("checks, HTTP/1.1, {count} connections");
         if plan.wants(&what) {
-            let pairs = in_turn(plan, || ours.run(count, plan.slice), || theirs.run(count, plan.slice)).await?;
+            let pairs = alternate(plan, || ours.run(count, plan.slice), || theirs.run(count, plan.slice)).await?;
             rows.push(Comparison::throughput(what, peer, pairs));
         }
     }
@@ -121,7 +121,7 @@ impl GrpcClient {
 
 impl Client for GrpcClient {
     async fn connect(&mut self) -> anyhow::Result<()> {
-        self.connection.renew().await
+        self.connection.reconnect().await
     }
 }
 
@@ -142,7 +142,7 @@ async fn grpc_rows(plan: Plan, ours: &str, theirs: &str, peer: Peer) -> anyhow::
         let what = format!("checks, gRPC, {count} connections");
         if plan.wants(&what) {
             let run = |address| run_grpc(address, &requests, count, plan);
-            let pairs = in_turn(plan, || run(ours), || run(theirs)).await?;
+            let pairs = alternate(plan, || run(ours), || run(theirs)).await?;
             rows.push(Comparison::throughput(what, peer, pairs));
         }
     }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::figures::{Times, ms};
+use crate::latencies::{Latencies, ms};
 use crate::slices::Slice;
 
 /// A row is slower than the baseline if the upper quartile of its ratios is below this.
@@ -69,7 +69,7 @@ impl Comparison {
 
     /// The cells: name, this build, peer, median ratio, interquartile range, target, result.
     pub fn row(&self) -> Vec<String> {
-        let side = |(rate, times): (Option<f64>, Times)| {
+        let side = |(rate, times): (Option<f64>, Latencies)| {
             let percentiles = format!("p50 {} p99 {} p99.9 {} ms", ms(times.at(500)), ms(times.at(990)), ms(times.at(999)));
             match rate {
                 Some(rate) => format!("{rate:.0}/s ({percentiles})"),
@@ -96,7 +96,7 @@ impl Comparison {
 
     /// The row as JSON.
     pub fn json(&self) -> Value {
-        let side = |(rate, times): (Option<f64>, Times)| json!({"per_second": rate, "times": times.json()});
+        let side = |(rate, times): (Option<f64>, Latencies)| json!({"per_second": rate, "times": times.json()});
         json!({
             "what": self.what, "peer": self.peer.name(), "ratio": median(self.ratios()),
             "bar": self.peer.target(), "met": self.is_met(),
@@ -123,9 +123,9 @@ impl Comparison {
     }
 
     /// The median throughput, if that is the metric, and all latencies of one side.
-    fn side(&self, pick: impl Fn(&(Slice, Slice)) -> &Slice) -> (Option<f64>, Times) {
+    fn side(&self, pick: impl Fn(&(Slice, Slice)) -> &Slice) -> (Option<f64>, Latencies) {
         let rates = self.pairs.iter().map(|pair| pick(pair).rate).collect();
-        let mut times = Times::default();
+        let mut times = Latencies::default();
         self.pairs.iter().for_each(|pair| times.extend(&pick(pair).times));
         ((self.metric == Metric::Throughput).then(|| median(rates)), times)
     }
@@ -145,7 +145,7 @@ mod tests {
     use super::*;
 
     fn result(peer: Peer, rates: [f64; 6]) -> String {
-        let slice = |rate| Slice { rate, times: Times::default() };
+        let slice = |rate| Slice { rate, times: Latencies::default() };
         let pairs = rates.map(|rate| (slice(rate), slice(100.0))).to_vec();
         Comparison::throughput(String::new(), peer, pairs).row().remove(6)
     }
@@ -166,7 +166,7 @@ mod tests {
     #[test]
     fn a_higher_latency_is_a_ratio_below_one() {
         let slice = |us| {
-            let mut times = Times::default();
+            let mut times = Latencies::default();
             times.add(us);
             Slice { rate: 0.0, times }
         };

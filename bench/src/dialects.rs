@@ -6,7 +6,7 @@ use tidegate_harness::cluster::Cluster;
 use crate::baseline::{Clusters, leader_address};
 use crate::comparison::{Comparison, Peer};
 use crate::http1::{self, Workload};
-use crate::slices::{Plan, in_turn};
+use crate::slices::{Plan, alternate};
 
 const CONNECTIONS: usize = 64;
 const DEVICES: usize = 64;
@@ -152,6 +152,6 @@ pub async fn compare_builds(plan: Plan, clusters: &Clusters, skipped: &mut Vec<S
 }
 
 async fn measure(plan: Plan, protocol: &Protocol, ours: &Workload, theirs: &Workload, peer: Peer) -> anyhow::Result<Comparison> {
-    let pairs = in_turn(plan, || ours.run(CONNECTIONS, plan.slice), || theirs.run(CONNECTIONS, plan.slice)).await?;
+    let pairs = alternate(plan, || ours.run(CONNECTIONS, plan.slice), || theirs.run(CONNECTIONS, plan.slice)).await?;
     Ok(Comparison::throughput(protocol.row_name(), peer, pairs))
 }

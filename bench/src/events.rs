@@ -18,7 +18,7 @@ use crate::baseline::Clusters;
 use crate::comparison::{Comparison, Peer};
 use crate::http1;
 use crate::peers::nats::{Nats, Publisher};
-use crate::slices::{Client, Plan, Slice, in_turn, retry, turn};
+use crate::slices::{Client, Plan, Slice, alternate, retry, run_slice};
 
 /// Events per batch, and concurrent clients.
 const BATCHES: [(usize, usize); 3] = [(1, 64), (100, 8), (1_000, 4)];
@@ -32,7 +32,7 @@ pub async fn compare(plan: Plan, cluster: &Cluster, nats: &Nats) -> anyhow::Resu
     for (what, batch, clients) in selected_rows(plan) {
         let ours = Senders::tidegate(cluster, batch, clients).await?;
         let theirs = Senders::nats(nats, batch, clients);
-        rows.push(Comparison::throughput(what, NATS, in_turn(plan, || ours.run(plan), || theirs.run(plan)).await?));
+        rows.push(Comparison::throughput(what, NATS, alternate(plan, || ours.run(plan), || theirs.run(plan)).await?));
     }
     Ok(rows)
 }
@@ -45,7 +45,7 @@ pub async fn compare_builds(plan: Plan, clusters: &Clusters) -> anyhow::Result<V
     for (what, batch, clients) in selected_rows(plan) {
         let ours = Senders::tidegate(&clusters.ours, batch, clients).await?;
         let theirs = Senders::tidegate(&clusters.baseline, batch, clients).await?;
-        rows.push(Comparison::throughput(what, Peer::Baseline, in_turn(plan, || ours.run(plan), || theirs.run(plan)).await?));
+        rows.push(Comparison::throughput(what, Peer::Baseline, alternate(plan, || ours.run(plan), || theirs.run(plan)).await?));
     }
     Ok(rows)
 }
@@ -97,12 +97,12 @@ impl Senders {
 
     async fn run(&self, plan: Plan) -> anyhow::Result<Slice> {
         match *self {
-            Self::Devices(ref devices) => turn(devices, plan, async |device: &mut Device| device.report().await).await,
+            Self::Devices(ref devices) => run_slice(devices, plan, async |device: &mut Device| device.report().await).await,
             Self::Gateways(ref gateways, batch) => {
-                turn(gateways, plan, async move |gateway: &mut Gateway| gateway.send(batch).await).await
+                run_slice(gateways, plan, async move |gateway: &mut Gateway| gateway.send(batch).await).await
             }
             Self::Nats(ref clients, batch) => {
-                turn(clients, plan, async move |client: &mut NatsClient| client.send(batch).await).await
+                run_slice(clients, plan, async move |client: &mut NatsClient| client.send(batch).await).await
             }
         }
     }

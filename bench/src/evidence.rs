@@ -1,4 +1,4 @@
-//! What a node remembers of devices: memory for each of them, by building the evidence of a whole fleet.
+//! Measures a node's memory per device by building the health evidence of a whole fleet.
 
 use anyhow::Context as _;
 use tidegate_controller::{Attribution, Event, EventKind, Health, Sighting};
@@ -6,10 +6,11 @@ use tidegate_model::{BundleId, CohortId, DeviceKey, ProductId, ReleaseId, Timest
 
 use crate::usage::resident_kib;
 
-/// Regions and models of the fleet; each device has one of both.
+/// Combinations of region and model.
 const KINDS: u64 = 40;
 
-/// Bytes for each device that was seen, for each that has reported an update besides, and the seconds to take in an update.
+/// Returns the bytes per device seen, the additional bytes per device that reported an update, and the seconds to ingest all
+/// reports.
 pub fn measure(devices: u64) -> anyhow::Result<(u64, u64, f64)> {
     let product = ProductId::new("fleet")?;
     let (former, release) = (ReleaseId::new("release-1")?, ReleaseId::new("release-2")?);

@@ -1,10 +1,10 @@
-//! `freshness`: how long a pause takes to be everywhere, what restarts do to many edges, and how old an offer can be.
+//! `freshness`: propagation latency of a pause, the effect of node restarts on many edges, and staleness under faults.
 
-mod crowd;
+mod counting_network;
 mod faults;
 mod pauses;
 mod restarts;
-mod wire;
+mod simulated_edges;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -14,16 +14,16 @@ use serde_json::json;
 use tidegate_harness::cluster::Cluster;
 use tidegate_harness::fleet;
 
-use crate::figures::{Times, ms};
-use crate::freshness::crowd::Crowd;
-pub use crate::freshness::crowd::signed_us;
 pub use crate::freshness::pauses::{AtNodes, at_nodes};
+use crate::freshness::simulated_edges::SimulatedEdges;
+pub use crate::freshness::simulated_edges::signed_us;
+use crate::latencies::{Latencies, ms};
 use crate::{machine, table};
 
-/// No offer is older than this; the default of nodes and edges.
+/// The default staleness bound of nodes and edges.
 pub const BOUND: Duration = Duration::from_secs(5);
 
-/// What to measure.
+/// Options of `freshness`.
 #[derive(clap::Args)]
 pub struct Arguments {
     /// Number of simulated edges. Each follows, verifies and compiles the catalog in this process.
@@ -38,16 +38,16 @@ pub struct Arguments {
     /// Skip the faults, which take about six minutes.
     #[arg(long)]
     without_faults: bool,
-    /// Also writes the figures to this file.
+    /// Also write the results to this file.
     #[arg(long)]
     json: Option<PathBuf>,
 }
 
-/// Measures and prints; an error if anything is beyond its bound.
+/// Measures and prints. Fails if any result exceeds its bound.
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     tidegate_harness::binary::build(!arguments.without_faults)?;
     let machine = machine::describe();
-    table::say(format!("measured on {machine}"));
+    table::print_line(format!("measured on {machine}"));
     let nodes = {
         let cluster = Cluster::start_direct(3, "").await;
         fleet::load(&cluster).await;
@@ -56,20 +56,20 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let mut cluster = Cluster::start_direct(3, "").await;
     fleet::load(&cluster).await;
     let began = Instant::now();
-    let crowd = Crowd::start(&cluster, arguments.edges);
-    let joined = crowd.all_fresh(began, restarts::TIMEOUT).await?;
+    let simulated = SimulatedEdges::start(&cluster, arguments.edges);
+    let joined = simulated.all_fresh(began, restarts::TIMEOUT).await?;
     let processes = pauses::edge_processes(&cluster).await;
-    let idle = crowd.rates(restarts::IDLE).await;
-    let edges = pauses::at_edges(&cluster, &crowd, &processes, arguments.edge_rounds).await?;
+    let idle = simulated.rates(restarts::IDLE).await;
+    let edges = pauses::at_edges(&cluster, &simulated, &processes, arguments.edge_rounds).await?;
     drop(processes);
-    let outage = restarts::all_at_once(&mut cluster, &crowd).await?;
-    let rolling = restarts::one_after_another(&mut cluster, &crowd).await?;
+    let outage = restarts::full_outage(&mut cluster, &simulated).await?;
+    let rolling = restarts::rolling_restart(&mut cluster, &simulated).await?;
 
-    drop(crowd);
+    drop(simulated);
     drop(cluster);
     let faults = if arguments.without_faults { Vec::new() } else { faults::all().await? };
 
-    let row = |what: &str, times: &Times| {
+    let row = |what: &str, times: &Latencies| {
         let cells = [times.count().to_string(), ms(times.at(500)), ms(times.at(990)), ms(times.max())];
         [vec![what.to_owned()], cells.to_vec(), vec![BOUND.as_millis().to_string()]].concat()
     };
@@ -77,33 +77,34 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let rows = [
         row("one of 3 nodes refuses", &nodes.each),
         row("all 3 nodes refuse", &nodes.everywhere),
-        row(&format!("one of {} edges (connections in one process) has it", arguments.edges), &edges.each),
-        row(&format!("all {} edges have it", arguments.edges), &edges.everywhere),
-        row("one of 3 edges (processes beside them) refuses", &edges.processes),
+        row(&format!("one of {} simulated edges has applied it", arguments.edges), &edges.each),
+        row(&format!("all {} edges have applied it", arguments.edges), &edges.everywhere),
+        row("one of 3 edge processes refuses", &edges.processes),
     ];
-    table::print("Pause to everywhere, all connected", &header, &rows);
-    table::say(
-        "Negative: before the acknowledgement reached the client. A node or an edge process refuses when a check that it was asked has come back as PAUSED.",
+    table::print("Propagation latency of a pause", &header, &rows);
+    table::print_line(
+        "Negative: before the acknowledgement reached the client. A node or edge process refuses once a check returns PAUSED.",
     );
 
     let header = [
         "edges",
-        "connections tried",
-        "most in 1 s",
-        "in s",
+        "connection attempts",
+        "peak per s",
+        "duration s",
         "MB received",
-        "most in 1 s",
+        "peak per s",
         "fresh p50 ms",
         "p99 ms",
         "max ms",
-        "oldest age ms",
+        "max staleness ms",
     ];
-    let idle_row = [vec!["idle, all connected".to_owned()], idle.cells(), vec!["-".to_owned(); 3], vec![idle.oldest()]].concat();
+    let idle_row =
+        [vec!["idle, all connected".to_owned()], idle.cells(), vec!["-".to_owned(); 3], vec![idle.max_staleness()]].concat();
     let [away, back] = outage.rows();
-    let rows = [joined.row("all begin, with nothing"), idle_row, away, back, rolling.row("one node after another")];
+    let rows = [joined.row("cold start"), idle_row, away, back, rolling.row("rolling restart")];
     table::print(&format!("{} edges when nodes restart", arguments.edges), &header, &rows);
-    table::say(format!(
-        "Killed at once: all nodes with SIGKILL, {} s of outage, then all started; times from the first node that is ready. One after another: each stops on request and is ready again before the next.",
+    table::print_line(format!(
+        "All nodes killed: SIGKILL, then a restart after {} s; times count from when the nodes are ready. Rolling restart: each node stops gracefully and is ready before the next stops.",
         restarts::OUTAGE.as_secs()
     ));
 
@@ -127,8 +128,8 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         ensure!(times.max().is_some_and(|max| max <= bound_us), "a pause took longer than its bound");
     }
     for one in &faults {
-        ensure!(faults::is_kept(one), "{}: a guarantee was violated: {one:?}", one.fault);
+        ensure!(faults::guarantees_held(one), "{}: a guarantee was violated: {one:?}", one.fault);
     }
-    table::say("nothing beyond the bound");
+    table::print_line("all results are within the bound");
     Ok(())
 }

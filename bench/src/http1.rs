@@ -59,7 +59,7 @@ impl Workload {
     }
 }
 
-/// One kept connection.
+/// A keep-alive connection.
 pub struct Connection {
     address: String,
     stream: TcpStream,
@@ -69,14 +69,14 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Connects; the requests are complete, head and body.
+    /// Connects. Each request is complete, with head and body.
     pub async fn open(address: &str, requests: Arc<[Vec<u8>]>, first: usize) -> anyhow::Result<Self> {
         let stream = TcpStream::connect(address).await.with_context(|| format!("cannot connect to {address}"))?;
         stream.set_nodelay(true)?;
         Ok(Self { address: address.to_owned(), stream, requests, next: first, buffer: Vec::with_capacity(8_192) })
     }
 
-    /// Sends the next request and reads its answer.
+    /// Sends the next request and reads the response.
     pub async fn exchange(&mut self) -> anyhow::Result<()> {
         let request = self.next % self.requests.len();
         self.next += 1;
@@ -84,7 +84,7 @@ impl Connection {
         self.send(&requests[request]).await
     }
 
-    /// Sends a complete request and reads its answer.
+    /// Sends a complete request and reads the response. Any status but 200 and 202 is an error.
     pub async fn send(&mut self, request: &[u8]) -> anyhow::Result<()> {
         self.stream.write_all(request).await?;
         self.buffer.clear();
@@ -92,7 +92,7 @@ impl Connection {
             if self.stream.read_buf(&mut self.buffer).await? == 0 {
                 bail!("the server has closed the connection");
             }
-            if let Some(length) = answer_length(&self.buffer)?
+            if let Some(length) = response_length(&self.buffer)?
                 && self.buffer.len() >= length
             {
                 return Ok(());
@@ -100,7 +100,7 @@ impl Connection {
         }
     }
 
-    /// The body of the last answer.
+    /// The body of the last response.
     pub fn body(&self) -> &[u8] {
         head_length(&self.buffer).map_or(&[], |head| &self.buffer[head..])
     }
@@ -113,38 +113,38 @@ impl Client for Connection {
     }
 }
 
-/// Length of the head of an answer, and of its body, once the head is there.
+/// The lengths of a response's head and body; `None` while the head is incomplete.
 pub fn head(bytes: &[u8]) -> anyhow::Result<Option<(usize, usize)>> {
-    let whole = answer_length(bytes)?;
-    Ok(whole.and_then(|whole| head_length(bytes).map(|head| (head, whole - head))))
+    let total = response_length(bytes)?;
+    Ok(total.and_then(|total| head_length(bytes).map(|head| (head, total - head))))
 }
 
 fn head_length(bytes: &[u8]) -> Option<usize> {
     bytes.windows(4).position(|window| window == b"\r\n\r\n").map(|at| at + 4)
 }
 
-/// Length of head and body, once the head is there.
-fn answer_length(bytes: &[u8]) -> anyhow::Result<Option<usize>> {
+/// The total length of a response; `None` while the head is incomplete.
+fn response_length(bytes: &[u8]) -> anyhow::Result<Option<usize>> {
     let Some(head) = head_length(bytes) else { return Ok(None) };
     let text = std::str::from_utf8(&bytes[..head]).context("the response head is not UTF-8")?;
     let mut lines = text.lines();
     let status = lines.next().unwrap_or_default();
     if !status.starts_with("HTTP/1.1 200") && !status.starts_with("HTTP/1.1 202") {
-        bail!("the answer is {status:?}: {:?}", String::from_utf8_lossy(&bytes[head..]));
+        bail!("unexpected response {status:?}: {:?}", String::from_utf8_lossy(&bytes[head..]));
     }
     let length = lines.filter_map(|line| line.split_once(':')).find(|(name, _)| name.eq_ignore_ascii_case("content-length"));
     let length: usize = length.context("the response has no Content-Length")?.1.trim().parse()?;
     Ok(Some(head + length))
 }
 
-/// A request with a JSON body.
+/// A POST request with a JSON body.
 pub fn post(path: &str, body: &str) -> Vec<u8> {
     let length = body.len();
     format!("POST {path} HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: {length}\r\n\r\n{body}")
         .into()
 }
 
-/// A request without a body; `more` are complete header lines.
-pub fn get(path: &str, more: &str) -> Vec<u8> {
-    format!("GET {path} HTTP/1.1\r\nhost: localhost\r\n{more}\r\n").into()
+/// A GET request. `headers` are complete header lines.
+pub fn get(path: &str, headers: &str) -> Vec<u8> {
+    format!("GET {path} HTTP/1.1\r\nhost: localhost\r\n{headers}\r\n").into()
 }

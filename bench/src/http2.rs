@@ -1,7 +1,6 @@
-//! The load on a gRPC server: connections that make one unary call after the other, each after the answer to the one before.
-//! As little work as possible, for it runs on the processors of those that are measured: frames are written and read here
-//! ([RFC 9113](https://www.rfc-editor.org/rfc/rfc9113)), and nothing of the answer is looked at but its message. A client of
-//! a library passes each call between three tasks and takes as long for it as a good server.
+//! A minimal gRPC load generator: each connection makes unary calls in a closed loop. It writes and parses HTTP/2 frames itself
+//! ([RFC 9113](https://www.rfc-editor.org/rfc/rfc9113)) and ignores response headers, because it shares the CPUs with the server.
+//! A library client passes each call through three tasks and costs as much as a fast server.
 
 use anyhow::{Context as _, bail, ensure};
 use bytes::{BufMut as _, BytesMut};
@@ -21,34 +20,34 @@ const WINDOW_UPDATE: u8 = 0x8;
 const END_STREAM: u8 = 0x1;
 const ACK: u8 = 0x1;
 const END_HEADERS: u8 = 0x4;
-/// Largest window of flow control.
+/// The maximum flow-control window.
 const WINDOW_MAX: u32 = (1 << 31) - 1;
-/// What a connection's window is before anybody changes it.
+/// The initial connection window.
 const WINDOW_INITIAL: u32 = 65_535;
-/// Flag and length before a gRPC message.
+/// The compression flag and length that precede a gRPC message.
 const MESSAGE_HEAD: usize = 5;
 
-/// One kept connection.
+/// A persistent connection.
 pub struct Connection {
     address: String,
     stream: TcpStream,
     /// The next stream id.
     next: u32,
-    /// Bytes of messages that the server may still send.
+    /// The remaining receive window.
     window: u32,
     outgoing: BytesMut,
     incoming: BytesMut,
     message: BytesMut,
 }
 
-/// A method with the head of its calls.
+/// The HPACK-encoded headers of a method.
 #[derive(Clone)]
 pub struct Method(Vec<u8>);
 
 impl Method {
     /// `/package.Service/Method`.
     pub fn new(path: &str) -> Self {
-        // Indexed: POST and http; the others by the index of their name in the static table, without adding to the dynamic one.
+        // POST and http are indexed. The others are literals that are not added to the dynamic table.
         let mut head = vec![0x83, 0x86];
         let mut literal = |name: &[u8], value: &str| {
             head.extend_from_slice(name);
@@ -69,7 +68,7 @@ impl Connection {
         let stream = TcpStream::connect(address).await.with_context(|| format!("cannot connect to {address}"))?;
         stream.set_nodelay(true)?;
         let mut outgoing = BytesMut::from(PREFACE);
-        // No dynamic table, no pushes, and room for any answer.
+        // No dynamic table, no server push, and the largest stream window.
         let settings = [(1_u16, 0_u32), (2, 0), (4, WINDOW_MAX)];
         frame(&mut outgoing, SETTINGS, 0, 0, settings.len() * 6);
         settings.iter().for_each(|(name, value)| {
@@ -78,17 +77,17 @@ impl Connection {
         });
         let (address, incoming, message) = (address.to_owned(), BytesMut::new(), BytesMut::new());
         let mut this = Self { address, stream, next: 1, window: WINDOW_INITIAL, outgoing, incoming, message };
-        this.widen();
+        this.refill_window();
         Ok(this)
     }
 
-    /// Begins anew with the same server.
-    pub async fn renew(&mut self) -> anyhow::Result<()> {
+    /// Opens a new connection to the same server.
+    pub async fn reconnect(&mut self) -> anyhow::Result<()> {
         *self = Self::open(&self.address).await?;
         Ok(())
     }
 
-    /// Makes one call and returns the message of its answer. An error if there is none: whoever refuses a call sends none.
+    /// Makes one call and returns the response message. A call that fails has none, which is an error.
     pub async fn call<A: Message + Default>(&mut self, method: &Method, message: &impl Message) -> anyhow::Result<A> {
         let id = self.next;
         self.next += 2;
@@ -101,17 +100,17 @@ impl Connection {
         message.encode(&mut self.outgoing)?;
         self.message.clear();
         self.stream.write_all_buf(&mut self.outgoing).await?;
-        while !self.take_frames(id)? {
+        while !self.process_frames(id)? {
             if self.stream.read_buf(&mut self.incoming).await? == 0 {
                 bail!("the server has closed the connection");
             }
         }
-        let answer = self.message.get(MESSAGE_HEAD..).context("the call was refused")?;
-        Ok(A::decode(answer)?)
+        let response = self.message.get(MESSAGE_HEAD..).context("the call failed")?;
+        Ok(A::decode(response)?)
     }
 
-    /// Takes what has come; whether the answer to this call is complete.
-    fn take_frames(&mut self, id: u32) -> anyhow::Result<bool> {
+    /// Processes the buffered frames, and returns whether the response on this stream is complete.
+    fn process_frames(&mut self, id: u32) -> anyhow::Result<bool> {
         while let Some(head) = self.incoming.first_chunk::<FRAME_HEAD>() {
             let length = u32::from_be_bytes([0, head[0], head[1], head[2]]) as usize;
             let (kind, flags) = (head[3], head[4]);
@@ -126,15 +125,15 @@ impl Connection {
                     self.message.extend_from_slice(body);
                     self.window = self.window.saturating_sub(u32::try_from(length)?);
                     if self.window < WINDOW_MAX / 2 {
-                        self.widen();
+                        self.refill_window();
                     }
                 }
-                RST_STREAM | GOAWAY => bail!("the server has ended the call: {body:?}"),
+                RST_STREAM | GOAWAY => bail!("the server reset the stream or closed the connection: {body:?}"),
                 SETTINGS | PING if flags & ACK == 0 => self.acknowledge(kind, body),
                 _ => {}
             }
             if matches!(kind, DATA | HEADERS) {
-                ensure!(stream == id, "an answer to another call");
+                ensure!(stream == id, "received a response on another stream");
                 if flags & END_STREAM != 0 {
                     return Ok(true);
                 }
@@ -143,15 +142,15 @@ impl Connection {
         Ok(false)
     }
 
-    /// Answers settings and pings with the next call: nobody waits for them.
+    /// Queues the ACK of a SETTINGS or PING frame. It is sent with the next call.
     fn acknowledge(&mut self, kind: u8, body: &[u8]) {
         let body = if kind == PING { body } else { &[] };
         frame(&mut self.outgoing, kind, ACK, 0, body.len());
         self.outgoing.extend_from_slice(body);
     }
 
-    /// Lets the server send as much as there may be.
-    fn widen(&mut self) {
+    /// Restores the receive window to its maximum.
+    fn refill_window(&mut self) {
         frame(&mut self.outgoing, WINDOW_UPDATE, 0, 0, 4);
         self.outgoing.put_u32(WINDOW_MAX - self.window);
         self.window = WINDOW_MAX;
@@ -159,7 +158,7 @@ impl Connection {
 }
 
 fn frame(out: &mut BytesMut, kind: u8, flags: u8, stream: u32, length: usize) {
-    let length = u32::try_from(length).expect("messages of a load are small");
+    let length = u32::try_from(length).expect("benchmark messages are small");
     out.put_slice(&length.to_be_bytes()[1..]);
     out.put_u8(kind);
     out.put_u8(flags);

@@ -1,8 +1,8 @@
-//! What the figures were measured on: without it they mean nothing.
+//! Describes the machine that produced the results.
 
 use serde_json::{Value, json};
 
-/// Processor, cores, memory, kernel and compiler.
+/// CPU, cores, memory, kernel and compiler.
 pub fn describe() -> Value {
     let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
     let field = |text: &str, name: &str| {

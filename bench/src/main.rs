@@ -1,36 +1,33 @@
-//! Every claim about speed or freshness as a command that prints its table. It measures the product from outside, as
-//! processes, and must not be needed by it.
+//! One subcommand for each performance claim. The benchmarks run the product as separate processes, and the product must not
+//! depend on them.
 //!
-//! Start with the subcommand: `freshness` (how long a pause takes to be everywhere, and how old an offer can be under each
-//! fault) or `compare` (ours beside what people would use instead) or `cost` (bytes, memory, processor time and starts, by
-//! the size of the catalog) or `micro` (the hot path inside one process, which a crate of its own measures) or `fleet` (whom bad
-//! releases harm, by simulation) or `payloads` (files: downloads beside nginx, uploads beside the disk). `charts` draws what they found.
+//! Each subcommand has a module of the same name. Start with [`compare`], which uses the load generator in [`slices`].
 
 mod baseline;
-mod beside_events;
+mod binary_size;
 mod charts;
 mod checks;
 mod compare;
 mod comparison;
 mod cost;
+mod counting_proxy;
+mod cpu_state;
 mod dialects;
 mod events;
 mod evidence;
-mod figures;
 mod fleet;
 mod freshness;
 mod http1;
 mod http2;
+mod interference;
+mod latencies;
 mod machine;
 mod payloads;
 mod peers;
-mod processors;
-mod program;
 mod propagation;
 mod slices;
 mod store;
 mod table;
-mod tap;
 mod usage;
 
 use clap::Parser;
@@ -52,7 +49,7 @@ enum Bench {
     Charts,
     /// Run microbenchmarks of decisions, snapshot compilation and memory.
     Micro(tidegate_micro::Arguments),
-    /// The bare server that checks are compared with; other subcommands start it.
+    /// The hyper server that checks are compared with. `compare` starts it.
     #[command(hide = true)]
     ServeFixed(peers::hyper::Arguments),
 }

@@ -1,7 +1,7 @@
-//! `payloads`: files for devices. Downloads beside nginx that serves the same file from the same disk, uploads beside what the disk takes,
-//! memory by the size of a file, checks beside downloads, and how often a site of a thousand devices fetches a file from outside.
+//! `payloads`: download throughput against nginx, upload throughput against the disk, memory by file size, check latency during
+//! downloads, and the upstream traffic of an edge that serves a thousand devices.
 //!
-//! Where the machine lets us, all of it runs in a network namespace of its own, in which downloads pass a link of 1 Gbit/s.
+//! If permitted, it runs in its own network namespace, where downloads can be limited to 1 Gbit/s.
 
 mod checks;
 mod download;
@@ -18,20 +18,20 @@ use tidegate_harness::binary;
 use tidegate_harness::cluster::Cluster;
 use tidegate_harness::content::noise;
 
-use self::download::Target;
+use self::download::ServedFile;
 use self::link::Link;
 use crate::peers::nginx::{self, Nginx};
 use crate::usage::Usage;
 use crate::{machine, table};
 
-/// Clients that download at once.
+/// Concurrent downloads.
 const CLIENTS: [usize; 3] = [1, 64, 512];
-/// Bytes of the file that is downloaded beside nginx.
+/// The size of the file that is compared with nginx.
 const FILE_BYTES: usize = 64 * 1024 * 1024;
 const PRODUCT: &str =
     "{kind: product, id: app, default_cohort: stable, allow_unregistered: true}\n---\n{kind: cohort, id: stable, product: app}\n";
 
-/// What to measure.
+/// Options of `payloads`.
 #[derive(clap::Args)]
 pub struct Arguments {
     /// Use fewer and shorter measurement intervals.
@@ -40,12 +40,12 @@ pub struct Arguments {
     /// Size of the large file, in GiB.
     #[arg(long, default_value_t = 10)]
     large: u64,
-    /// Also writes the figures to this file.
+    /// Also write the results to this file.
     #[arg(long)]
     json: Option<PathBuf>,
 }
 
-/// How long and how often.
+/// The length and number of slices.
 #[derive(Clone, Copy)]
 struct Plan {
     slice: Duration,
@@ -57,16 +57,16 @@ struct Row {
     what: String,
     ours: String,
     peer: String,
-    /// What is compared with the bar, and the bar: the least, or with `is_most` the most.
+    /// Must be at least `target`, or at most with `is_upper_limit`.
     ratio: Option<f64>,
-    bar: Option<f64>,
-    is_most: bool,
+    target: Option<f64>,
+    is_upper_limit: bool,
 }
 
 impl Row {
     fn is_met(&self) -> Option<bool> {
-        let (ratio, bar) = (self.ratio?, self.bar?);
-        Some(if self.is_most { ratio <= bar } else { ratio >= bar })
+        let (ratio, target) = (self.ratio?, self.target?);
+        Some(if self.is_upper_limit { ratio <= target } else { ratio >= target })
     }
 
     fn cells(&self) -> Vec<String> {
@@ -76,40 +76,40 @@ impl Row {
             Some(true) => "met",
             Some(false) => "NOT MET",
         };
-        vec![self.what.clone(), self.ours.clone(), self.peer.clone(), number(self.ratio), number(self.bar), met.to_owned()]
+        vec![self.what.clone(), self.ours.clone(), self.peer.clone(), number(self.ratio), number(self.target), met.to_owned()]
     }
 
     fn json(&self) -> Value {
-        json!({"what": self.what, "ours": self.ours, "peer": self.peer, "ratio": self.ratio, "bar": self.bar, "met": self.is_met()})
+        json!({"what": self.what, "ours": self.ours, "peer": self.peer, "ratio": self.ratio, "bar": self.target, "met": self.is_met()})
     }
 }
 
-/// What is known already, said as it comes.
+/// The rows so far. Each is printed when it is added.
 #[derive(Default)]
 struct Rows(Vec<Row>);
 
 impl Rows {
     fn add(&mut self, rows: impl IntoIterator<Item = Row>) {
         for row in rows {
-            table::say(row.cells().join(" | "));
+            table::print_line(row.cells().join(" | "));
             self.0.push(row);
         }
     }
 }
 
-/// Measures and prints it.
+/// Measures and prints the results.
 pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if link::is_inside() {
         binary::use_folder(binary::own_folder()?);
     } else {
         binary::build(false)?;
-        if let Some(ended) = link::inside_a_namespace()? {
+        if let Some(ended) = link::run_in_namespace()? {
             anyhow::ensure!(ended.success(), "the run in the namespace has failed");
             return Ok(());
         }
     }
     let machine = machine::describe();
-    table::say(format!("measured on {machine}"));
+    table::print_line(format!("measured on {machine}"));
     let plan = if arguments.quick {
         Plan { slice: Duration::from_millis(1_500), pairs: 4 }
     } else {
@@ -123,8 +123,8 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let mut rows = Rows::default();
     if nginx::is_installed() {
         let nginx = Nginx::start(&content).await?;
-        let theirs = Target { address: nginx.address.clone(), path: "/answer.json".to_owned(), processes: nginx.processes() };
-        match Link::narrow() {
+        let theirs = ServedFile { address: nginx.address.clone(), path: "/answer.json".to_owned(), processes: nginx.processes() };
+        match Link::limit() {
             Ok(_link) => rows.add(download::compare(plan, &ours, &theirs, "over 1 Gbit/s", Some(0.95)).await?),
             Err(why) => skipped.push(format!("downloads over 1 Gbit/s: {why:#}")),
         }
@@ -133,16 +133,16 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
         skipped.push("nginx is not installed (Debian: nginx-light)".to_owned());
     }
     rows.add(upload::compare(plan, &cluster).await?);
-    match Link::narrow() {
-        Ok(_link) => rows.add([checks::beside_downloads(plan, &cluster, &ours).await?]),
-        Err(why) => skipped.push(format!("checks beside downloads: {why:#}")),
+    match Link::limit() {
+        Ok(_link) => rows.add([checks::during_downloads(plan, &cluster, &ours).await?]),
+        Err(why) => skipped.push(format!("checks during downloads: {why:#}")),
     }
     rows.add([memory(plan, &cluster, arguments.large).await?]);
     rows.add([site::fetch(&cluster).await?]);
     let Rows(rows) = rows;
     let cells: Vec<_> = rows.iter().map(Row::cells).collect();
-    table::print("Files: ratio is the median of the pairs", &["what", "ours", "peer", "ratio", "bar", "met"], &cells);
-    skipped.iter().for_each(|what| table::say(format!("skipped: {what}")));
+    table::print("Files (ratio: median over pairs)", &["workload", "Tidegate", "peer", "ratio", "target", "result"], &cells);
+    skipped.iter().for_each(|what| table::print_line(format!("skipped: {what}")));
     if let Some(file) = &arguments.json {
         let rows: Vec<_> = rows.iter().map(Row::json).collect();
         let text = json!({"machine": machine, "rows": rows, "skipped": skipped});
@@ -151,22 +151,22 @@ pub async fn run(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Has the cluster keep a file; where the first node serves it.
-async fn push(cluster: &Cluster, content: &[u8], version: &str) -> anyhow::Result<Target> {
+/// Uploads a file, and returns where the first node serves it.
+async fn push(cluster: &Cluster, content: &[u8], version: &str) -> anyhow::Result<ServedFile> {
     let path = cluster.folder.path().join("file.bin");
     std::fs::write(&path, content)?;
     push_file(cluster, &path, version).await
 }
 
-async fn push_file(cluster: &Cluster, path: &std::path::Path, version: &str) -> anyhow::Result<Target> {
-    let file = path.to_str().context("temporary folders have plain names")?;
+async fn push_file(cluster: &Cluster, path: &std::path::Path, version: &str) -> anyhow::Result<ServedFile> {
+    let file = path.to_str().context("the temporary path is not UTF-8")?;
     cluster.run(&["bundle", "push", file, "--product", "app", "--version", version, "--deltas", "0"]).await;
     let row: Value = serde_json::from_str(&cluster.run(&["-o", "json", "bundle", "get", &format!("app-{version}")]).await)
-        .context("it is JSON")?;
-    let sha256 = row[0]["sha256"].as_str().context("a bundle has a file")?;
+        .context("the output is not JSON")?;
+    let sha256 = row[0]["sha256"].as_str().context("the bundle has no file")?;
     let node = &cluster.nodes[0];
-    let processes = vec![node.pid().context("the node runs")?];
-    Ok(Target { address: node.addresses.device.clone(), path: format!("/v1/payloads/{sha256}"), processes })
+    let processes = vec![node.pid().context("the node is not running")?];
+    Ok(ServedFile { address: node.addresses.device.clone(), path: format!("/v1/payloads/{sha256}"), processes })
 }
 
 /// Memory of a node that sends a small file and then a large one to 64 clients.
@@ -174,9 +174,9 @@ async fn memory(plan: Plan, cluster: &Cluster, gib: u64) -> anyhow::Result<Row> 
     let small = push(cluster, &noise(10 * 1_000 * 1_000, 3), "2.0.0").await?;
     let path = cluster.folder.path().join("large.bin");
     let file = std::fs::File::create(&path)?;
-    // A hole takes no room here, and one piece there.
+    // A sparse file takes no disk space here, and the cluster stores its identical chunks once.
     file.set_len(gib << 30)?;
-    let resident = async |target: &Target| {
+    let resident = async |target: &ServedFile| {
         download::rate(target, 64, plan.slice).await?;
         anyhow::Ok(Usage::of(target.processes[0])?.resident_bytes)
     };
@@ -190,8 +190,8 @@ async fn memory(plan: Plan, cluster: &Cluster, gib: u64) -> anyhow::Result<Row> 
         ours: mb(after),
         peer: mb(before),
         ratio: Some(after as f64 / before as f64),
-        bar: Some(1.1),
-        is_most: true,
+        target: Some(1.1),
+        is_upper_limit: true,
     })
 }
 

@@ -1,4 +1,4 @@
-//! What people would use instead, as processes of this machine: each is started on loopback, with its data beside ours.
+//! The systems that Tidegate is compared with. Each runs as local processes on loopback, with its data in a temporary directory.
 
 pub mod etcd;
 pub mod hyper;

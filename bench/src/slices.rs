@@ -1,5 +1,4 @@
-//! Two systems side by side: short slices in turn, so that whatever else the machine does meets both, and the ratio of
-//! each pair.
+//! The load generator. Two systems are measured in short alternating slices, so that background noise affects both.
 
 use std::future::Future;
 use std::sync::{Arc, Barrier};
@@ -8,117 +7,116 @@ use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 use tokio::task::LocalSet;
 
-use crate::figures::Times;
+use crate::latencies::Latencies;
 
 /// How long one request of a warm-up is retried. It covers the start of the event log in a new cluster.
 const WARM_UP_TIMEOUT: Duration = Duration::from_secs(20);
 const WARM_UP_INTERVAL: Duration = Duration::from_millis(10);
 
-/// How long and how often.
+/// The length and number of slices.
 #[derive(Clone, Copy, Debug)]
 pub struct Plan {
     /// Length of a slice.
     pub slice: Duration,
-    /// Pairs of slices; the one that begins changes from pair to pair.
+    /// Pairs of slices. The side that goes first alternates.
     pub pairs: usize,
-    /// Only rows whose name has this in it are measured.
+    /// Only rows whose name contains this text are measured.
     pub rows: &'static str,
 }
 
 impl Plan {
-    /// Whether the row of this name is to be measured.
+    /// Whether to measure the row with this name.
     pub fn wants(&self, what: &str) -> bool {
         what.contains(self.rows)
     }
 }
 
-/// What one system did in one slice.
+/// The result of one system in one slice.
 #[derive(Clone, Debug, Default)]
 pub struct Slice {
     /// Operations per second.
     pub rate: f64,
-    /// How long each took.
-    pub times: Times,
+    /// The latency of each operation.
+    pub times: Latencies,
 }
 
-/// Somebody who asks over a connection of its own.
+/// A client with its own connection.
 pub trait Client: Send + 'static {
-    /// Connects anew: servers end connections that nobody used, and a connection belongs to the thread that made it.
+    /// Reconnects before each slice: servers close idle connections, and a connection belongs to the runtime that opened it.
     async fn connect(&mut self) -> anyhow::Result<()>;
 }
 
-/// Has each of the `clients` connect and do `one` in a loop until the time is over. Only what is finished within it counts. An
-/// error of any ends the slice.
+/// Connects each client and runs `operation` in a closed loop for one slice. Only operations that finish within the slice count.
+/// Any error fails the slice.
 ///
-/// Clients are spread over one thread for each processor and stay there, as in other programs that make load: threads that
-/// take tasks from one another wake each other for it, on the processors of those that are measured.
+/// Clients are pinned to one thread per CPU. Work stealing would cost wake-ups on the CPUs that the server needs.
 pub async fn closed_loop<C: Client>(
     clients: Vec<C>,
     slice: Duration,
-    one: impl AsyncFn(&mut C) -> anyhow::Result<()> + Clone + Send + 'static,
+    operation: impl AsyncFn(&mut C) -> anyhow::Result<()> + Clone + Send + 'static,
 ) -> anyhow::Result<(Slice, Vec<C>)> {
-    all_at_once(clients, slice, Pace::Closed, one).await
+    run_clients(clients, slice, Pace::Closed, operation).await
 }
 
-/// The same with so many operations a second by all clients together, as far as the server keeps up. A time begins when an operation is
-/// due, so that one that is late because of the one before counts as slow, too.
+/// Runs `per_second` operations a second in total, as far as the server keeps up. Latency counts from the scheduled time, which
+/// avoids coordinated omission.
 pub async fn at_rate<C: Client>(
     clients: Vec<C>,
     slice: Duration,
     per_second: f64,
-    one: impl AsyncFn(&mut C) -> anyhow::Result<()> + Clone + Send + 'static,
+    operation: impl AsyncFn(&mut C) -> anyhow::Result<()> + Clone + Send + 'static,
 ) -> anyhow::Result<(Slice, Vec<C>)> {
     let every = Duration::from_secs_f64(clients.len() as f64 / per_second);
-    all_at_once(clients, slice, Pace::Every(every), one).await
+    run_clients(clients, slice, Pace::Every(every), operation).await
 }
 
-/// As [`closed_loop`], for load that is not measured itself: its threads come after all others, as if it came from another machine.
-pub async fn closed_loop_behind<C: Client>(
+/// Like [`closed_loop`], for background load. Its threads have a low priority, as if the load came from another machine.
+pub async fn background_loop<C: Client>(
     clients: Vec<C>,
     slice: Duration,
-    one: impl AsyncFn(&mut C) -> anyhow::Result<()> + Clone + Send + 'static,
+    operation: impl AsyncFn(&mut C) -> anyhow::Result<()> + Clone + Send + 'static,
 ) -> anyhow::Result<(Slice, Vec<C>)> {
-    all_at_once(clients, slice, Pace::ClosedBehindOthers, one).await
+    run_clients(clients, slice, Pace::Background, operation).await
 }
 
 /// When clients send their next request.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pace {
-    /// After the answer to the one before.
+    /// After the previous response.
     Closed,
-    /// The same, while nobody else needs the processors.
-    ClosedBehindOthers,
-    /// Each client once in this time.
+    /// After the previous response, at low priority.
+    Background,
+    /// Once per interval for each client.
     Every(Duration),
 }
 
-async fn all_at_once<C: Client>(
+async fn run_clients<C: Client>(
     clients: Vec<C>,
     slice: Duration,
     pace: Pace,
-    one: impl AsyncFn(&mut C) -> anyhow::Result<()> + Clone + Send + 'static,
+    operation: impl AsyncFn(&mut C) -> anyhow::Result<()> + Clone + Send + 'static,
 ) -> anyhow::Result<(Slice, Vec<C>)> {
     let threads = std::thread::available_parallelism().map_or(1, usize::from).min(clients.len());
     let mut shares: Vec<Vec<C>> = (0..threads).map(|_| Vec::new()).collect();
     clients.into_iter().enumerate().for_each(|(number, client)| shares[number % threads].push(client));
-    let together = Arc::new(Barrier::new(threads));
+    let barrier = Arc::new(Barrier::new(threads));
     let running: Vec<_> = shares
         .into_iter()
         .map(|share| {
-            let (one, together) = (one.clone(), Arc::clone(&together));
+            let (operation, barrier) = (operation.clone(), Arc::clone(&barrier));
             let (done, ended) = tokio::sync::oneshot::channel();
-            // A thread of its own: what it is nice about, it stays nice about.
+            // A dedicated thread, because niceness cannot be undone.
             std::thread::spawn(move || {
-                if pace == Pace::ClosedBehindOthers {
+                if pace == Pace::Background {
                     let _is_set = rustix::process::nice(10).is_ok();
                 }
-                // Who waits has gone if another share has failed.
-                let _is_heard = done.send(share_of_loop(share, (slice, pace), &one, &together)).is_ok();
+                // The receiver is dropped if another thread has failed.
+                let _is_sent = done.send(run_thread(share, (slice, pace), &operation, &barrier)).is_ok();
             });
             ended
         })
         .collect();
-    let (mut back, mut all) = (Vec::new(), Times::default());
+    let (mut back, mut all) = (Vec::new(), Latencies::default());
     for thread in running {
         for (client, times) in thread.await?? {
             back.push(client);
@@ -130,13 +128,13 @@ async fn all_at_once<C: Client>(
     Ok((Slice { rate, times: all }, back))
 }
 
-/// What one thread does of it: all its clients connect, and begin when those of the other threads have connected too.
-fn share_of_loop<C: Client>(
+/// Connects the clients of one thread, and starts them once all threads have connected.
+fn run_thread<C: Client>(
     mut clients: Vec<C>,
     (slice, pace): (Duration, Pace),
-    one: &(impl AsyncFn(&mut C) -> anyhow::Result<()> + Clone + 'static),
-    together: &Barrier,
-) -> anyhow::Result<Vec<(C, Times)>> {
+    operation: &(impl AsyncFn(&mut C) -> anyhow::Result<()> + Clone + 'static),
+    barrier: &Barrier,
+) -> anyhow::Result<Vec<(C, Latencies)>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let connected = runtime.block_on(async {
         for client in &mut clients {
@@ -144,16 +142,16 @@ fn share_of_loop<C: Client>(
         }
         anyhow::Ok(())
     });
-    // Also after an error, for the others wait here.
-    together.wait();
+    // Also after an error, because the other threads wait here.
+    barrier.wait();
     connected?;
     let began = Instant::now();
     let tasks = LocalSet::new();
     let count = u32::try_from(clients.len()).unwrap_or(u32::MAX);
     let begin = |(number, client)| {
-        // Spread over the time, so that they do not come all at once.
+        // Stagger the clients over the interval.
         let pace = if let Pace::Every(every) = pace { Some((began + every * number / count, every)) } else { None };
-        tasks.spawn_local(ask_until_over(client, (began, slice), pace, one.clone()))
+        tasks.spawn_local(run_client(client, (began, slice), pace, operation.clone()))
     };
     let running: Vec<_> = (0..).zip(clients).map(begin).collect();
     runtime.block_on(tasks.run_until(async {
@@ -165,19 +163,19 @@ fn share_of_loop<C: Client>(
     }))
 }
 
-async fn ask_until_over<C>(
+async fn run_client<C>(
     mut client: C,
     (began, slice): (Instant, Duration),
     mut pace: Option<(Instant, Duration)>,
-    one: impl AsyncFn(&mut C) -> anyhow::Result<()>,
-) -> anyhow::Result<(C, Times)> {
-    let mut times = Times::default();
+    operation: impl AsyncFn(&mut C) -> anyhow::Result<()>,
+) -> anyhow::Result<(C, Latencies)> {
+    let mut times = Latencies::default();
     loop {
         let mut sent = Instant::now();
         if let Some((due, every)) = &mut pace {
             if *due > sent {
                 tokio::time::sleep_until((*due).into()).await;
-                // What the timer is late is not the server's.
+                // Timer delay is not server latency.
                 sent = Instant::now();
             } else {
                 sent = *due;
@@ -187,7 +185,7 @@ async fn ask_until_over<C>(
         if sent.duration_since(began) >= slice {
             return Ok((client, times));
         }
-        one(&mut client).await?;
+        operation(&mut client).await?;
         let ended = Instant::now();
         if ended.duration_since(began) <= slice {
             times.add(i64::try_from((ended - sent).as_micros()).unwrap_or(i64::MAX));
@@ -195,20 +193,20 @@ async fn ask_until_over<C>(
     }
 }
 
-/// One slice with these clients, which are back afterwards.
-pub async fn turn<C: Client>(
+/// Runs one closed-loop slice and puts the clients back.
+pub async fn run_slice<C: Client>(
     clients: &Mutex<Vec<C>>,
     plan: Plan,
-    one: impl AsyncFn(&mut C) -> anyhow::Result<()> + Clone + Send + 'static,
+    operation: impl AsyncFn(&mut C) -> anyhow::Result<()> + Clone + Send + 'static,
 ) -> anyhow::Result<Slice> {
     let mut clients = clients.lock().await;
-    let (slice, back) = closed_loop(std::mem::take(&mut *clients), plan.slice, one).await?;
+    let (slice, back) = closed_loop(std::mem::take(&mut *clients), plan.slice, operation).await?;
     *clients = back;
     Ok(slice)
 }
 
-/// Runs both in turn.
-pub async fn in_turn<A, B>(
+/// Runs the pairs of slices, and alternates the side that goes first.
+pub async fn alternate<A, B>(
     plan: Plan,
     mut ours: impl FnMut() -> A,
     mut theirs: impl FnMut() -> B,

@@ -13,10 +13,10 @@ use tokio::sync::Mutex;
 
 use crate::baseline::Clusters;
 use crate::comparison::{Comparison, Peer};
+use crate::cpu_state::CpuState;
 use crate::http2::{Connection, Method};
 use crate::peers::etcd::{Etcd, Member};
-use crate::processors::Processors;
-use crate::slices::{Client, Plan, Slice, in_turn, turn};
+use crate::slices::{Client, Plan, Slice, alternate, run_slice};
 
 const CLIENTS_MAX: usize = 256;
 /// Concurrent writers, and the target ratio to etcd.
@@ -99,19 +99,19 @@ impl<T: StoreClient> Sides<T> {
     /// Measures writes in each CPU state, then reads. `peer` receives the row's target ratio to etcd.
     async fn measure(mut self, plan: Plan, peer: fn(f64) -> Peer, skipped: &mut Vec<String>) -> anyhow::Result<Vec<Comparison>> {
         let mut rows = Vec::new();
-        for processors in Processors::ALL {
-            let _guard = match processors.hold() {
+        for cpu_state in CpuState::ALL {
+            let _guard = match cpu_state.enter() {
                 Ok(guard) => guard,
                 Err(error) => {
-                    skipped.push(format!("writes, {}: {error:#}", processors.name()));
+                    skipped.push(format!("writes, {}: {error:#}", cpu_state.name()));
                     continue;
                 }
             };
             for (clients, target) in WRITES {
-                let what = format!("compare-and-set writes, {clients} clients, {}", processors.name());
+                let what = format!("compare-and-set writes, {clients} clients, {}", cpu_state.name());
                 if plan.wants(&what) {
                     let ours = async |client: &mut TidegateClient| client.write().await;
-                    let pairs = self.in_turn(plan, clients, ours, async |client: &mut T| client.write().await).await?;
+                    let pairs = self.alternate(plan, clients, ours, async |client: &mut T| client.write().await).await?;
                     rows.push(Comparison::throughput(what, peer(target), pairs));
                 }
             }
@@ -120,7 +120,8 @@ impl<T: StoreClient> Sides<T> {
             let what = format!("{name} reads, {READERS} clients");
             if plan.wants(&what) {
                 let ours = async move |client: &mut TidegateClient| client.read(consistency).await;
-                let pairs = self.in_turn(plan, READERS, ours, async move |client: &mut T| client.read(consistency).await).await?;
+                let pairs =
+                    self.alternate(plan, READERS, ours, async move |client: &mut T| client.read(consistency).await).await?;
                 rows.push(Comparison::throughput(what, peer(target), pairs));
             }
         }
@@ -128,7 +129,7 @@ impl<T: StoreClient> Sides<T> {
     }
 
     /// Runs alternating slices with the first `clients` of each side.
-    async fn in_turn(
+    async fn alternate(
         &mut self,
         plan: Plan,
         clients: usize,
@@ -138,7 +139,9 @@ impl<T: StoreClient> Sides<T> {
         let (our_rest, their_rest) = (self.ours.split_off(clients), self.theirs.split_off(clients));
         let our_active = Mutex::new(std::mem::take(&mut self.ours));
         let their_active = Mutex::new(std::mem::take(&mut self.theirs));
-        let pairs = in_turn(plan, || turn(&our_active, plan, ours.clone()), || turn(&their_active, plan, theirs.clone())).await?;
+        let pairs =
+            alternate(plan, || run_slice(&our_active, plan, ours.clone()), || run_slice(&their_active, plan, theirs.clone()))
+                .await?;
         self.ours = our_active.into_inner().into_iter().chain(our_rest).collect();
         self.theirs = their_active.into_inner().into_iter().chain(their_rest).collect();
         Ok(pairs)
@@ -202,12 +205,12 @@ impl StoreClient for EtcdClient {
 
 impl Client for TidegateClient {
     async fn connect(&mut self) -> anyhow::Result<()> {
-        self.connection.renew().await
+        self.connection.reconnect().await
     }
 }
 
 impl Client for EtcdClient {
     async fn connect(&mut self) -> anyhow::Result<()> {
-        self.member.connection().renew().await
+        self.member.connection().reconnect().await
     }
 }

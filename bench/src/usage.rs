@@ -1,39 +1,39 @@
-//! What a process takes from the machine, as the kernel tells it.
+//! CPU and memory usage of a process, from `/proc`.
 
 use std::time::Duration;
 
 use anyhow::Context as _;
 
-/// The unit of times in `/proc`: what Linux shows to programs, whatever the kernel counts in.
+/// `USER_HZ`, the unit of CPU times in `/proc`.
 const TICKS_PER_SECOND: u64 = 100;
 
-/// What one process has taken so far.
+/// One sample.
 #[derive(Clone, Copy, Debug)]
 pub struct Usage {
-    /// Processor time of all of its threads, in steps of 10 ms.
+    /// CPU time of all threads, with a resolution of 10 ms.
     pub cpu: Duration,
-    /// Memory that is resident now, in bytes.
+    /// Resident set size in bytes.
     pub resident_bytes: u64,
 }
 
 impl Usage {
-    /// That of a running process.
+    /// Samples a running process.
     pub fn of(pid: u32) -> anyhow::Result<Self> {
         let read =
             |name: &str| std::fs::read_to_string(format!("/proc/{pid}/{name}")).with_context(|| format!("process {pid} is gone"));
-        let ticks = ticks(&read("stat")?).context("the times of a process are numbers")?;
-        let resident = resident_kib(&read("status")?).context("a process that runs has memory")?;
+        let ticks = ticks(&read("stat")?).context("cannot parse the CPU times")?;
+        let resident = resident_kib(&read("status")?).context("VmRSS is missing")?;
         let cpu = Duration::from_millis(ticks * 1_000 / TICKS_PER_SECOND);
         Ok(Self { cpu, resident_bytes: resident * 1_024 })
     }
 }
 
-/// Percent of one core between two looks that lie `apart`.
-pub fn percent(before: &Usage, after: &Usage, apart: Duration) -> f64 {
-    after.cpu.saturating_sub(before.cpu).as_secs_f64() * 100.0 / apart.as_secs_f64()
+/// CPU usage between two samples, in percent of one core.
+pub fn percent(before: &Usage, after: &Usage, elapsed: Duration) -> f64 {
+    after.cpu.saturating_sub(before.cpu).as_secs_f64() * 100.0 / elapsed.as_secs_f64()
 }
 
-/// User and system time; the name before them may hold blanks and brackets.
+/// User plus system time. The command name before them may contain spaces and parentheses.
 fn ticks(stat: &str) -> Option<u64> {
     let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split_whitespace().collect();
     Some(fields.get(11)?.parse::<u64>().ok()? + fields.get(12)?.parse::<u64>().ok()?)
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_found_behind_any_name_and_memory_behind_its_own() {
+    fn proc_files_are_parsed_whatever_the_command_name() {
         let stat = "7 (a b) c) S 1 7 7 0 -1 4194304 100 0 0 0 123 45 0 0 20 0 4 0 9 1 2 3";
         assert_eq!(ticks(stat), Some(168));
         assert_eq!(ticks("7 (a) S 1 2"), None);

@@ -30,7 +30,7 @@ fn direct_addresses() -> Addresses {
     Addresses { device: free_address().to_string(), admin: free_address().to_string(), peer: peer.clone(), peer_proxy: peer }
 }
 
-/// Addresses of a node, with a proxy before its peer listener.
+/// Addresses of a node, with a proxy in front of its peer listener.
 async fn proxied_addresses(links: &Links, id: u64) -> Addresses {
     let peer = free_address();
     let proxy = links.open(id, peer).await;
@@ -48,7 +48,7 @@ impl Cluster {
         Self::start_with(count, "").await
     }
 
-    /// The same, with further lines in every node's configuration.
+    /// Like [`Self::start`], with extra lines in every node's configuration.
     pub async fn start_with(count: u64, extra: &str) -> Self {
         Self::start_build(count, extra, Build::Product).await
     }
@@ -73,7 +73,7 @@ impl Cluster {
         cluster
     }
 
-    /// Nodes that are configured to form a cluster, and not started.
+    /// Configures the nodes of a cluster without starting them.
     pub async fn prepare(count: u64, extra: &str, build: Build) -> Self {
         let links = Links::default();
         let mut addresses = Vec::new();
@@ -101,7 +101,7 @@ impl Cluster {
         self.wait_ready().await;
     }
 
-    /// Starts one more node with an empty folder, which is in no cluster yet; returns its index.
+    /// Starts another node with an empty data directory, without joining it to the cluster. Returns its index.
     pub async fn add(&mut self, id: u64, extra: &str, build: Build) -> usize {
         let addresses = proxied_addresses(&self.links, id).await;
         self.nodes.push(Process::new(self.folder.path(), id, addresses, &[], extra, build));
@@ -110,7 +110,7 @@ impl Cluster {
         index
     }
 
-    /// Starts (again) the node at this index.
+    /// Starts or restarts the node at this index.
     pub fn start_node(&mut self, index: usize) {
         let node = &mut self.nodes[index];
         let pid = node.start();
@@ -128,19 +128,19 @@ impl Cluster {
     pub async fn wait_node_ready(&self, node: &Process) {
         let device = tokio::sync::Mutex::new(Device::new(&node.addresses.device));
         wait::until(&format!("node {} is ready", node.id), Duration::from_secs(60), || async {
-            let answer = device.lock().await.get("/readyz", Duration::from_millis(500)).await.ok()?;
-            (answer.status == 200).then_some(())
+            let response = device.lock().await.get("/readyz", Duration::from_millis(500)).await.ok()?;
+            (response.status == 200).then_some(())
         })
         .await;
     }
 
-    /// Admin endpoints of all nodes, as the command line takes them.
+    /// The admin endpoints of all nodes, in the format of `--endpoint`.
     pub fn endpoints(&self) -> String {
         let urls: Vec<String> = self.nodes.iter().map(|node| format!("http://{}", node.addresses.admin)).collect();
         urls.join(",")
     }
 
-    /// Runs the command line against this cluster; fails the test if it does not exit with 0. Returns standard output.
+    /// Runs the CLI against this cluster and returns its stdout. Panics unless it exits with 0.
     pub async fn run(&self, arguments: &[&str]) -> String {
         let (code, out, err) = self.try_run(arguments).await;
         assert_eq!(code, Some(0), "tidegate {} failed:\n{out}{err}", arguments.join(" "));
@@ -160,7 +160,7 @@ impl Cluster {
         (output.status.code(), text(output.stdout), text(output.stderr))
     }
 
-    /// Applies a manifest text through the command line.
+    /// Applies a manifest with the CLI.
     pub async fn apply(&self, manifest: &str) -> String {
         let file = self.folder.path().join(format!("apply-{}.yaml", std::process::id()));
         std::fs::write(&file, manifest).expect("the test's folder can be written");
@@ -170,10 +170,10 @@ impl Cluster {
     /// Cluster status as JSON.
     pub async fn status(&self) -> serde_json::Value {
         let text = self.run(&["--output", "json", "cluster", "status"]).await;
-        serde_json::from_str(&text).unwrap_or_else(|error| panic!("status is no JSON ({error}): {text}"))
+        serde_json::from_str(&text).unwrap_or_else(|error| panic!("status is not JSON ({error}): {text}"))
     }
 
-    /// Index of the node that leads, once one does.
+    /// Waits for a leader and returns its index.
     pub async fn leader(&self) -> usize {
         let id = wait::until("there is a leader", Duration::from_secs(15), || async {
             let (code, out, _) = self.try_run(&["--output", "json", "cluster", "status"]).await;
@@ -186,13 +186,13 @@ impl Cluster {
         self.nodes.iter().position(|node| node.id == id).expect("the leader is one of the nodes")
     }
 
-    /// A device's client of the node at this index.
+    /// An HTTP client for the device listener of the node at this index.
     pub fn device(&self, index: usize) -> Device {
         Device::new(&self.nodes[index].addresses.device)
     }
 }
 
-/// A check request of a device of the sample fleets of the tests.
+/// The body of a check request.
 pub fn check_request(product: &str, device: &str, release: &str) -> serde_json::Value {
     json!({"product": product, "device": device, "release": release})
 }

@@ -31,12 +31,12 @@ pub struct Edge {
 }
 
 impl Edge {
-    /// Starts an edge of these upstreams (`URL[,URL...]`), with its data in a folder of its own below `folder`.
+    /// Starts an edge for these upstreams (`URL[,URL...]`), with its data in a subdirectory of `folder`.
     pub fn start(folder: &Path, name: &str, upstream: &str, products: &[&str]) -> Self {
         Self::start_with(folder, name, upstream, products, &[])
     }
 
-    /// The same, with further arguments.
+    /// Like [`Self::start`], with extra arguments.
     pub fn start_with(folder: &Path, name: &str, upstream: &str, products: &[&str], more: &[&str]) -> Self {
         let listen = [free_address().to_string(), free_address().to_string()];
         let mut edge = Self::prepare(folder, name, listen, upstream, more);
@@ -45,7 +45,7 @@ impl Edge {
         edge
     }
 
-    /// One that is not started yet, with its device and its admin listener at these addresses, and further arguments.
+    /// Configures an edge with these device and admin addresses and extra arguments, without starting it.
     pub fn prepare(folder: &Path, name: &str, [device, admin]: [String; 2], upstream: &str, more: &[&str]) -> Self {
         let edge = Self {
             name: name.to_owned(),
@@ -63,9 +63,9 @@ impl Edge {
         edge
     }
 
-    /// Starts it (again) with what it has on the disk.
+    /// Starts or restarts it with its existing data directory.
     pub fn run(&mut self) {
-        assert!(self.child.is_none(), "edge {} runs already", self.name);
+        assert!(self.child.is_none(), "edge {} is already running", self.name);
         let log = File::options().create(true).append(true).open(self.log()).expect("the test's folder can be written");
         let mut command = launched(&self.launcher, if self.broken.is_some() { binary::altered() } else { binary::path() });
         command.arg("edge");
@@ -86,7 +86,7 @@ impl Edge {
         self.child = Some(child);
     }
 
-    /// Kills it without warning.
+    /// Kills it with SIGKILL.
     pub fn kill(&mut self) {
         if let Some(mut child) = self.child.take() {
             child.kill().ok();
@@ -94,7 +94,7 @@ impl Edge {
         }
     }
 
-    /// Asks it to stop and waits for the end; returns its exit code.
+    /// Stops it gracefully and returns its exit code.
     pub fn stop(&mut self) -> Option<i32> {
         let mut child = self.child.take()?;
         drop(child.stdin.take());
@@ -116,12 +116,12 @@ impl Edge {
         self.broken = Some(how);
     }
 
-    /// Chooses the upstreams of the next start.
+    /// Sets the upstreams for the next start.
     pub fn set_upstream(&mut self, upstream: &str) {
         upstream.clone_into(&mut self.upstream);
     }
 
-    /// Admin endpoint, as an edge below takes it.
+    /// Its admin URL, for use as the upstream of another edge.
     pub fn endpoint(&self) -> String {
         format!("http://{}", self.admin)
     }
@@ -132,20 +132,20 @@ impl Edge {
             self.kill();
             let before = self.logged().len();
             self.run();
-            let drawn = wait::until(&format!("{} follows an upstream", self.name), Duration::from_secs(30), || async {
+            let is_picked = wait::until(&format!("{} follows an upstream", self.name), Duration::from_secs(30), || async {
                 let log = self.logged();
                 let line = log[before..].lines().find(|line| line.contains("following upstream"))?;
                 Some(line.contains(upstream) && !line.contains("not following"))
             })
             .await;
-            if drawn {
+            if is_picked {
                 return;
             }
         }
-        panic!("{} never drew {upstream}", self.name);
+        panic!("{} never picked {upstream}", self.name);
     }
 
-    /// What it has logged so far.
+    /// Its log so far.
     pub fn logged(&self) -> String {
         std::fs::read_to_string(self.log()).unwrap_or_default()
     }
@@ -159,17 +159,17 @@ impl Edge {
     pub async fn wait_for_reason(&self, request: &serde_json::Value, reason: &str, timeout: Duration) -> serde_json::Value {
         let device = tokio::sync::Mutex::new(Device::new(&self.device));
         wait::until(&format!("{} answers {reason}", self.name), timeout, || async {
-            let answer = device.lock().await.check(request, Duration::from_secs(1)).await.ok()?;
-            (answer.body["reason"] == reason).then_some(answer.body)
+            let response = device.lock().await.check(request, Duration::from_secs(1)).await.ok()?;
+            (response.body["reason"] == reason).then_some(response.body)
         })
         .await
     }
 
-    /// Waits until it accepts connections, whatever it answers; returns the status of `/readyz`.
+    /// Waits until it accepts connections, and returns the status of `/readyz`.
     pub async fn readiness(&self) -> u16 {
         let device = tokio::sync::Mutex::new(Device::new(&self.device));
         wait::until(&format!("{} listens", self.name), Duration::from_secs(30), || async {
-            device.lock().await.get("/readyz", Duration::from_secs(1)).await.ok().map(|answer| answer.status.as_u16())
+            device.lock().await.get("/readyz", Duration::from_secs(1)).await.ok().map(|response| response.status.as_u16())
         })
         .await
     }
@@ -181,7 +181,7 @@ impl Drop for Edge {
         if std::thread::panicking() {
             let text = std::fs::read_to_string(self.log()).unwrap_or_default();
             let tail: Vec<&str> = text.lines().rev().take(25).collect();
-            eprintln!("--- end of the log of {} ---", self.name);
+            eprintln!("--- tail of the log of {} ---", self.name);
             tail.into_iter().rev().for_each(|line| eprintln!("{line}"));
         }
     }

@@ -4,7 +4,7 @@
 //! [`Scene::run`].
 
 mod figures;
-mod strike;
+mod inject;
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -27,11 +27,11 @@ use crate::{fleet, wait};
 pub const BOUND: Duration = Duration::from_secs(5);
 
 /// How long checks are observed after the bound.
-const BEYOND: Duration = Duration::from_millis(1_500);
+const OBSERVE_AFTER_BOUND: Duration = Duration::from_millis(1_500);
 /// Timeout for recovery.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// How long checks are observed after recovery.
-const AFTERWARDS: Duration = Duration::from_millis(700);
+const OBSERVE_AFTER_RECOVERY: Duration = Duration::from_millis(700);
 
 /// The role of the affected node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,12 +42,12 @@ pub enum Role {
     Follower,
 }
 
-/// Which half of the traffic between a member and the others is lost.
+/// The direction of a one-way partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Way {
-    /// What the others send to it.
+    /// Inbound traffic is dropped.
     In,
-    /// What it sends to the others.
+    /// Outbound traffic is dropped.
     Out,
 }
 
@@ -73,7 +73,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    /// All of them.
+    /// All faults.
     pub const ALL: [Self; 19] = [
         Self::Kill(Role::Leader),
         Self::Kill(Role::Follower),
@@ -147,22 +147,22 @@ pub struct Scene {
 }
 
 impl Scene {
-    /// Starts what these faults need, with the fleet of [`fleet`] on it.
+    /// Starts a cluster that supports these faults, and loads [`fleet`] into it.
     ///
     /// # Errors
-    /// [`Skipped`] if this machine or user cannot make one of them.
+    /// [`Skipped`] if this machine or user cannot inject one of them.
     pub async fn set(faults: &[Fault]) -> Result<Self, Skipped> {
         let needs_commands = faults.iter().any(|fault| matches!(fault, Fault::Clock(..) | Fault::StalledDisk(_)));
         let needs_disk = faults.iter().any(|fault| matches!(fault, Fault::FullDisk(_)));
         let build = if needs_commands { Build::Commanded } else { Build::Product };
         let mut extra = format!("freshness.max_staleness = \"{}ms\"\n", BOUND.as_millis());
         if needs_disk {
-            extra.push_str(strike::SMALL_LOG);
+            extra.push_str(inject::SMALL_LOG);
         }
         let mut cluster = Cluster::prepare(3, &extra, build).await;
-        let disk = needs_disk.then(|| SmallDisk::mount(&cluster.nodes[0].data(), strike::SMALL_DISK_MIB));
+        let disk = needs_disk.then(|| SmallDisk::mount(&cluster.nodes[0].data(), inject::SMALL_DISK_MIB));
         if disk.as_ref().is_some_and(Option::is_none) {
-            return Err(Skipped("a small disk needs the right to mount a tmpfs"));
+            return Err(Skipped("a small disk needs permission to mount a tmpfs"));
         }
         cluster.launch().await;
         fleet::load(&cluster).await;
@@ -179,8 +179,8 @@ impl Scene {
         let affected = self.affected(fault).await;
         let healthy: Vec<usize> = (0..3).filter(|node| !affected.contains(node)).collect();
         self.edge.attach(&self.cluster.nodes[affected[0]].addresses.admin).await;
-        if !self.everywhere("OFFER_LATEST").await {
-            bail!("{fault}: not everybody offers before it");
+        if !self.all_return("OFFER_LATEST").await {
+            bail!("{fault}: a node or the edge does not offer the release before the fault");
         }
         let load = Load::around(&self.cluster, &self.edge, &healthy, &affected);
         load.written(Instant::now(), 20).await;
@@ -188,22 +188,22 @@ impl Scene {
         let asked: &[usize] = if healthy.is_empty() { &affected } else { &healthy };
         let (begun, acknowledged) = if fault == Fault::KillAll {
             let acknowledged = self.transition(asked, Verb::Pause).await?;
-            self.strike(fault, &affected).await?;
+            self.inject(fault, &affected).await?;
             (Instant::now(), acknowledged)
         } else {
-            self.strike(fault, &affected).await?;
+            self.inject(fault, &affected).await?;
             (Instant::now(), self.transition(asked, Verb::Pause).await?)
         };
-        let until = (begun + lasting).max(acknowledged + BOUND + BEYOND);
+        let until = (begun + lasting).max(acknowledged + BOUND + OBSERVE_AFTER_BOUND);
         tokio::time::sleep_until(until.into()).await;
 
         let healed = self.heal(fault, &affected).await;
-        let is_paused = self.everywhere("PAUSED").await;
+        let is_paused = self.all_return("PAUSED").await;
         // Lets the load catch a relapse.
-        tokio::time::sleep_until((Instant::now() + AFTERWARDS).into()).await;
+        tokio::time::sleep_until((Instant::now() + OBSERVE_AFTER_RECOVERY).into()).await;
         let ended = Instant::now();
         self.transition(&[0, 1, 2], Verb::Resume { acknowledge: true }).await?;
-        let is_recovered = is_paused && self.everywhere("OFFER_LATEST").await;
+        let is_recovered = is_paused && self.all_return("OFFER_LATEST").await;
         let outcome = load.stop().await;
         let times = figures::Times { begun, acknowledged, healed, ended };
         let mut figures = Figures::of(fault, affected, &outcome, times);
@@ -222,22 +222,22 @@ impl Scene {
     async fn transition(&self, nodes: &[usize], verb: Verb) -> anyhow::Result<Instant> {
         let client = fleet::client(&self.cluster, nodes, TIMEOUT);
         let release = ReleaseId::new(fleet::NEW).expect("a plain id");
-        let transition = Transition { release, expected_version: None, reason: Some("a fault is tried".to_owned()), verb };
-        client.transition(&transition, &client.request_id()).await.context("the rollout can be paused and resumed")?;
+        let transition = Transition { release, expected_version: None, reason: Some("fault injection".to_owned()), verb };
+        client.transition(&transition, &client.request_id()).await.context("cannot pause or resume the rollout")?;
         Ok(Instant::now())
     }
 
     /// Whether all nodes and the edge eventually return this reason.
-    async fn everywhere(&self, wanted: &str) -> bool {
+    async fn all_return(&self, wanted: &str) -> bool {
         let nodes = self.cluster.nodes.iter().map(|node| &node.addresses.device);
         for address in nodes.chain([&self.edge.device]) {
             let device = Mutex::new(Device::new(address));
-            let said = wait::within(TIMEOUT, || async {
-                let answer = device.lock().await.check(&fleet::request("dev-1"), Duration::from_secs(1)).await.ok()?;
-                (answer.body["reason"] == wanted).then_some(())
+            let reached = wait::within(TIMEOUT, || async {
+                let response = device.lock().await.check(&fleet::request("dev-1"), Duration::from_secs(1)).await.ok()?;
+                (response.body["reason"] == wanted).then_some(())
             })
             .await;
-            if said.is_none() {
+            if reached.is_none() {
                 return false;
             }
         }

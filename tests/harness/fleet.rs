@@ -1,4 +1,4 @@
-//! A small product for tests: two releases, everybody on the first is offered the second.
+//! A test product with two releases. Every device on the first is offered the second.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ pub const OLD: &str = "r0";
 /// Release that they are offered.
 pub const NEW: &str = "r1";
 
-/// Longest wait for a read of one node.
+/// Timeout for a read from one node.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The product, its cohort and both releases.
@@ -36,7 +36,7 @@ version_scheme: semver
 {kind: release, id: r1, product: app, cohort: stable, bundle: b1, version: 1.1.0, previous: [r0]}
 ";
 
-/// Applies the product and publishes its second release; every node knows of it afterwards.
+/// Applies the product, publishes its second release, and waits until every node has applied that.
 pub async fn load(cluster: &Cluster) {
     cluster.apply(MANIFEST).await;
     cluster.run(&["rollout", "publish", NEW]).await;

@@ -1,4 +1,4 @@
-//! A small HTTP/1.1 client with one kept connection per node: what a device's load balancer would use.
+//! A small HTTP/1.1 client with one keep-alive connection per node.
 
 use std::time::Duration;
 
@@ -17,11 +17,11 @@ pub struct Device {
     sender: Option<SendRequest<Full<Bytes>>>,
 }
 
-/// Status and body of an answer.
+/// Status and body of a response.
 pub struct Answer {
     /// HTTP status.
     pub status: StatusCode,
-    /// Body, parsed; a string if it is no JSON.
+    /// The parsed body, or a string if it is not JSON.
     pub body: serde_json::Value,
 }
 
@@ -41,7 +41,7 @@ impl Device {
         self.post("/v1/events", &[], &serde_json::json!({ "events": events }), timeout).await
     }
 
-    /// `POST path` with further headers.
+    /// `POST path` with extra headers.
     pub async fn post(
         &mut self,
         path: &str,
@@ -73,7 +73,7 @@ impl Device {
 
     async fn call(&mut self, path: &str, request: Request<Full<Bytes>>, timeout: Duration) -> anyhow::Result<Answer> {
         match tokio::time::timeout(timeout, self.call_once(request)).await {
-            Ok(Ok(answer)) => Ok(answer),
+            Ok(Ok(response)) => Ok(response),
             Ok(Err(error)) => {
                 self.sender = None;
                 Err(error)
@@ -96,7 +96,7 @@ impl Device {
         let sender = self.sender.as_mut().expect("connected just above");
         request.headers_mut().insert("host", self.address.parse()?);
         request.headers_mut().insert("content-type", HeaderValue::from_static("application/json"));
-        // The connection may still be about to finish the exchange before this one.
+        // The connection may still be finishing the previous request.
         sender.ready().await?;
         let response = sender.send_request(request).await?;
         let status = response.status();
@@ -110,7 +110,7 @@ impl Device {
     }
 }
 
-/// `GET path` on a connection of its own, with further headers; the body as it came.
+/// `GET path` on a new connection, with extra headers. The body is not parsed.
 pub async fn fetch(address: &str, path: &str, headers: &[(&str, &str)], timeout: Duration) -> anyhow::Result<Response<Bytes>> {
     let fetched = async {
         let stream = TcpStream::connect(address).await.context("cannot connect")?;

@@ -1,8 +1,7 @@
-//! Harness for tests against the real binary: clusters of real processes on loopback, with a proxy of ours on every
-//! directed link between two nodes, so that a test can cut one without privileges.
+//! Runs the real binary as clusters of processes on loopback. A proxy on every link between two nodes lets a test partition them
+//! without privileges.
 //!
-//! It must not know the product's insides beyond its public client, route table and configuration file. Start with
-//! [`cluster::Cluster`].
+//! It may use only the product's public client, route table and configuration file. Start with [`cluster::Cluster`].
 
 pub mod binary;
 pub mod cluster;

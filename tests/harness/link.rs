@@ -1,8 +1,7 @@
-//! The links between nodes: one TCP proxy before each node's peer listener, and a switch for every direction.
+//! Network faults between nodes: a TCP proxy in front of each peer listener, controlled per direction.
 //!
-//! A cut direction swallows what is sent and refuses nothing, as a network does that drops packets: connections stay
-//! open and silent. A direction can also be slow, or lossy. Who opened a connection is found by the socket's owner in /proc, so that the product needs no
-//! test-only setting to have every directed link of its own.
+//! A cut direction drops data silently, and its connections stay open. A direction can also have latency or loss. The proxy finds
+//! the source node from the owner of the socket, so the product needs no test-only setting.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -52,26 +51,26 @@ pub struct Links {
 }
 
 impl Links {
-    /// Tells which process is which node.
+    /// Records the process id of a node.
     pub fn set_pid(&self, node: u64, pid: u32) {
         self.pids.lock().expect("no panic under this lock").insert(node, pid);
     }
 
-    /// Puts a proxy before `target`, the peer listener of `node`; returns the address to advertise instead.
+    /// Starts a proxy for `target`, the peer listener of `node`, and returns the address to advertise.
     pub async fn open(&self, node: u64, target: SocketAddr) -> SocketAddr {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback has a free port");
         let address = listener.local_addr().expect("a bound listener has an address");
         let links = self.clone();
         tokio::spawn(async move {
-            while let Ok((near, from)) = listener.accept().await {
+            while let Ok((client, from)) = listener.accept().await {
                 let links = links.clone();
-                tokio::spawn(async move { links.carry(near, from, node, target).await });
+                tokio::spawn(async move { links.forward(client, from, node, target).await });
             }
         });
         address
     }
 
-    /// From now on nothing passes in this direction.
+    /// Drops all traffic in this direction.
     pub fn cut(&self, direction: Direction) {
         self.qualities.send_modify(|qualities| {
             qualities.insert(direction, Quality::CUT);
@@ -87,36 +86,36 @@ impl Links {
         });
     }
 
-    /// Everything passes again. Connections that lost bytes are closed, as a real one would be reset in the end.
+    /// Restores all links. Connections that lost bytes are closed, as TCP would eventually reset them.
     pub fn heal(&self) {
         self.set([]);
     }
 
-    /// Sets all directions at once; those that are not named are good.
+    /// Sets all directions at once. Those that are not listed are restored.
     pub fn set(&self, qualities: impl IntoIterator<Item = (Direction, Quality)>) {
         self.qualities.send_replace(qualities.into_iter().collect());
     }
 
-    async fn carry(&self, near: TcpStream, from: SocketAddr, to_node: u64, target: SocketAddr) {
-        let Ok(far) = TcpStream::connect(target).await else { return };
-        let (links, to) = (self.clone(), near.local_addr());
+    async fn forward(&self, client: TcpStream, from: SocketAddr, to_node: u64, target: SocketAddr) {
+        let Ok(server) = TcpStream::connect(target).await else { return };
+        let (links, to) = (self.clone(), client.local_addr());
         let Ok(Some(from_node)) = tokio::task::spawn_blocking(move || links.owner_of(from, to.ok()?)).await else {
-            // A node that has just been killed may leave one behind; while all of them run there is none.
+            // A killed node can leave a connection without an owner. While all nodes run, that is unexpected.
             if self.all_run() {
-                crate::report::line(format!("a connection to node {to_node} from {from}, which is no node's, was closed"));
+                crate::report::line(format!("closed a connection to node {to_node} from {from}, which no node owns"));
             }
             return;
         };
-        near.set_nodelay(true).ok();
-        far.set_nodelay(true).ok();
-        let (near_read, near_write) = near.into_split();
-        let (far_read, far_write) = far.into_split();
-        let there = self.pump(near_read, far_write, (from_node, to_node));
-        let back = self.pump(far_read, near_write, (to_node, from_node));
-        // A direction that lost bytes ends with the heal, and takes the other with it.
+        client.set_nodelay(true).ok();
+        server.set_nodelay(true).ok();
+        let (client_read, client_write) = client.into_split();
+        let (server_read, server_write) = server.into_split();
+        let outbound = self.pump(client_read, server_write, (from_node, to_node));
+        let inbound = self.pump(server_read, client_write, (to_node, from_node));
+        // When one direction closes, so does the other.
         tokio::select! {
-            () = there => {}
-            () = back => {}
+            () = outbound => {}
+            () = inbound => {}
         }
     }
 
@@ -142,7 +141,7 @@ impl Links {
                         }
                     }
                     Ok(_) | Err(_) => {
-                        // The end of a stream is lost in a cut like everything else.
+                        // A cut also drops the FIN.
                         qualities.wait_for(|qualities| !is_cut(qualities, direction)).await.ok();
                         return;
                     }
@@ -184,9 +183,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn so_many_pieces_in_a_million_are_held_up() {
+    fn loss_delays_the_given_share_of_chunks() {
         let mut loss = 0;
-        let held_up = (0..1_000).filter(|_| !lost(&mut loss, 50_000).is_zero()).count();
-        assert_eq!(held_up, 50);
+        let delayed = (0..1_000).filter(|_| !lost(&mut loss, 50_000).is_zero()).count();
+        assert_eq!(delayed, 50);
     }
 }

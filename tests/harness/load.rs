@@ -27,20 +27,20 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// Most outstanding checks per listener. Beyond it, none is sent.
 const CHECKS_IN_FLIGHT_MAX: usize = 64;
-/// Nodes that one check is tried at.
+/// Attempts per check.
 const TRIES_MAX: usize = 2;
 
-/// One check, as an outside recorder saw it.
+/// One check, as the client observed it.
 pub struct Seen {
-    /// Index of the node that was asked first.
+    /// Index of the node that was tried first.
     pub node: usize,
     /// When it was sent.
     pub sent: Instant,
-    /// Time until the answer, over all tries.
+    /// Latency, including retries.
     pub took: Duration,
     /// Reason and target, or why there is no decision.
     pub result: Result<String, String>,
-    /// Nodes asked.
+    /// The number of attempts.
     pub tries: usize,
 }
 
@@ -74,7 +74,7 @@ pub struct Outcome {
     pub refused: Vec<String>,
 }
 
-/// Place of the edge in [`Seen::node`], after the nodes.
+/// The index of the edge in [`Seen::node`].
 pub const EDGE: usize = 3;
 
 impl Load {
@@ -116,7 +116,7 @@ impl Load {
         self.checkers.spawn(check_open_loop(place, address.to_owned(), self.stop.subscribe()));
     }
 
-    /// Writes through these nodes, in this order of preference, under names of its own.
+    /// Writes through these nodes, in order of preference, with unique device names.
     fn write(&mut self, cluster: &Cluster, nodes: &[usize], prefix: &str) {
         static RUNS: AtomicU32 = AtomicU32::new(0);
         let prefix = format!("{prefix}{}", RUNS.fetch_add(1, Ordering::Relaxed));
@@ -132,7 +132,7 @@ impl Load {
         .await;
     }
 
-    /// Ends the load.
+    /// Stops the load and returns its results.
     pub async fn stop(self) -> Outcome {
         self.stop.send_replace(true);
         let seen = self.checkers.join_all().await.into_iter().flatten().collect();
@@ -203,11 +203,11 @@ fn needs_retry(result: &Result<String, String>) -> bool {
 
 async fn check(device: &mut Device, request: &serde_json::Value) -> Result<String, String> {
     match device.check(request, CHECK_TIMEOUT).await {
-        Ok(answer) if answer.status == 200 => {
-            let target = answer.body["target_release"].as_str().unwrap_or("nothing");
-            Ok(format!("{} {target}", answer.body["reason"].as_str().unwrap_or("no reason")))
+        Ok(response) if response.status == 200 => {
+            let target = response.body["target_release"].as_str().unwrap_or("nothing");
+            Ok(format!("{} {target}", response.body["reason"].as_str().unwrap_or("no reason")))
         }
-        Ok(answer) => Err(format!("HTTP {}: {}", answer.status, answer.body)),
+        Ok(response) => Err(format!("HTTP {}: {}", response.status, response.body)),
         Err(error) => Err(format!("{error:#}")),
     }
 }
@@ -219,7 +219,7 @@ pub fn device_document(name: &str) -> Vec<Document> {
     tidegate_manifest::parse(&[source]).expect("a device manifest").into_iter().map(|located| located.value).collect()
 }
 
-/// Writes at a steady rate and notes what was acknowledged; returns what was refused.
+/// Writes at a steady rate, records the acknowledged writes, and returns the errors of the others.
 async fn write(client: Client, prefix: String, acknowledged: Acknowledged, stop: watch::Receiver<bool>) -> Vec<String> {
     let mut running = JoinSet::new();
     let mut ticks = tokio::time::interval(WRITE_INTERVAL);
@@ -251,7 +251,7 @@ pub fn assert_all_offered(seen: &[Seen]) {
     assert!(details.is_empty(), "of {} checks these got no offer (first node, tries, time, answer): {details:?}", seen.len());
 }
 
-/// Every acknowledged write is on each of these nodes.
+/// Asserts that each of these nodes has every acknowledged write.
 ///
 /// # Panics
 /// When one is not.
@@ -262,7 +262,7 @@ pub async fn assert_no_write_lost(cluster: &Cluster, nodes: &[usize], acknowledg
     }
 }
 
-/// Names of the acknowledged writes that this node does not show, after it had some time to catch up.
+/// The acknowledged writes that this node still lacks after time to catch up.
 pub async fn lost_writes(cluster: &Cluster, node: usize, acknowledged: &[(String, Instant)]) -> Vec<String> {
     let client = fleet::client(cluster, &[node], Duration::from_secs(5));
     let lost = Mutex::new(Vec::new());

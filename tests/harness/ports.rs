@@ -27,5 +27,5 @@ pub fn free_address() -> SocketAddr {
             return address;
         }
     }
-    panic!("no port of loopback is free from {FIRST_PORT} on");
+    panic!("no loopback port from {FIRST_PORT} is free");
 }

@@ -17,24 +17,24 @@ pub struct Addresses {
     pub admin: String,
     /// Peer listener, behind its proxy.
     pub peer: String,
-    /// The proxy before it, as advertised.
+    /// The advertised address: that of the proxy.
     pub peer_proxy: String,
 }
 
-/// Which program a node runs.
+/// The binary that a node runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Build {
     /// The product.
     Product,
-    /// A deliberately broken one, whose freshness never expires.
+    /// A deliberately broken build whose freshness never expires.
     NeverExpires,
-    /// The product with a wall clock that [`Process::set_clock`] sets, and a disk that [`Process::set_disk_stalled`] stops.
+    /// The product with fault injection, such as [`Process::set_clock`] and [`Process::set_disk_stalled`].
     Commanded,
-    /// A build of cluster version 1, to which deletion is unknown.
+    /// A build of cluster version 1, which cannot delete objects.
     Earlier,
-    /// A build of cluster version 2, which brought deletion.
+    /// A build of cluster version 2, which added deletion.
     Later,
-    /// Broken on purpose in this way; it takes the commands of [`Build::Commanded`], too.
+    /// A build with this deliberate bug. It also accepts the commands of [`Build::Commanded`].
     Broken(&'static str),
     /// Another build of the product, such as the released one.
     Other(&'static Path),
@@ -71,10 +71,10 @@ impl Build {
 }
 
 /// A command that runs `program` through a wrapper, which must exec it so that the pid stays the same.
-pub(crate) fn launched(launcher: &[String], program: &Path) -> Command {
-    let Some((first, rest)) = launcher.split_first() else { return Command::new(program) };
+pub(crate) fn launched(launcher: &[String], executable: &Path) -> Command {
+    let Some((first, rest)) = launcher.split_first() else { return Command::new(executable) };
     let mut command = Command::new(first);
-    command.args(rest).arg(program);
+    command.args(rest).arg(executable);
     command
 }
 
@@ -82,7 +82,7 @@ pub(crate) fn launched(launcher: &[String], program: &Path) -> Command {
 pub struct Process {
     /// Node id.
     pub id: u64,
-    /// Where it can be reached.
+    /// Its listen addresses.
     pub addresses: Addresses,
     folder: PathBuf,
     build: Build,
@@ -91,7 +91,7 @@ pub struct Process {
 }
 
 impl Process {
-    /// Writes the configuration; starts nothing. `extra` are further lines of the file; one of them may name another cluster.
+    /// Writes the configuration without starting the node. `extra` is appended to the file, and may set `cluster.name`.
     pub fn new(folder: &Path, id: u64, addresses: Addresses, bootstrap: &[String], extra: &str, build: Build) -> Self {
         let folder = folder.join(format!("node-{id}"));
         std::fs::create_dir_all(&folder).expect("the test's folder can be written");
@@ -113,7 +113,7 @@ impl Process {
 
     /// Starts the process; its output goes to `log.txt` in its folder. Returns the process id.
     pub fn start(&mut self) -> u32 {
-        assert!(self.child.is_none(), "node {} runs already", self.id);
+        assert!(self.child.is_none(), "node {} is already running", self.id);
         let log = File::options().create(true).append(true).open(self.log()).expect("the test's folder can be written");
         let child = self
             .build
@@ -133,7 +133,7 @@ impl Process {
         self.child.as_ref().map(Child::id)
     }
 
-    /// Kills it without warning (SIGKILL).
+    /// Kills it with SIGKILL.
     pub fn kill(&mut self) {
         if let Some(mut child) = self.child.take() {
             child.kill().ok();
@@ -141,14 +141,14 @@ impl Process {
         }
     }
 
-    /// Its exit code, if it has ended by itself: `Some(None)` after a signal.
+    /// Its exit code if it has exited; `Some(None)` if a signal killed it.
     pub fn has_ended(&mut self) -> Option<Option<i32>> {
         let status = self.child.as_mut()?.try_wait().expect("the process is ours")?;
         self.child = None;
         Some(status.code())
     }
 
-    /// Asks it to stop and waits for the end; returns its exit code.
+    /// Stops it gracefully and returns its exit code.
     pub fn stop(&mut self) -> Option<i32> {
         let mut child = self.child.take()?;
         drop(child.stdin.take());
@@ -160,17 +160,17 @@ impl Process {
         self.launcher = launcher;
     }
 
-    /// Which program it runs, or ran last.
+    /// The build that it runs, or ran last.
     pub fn build(&self) -> Build {
         self.build
     }
 
-    /// Whether it takes the commands below.
+    /// Whether it accepts fault injection commands.
     pub fn takes_commands(&self) -> bool {
         self.build.takes_commands()
     }
 
-    /// Chooses the program of the next start.
+    /// Sets the build for the next start.
     pub fn set_build(&mut self, build: Build) {
         self.build = build;
     }
@@ -195,13 +195,13 @@ impl Process {
         self.command("disk fail");
     }
 
-    /// Stops the disk of a [`Build::Commanded`] node: whatever changes a file hangs. Or lets it go on.
+    /// Makes all disk writes of a [`Build::Commanded`] node hang, or resumes them.
     pub fn set_disk_stalled(&mut self, is_stalled: bool) {
         self.command(if is_stalled { "disk stall" } else { "disk go" });
     }
 
     fn command(&mut self, line: &str) {
-        assert!(self.build.takes_commands(), "the product takes no commands");
+        assert!(self.build.takes_commands(), "this build has no fault injection");
         let stdin = self.child.as_mut().and_then(|child| child.stdin.as_mut()).expect("the node runs");
         // The node may have just exited.
         writeln!(stdin, "{line}").and_then(|()| stdin.flush()).ok();
@@ -210,16 +210,16 @@ impl Process {
     /// Limits the size of every file that this running node writes, as `ulimit -f` does; no limit for `None`.
     pub fn limit_file_size(&self, bytes: Option<u64>) {
         use rustix::process::{Resource, Rlimit, prlimit};
-        // The hard limit stays, or an ordinary user could not take it back.
+        // Keep the hard limit: an ordinary user could not raise it again.
         let limit = Rlimit { current: bytes, maximum: None };
         prlimit(Some(self.raw_pid()), Resource::Fsize, limit).expect("the process is ours");
     }
 
-    /// Waits for its end and returns its exit code; `None` after a signal.
+    /// Waits until it exits and returns its exit code; `None` if a signal killed it.
     pub async fn ended(&mut self, timeout: Duration) -> Option<i32> {
         let child = self.child.as_mut().expect("a node that runs can end");
-        let mut look = || child.try_wait().expect("the process is ours");
-        let status = wait::until(&format!("node {} has ended", self.id), timeout, || std::future::ready(look())).await;
+        let mut poll = || child.try_wait().expect("the process is ours");
+        let status = wait::until(&format!("node {} has ended", self.id), timeout, || std::future::ready(poll())).await;
         self.child = None;
         status.code()
     }
@@ -244,12 +244,12 @@ impl Process {
         })
     }
 
-    /// Where it keeps its data.
+    /// Its data directory.
     pub fn data(&self) -> PathBuf {
         self.folder.join("data")
     }
 
-    /// What it has logged so far.
+    /// Its log so far.
     pub fn logged(&self) -> String {
         std::fs::read_to_string(self.log()).unwrap_or_default()
     }
@@ -266,7 +266,7 @@ impl Drop for Process {
         if std::thread::panicking() {
             let text = std::fs::read_to_string(self.log()).unwrap_or_default();
             let tail: Vec<&str> = text.lines().rev().take(25).collect();
-            eprintln!("--- end of the log of node {} ---", self.id);
+            eprintln!("--- tail of the log of node {} ---", self.id);
             tail.into_iter().rev().for_each(|line| eprintln!("{line}"));
         }
     }

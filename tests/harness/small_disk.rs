@@ -1,4 +1,4 @@
-//! A node's disk that a test can fill, make read-only and break, and writes that use it up.
+//! A small disk that a test can fill, make read-only or break, and writes that fill it.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -7,12 +7,12 @@ use tidegate_client::{Client, Error, Run};
 use tidegate_manifest::Source;
 use tidegate_model::Document;
 
-/// What a disk is formatted with.
+/// The file system of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileSystem {
     /// Writes in place.
     Ext4,
-    /// Writes to new places only (copy-on-write).
+    /// Copy-on-write.
     Btrfs,
 }
 
@@ -23,33 +23,33 @@ pub struct SmallDisk {
     image: Option<PathBuf>,
 }
 
-/// Runs a command that needs rights and tools; the error says which of them is missing.
-fn run(words: &[&str], path: &Path, more: Option<&Path>) -> Result<(), String> {
-    let mut command = Command::new(words[0]);
-    command.args(&words[1..]).arg(path).args(more).stdin(Stdio::null());
+/// Runs a command that may be missing or need privileges.
+fn run(arguments: &[&str], path: &Path, more: Option<&Path>) -> Result<(), String> {
+    let mut command = Command::new(arguments[0]);
+    command.args(&arguments[1..]).arg(path).args(more).stdin(Stdio::null());
     match command.output() {
-        Err(error) => Err(format!("there is no {} here: {error}", words[0])),
+        Err(error) => Err(format!("cannot run {}: {error}", arguments[0])),
         Ok(output) if output.status.success() => Ok(()),
         Ok(output) => {
-            let said = String::from_utf8_lossy(&output.stderr);
-            Err(format!("{} does not work here: {}", words[0], said.lines().last().unwrap_or_default().trim()))
+            let stderr = String::from_utf8_lossy(&output.stderr);
+            Err(format!("{} failed: {}", arguments[0], stderr.lines().last().unwrap_or_default().trim()))
         }
     }
 }
 
 impl SmallDisk {
-    /// One in memory, mounted at `folder`; `None` if this user may not mount anything.
+    /// Mounts a tmpfs at `folder`; `None` without the permission to mount.
     #[must_use]
     pub fn mount(folder: &Path, mib: u32) -> Option<Self> {
         std::fs::create_dir_all(folder).expect("the test's folder can be written");
-        let words = ["mount", "-t", "tmpfs", "-o", &format!("size={mib}m"), "tidegate-test"];
-        run(&words, folder, None).is_ok().then(|| Self { folder: folder.to_owned(), image: None })
+        let arguments = ["mount", "-t", "tmpfs", "-o", &format!("size={mib}m"), "tidegate-test"];
+        run(&arguments, folder, None).is_ok().then(|| Self { folder: folder.to_owned(), image: None })
     }
 
-    /// One with a real file system, in a file beside `folder`, where it is mounted.
+    /// Creates a file system in an image file next to `folder`, and mounts it there.
     ///
     /// # Errors
-    /// What is missing here: rights, a loop device, or the tool that makes the file system.
+    /// Privileges, a loop device or `mkfs` are missing.
     pub fn format(file_system: FileSystem, folder: &Path, mib: u64) -> Result<Self, String> {
         std::fs::create_dir_all(folder).expect("the test's folder can be written");
         let image = folder.with_extension("image");
@@ -64,7 +64,7 @@ impl SmallDisk {
     }
 
     fn attach(&self, options: &[&str]) -> Result<(), String> {
-        let image = self.image.as_ref().expect("one in memory would be empty");
+        let image = self.image.as_ref().expect("a tmpfs cannot be remounted");
         run(&[&["mount", "-o", "loop"], options].concat(), image, Some(&self.folder))
     }
 
@@ -77,7 +77,7 @@ impl SmallDisk {
     /// Shuts the file system down: all I/O fails, and unsynced data is lost. [`SmallDisk::remount`] restores it.
     ///
     /// # Errors
-    /// What is missing here.
+    /// Privileges or a tool are missing.
     pub fn kill(&self) -> Result<(), String> {
         run(&["xfs_io", "-x", "-c", "shutdown"], &self.folder, None)
     }
@@ -94,7 +94,7 @@ impl SmallDisk {
         for size in [1 << 20, 1 << 12] {
             let zeros = vec![0; size];
             while file.write_all(&zeros).is_ok() {}
-            // Some of what was reserved for it is free again afterwards.
+            // A sync releases some reserved blocks.
             file.sync_all().ok();
             while file.write_all(&zeros).is_ok() {}
         }
@@ -108,12 +108,12 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // Lazily: a node may still be about to close its files.
+        // Unmount lazily: a node may still have files open.
         Command::new("umount").arg("-l").arg(&self.folder).status().ok();
     }
 }
 
-/// Drafts whose notes use up log space; each number makes others.
+/// Draft releases with large notes, which fill the log. Each number gives different ones.
 pub fn large(number: u32) -> Vec<Document> {
     let notes = "n".repeat(4_000);
     let draft = |part: u32| {

@@ -1,4 +1,4 @@
-//! Waiting for conditions, with a deadline, instead of sleeping for a guess.
+//! Polls for a condition with a deadline, so that tests need no fixed sleeps.
 
 use std::future::Future;
 use std::time::{Duration, Instant};
@@ -8,15 +8,15 @@ const INTERVAL_FACTOR: u32 = 5;
 const INTERVAL_MIN: Duration = Duration::from_millis(20);
 const INTERVAL_MAX: Duration = Duration::from_millis(200);
 
-/// Polls `probe` every few milliseconds until it gives a value.
+/// Polls `probe` until it returns a value.
 ///
 /// # Panics
-/// When `timeout` is over; `what` names the condition.
+/// On timeout. `what` names the condition.
 pub async fn until<T, F: Future<Output = Option<T>>>(what: &str, timeout: Duration, probe: impl FnMut() -> F) -> T {
     within(timeout, probe).await.unwrap_or_else(|| panic!("not within {timeout:?}: {what}"))
 }
 
-/// Polls `probe` every few milliseconds until it gives a value; `None` when `timeout` is over.
+/// Polls `probe` until it returns a value; `None` on timeout.
 pub async fn within<T, F: Future<Output = Option<T>>>(timeout: Duration, mut probe: impl FnMut() -> F) -> Option<T> {
     let deadline = Instant::now() + timeout;
     loop {

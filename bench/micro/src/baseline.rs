@@ -1,4 +1,4 @@
-//! The counts that were last agreed to, and whether new ones keep them: `bench/micro/instructions.json`.
+//! Compares instruction counts with the baseline in `bench/micro/instructions.json`.
 
 use std::path::{Path, PathBuf};
 
@@ -8,11 +8,10 @@ use serde_json::{Map, Value, json};
 use crate::instructions::Count;
 use crate::shape::{self, Named};
 
-/// A count may exceed its baseline by this share before it is a regression, in thousandths. Counts of one build are the same on
-/// every run; those of two compilers are not quite.
+/// How far a count may exceed its baseline, in thousandths. Counts are exact for one build, but vary slightly between compilers.
 pub const TOLERANCE_PER_MILLE: u32 = 30;
 
-/// Catalogs that the check counts: small ones, that are built in seconds under valgrind, one for every axis.
+/// The catalogs that the check counts. They are small enough to build in seconds under valgrind.
 pub const CATALOGS: [&str; 5] = ["typical", "releases 1000", "rollouts 100", "overrides 1000", "holds 1000"];
 
 /// The catalogs of the check.
@@ -21,7 +20,7 @@ pub fn catalogs() -> Vec<Named> {
     CATALOGS.iter().filter_map(|name| shape::find(name)).collect()
 }
 
-/// Where the baseline lies.
+/// The path of the baseline.
 #[must_use]
 pub fn path() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("instructions.json")
@@ -39,14 +38,14 @@ pub fn write(path: &Path, counts: &[Count]) -> Result<()> {
             classes.insert(count.class.clone(), json!(count.instructions.round()));
         }
     }
-    let text = serde_json::to_string_pretty(&Value::Object(catalogs)).context("counts are plain numbers")?;
+    let text = serde_json::to_string_pretty(&Value::Object(catalogs)).context("cannot serialize the counts")?;
     std::fs::write(path, text + "\n").with_context(|| format!("cannot write {}", path.display()))
 }
 
 /// Reads the baseline.
 ///
 /// # Errors
-/// The file cannot be read, or is no object of objects of numbers.
+/// The file cannot be read or parsed.
 pub fn read(path: &Path) -> Result<Vec<Count>> {
     let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
     let catalogs: Map<String, Value> = serde_json::from_str(&text).with_context(|| format!("cannot read {}", path.display()))?;
@@ -61,7 +60,7 @@ pub fn read(path: &Path) -> Result<Vec<Count>> {
     Ok(counts)
 }
 
-/// What speaks against `counts`, each as one sentence: a count above its baseline, and one that is on one side only.
+/// One message for each count that exceeds its baseline, or exists on one side only.
 #[must_use]
 pub fn regressions(baseline: &[Count], counts: &[Count]) -> Vec<String> {
     let find = |among: &[Count], of: &Count| {
@@ -103,14 +102,14 @@ mod tests {
     }
 
     #[test]
-    fn what_is_on_one_side_only_is_spoken_of() {
+    fn a_count_on_one_side_only_is_reported() {
         let found = regressions(&[count("offer", 1.0)], &[count("held", 2.0)]);
         let expected = ["typical, held: 2 instructions, and no baseline", "typical, offer: has a baseline and was not counted"];
         assert_eq!(found, expected);
     }
 
     #[test]
-    fn a_baseline_that_was_written_is_read_again() {
+    fn a_baseline_round_trips() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("instructions.json");
         let counts = [count("offer", 5_035.0), count("nothing new", 2_772.0)];
@@ -118,9 +117,8 @@ mod tests {
         assert_eq!(read(&path).unwrap(), counts);
     }
 
-    /// The committed baseline is of the catalogs that the check counts.
     #[test]
-    fn the_committed_baseline_is_of_these_catalogs() {
+    fn the_committed_baseline_covers_the_checked_catalogs() {
         let baseline = read(&path()).unwrap();
         assert!(CATALOGS.iter().all(|name| baseline.iter().any(|count| count.catalog == *name)));
         assert!(baseline.iter().all(|count| CATALOGS.contains(&count.catalog.as_str())));

@@ -1,4 +1,4 @@
-//! A catalog of a given shape: pure, and the same for the same shape.
+//! Generates a catalog of a given shape, deterministically.
 
 use std::sync::Arc;
 
@@ -8,22 +8,22 @@ use tidegate_model::{Catalog, CatalogChange, Created, Object, Release, RolloutSt
 use crate::objects;
 use crate::shape::Shape;
 
-/// Releases per cohort of the products beside the first.
-const DEPTH_BESIDE: usize = 6;
-/// Cohorts of the products beside the first.
-const COHORTS_BESIDE: usize = 2;
+/// Releases per cohort of the other products.
+const OTHER_DEPTH: usize = 6;
+/// Cohorts of each of the other products.
+const OTHER_COHORTS: usize = 2;
 
 /// A generated catalog.
 #[derive(Clone)]
 pub struct World {
-    /// What it holds.
+    /// Its object counts.
     pub shape: Shape,
     /// The objects.
     pub catalog: Catalog,
     made: u64,
 }
 
-/// Makes a stored object of a body, at its creation.
+/// Wraps a body as a newly created object.
 macro_rules! stored {
     ($kind:ident, $created:expr, $body:expr) => {
         Object::$kind(Arc::new(Stored { version: 1, created: $created, body: $body }))
@@ -43,7 +43,7 @@ impl World {
         }
         for number in 0..shape.overrides {
             let device = world.overridden(number);
-            world.put(|created| stored!(Override, created, objects::overriding(number, device, shape.cohorts())));
+            world.put(|created| stored!(Override, created, objects::device_override(number, device, shape.cohorts())));
         }
         for number in 0..shape.holds {
             let device = world.held(number);
@@ -54,7 +54,7 @@ impl World {
 
     fn product(&mut self, product: usize) {
         let (cohorts, depth) =
-            if product == 0 { (self.shape.cohorts(), self.shape.depth()) } else { (COHORTS_BESIDE, DEPTH_BESIDE) };
+            if product == 0 { (self.shape.cohorts(), self.shape.depth()) } else { (OTHER_COHORTS, OTHER_DEPTH) };
         self.put(|created| stored!(Product, created, objects::product(product)));
         for cohort in 0..cohorts {
             self.put(|created| stored!(Cohort, created, objects::cohort(product, cohort)));
@@ -67,7 +67,7 @@ impl World {
         }
     }
 
-    /// The last cohorts are those in which the latest release went wrong.
+    /// In the last cohorts, the latest release is paused.
     fn state(&self, cohort: usize, is_latest: bool) -> RolloutState {
         match is_latest {
             false => RolloutState::Completed,
@@ -88,15 +88,14 @@ impl World {
         Stamp { config_version: self.made, epoch: 1, applied_index: self.made }
     }
 
-    /// The device that an override is about. The last tenth of the records is overridden; overrides beyond that are about
-    /// devices without a record, as most devices of a fleet are.
+    /// The device of an override: one in the last tenth of the records, or an unregistered one once those are used up.
     #[must_use]
     pub fn overridden(&self, number: usize) -> usize {
         let devices = self.shape.devices;
         if number < devices / 10 { devices - 1 - number } else { devices + number }
     }
 
-    /// The device that a hold is about: among the tenth of the records before that, else one without a record.
+    /// The device of a hold: one in the second-last tenth of the records, or an unregistered one once those are used up.
     #[must_use]
     pub fn held(&self, number: usize) -> usize {
         let devices = self.shape.devices;
@@ -104,22 +103,22 @@ impl World {
         if number < tenth { devices - 1 - tenth - number } else { devices + self.shape.overrides + number }
     }
 
-    /// Records that no override or hold names: those before this number.
+    /// The number of leading records that no override or hold names.
     #[must_use]
     pub fn plain_devices(&self) -> usize {
-        // Customers are of ten neighbouring devices, some of which may have been named.
+        // A customer has ten consecutive devices, which an override or hold may cover.
         (self.shape.devices - self.shape.devices / 10 * 2).saturating_sub(10)
     }
 
-    /// A change of the latest release of a cohort of the first product: its rollout goes to `state`.
+    /// Sets the rollout state of the latest release in a cohort of the first product.
     #[must_use]
-    pub fn turn(&self, cohort: usize, state: RolloutState, version: u64) -> CatalogChange {
+    pub fn set_state(&self, cohort: usize, state: RolloutState, version: u64) -> CatalogChange {
         let depth = self.shape.depth();
         change(&self.catalog, version, objects::release(0, cohort, depth - 1, depth, state))
     }
 
-    /// The changes by which a cohort of the first product gets one more release, after `already` others have been published in it, as
-    /// `catalog` has them: bundle, release, policy, and the latest one so far, which now leads to it.
+    /// The changes that publish another release in a cohort of the first product, after `already` earlier ones: its bundle,
+    /// release and policy, and the link from its predecessor.
     #[must_use]
     pub fn publish(&self, catalog: &Catalog, cohort: usize, already: usize, version: u64) -> Vec<CatalogChange> {
         let place = self.shape.depth() + already;
@@ -134,7 +133,7 @@ impl World {
         ]
     }
 
-    /// A record that is new or, if it is there, has been changed.
+    /// Creates or updates a device record.
     #[must_use]
     pub fn register(&self, device: usize, version: u64) -> CatalogChange {
         let created = Created { config_version: version, seq: 0 };
@@ -146,21 +145,21 @@ impl World {
     #[must_use]
     pub fn hold(&self, number: usize, version: u64) -> CatalogChange {
         let created = Created { config_version: version, seq: 0 };
-        // Every tenth is about one device.
+        // Every tenth hold is on a single device.
         let body = objects::hold(number * 10, self.held(number), self.shape.cohorts(), self.shape.depth());
         CatalogChange::Put(Object::Hold(Arc::new(Stored { version, created, body })))
     }
 
     /// An override of a device.
     #[must_use]
-    pub fn overriding(&self, number: usize, version: u64) -> CatalogChange {
+    pub fn device_override(&self, number: usize, version: u64) -> CatalogChange {
         let created = Created { config_version: version, seq: 0 };
-        let body = objects::overriding(number * 10, self.overridden(number), self.shape.cohorts());
+        let body = objects::device_override(number * 10, self.overridden(number), self.shape.cohorts());
         CatalogChange::Put(Object::Override(Arc::new(Stored { version, created, body })))
     }
 }
 
-/// A release that is new or, if `catalog` has it, has been changed: then it keeps its creation, as it does in a cluster.
+/// Creates or updates a release. An update keeps its creation stamp, as in a cluster.
 fn change(catalog: &Catalog, version: u64, body: Release) -> CatalogChange {
     let created = catalog.releases().get(&body.id).map_or(Created { config_version: version, seq: 0 }, |stored| stored.created);
     CatalogChange::Put(Object::Release(Arc::new(Stored { version, created, body })))

@@ -1,4 +1,4 @@
-//! What a catalog costs besides decisions: to compile it whole and change by change, to hold it, and to hand it on.
+//! The other costs of a catalog: full and incremental compilation, memory, and cloning a snapshot.
 
 use std::hint::black_box;
 use std::time::Instant;
@@ -10,18 +10,18 @@ use crate::catalog::World;
 use crate::shape::{Named, Shape, TYPICAL};
 use crate::time::Nanos;
 
-/// Changes of each kind that are compiled one after the other.
+/// Changes compiled per kind.
 const CHANGES: usize = 60;
 
 /// The kinds of changes that are timed, in the order of the tables.
 pub const KINDS: [&str; 5] = ["pause or resume", "publish", "device", "hold", "override"];
 
-/// What compiling costs in one catalog, in nanoseconds.
+/// Compile times of one catalog, in nanoseconds.
 #[derive(Clone, Debug)]
 pub struct Compilation {
-    /// The whole catalog, from nothing.
+    /// A full compilation.
     pub whole: f64,
-    /// One change of each of [`KINDS`], from the previous snapshot to the next, which is dropped in that time too.
+    /// One change of each of [`KINDS`], including the drop of the previous snapshot.
     pub changes: Vec<Nanos>,
     /// A clone of the snapshot.
     pub clone: f64,
@@ -40,7 +40,7 @@ fn clone(snapshot: &Snapshot) -> f64 {
     began.elapsed().as_secs_f64() * 1e9 / f64::from(CLONES)
 }
 
-/// Every change is made to the catalog first, which is not timed: it happens once on every node, by `apply`.
+/// Applying a change to the catalog is not timed, only compiling it.
 fn changes(world: &World, snapshot: &Snapshot, kind: &str) -> Nanos {
     let (mut catalog, mut current) = (world.catalog.clone(), snapshot.clone());
     let mut slices = Vec::with_capacity(CHANGES);
@@ -57,26 +57,26 @@ fn changes(world: &World, snapshot: &Snapshot, kind: &str) -> Nanos {
     Nanos::of(slices)
 }
 
-/// Change number `number` of this kind, to what the world has become by those before it.
+/// The `number`th change of this kind. `catalog` includes the earlier ones.
 fn batch((world, catalog): (&World, &Catalog), kind: &str, number: usize, version: u64) -> Vec<CatalogChange> {
     let cohort = number % world.shape.rollouts.max(1);
     match kind {
         "pause or resume" => {
             let is_first_round = (number / world.shape.rollouts.max(1)).is_multiple_of(2);
             let state = if is_first_round { RolloutState::Paused } else { RolloutState::Active };
-            vec![world.turn(cohort, state, version)]
+            vec![world.set_state(cohort, state, version)]
         }
         "publish" => world.publish(catalog, cohort, number / world.shape.rollouts.max(1), version),
         "device" => vec![world.register(world.shape.devices / 2 + number, version)],
         "hold" => vec![world.hold(world.shape.holds + number, version)],
-        _override => vec![world.overriding(world.shape.overrides + number, version)],
+        _override => vec![world.device_override(world.shape.overrides + number, version)],
     }
 }
 
-/// Memory of one kind of object: what the catalog takes for it, and what its compiled form takes beside that.
+/// Memory per object of one kind, in the catalog and in the compiled snapshot.
 #[derive(Clone, Debug)]
-pub struct Weight {
-    /// One of what.
+pub struct MemoryUsage {
+    /// The kind of object.
     pub of: &'static str,
     /// Bytes in the catalog, its hash tree included.
     pub catalog: f64,
@@ -84,33 +84,33 @@ pub struct Weight {
     pub compiled: f64,
 }
 
-/// Objects of each kind that are weighed.
-const WEIGHED: usize = 20_000;
+/// Objects added per kind to measure its memory.
+const OBJECTS: usize = 20_000;
 
-/// Weighs one release (with its bundle and policy), one rollout (a cohort with six releases, the latest under way), one
-/// record, one override and one hold: by what a catalog with many of them holds more than one without.
+/// Measures the memory of a release (with bundle and policy), a rollout (a cohort with six releases), a device record, an
+/// override and a hold, as the difference between catalogs with and without many of them.
 #[must_use]
-pub fn weights() -> Vec<Weight> {
+pub fn memory_usage() -> Vec<MemoryUsage> {
     let base = TYPICAL.shape;
     let cases: [(&'static str, Shape, usize); 5] = [
-        ("release", Shape { releases: base.releases + WEIGHED, ..base }, WEIGHED),
+        ("release", Shape { releases: base.releases + OBJECTS, ..base }, OBJECTS),
         ("rollout", Shape { rollouts: 2_000, releases: 2_400 * 6, ..base }, 2_000 - base.rollouts),
-        ("device record", Shape { devices: base.devices + WEIGHED, ..base }, WEIGHED),
-        ("override", Shape { overrides: base.overrides + WEIGHED, ..base }, WEIGHED),
-        ("hold", Shape { holds: base.holds + WEIGHED, ..base }, WEIGHED),
+        ("device record", Shape { devices: base.devices + OBJECTS, ..base }, OBJECTS),
+        ("override", Shape { overrides: base.overrides + OBJECTS, ..base }, OBJECTS),
+        ("hold", Shape { holds: base.holds + OBJECTS, ..base }, OBJECTS),
     ];
-    let (catalog, compiled) = held(base);
+    let (catalog, compiled) = allocated_bytes(base);
     let more = cases.map(|(of, shape, count)| {
-        let (with_catalog, with_compiled) = held(shape);
+        let (with_catalog, with_compiled) = allocated_bytes(shape);
         let count = u32::try_from(count).map_or(1.0, f64::from);
-        Weight { of, catalog: (with_catalog - catalog) / count, compiled: (with_compiled - compiled) / count }
+        MemoryUsage { of, catalog: (with_catalog - catalog) / count, compiled: (with_compiled - compiled) / count }
     });
     more.into()
 }
 
-/// Bytes that a catalog holds, and those that its compiled form adds. Requested bytes: what the allocator rounds up comes
-/// on top, with glibc some eight bytes an allocation.
-fn held(shape: Shape) -> (f64, f64) {
+/// The bytes allocated by a catalog, and by its snapshot. Allocator overhead, about eight bytes per allocation in glibc, is not
+/// included.
+fn allocated_bytes(shape: Shape) -> (f64, f64) {
     let mut world: Option<World> = None;
     let catalog = allocation_counter::measure(|| world = Some(World::new(shape))).bytes_current;
     let mut snapshot = None;
@@ -120,7 +120,7 @@ fn held(shape: Shape) -> (f64, f64) {
     (catalog as f64, compiled.bytes_current as f64)
 }
 
-/// Builds a catalog and its snapshot; says how long compiling took, in nanoseconds.
+/// Builds a catalog and its snapshot. Also returns the compile time in nanoseconds.
 #[must_use]
 pub fn build(named: Named) -> (World, Snapshot, f64) {
     let world = World::new(named.shape);

@@ -1,10 +1,9 @@
-//! Instructions per decision, counted by valgrind: the same on a busy machine as on a quiet one, so that a regression of
-//! a few percent shows, in continuous integration too.
+//! Instructions per decision, counted by valgrind. The counts do not depend on machine load, so CI can detect a regression of a
+//! few percent.
 //!
-//! This program runs itself under `valgrind --tool=callgrind`, which counts from `begin` to `end` and writes one file
-//! each time. That needs valgrind and nothing else. (iai-callgrind does the same through a runner that has to be
-//! installed by hand, in the version that fits the library.) Without valgrind the benchmark omits the counts, and
-//! `--instructions` fails.
+//! The binary runs itself under `valgrind --tool=callgrind`, which counts from `begin` to `end` and writes one file each time.
+//! (iai-callgrind does the same, but needs a separately installed runner of a matching version.) Without valgrind the benchmark
+//! omits the counts, and `--instructions` fails.
 
 use std::hint::black_box;
 use std::path::Path;
@@ -13,14 +12,14 @@ use std::process::{Command, Stdio};
 use anyhow::{Context as _, Result, ensure};
 use tidegate_eligibility::{Request, Snapshot, decide_plain};
 
-use crate::asks::{self, Class};
 use crate::catalog::World;
 use crate::objects::NOW;
+use crate::requests::{self, Class};
 use crate::shape::{self, Named};
 
 /// Requests of each class that are counted.
 const REQUESTS: usize = 200;
-/// From which they are drawn.
+/// The seed of the requests.
 const SEED: u64 = 7;
 
 /// Instructions per decision, of one class in one catalog.
@@ -46,39 +45,39 @@ pub fn is_available() -> bool {
 /// # Errors
 /// Valgrind cannot be started or fails, or its files cannot be read.
 pub fn count(catalogs: &[Named]) -> Result<Vec<Count>> {
-    let folder = tempfile::tempdir().context("cannot make a folder for what valgrind writes")?;
+    let folder = tempfile::tempdir().context("cannot create a directory for valgrind's output")?;
     let out = folder.path().join("out");
-    let program = std::env::current_exe().context("cannot find this program")?;
+    let binary = std::env::current_exe().context("cannot find the running executable")?;
     let ran = Command::new("valgrind")
         .args(["--tool=callgrind", "--quiet"])
         .args([format!("--zero-before={BEGIN}"), format!("--dump-before={END}")])
         .arg(format!("--callgrind-out-file={}", out.display()))
-        .arg(program)
+        .arg(binary)
         .args(["micro", "--counted"])
         .args(catalogs.iter().map(|catalog| catalog.name))
         .stderr(Stdio::inherit())
         .output()
         .context("cannot start valgrind; install it with `apt-get install valgrind`")?;
     ensure!(ran.status.success(), "valgrind failed: {}", ran.status);
-    let told = String::from_utf8(ran.stdout).context("the output under valgrind is not UTF-8")?;
-    told.lines().enumerate().map(|(i, line)| read(line, &folder.path().join(format!("out.{}", i + 1)))).collect()
+    let output = String::from_utf8(ran.stdout).context("the output under valgrind is not UTF-8")?;
+    output.lines().enumerate().map(|(i, line)| read(line, &folder.path().join(format!("out.{}", i + 1)))).collect()
 }
 
-/// The functions between which is counted, as valgrind names them.
+/// Valgrind counts between calls of these functions.
 const BEGIN: &str = "tidegate_micro::instructions::begin*";
 const END: &str = "tidegate_micro::instructions::end*";
 
-/// One line of [`run_counted`], with the file that valgrind wrote for it.
+/// Parses one output line of [`run_counted`] and the file that valgrind wrote for it.
 fn read(line: &str, path: &Path) -> Result<Count> {
     let file = std::fs::read_to_string(path).with_context(|| format!("valgrind wrote no {}", path.display()))?;
     let total = file.lines().find_map(|line| line.strip_prefix("totals: ").or_else(|| line.strip_prefix("summary: ")));
-    let total: u32 = total.context("a file of valgrind without a total")?.trim().parse().context("a total that is no number")?;
+    let total: u32 = total.context("valgrind's output has no total")?.trim().parse().context("the total is not a number")?;
     let mut parts = line.split('\t');
     let (catalog, class, decisions) = (parts.next(), parts.next(), parts.next());
     let (Some(catalog), Some(class), Some(decisions)) = (catalog, class, decisions) else {
         anyhow::bail!("expected catalog, class and count, got {line:?}");
     };
-    let decisions: u32 = decisions.parse().context("a count of decisions that is no number")?;
+    let decisions: u32 = decisions.parse().context("the count of decisions is not a number")?;
     Ok(Count {
         catalog: catalog.to_owned(),
         class: class.to_owned(),
@@ -86,19 +85,19 @@ fn read(line: &str, path: &Path) -> Result<Count> {
     })
 }
 
-/// What runs inside of valgrind: every class of every catalog is counted once, and told with one line.
+/// Runs under valgrind: decides every class of every catalog once, and prints one line for each.
 ///
 /// # Errors
-/// A name that no catalog bears.
-#[allow(clippy::print_stdout, reason = "told to the process that started this one")]
+/// A catalog name is unknown.
+#[allow(clippy::print_stdout, reason = "the parent process reads it")]
 pub fn run_counted(names: &[String]) -> Result<()> {
     for name in names {
         let named = shape::find(name).with_context(|| format!("unknown catalog {name:?}"))?;
         let world = World::new(named.shape);
         let snapshot = Snapshot::of(&world.catalog, world.stamp());
-        for asks in asks::draw(&world, &snapshot, REQUESTS, SEED) {
-            asks.with(|requests| counted(&snapshot, requests));
-            println!("{name}\t{}\t{}", asks.class.name(), asks.len());
+        for set in requests::generate(&world, &snapshot, REQUESTS, SEED) {
+            set.with(|requests| counted(&snapshot, requests));
+            println!("{name}\t{}\t{}", set.class.name(), set.len());
         }
     }
     Ok(())
@@ -112,13 +111,13 @@ fn counted(snapshot: &Snapshot, requests: &[Request<'_>]) {
     end();
 }
 
-/// Where counting begins. Its body differs from that of [`end`], so that the compiler does not make one of the two.
+/// Marks the start. Its body differs from that of [`end`], so that the compiler does not merge them.
 #[inline(never)]
 fn begin() {
     black_box("begin");
 }
 
-/// Where counting ends.
+/// Marks the end.
 #[inline(never)]
 fn end() {
     black_box("end of it");

@@ -1,22 +1,22 @@
-//! The hot path, measured inside one process: what a decision costs in time, instructions and memory, what a change costs to
-//! compile, and how each of them grows.
+//! In-process microbenchmarks: the time, instructions and allocations of a decision, the time to compile a change, memory per
+//! object, and how each scales with the catalog.
 //!
-//! It is a crate beside `tidegate-bench`, which offers it as `micro`, so that a check of instructions builds this and no server. It
-//! must know of no process, socket or disk of the product.
+//! `tidegate-bench` offers it as `micro`. It is a separate crate so that the instruction check does not build the server. It must
+//! not use the product's processes, sockets or disk.
 //!
-//! [`shape`] says which catalogs are measured, [`catalog`] and [`objects`] build them from numbers alone, and [`asks`] draws
-//! the requests, sorted by what they hear. [`time`] and [`instructions`] say what a decision costs, [`cost`] what a change and an
-//! object cost; [`report`] sets the bars beside the figures. [`baseline`] keeps instruction counts from creeping up.
+//! [`shape`] lists the catalogs, [`catalog`] and [`objects`] generate them, and [`requests`] generates requests for each outcome.
+//! [`time`] and [`instructions`] measure decisions, and [`cost`] measures changes and objects. [`report`] compares the results
+//! with their targets, and [`baseline`] detects regressions in instruction counts.
 
-pub mod asks;
 pub mod baseline;
 pub mod catalog;
 pub mod cost;
-pub mod dice;
 pub mod instructions;
 pub mod machine;
 pub mod objects;
 pub mod report;
+pub mod requests;
+pub mod rng;
 pub mod shape;
 pub mod time;
 
@@ -24,15 +24,15 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::cost::Weight;
+use crate::cost::MemoryUsage;
 use crate::instructions::Count;
 use crate::report::Row;
 use crate::shape::{AXES, LARGE, LARGEST, Named, TYPICAL};
 
-/// What is asked for.
+/// Options of `micro`.
 #[derive(clap::Args, Clone, Debug, Default)]
 pub struct Arguments {
-    /// Fewer catalogs and fewer slices: some minutes
+    /// Measure fewer catalogs and slices, in a few minutes
     #[arg(long)]
     pub quick: bool,
     /// Write the results to this file as JSON
@@ -41,15 +41,15 @@ pub struct Arguments {
     /// Only count instructions, and compare them with the baseline
     #[arg(long, conflicts_with_all = ["quick", "json"])]
     pub instructions: bool,
-    /// Make the counts the baseline
+    /// Save the counts as the new baseline
     #[arg(long, requires = "instructions")]
     pub accept: bool,
-    /// Catalogs whose decisions are counted by the valgrind that runs this
+    /// Catalogs to decide in; used when this binary runs itself under valgrind
     #[arg(long, hide = true, num_args = 1..)]
     pub counted: Vec<String>,
 }
 
-/// Does what is asked for. A program that offers it calls it `micro`, since it runs itself under valgrind by that name.
+/// Runs the command. It must be the subcommand `micro`, because the binary runs itself under valgrind with that name.
 ///
 /// # Errors
 /// Those of [`run`], [`check_instructions`] and [`instructions::run_counted`].
@@ -65,7 +65,7 @@ pub fn command(arguments: &Arguments) -> Result<()> {
 
 /// Requests of each class. In large catalogs, records and what belongs to them no longer fit a core's cache.
 const REQUESTS: usize = 2_000;
-/// From which they are drawn.
+/// The seed of the requests.
 const SEED: u64 = 11;
 /// Slices of each class.
 const SLICES: usize = 40;
@@ -89,25 +89,25 @@ pub fn run(arguments: &Arguments) -> Result<()> {
 pub struct Measured {
     rows: Vec<Row>,
     counts: Vec<Count>,
-    weights: Vec<Weight>,
+    memory_usage: Vec<MemoryUsage>,
     machine: serde_json::Value,
 }
 
-/// Measures and prints nothing but what is under way; `quick` leaves out most catalogs.
+/// Measures, and prints only progress. `quick` skips most catalogs.
 ///
 /// # Errors
-/// Valgrind is there and fails.
+/// Valgrind is installed but fails.
 pub fn measured(quick: bool) -> Result<Measured> {
     let rows: Vec<Row> = catalogs(quick).into_iter().map(|named| measure(named, quick)).collect();
     let counts = if instructions::is_available() {
-        eprintln!("counting instructions under valgrind; large ones take minutes to build there");
+        eprintln!("counting instructions under valgrind; large catalogs take minutes to build there");
         instructions::count(&counted(quick))?
     } else {
         eprintln!("instructions: skipped, valgrind is not installed");
         Vec::new()
     };
-    eprintln!("weighing objects");
-    Ok(Measured { rows, counts, weights: cost::weights(), machine: machine::describe() })
+    eprintln!("measuring memory per object");
+    Ok(Measured { rows, counts, memory_usage: cost::memory_usage(), machine: machine::describe() })
 }
 
 impl Measured {
@@ -118,14 +118,14 @@ impl Measured {
         println!("{}", report::time_table(&self.rows));
         println!("{}", report::count_table(&self.counts));
         println!("{}", report::compile_table(&self.rows));
-        println!("{}", report::weight_table(&self.weights));
-        println!("{}", report::bar_table(&report::bars(&self.rows, &self.counts)));
+        println!("{}", report::memory_table(&self.memory_usage));
+        println!("{}", report::target_table(&report::targets(&self.rows, &self.counts)));
     }
 
-    /// All of it.
+    /// The results as JSON.
     #[must_use]
     pub fn json(&self) -> serde_json::Value {
-        report::json(self.machine.clone(), &self.rows, &self.counts, &self.weights)
+        report::json(self.machine.clone(), &self.rows, &self.counts, &self.memory_usage)
     }
 }
 
@@ -133,13 +133,13 @@ fn catalogs(quick: bool) -> Vec<Named> {
     [TYPICAL, LARGE].into_iter().chain(axes(quick)).chain((!quick).then_some(LARGEST)).collect()
 }
 
-/// The steps of all axes; when it has to be quick, only of the one that grows longest.
+/// The catalogs of all axes; with `quick`, only those of the releases axis.
 fn axes(quick: bool) -> impl Iterator<Item = Named> {
     AXES.iter().filter(move |(name, _)| !quick || name.starts_with("releases")).flat_map(|(_, axis)| axis.iter().copied())
 }
 
-/// Those whose instructions are counted. A million objects take a quarter of an hour to build under valgrind, so that of the axes
-/// only what is small enough is counted, and the large catalog only if there is time for it.
+/// The catalogs whose instructions are counted. A million objects take 15 minutes to build under valgrind, so only small catalogs
+/// are included, plus the large one without `quick`.
 fn counted(quick: bool) -> Vec<Named> {
     let is_small = |named: &Named| {
         let shape = named.shape;
@@ -151,22 +151,22 @@ fn counted(quick: bool) -> Vec<Named> {
 fn measure(named: Named, quick: bool) -> Row {
     eprintln!("{}", named.name);
     let (world, snapshot, whole) = cost::build(named);
-    let asks = asks::draw(&world, &snapshot, REQUESTS, SEED);
-    let times = time::measure(&snapshot, &asks, if quick { SLICES_QUICK } else { SLICES });
-    let classes = asks.iter().map(|asks| (asks.class, time::allocations(&snapshot, asks))).collect();
+    let sets = requests::generate(&world, &snapshot, REQUESTS, SEED);
+    let times = time::measure(&snapshot, &sets, if quick { SLICES_QUICK } else { SLICES });
+    let classes = sets.iter().map(|set| (set.class, time::allocations(&snapshot, set))).collect();
     let compilation = cost::compilation(&world, &snapshot, whole);
     Row { name: named.name, objects: world.catalog.len(), classes, times, compilation }
 }
 
 fn write(path: &Path, results: &serde_json::Value) -> Result<()> {
-    let text = serde_json::to_string_pretty(results).context("results are plain numbers and texts")?;
+    let text = serde_json::to_string_pretty(results).context("cannot serialize the results")?;
     if let Some(folder) = path.parent() {
-        std::fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
+        std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
     }
     std::fs::write(path, text + "\n").with_context(|| format!("cannot write {}", path.display()))
 }
 
-/// Counts instructions and compares them with the baseline, or makes them the baseline.
+/// Counts instructions and compares them with the baseline, or with `accept` saves them as the baseline.
 ///
 /// # Errors
 /// A count exceeds its baseline, or valgrind is missing or fails.

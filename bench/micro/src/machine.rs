@@ -1,8 +1,8 @@
-//! The machine on which figures were taken: without it they say nothing.
+//! Describes the machine that produced the results.
 
 use serde_json::{Value, json};
 
-/// Processor, cores, memory, kernel, compiler and load of this machine. What cannot be found out is `unknown`.
+/// CPU, cores, memory, kernel, compiler and load. Unavailable values are `unknown`.
 #[must_use]
 pub fn describe() -> Value {
     json!({
@@ -30,8 +30,8 @@ fn line_of(path: &str, name: &str) -> String {
     value.unwrap_or_else(unknown)
 }
 
-fn output(program: &str, argument: &str) -> String {
-    let ran = std::process::Command::new(program).arg(argument).output();
+fn output(binary: &str, argument: &str) -> String {
+    let ran = std::process::Command::new(binary).arg(argument).output();
     let text = ran.ok().and_then(|ran| String::from_utf8(ran.stdout).ok());
     text.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty()).unwrap_or_else(unknown)
 }

@@ -1,4 +1,4 @@
-//! `tidegate-micro micro`: the hot path, measured without building the rest of the house.
+//! `tidegate-micro micro`: the microbenchmarks, without building the server.
 
 use std::process::ExitCode;
 
@@ -7,7 +7,7 @@ use clap::Parser;
 #[derive(Parser)]
 #[command(name = "tidegate-micro", about = "Measures Tidegate's hot path on this machine")]
 enum Bench {
-    /// The hot path inside one process: decisions, compilation, memory, and how they grow
+    /// Run microbenchmarks of decisions, snapshot compilation and memory
     Micro(tidegate_micro::Arguments),
 }
 

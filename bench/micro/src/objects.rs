@@ -1,6 +1,5 @@
-//! The objects of a generated catalog, one function for each kind. What an object looks like depends on its numbers alone,
-//! so that a catalog of any size is the same on every machine, and so that a request can name any object without
-//! looking it up.
+//! The objects of a generated catalog. Each depends only on its numbers, so catalogs are reproducible, and a request can name an
+//! object without a lookup.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,11 +10,11 @@ use tidegate_model::{
     Stage, StageState, Timestamp, Urgency, VersionScheme, VersionText, Window,
 };
 
-use crate::dice::mix;
+use crate::rng::mix;
 
 /// The instant at which all decisions are taken: 2026-01-01, noon UTC.
 pub const NOW: Timestamp = Timestamp::from_secs(1_767_268_800);
-/// Length of the ramp that every rollout is in, half of it gone at [`NOW`].
+/// The duration of every ramp. Half of it has passed at [`NOW`].
 const RAMP: Span = Span::from_days(8);
 /// Hardware models of the fleet.
 pub const MODELS: [&str; 8] = ["akita", "bluejay", "caiman", "felix", "husky", "komodo", "lynx", "tangor"];
@@ -42,7 +41,7 @@ fn cohort_id(cohort: usize) -> CohortId {
     CohortId::new(&channel(cohort)).expect(VALID)
 }
 
-/// The id of a release by its place in its cohort's graph, the oldest first.
+/// The id of a release by its position in the cohort's graph, oldest first.
 #[must_use]
 pub fn release_id(product: usize, cohort: usize, place: usize) -> ReleaseId {
     ReleaseId::new(&format!("p{product}-c{cohort}-r{place}")).expect(VALID)
@@ -60,7 +59,7 @@ pub fn version(place: usize) -> String {
     format!("1.{place}.0")
 }
 
-/// The key of a device; consecutive numbers have nothing in common.
+/// The key of a device. Consecutive numbers give unrelated keys.
 #[must_use]
 pub fn device_key(device: usize) -> String {
     format!("SN{:016X}", mix(device as u64))
@@ -96,7 +95,7 @@ fn attribute(name: &str, value: &str) -> Selector {
     Selector { attributes: BTreeMap::from([(name.to_owned(), texts(&[value]))]), ..Selector::default() }
 }
 
-/// Open to all, semantic versions, whoever names no channel is in the first.
+/// A product with semantic versions that allows unregistered devices. The first channel is the default.
 pub(super) fn product(product: usize) -> Product {
     Product {
         id: product_id(product),
@@ -160,8 +159,8 @@ pub(super) fn bundle(product: usize, cohort: usize, place: usize) -> Bundle {
     }
 }
 
-/// A release of `depth` ones in a cohort: completed, but for the latest, which is in the middle of its ramp or, in a cohort where it went
-/// wrong, paused there. Every second one says from which versions it may be reached.
+/// One of the `depth` releases of a cohort. All are completed except the latest, which is active or paused halfway through its
+/// ramp. Every second one has a version requirement.
 pub(super) fn release(product: usize, cohort: usize, place: usize, depth: usize, state: RolloutState) -> Release {
     let is_latest = place + 1 == depth;
     Release {
@@ -209,7 +208,7 @@ fn rollout(product: usize, cohort: usize, place: usize, state: RolloutState) -> 
     }
 }
 
-/// First the canaries, then a fiftieth of all, then everybody over some days.
+/// Canaries, then 2%, then a ramp to all devices.
 fn stages() -> Vec<Stage> {
     let stage = |name: &str, exposure| Stage {
         name: name.to_owned(),
@@ -231,7 +230,8 @@ pub(super) fn policy(product: usize, cohort: usize, place: usize) -> Policy {
     Policy { stages: stages(), ..Policy::implicit(release_id(product, cohort, place)) }
 }
 
-/// A record: four attributes, two tags. Every fifth device was put into its cohort by hand, the others are in it by its rule.
+/// A device record with four attributes and two tags. Every fifth is assigned to its cohort explicitly; the others match its
+/// rule.
 pub(super) fn device(device: usize, cohorts: usize) -> Device {
     let cohort = device % cohorts;
     let by_hand = device.is_multiple_of(5);
@@ -255,8 +255,8 @@ pub(super) fn device(device: usize, cohorts: usize) -> Device {
     }
 }
 
-/// An override: nine of ten for one device, the tenth for a customer. It gives the oldest bundle of a cohort.
-pub(super) fn overriding(number: usize, device: usize, cohorts: usize) -> Override {
+/// An override to the oldest bundle of a cohort. Nine in ten name one device, and the tenth a customer.
+pub(super) fn device_override(number: usize, device: usize, cohorts: usize) -> Override {
     let target = if number % 10 == 9 {
         OverrideTarget::Selector(attribute("customer", &customer(device)))
     } else {
@@ -274,9 +274,9 @@ pub(super) fn overriding(number: usize, device: usize, cohorts: usize) -> Overri
     }
 }
 
-/// A hold. Of ten, five hold one device, one a customer; three keep a model off one old bundle; and one is a window on a cohort,
-/// open now. Holds that concern the same device are all looked at, so that there is one window to a cohort, not
-/// more, and beyond that holds of devices.
+/// A hold. Of every ten, five hold one device, one holds a customer, three keep a model off an old bundle, and one is an open
+/// maintenance window. A decision evaluates all holds that match, so each cohort has at most one window; further ones become
+/// device holds.
 pub(super) fn hold(number: usize, device: usize, cohorts: usize, depth: usize) -> Hold {
     let (scope, kind) = match number % 10 {
         6 if number / 10 >= cohorts => (HoldScope::Device(key(device)), HoldKind::OptOut),
@@ -294,7 +294,7 @@ pub(super) fn hold(number: usize, device: usize, cohorts: usize, depth: usize) -
         scope,
         kind,
         release: None,
-        // Old bundles: what is offered now has been repaired.
+        // Only old bundles, so that the current offer is not held.
         bundle: (kind == HoldKind::Safeguard).then(|| bundle_id(0, number % cohorts, number / cohorts % depth.div_ceil(2))),
         from: Timestamp::from_secs(0),
         until: (kind == HoldKind::Backoff).then(|| NOW.plus(Span::from_days(1))),

@@ -1,20 +1,20 @@
-//! The tables, with the bars beside the figures, and the same as JSON.
+//! Formats the results and their targets as tables and JSON.
 
 use comfy_table::{Cell, CellAlignment, Table, presets};
 use serde_json::{Value, json};
 
-use crate::asks::Class;
-use crate::cost::{Compilation, KINDS, Weight};
+use crate::cost::{Compilation, KINDS, MemoryUsage};
 use crate::instructions::{self, Count};
+use crate::requests::Class;
 use crate::time::{Nanos, Times};
 
-/// A decision in the typical catalog takes less than this, in nanoseconds.
+/// Target for a decision in the typical catalog, in nanoseconds.
 pub const TYPICAL_NS: f64 = 1_000.0;
-/// And less than this, in instructions.
+/// The same target in instructions.
 pub const TYPICAL_INSTRUCTIONS: f64 = 5_000.0;
-/// In the large catalog at most this many times as much.
+/// The targets of the large catalog are this multiple of the typical ones.
 pub const LARGE_FACTOR: f64 = 2.0;
-/// A change compiles in the catalog with most releases in at most this many times what it takes in the smallest.
+/// Target for the time to compile a change with the most releases, as a multiple of that with the fewest.
 pub const COMPILE_FACTOR: f64 = 2.0;
 
 /// Everything measured in one catalog.
@@ -24,65 +24,69 @@ pub struct Row {
     pub name: &'static str,
     /// Objects in it.
     pub objects: usize,
-    /// The classes that it has requests for, with their allocations.
+    /// The classes that have requests, with their allocation counts.
     pub classes: Vec<(Class, u64)>,
     /// Their times.
     pub times: Times,
-    /// What compiling it costs.
+    /// Its compile times.
     pub compilation: Compilation,
 }
 
-/// A figure that a bar is set for.
+/// A measurement and its target.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Bar {
-    /// What is claimed.
+pub struct Target {
+    /// What is measured.
     pub claim: String,
-    /// The figure; absent if it could not be measured here.
-    pub figure: Option<f64>,
-    /// What it must not exceed.
-    pub bar: f64,
+    /// The measurement; `None` if it was skipped.
+    pub value: Option<f64>,
+    /// Its upper limit.
+    pub limit: f64,
 }
 
-impl Bar {
+impl Target {
     /// `met`, `NOT MET`, or `skipped`.
     #[must_use]
     pub fn verdict(&self) -> &'static str {
-        match self.figure {
+        match self.value {
             None => "skipped",
-            Some(figure) if figure <= self.bar => "met",
+            Some(value) if value <= self.limit => "met",
             Some(_) => "NOT MET",
         }
     }
 }
 
-/// The bars over all that was measured. Times of decisions are those of the quickest slice: what the code costs, not what else runs.
-/// Times to compile a change are those of the change in the middle, for each change is another one.
+/// Evaluates all targets. Decisions use the fastest slice, which excludes noise. Compile times use the median, because each
+/// sample is a different change.
 #[must_use]
-pub fn bars(rows: &[Row], counts: &[Count]) -> Vec<Bar> {
+pub fn targets(rows: &[Row], counts: &[Count]) -> Vec<Target> {
     let row = |name: &str| rows.iter().find(|row| row.name == name);
     let worst_time = |name| row(name).map(|row| worst(&row.times));
-    let mean_time = |name| row(name).map(|row| mean(row.times.classes.iter().map(|times| times.least)));
+    let mean_time = |name| row(name).map(|row| mean(row.times.classes.iter().map(|times| times.min)));
     let worst_count = |name| instructions::worst(counts, name).map(|count| count.instructions);
     let of_catalog = |name: &str| counts.iter().filter(|count| count.catalog == name).map(|count| count.instructions).collect();
     let mean_count = |name: &str| Some(of_catalog(name)).filter(|all: &Vec<f64>| !all.is_empty()).map(mean);
-    let bar = |claim: &str, figure: Option<f64>, bar: f64| Bar { claim: claim.to_owned(), figure, bar };
-    let mut bars = vec![
-        bar("typical: ns a decision, over all classes", mean_time("typical"), TYPICAL_NS),
-        bar("typical: ns a decision, dearest class", worst_time("typical"), TYPICAL_NS),
-        bar("typical: instructions a decision, over all classes", mean_count("typical"), TYPICAL_INSTRUCTIONS),
-        bar("typical: instructions a decision, dearest class", worst_count("typical"), TYPICAL_INSTRUCTIONS),
-        bar("large: ns a decision, over all classes", mean_time("large"), LARGE_FACTOR * TYPICAL_NS),
-        bar("large: ns a decision, dearest class", worst_time("large"), LARGE_FACTOR * TYPICAL_NS),
-        bar("large: instructions a decision, dearest class", worst_count("large"), LARGE_FACTOR * TYPICAL_INSTRUCTIONS),
-        bar("large: instructions a decision, in typical ones", ratio(mean_count("large"), mean_count("typical")), LARGE_FACTOR),
-        bar("allocations of all decisions", Some(allocations(rows)), 0.0),
+    let target = |claim: &str, value: Option<f64>, limit: f64| Target { claim: claim.to_owned(), value, limit };
+    let mut targets = vec![
+        target("typical: ns a decision, over all classes", mean_time("typical"), TYPICAL_NS),
+        target("typical: ns a decision, dearest class", worst_time("typical"), TYPICAL_NS),
+        target("typical: instructions a decision, over all classes", mean_count("typical"), TYPICAL_INSTRUCTIONS),
+        target("typical: instructions a decision, dearest class", worst_count("typical"), TYPICAL_INSTRUCTIONS),
+        target("large: ns a decision, over all classes", mean_time("large"), LARGE_FACTOR * TYPICAL_NS),
+        target("large: ns a decision, dearest class", worst_time("large"), LARGE_FACTOR * TYPICAL_NS),
+        target("large: instructions a decision, dearest class", worst_count("large"), LARGE_FACTOR * TYPICAL_INSTRUCTIONS),
+        target(
+            "large: instructions a decision, in typical ones",
+            ratio(mean_count("large"), mean_count("typical")),
+            LARGE_FACTOR,
+        ),
+        target("allocations of all decisions", Some(allocations(rows)), 0.0),
     ];
     for (i, kind) in KINDS.iter().enumerate() {
         let compile = |name| row(name).and_then(|row| row.compilation.changes.get(i)).map(|times| times.median);
         let growth = ratio(compile("releases 100000"), compile("releases 12"));
-        bars.push(bar(&format!("compile one {kind}: 100,000 releases in times of 12"), growth, COMPILE_FACTOR));
+        targets.push(target(&format!("compile one {kind}: 100,000 releases in times of 12"), growth, COMPILE_FACTOR));
     }
-    bars
+    targets
 }
 
 fn ratio(a: Option<f64>, b: Option<f64>) -> Option<f64> {
@@ -90,12 +94,12 @@ fn ratio(a: Option<f64>, b: Option<f64>) -> Option<f64> {
 }
 
 fn mean(figures: impl IntoIterator<Item = f64>) -> f64 {
-    let (sum, count) = figures.into_iter().fold((0.0, 0.0), |(sum, count), figure| (sum + figure, count + 1.0));
+    let (sum, count) = figures.into_iter().fold((0.0, 0.0), |(sum, count), value| (sum + value, count + 1.0));
     if count > 0.0 { sum / count } else { 0.0 }
 }
 
 fn worst(times: &Times) -> f64 {
-    times.classes.iter().map(|times| times.least).fold(0.0, f64::max)
+    times.classes.iter().map(|times| times.min).fold(0.0, f64::max)
 }
 
 fn allocations(rows: &[Row]) -> f64 {
@@ -116,29 +120,29 @@ fn table<'t>(header: impl IntoIterator<Item = &'t str>, rows: Vec<Vec<String>>) 
     format!("{table}\n")
 }
 
-/// The bars as a table.
+/// The targets as a table.
 #[must_use]
-pub fn bar_table(bars: &[Bar]) -> String {
-    let figure = |figure: f64| if figure < 100.0 { format!("{figure:.2}") } else { format!("{figure:.0}") };
-    let row = |bar: &Bar| {
-        let value = bar.figure.map_or_else(|| "-".to_owned(), figure);
-        vec![bar.claim.clone(), value, figure(bar.bar), bar.verdict().to_owned()]
+pub fn target_table(targets: &[Target]) -> String {
+    let number = |value: f64| if value < 100.0 { format!("{value:.2}") } else { format!("{value:.0}") };
+    let row = |target: &Target| {
+        let value = target.value.map_or_else(|| "-".to_owned(), number);
+        vec![target.claim.clone(), value, number(target.limit), target.verdict().to_owned()]
     };
-    table(["Claim", "Figure", "Bar", "Verdict"], bars.iter().map(row).collect())
+    table(["Measurement", "Value", "Target", "Result"], targets.iter().map(row).collect())
 }
 
-/// Nanoseconds of each class in each catalog: the quickest slice, and all classes in turn with the slice in the middle.
+/// Nanoseconds per decision: the fastest slice of each class and of the mix, and the median of the mix.
 #[must_use]
 pub fn time_table(rows: &[Row]) -> String {
-    let header = ["Nanoseconds", "Objects"].into_iter().chain(Class::ALL.map(Class::name)).chain(["in turn", "(median)"]);
+    let header = ["Nanoseconds", "Objects"].into_iter().chain(Class::ALL.map(Class::name)).chain(["mixed", "(median)"]);
     let row = |row: &Row| {
         let of = |class: Class| {
             let at = row.classes.iter().position(|(found, _)| *found == class);
-            at.map_or_else(|| "-".to_owned(), |at| format!("{:.0}", row.times.classes[at].least))
+            at.map_or_else(|| "-".to_owned(), |at| format!("{:.0}", row.times.classes[at].min))
         };
         let mut cells = vec![row.name.to_owned(), row.objects.to_string()];
         cells.extend(Class::ALL.map(of));
-        cells.extend([format!("{:.0}", row.times.mixed.least), format!("{:.0}", row.times.mixed.median)]);
+        cells.extend([format!("{:.0}", row.times.mixed.min), format!("{:.0}", row.times.mixed.median)]);
         cells
     };
     table(header, rows.iter().map(row).collect())
@@ -156,7 +160,7 @@ pub fn count_table(counts: &[Count]) -> String {
     table(header, names.iter().map(row).collect())
 }
 
-/// Microseconds to compile one change of each kind, the one in the middle of many, and the whole catalog in milliseconds.
+/// Median microseconds to compile one change of each kind, and milliseconds for the whole catalog.
 #[must_use]
 pub fn compile_table(rows: &[Row]) -> String {
     let header = ["Microseconds"].into_iter().chain(KINDS).chain(["whole (ms)", "clone (ns)"]);
@@ -170,47 +174,47 @@ pub fn compile_table(rows: &[Row]) -> String {
     table(header, rows.iter().map(row).collect())
 }
 
-/// Bytes for one of each kind.
+/// Bytes per object of each kind.
 #[must_use]
-pub fn weight_table(weights: &[Weight]) -> String {
-    let row = |weight: &Weight| {
-        let figure = |bytes: f64| format!("{bytes:.0}");
-        vec![weight.of.to_owned(), figure(weight.catalog), figure(weight.compiled), figure(weight.catalog + weight.compiled)]
+pub fn memory_table(memory_usage: &[MemoryUsage]) -> String {
+    let row = |usage: &MemoryUsage| {
+        let number = |bytes: f64| format!("{bytes:.0}");
+        vec![usage.of.to_owned(), number(usage.catalog), number(usage.compiled), number(usage.catalog + usage.compiled)]
     };
-    table(["Bytes for one", "in the catalog", "compiled", "both"], weights.iter().map(row).collect())
+    table(["Bytes per object", "in the catalog", "compiled", "both"], memory_usage.iter().map(row).collect())
 }
 
-/// All of it as JSON.
+/// All results as JSON.
 #[must_use]
-pub fn json(machine: Value, rows: &[Row], counts: &[Count], weights: &[Weight]) -> Value {
-    let nanos = |times: &Nanos| json!({"least": round(times.least), "median": round(times.median), "p90": round(times.p90)});
+pub fn json(machine: Value, rows: &[Row], counts: &[Count], memory_usage: &[MemoryUsage]) -> Value {
+    let nanos = |times: &Nanos| json!({"least": round(times.min), "median": round(times.median), "p90": round(times.p90)});
     let row = |row: &Row| {
         let classes = row.classes.iter().zip(&row.times.classes);
         let decisions: serde_json::Map<_, _> =
             classes.map(|((class, _), times)| (class.name().to_owned(), nanos(times))).collect();
         let changes: serde_json::Map<_, _> =
             KINDS.iter().zip(&row.compilation.changes).map(|(kind, times)| ((*kind).to_owned(), nanos(times))).collect();
-        let in_turn = nanos(&row.times.mixed);
+        let interleaved = nanos(&row.times.mixed);
         json!({
-            "catalog": row.name, "objects": row.objects, "decision_ns": decisions, "decision_ns_in_turn": in_turn,
+            "catalog": row.name, "objects": row.objects, "decision_ns": decisions, "decision_ns_in_turn": interleaved,
             "compile_change_ns": changes, "compile_whole_ns": round(row.compilation.whole),
             "snapshot_clone_ns": round(row.compilation.clone),
         })
     };
     let count =
         |count: &Count| json!({"catalog": count.catalog, "class": count.class, "instructions": round(count.instructions)});
-    let bar = |bar: &Bar| json!({"claim": bar.claim, "figure": bar.figure.map(round), "bar": bar.bar, "verdict": bar.verdict()});
-    let weight = |weight: &Weight| json!({"of": weight.of, "catalog_bytes": round(weight.catalog), "compiled_bytes": round(weight.compiled)});
+    let target = |target: &Target| json!({"claim": target.claim, "figure": target.value.map(round), "bar": target.limit, "verdict": target.verdict()});
+    let usage = |usage: &MemoryUsage| json!({"of": usage.of, "catalog_bytes": round(usage.catalog), "compiled_bytes": round(usage.compiled)});
     json!({
         "machine": machine,
-        "bars": bars(rows, counts).iter().map(bar).collect::<Vec<_>>(),
+        "bars": targets(rows, counts).iter().map(target).collect::<Vec<_>>(),
         "catalogs": rows.iter().map(row).collect::<Vec<_>>(),
         "instructions": counts.iter().map(count).collect::<Vec<_>>(),
-        "memory": weights.iter().map(weight).collect::<Vec<_>>(),
+        "memory": memory_usage.iter().map(usage).collect::<Vec<_>>(),
     })
 }
 
-/// Two places are more than a clock is worth.
-fn round(figure: f64) -> f64 {
-    (figure * 100.0).round() / 100.0
+/// Rounds to two decimals.
+fn round(value: f64) -> f64 {
+    (value * 100.0).round() / 100.0
 }

@@ -1,12 +1,12 @@
-//! How large a catalog is, and the catalogs that are measured: the typical one, and one axis after the other away from it.
+//! The catalogs that are measured: a typical one, and series that each scale one dimension of it.
 
-/// Counts of what a catalog holds. Every cohort has one graph of `releases / cohorts()` releases.
+/// The object counts of a catalog. Every cohort has one graph of `releases / cohorts()` releases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shape {
-    /// Products; all of one build, only the first has device records, overrides and holds.
+    /// Products. Only the first has device records, overrides and holds.
     pub products: usize,
-    /// Rollouts under way in the first product, each the latest release of a cohort of its own. For every five of them, or
-    /// part of five, there is one more cohort whose latest release is paused.
+    /// Active rollouts in the first product, each in its own cohort. For every five, rounded up, another cohort has a paused
+    /// rollout.
     pub rollouts: usize,
     /// Releases of the first product, at least two for every cohort.
     pub releases: usize,
@@ -14,32 +14,30 @@ pub struct Shape {
     pub devices: usize,
     /// Overrides: nine of ten name one device, the tenth a customer.
     pub overrides: usize,
-    /// Holds: of devices, of customers, of cohorts, of models; also those that are limited to one bundle.
+    /// Holds on devices, customers, cohorts and models. Some are limited to one bundle.
     pub holds: usize,
 }
 
-/// A shape with the name under which its figures stand.
+/// A shape and its name in the results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Named {
-    /// What grows, and how far: `releases 100000`.
+    /// The dimension and its size, e.g. `releases 100000`.
     pub name: &'static str,
     /// The counts.
     pub shape: Shape,
 }
 
-/// What an organisation with a fleet of its own has. Ten products, since an operating system, its boot loader, its modems
-/// and a handful of applications are released apart. Five channels with a rollout under way and one that is paused, as
-/// with stable, beta, early access, long-term support, an enterprise customer, and one that went wrong. Thirty-odd
-/// releases are what such channels keep linked (Fedora CoreOS keeps about as many per stream and year). A thousand records, since most
-/// devices of a public fleet are in no registry: laboratory, staff, demonstrators and customers with agreements are.
-/// Forty holds and twenty overrides are what support has pinned.
+/// The catalog of a typical fleet operator. It has ten products, because an OS, boot loader, modems and applications are released
+/// separately. Five channels have an active rollout and one is paused. They keep about thirty releases linked, as Fedora CoreOS
+/// does per stream and year. Only a thousand devices are registered, such as those of labs and staff. Support has created forty
+/// holds and twenty overrides.
 pub const TYPICAL: Named =
     Named { name: "typical", shape: Shape { products: 10, rollouts: 5, releases: 36, devices: 1_000, overrides: 20, holds: 40 } };
 
-/// That of the bar for large catalogs: as the typical one, with 100,000 releases and a million records.
+/// The typical catalog with 100,000 releases and a million device records.
 pub const LARGE: Named = Named { name: "large", shape: Shape { releases: 100_000, devices: 1_000_000, ..TYPICAL.shape } };
 
-/// Everything at the far end of its axis at once, in 12,000 cohorts: what no one has, to see what gives.
+/// A stress test with every dimension large at once, in 12,000 cohorts.
 pub const LARGEST: Named = Named {
     name: "largest",
     shape: Shape { products: 10, rollouts: 10_000, releases: 100_000, devices: 1_000_000, overrides: 100_000, holds: 100_000 },
@@ -49,12 +47,12 @@ const fn of(name: &'static str, shape: Shape) -> Named {
     Named { name, shape }
 }
 
-/// One axis: the same catalog with more and more of one thing.
+/// A series of catalogs that differ in one dimension.
 pub type Axis = (&'static str, &'static [Named]);
 
 const T: Shape = TYPICAL.shape;
 
-/// Releases of six cohorts: the deep end, up to 16,666 releases in one graph.
+/// Releases in six cohorts, up to 16,666 in one graph.
 pub const RELEASES: &[Named] = &[
     of("releases 12", Shape { releases: 12, ..T }),
     of("releases 100", Shape { releases: 100, ..T }),
@@ -63,7 +61,7 @@ pub const RELEASES: &[Named] = &[
     of("releases 100000", Shape { releases: 100_000, ..T }),
 ];
 
-/// Rollouts under way, each in a cohort of its own: the wide end.
+/// Active rollouts, each in its own cohort.
 pub const ROLLOUTS: &[Named] = &[
     of("rollouts 1", Shape { rollouts: 1, releases: 12, ..T }),
     of("rollouts 10", Shape { rollouts: 10, releases: 72, ..T }),
@@ -99,7 +97,7 @@ pub const HOLDS: &[Named] = &[
     of("holds 1000000", Shape { holds: 1_000_000, ..T }),
 ];
 
-/// Products: a decision meets one, the digest all of them.
+/// Products. A decision reads one, but the digest covers all.
 pub const PRODUCTS: &[Named] = &[
     of("products 1", Shape { products: 1, ..T }),
     of("products 10", Shape { products: 10, ..T }),

@@ -1,50 +1,50 @@
-//! Time per decision, in slices that take turns, so that a noisy moment of the machine hits all classes alike.
+//! Time per decision, in interleaved slices, so that noise affects all classes equally.
 
 use std::hint::black_box;
 use std::time::Instant;
 
 use tidegate_eligibility::{Request, Snapshot, decide};
 
-use crate::asks::Asks;
 use crate::objects::NOW;
+use crate::requests::RequestSet;
 
-/// Nanoseconds of one thing done over and over.
+/// Nanoseconds per operation.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Nanos {
-    /// Of the quickest slice: what the code costs on a quiet machine.
-    pub least: f64,
-    /// Of the slice in the middle.
+    /// The fastest slice: the cost on a quiet machine.
+    pub min: f64,
+    /// The median slice.
     pub median: f64,
-    /// Nine of ten slices took no longer.
+    /// The 90th percentile.
     pub p90: f64,
 }
 
 impl Nanos {
-    /// Sums up slices, of which there must be one at least.
+    /// Summarizes at least one slice.
     #[must_use]
     pub fn of(mut slices: Vec<f64>) -> Self {
         slices.sort_by(f64::total_cmp);
         let at = |share: usize| slices[(slices.len() - 1) * share / 100];
-        Self { least: at(0), median: at(50), p90: at(90) }
+        Self { min: at(0), median: at(50), p90: at(90) }
     }
 }
 
-/// What each class costs per decision, and all of them in turn.
+/// The time per decision of each class, and of a mix.
 #[derive(Clone, Debug)]
 pub struct Times {
-    /// Class by class, in the order in which the requests came.
+    /// For each class, in the order of the input.
     pub classes: Vec<Nanos>,
-    /// One request of each class after the other.
+    /// With the requests of all classes interleaved.
     pub mixed: Nanos,
 }
 
-/// Takes `slices` slices of every class; a slice asks all requests of its class once.
+/// Measures `slices` slices of every class. A slice decides each request of its class once.
 #[must_use]
-pub fn measure(snapshot: &Snapshot, asks: &[Asks], slices: usize) -> Times {
-    let mut classes = vec![Vec::with_capacity(slices); asks.len()];
+pub fn measure(snapshot: &Snapshot, sets: &[RequestSet], slices: usize) -> Times {
+    let mut classes = vec![Vec::with_capacity(slices); sets.len()];
     let mut mixed = Vec::with_capacity(slices);
-    with_all(asks, &mut Vec::new(), &mut |all: &[&[Request<'_>]]| {
-        let in_turn: Vec<Request<'_>> =
+    with_all(sets, &mut Vec::new(), &mut |all: &[&[Request<'_>]]| {
+        let interleaved: Vec<Request<'_>> =
             (0..all.first().map_or(0, |first| first.len())).flat_map(|i| all.iter().map(move |requests| requests[i])).collect();
         // The first round warms up and does not count.
         for round in 0..=slices {
@@ -54,7 +54,7 @@ pub fn measure(snapshot: &Snapshot, asks: &[Asks], slices: usize) -> Times {
                     times.push(slice);
                 }
             }
-            let slice = slice(snapshot, &in_turn);
+            let slice = slice(snapshot, &interleaved);
             if round > 0 {
                 mixed.push(slice);
             }
@@ -64,8 +64,8 @@ pub fn measure(snapshot: &Snapshot, asks: &[Asks], slices: usize) -> Times {
 }
 
 /// Borrows the requests of all classes at once.
-fn with_all<'a>(asks: &'a [Asks], borrowed: &mut Vec<&[Request<'_>]>, read: &mut dyn FnMut(&[&[Request<'_>]])) {
-    match asks.split_first() {
+fn with_all<'a>(sets: &'a [RequestSet], borrowed: &mut Vec<&[Request<'_>]>, read: &mut dyn FnMut(&[&[Request<'_>]])) {
+    match sets.split_first() {
         None => read(borrowed),
         Some((first, rest)) => first.with(|requests| {
             let mut longer: Vec<&[Request<'_>]> = borrowed.clone();
@@ -85,10 +85,10 @@ fn slice(snapshot: &Snapshot, requests: &[Request<'_>]) -> f64 {
     f64::from(elapsed) / f64::from(count)
 }
 
-/// Allocations of one round of decisions; the bar is none.
+/// Counts the allocations of one round of decisions. The target is zero.
 #[must_use]
-pub fn allocations(snapshot: &Snapshot, asks: &Asks) -> u64 {
-    asks.with(|requests| {
+pub fn allocations(snapshot: &Snapshot, set: &RequestSet) -> u64 {
+    set.with(|requests| {
         let counted = allocation_counter::measure(|| {
             for request in requests {
                 black_box(decide(snapshot, black_box(request), NOW));

@@ -1,16 +1,16 @@
-//! What a node has on its disk.
+//! Inspects a node's data directory.
 
 use std::path::{Path, PathBuf};
 
-/// The newest snapshot below a node's data folder: the index of its last entry, which its name begins with, and its bytes.
+/// The last log index and the size of the newest snapshot. The file name starts with the index.
 pub fn newest_snapshot(data: &Path) -> Option<(u64, u64)> {
     let entries = std::fs::read_dir(snapshots(data)).ok()?;
-    let look = |entry: std::fs::DirEntry| {
+    let parse = |entry: std::fs::DirEntry| {
         let name = entry.file_name().into_string().ok()?;
         let index = name.strip_suffix(".snapshot")?.split('-').next()?.parse().ok()?;
         Some((index, entry.metadata().ok()?.len()))
     };
-    entries.flatten().filter_map(look).max()
+    entries.flatten().filter_map(parse).max()
 }
 
 fn snapshots(data: &Path) -> PathBuf {

@@ -1,4 +1,4 @@
-//! One size of the catalog, with everything that is measured at it.
+//! The measurements at one catalog size.
 
 use std::time::Duration;
 
@@ -8,50 +8,50 @@ use tidegate_client::Client;
 use tidegate_harness::cluster::Cluster;
 use tidegate_harness::folder;
 
+use crate::cost::catalog::{self, Axis};
 use crate::cost::changes::{self, Bytes};
-use crate::cost::follower::{Follower, Joined};
-use crate::cost::grown::{self, Axis};
+use crate::cost::edge::{MeteredEdge, Startup};
 use crate::cost::idle::{self, Idle};
 use crate::cost::{Plan, disk, ready, start};
 use crate::usage::Usage;
 
-/// Longest wait for a snapshot that holds what was written.
+/// Timeout for a snapshot that includes the written objects.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(120);
-/// After so long without a change, everything that one leaves to be done is done.
+/// Background work has finished this long after the last change.
 const SETTLED_AFTER: Duration = Duration::from_secs(5);
 
-/// The figures of one size.
+/// The results at one size.
 #[derive(Clone, Debug)]
 pub struct Point {
-    /// How many there are of what grows.
+    /// The number of device records or releases.
     pub size: usize,
-    /// Objects of the catalog, without those that the measured changes brought.
+    /// Objects in the catalog, excluding those that the measured changes created.
     pub objects: usize,
-    /// Records or releases written a second, many to an entry; `None` where nothing was written.
+    /// Bulk write throughput in objects per second; `None` if nothing was written.
     pub written_per_second: Option<f64>,
     /// Bytes of a snapshot file of a node.
     pub snapshot_bytes: u64,
-    /// Bytes of everything that a node keeps on its disk: log, snapshots, history and audit.
+    /// Size of a node's data directory: log, snapshots, history and audit.
     pub node_disk_bytes: u64,
-    /// Bytes of an edge's disk copy.
+    /// Size of an edge's disk cache.
     pub edge_disk_bytes: u64,
-    /// An edge with nothing, until it is ready.
-    pub pulled: Joined,
-    /// An edge with its disk copy, until it is ready.
-    pub resumed: Joined,
+    /// Startup of an edge without a cache.
+    pub cold_start: Startup,
+    /// Startup of an edge with a cache.
+    pub warm_start: Startup,
     /// Bytes for one change.
     pub changes: Bytes,
-    /// While nothing happens.
+    /// Idle usage.
     pub idle: Idle,
-    /// A killed node is ready again.
+    /// Startup time of one node.
     pub start_one: Duration,
-    /// All killed nodes are ready again.
+    /// Startup time of the whole cluster.
     pub start_all: Duration,
-    /// Resident memory of the node that has most, right after its start, in bytes.
+    /// The highest resident memory of any node just after startup, in bytes.
     pub started_bytes: u64,
 }
 
-/// Grows the catalog from one size to the next and measures there.
+/// Grows the catalog to `size` and measures it.
 pub async fn measure(
     cluster: &mut Cluster,
     client: &Client,
@@ -60,22 +60,22 @@ pub async fn measure(
     size: usize,
     plan: Plan,
 ) -> anyhow::Result<Point> {
-    let written_per_second = grown::grow(client, axis, from, size).await?;
-    let loaded = cluster.status().await["applied_index"].as_u64().context("a cluster knows what it has applied")?;
+    let written_per_second = catalog::grow(client, axis, from, size).await?;
+    let loaded = cluster.status().await["applied_index"].as_u64().context("the status has no applied_index")?;
     let (folder, upstream) = (cluster.folder.path().to_owned(), cluster.nodes[0].addresses.admin.clone());
     let name = |what: &str| format!("{what}-{}-{size}", axis.name().replace(' ', "-"));
-    let (quiet, pulled) = Follower::start_quiet(&folder, &name("quiet"), &upstream).await?;
+    let (quiet, cold_start) = MeteredEdge::start_quiet(&folder, &name("quiet"), &upstream).await?;
     let changes = changes::bytes(client, &quiet, size, plan.rounds).await?;
     drop(quiet);
     ready::until(SNAPSHOT_TIMEOUT, async || newest(cluster).is_some_and(|(index, _)| index >= loaded))
         .await
         .context("no snapshot")?;
-    let (_, snapshot_bytes) = newest(cluster).context("there is one")?;
-    let (mut edge, _) = Follower::start(&folder, &name("edge"), &upstream).await?;
-    // Snapshots, disk copies and the journal are written after the last change.
+    let (_, snapshot_bytes) = newest(cluster).context("no snapshot")?;
+    let (mut edge, _) = MeteredEdge::start(&folder, &name("edge"), &upstream).await?;
+    // Snapshots, edge caches and the journal are written after the last change.
     tokio::time::sleep(SETTLED_AFTER).await;
-    let idle = idle::look(cluster, &edge, plan.idle).await?;
-    let resumed = edge.again().await?;
+    let idle = idle::measure(cluster, &edge, plan.idle).await?;
+    let warm_start = edge.restart().await?;
     let edge_disk_bytes = edge.disk_bytes();
     drop(edge);
     let node_disk_bytes = folder::bytes_of(&cluster.nodes[0].data());
@@ -90,8 +90,8 @@ pub async fn measure(
         snapshot_bytes,
         node_disk_bytes,
         edge_disk_bytes,
-        pulled,
-        resumed,
+        cold_start,
+        warm_start,
         changes,
         idle,
         start_one,
@@ -106,7 +106,7 @@ fn newest(cluster: &Cluster) -> Option<(u64, u64)> {
 }
 
 impl Point {
-    /// All of it.
+    /// The results as JSON.
     pub fn json(&self) -> Value {
         let ms = |time: Duration| time.as_secs_f64() * 1_000.0;
         json!({
@@ -114,8 +114,8 @@ impl Point {
             "objects": self.objects,
             "written_per_second": self.written_per_second,
             "disk_bytes": {"snapshot": self.snapshot_bytes, "node": self.node_disk_bytes, "edge": self.edge_disk_bytes},
-            "catalog_to_edge_bytes": self.pulled.passed.down,
-            "resume_to_edge_bytes": self.resumed.passed.down,
+            "catalog_to_edge_bytes": self.cold_start.traffic.down,
+            "resume_to_edge_bytes": self.warm_start.traffic.down,
             "change_bytes": self.changes.json(),
             "idle": self.idle.json(),
             "resident_bytes": {
@@ -123,7 +123,7 @@ impl Point {
             },
             "ready_ms": {
                 "one_node": ms(self.start_one), "all_nodes": ms(self.start_all),
-                "edge_with_nothing": ms(self.pulled.after), "edge_with_its_copy": ms(self.resumed.after),
+                "edge_with_nothing": ms(self.cold_start.after), "edge_with_its_copy": ms(self.warm_start.after),
             },
         })
     }

@@ -1,4 +1,4 @@
-//! From the start of a process until it answers that it is ready.
+//! Startup time: from spawning a process until it reports ready.
 
 use std::time::{Duration, Instant};
 
@@ -6,10 +6,10 @@ use tidegate_harness::cluster::Cluster;
 
 use crate::cost::ready;
 
-/// A node with a million entries behind it needs seconds.
+/// A node with a million log entries needs seconds.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
-/// A follower is killed and started again, so often; the times in between are not counted. The middle one counts.
+/// Kills and restarts a follower `times` times, and returns the median startup time.
 pub async fn one(cluster: &mut Cluster, times: usize) -> anyhow::Result<Duration> {
     let mut took = Vec::new();
     for _ in 0..times {
@@ -20,10 +20,10 @@ pub async fn one(cluster: &mut Cluster, times: usize) -> anyhow::Result<Duration
         ready::at(&cluster.nodes[index].addresses.device, TIMEOUT).await?;
         took.push(began.elapsed());
     }
-    Ok(middle(took))
+    Ok(median(took))
 }
 
-/// All nodes are killed and started again, so often: until the last one is ready, an election included. The middle one counts.
+/// Kills and restarts all nodes `times` times, and returns the median time until the last is ready, including the election.
 pub async fn all(cluster: &mut Cluster, times: usize) -> anyhow::Result<Duration> {
     let mut took = Vec::new();
     for _ in 0..times {
@@ -35,10 +35,10 @@ pub async fn all(cluster: &mut Cluster, times: usize) -> anyhow::Result<Duration
         }
         took.push(began.elapsed());
     }
-    Ok(middle(took))
+    Ok(median(took))
 }
 
-fn middle(mut took: Vec<Duration>) -> Duration {
+fn median(mut took: Vec<Duration>) -> Duration {
     took.sort_unstable();
     took.get(took.len() / 2).copied().unwrap_or_default()
 }

@@ -1,50 +1,50 @@
-//! The figures as tables for reading.
+//! Prints the results as tables.
 
 use std::time::Duration;
 
+use crate::binary_size::Size;
+use crate::cost::catalog::Axis;
 use crate::cost::changes::KINDS;
-use crate::cost::grown::Axis;
 use crate::cost::point::Point;
-use crate::program::Size;
 use crate::table;
 
 /// Prints all tables.
-pub fn print(program: &Size, axes: &[(Axis, Vec<Point>)]) {
-    let loaded = program.loaded.map_or_else(|| "not known".to_owned(), mb);
-    table::say(format!("\nthe program: {} MB as built, {loaded} MB of it to run (stripped)", mb(program.file)));
+pub fn print(binary: &Size, axes: &[(Axis, Vec<Point>)]) {
+    let loaded = binary.loaded.map_or_else(|| "unknown".to_owned(), mb);
+    table::print_line(format!("\nbinary: {} MB as built, {loaded} MB stripped", mb(binary.file)));
     let rows = |cells: &dyn Fn(&Point) -> Vec<String>| -> Vec<Vec<String>> {
         let row = |axis: &Axis, point: &Point| [vec![format!("{} {}", axis.name(), point.size)], cells(point)].concat();
         axes.iter().flat_map(|(axis, points)| points.iter().map(move |point| row(axis, point))).collect()
     };
     table::print(
-        "Bytes of the catalog",
-        &["catalog", "written/s, in bulk", "snapshot file KB", "node's disk MB", "whole to an edge KB", "edge's disk KB"],
+        "Catalog size",
+        &["catalog", "written/s, in bulk", "snapshot file KB", "node's disk MB", "full sync KB", "edge's disk KB"],
         &rows(&|point| {
             vec![
                 point.written_per_second.map_or_else(|| "-".to_owned(), |rate| format!("{rate:.0}")),
                 kb(point.snapshot_bytes),
                 mb(point.node_disk_bytes),
-                kb(point.pulled.passed.down),
+                kb(point.cold_start.traffic.down),
                 kb(point.edge_disk_bytes),
             ]
         }),
     );
-    let header = [&["bytes to an edge"], &KINDS[..], &["the whole catalog", "an edge that comes back"]].concat();
+    let header = [&["bytes to an edge"], &KINDS[..], &["full sync", "restart from cache"]].concat();
     table::print(
         "Bytes of one change to one edge",
         &header,
         &rows(&|point| {
             let mut cells: Vec<String> = point.changes.down.iter().map(|bytes| format!("{bytes:.0}")).collect();
-            cells.extend([point.pulled.passed.down.to_string(), point.resumed.passed.down.to_string()]);
+            cells.extend([point.cold_start.traffic.down.to_string(), point.warm_start.traffic.down.to_string()]);
             cells
         }),
     );
     table::print(
-        "While nothing happens",
+        "Idle",
         &[
             "catalog",
             "leader % of a core",
-            "other nodes %",
+            "follower %",
             "edge %",
             "bytes/s to an edge",
             "bytes/s from it",
@@ -59,12 +59,12 @@ pub fn print(program: &Size, axes: &[(Axis, Vec<Point>)]) {
         }),
     );
     let header =
-        ["ms until ready", "one node", "all three", "an edge with nothing", "with its disk copy", "node's memory after it MB"];
+        ["ms until ready", "one node", "all three", "edge without cache", "edge with cache", "node's memory after startup MB"];
     table::print(
-        "Start",
+        "Startup",
         &header,
         &rows(&|point| {
-            let times = [point.start_one, point.start_all, point.pulled.after, point.resumed.after];
+            let times = [point.start_one, point.start_all, point.cold_start.after, point.warm_start.after];
             let mut cells: Vec<String> = times.map(ms).to_vec();
             cells.push(mb(point.started_bytes));
             cells

@@ -1,5 +1,5 @@
-//! How old an offer can be under each fault: every fault of one member, and of all, under load, with a rollout paused
-//! meanwhile. The harness makes them and looks; the tests of the cluster judge the same figures.
+//! Staleness under each fault, with load and a rollout that is paused meanwhile. The harness injects the faults, and the cluster
+//! tests assert on the same measurements.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::table;
 /// How long a stopped process stays stopped.
 const STOPPED: Duration = Duration::from_secs(30);
 
-/// Makes all faults, those that need the same build or disk on one cluster.
+/// Injects every fault. Faults that need the same build or disk share a cluster.
 pub async fn all() -> anyhow::Result<Vec<Figures>> {
     let with_commands = |fault: &Fault| matches!(fault, Fault::Clock(..) | Fault::StalledDisk(_));
     let with_small_disk = |fault: &Fault| matches!(fault, Fault::FullDisk(_));
@@ -27,13 +27,13 @@ pub async fn all() -> anyhow::Result<Vec<Figures>> {
                     figures.push(scene.run(fault, lasting).await?);
                 }
             }
-            Err(Skipped(why)) => faults.iter().for_each(|fault| table::say(format!("skipped: {fault}: {why}"))),
+            Err(Skipped(why)) => faults.iter().for_each(|fault| table::print_line(format!("skipped: {fault}: {why}"))),
         }
     }
     Ok(figures)
 }
 
-/// Prints them, with the bound beside.
+/// Prints the results next to the bound.
 pub fn print(figures: &[Figures]) {
     let offer = |at: Option<Duration>| at.map_or_else(|| "none".to_owned(), |at| at.as_millis().to_string());
     let row = |one: &Figures| {
@@ -58,36 +58,36 @@ pub fn print(figures: &[Figures]) {
         "healthy",
         "edge",
         "bound ms",
-        "beyond it",
+        "late offers",
         "healthy checks / unanswered / stale",
         "edge stale",
         "writes / lost",
-        "without writes ms",
-        "right again ms",
+        "write gap ms",
+        "recovery ms",
     ];
     table::print(
         "Staleness under each fault: the last offer of a release, after its pause was acknowledged",
         &header,
         &figures.iter().map(row).collect::<Vec<_>>(),
     );
-    table::say(format!(
-        "One check each 15 ms and asker; times of offers are when the check was sent. SIGSTOP lasts {} s, the others longer than the bound. Right again: from the end of the fault until the affected nodes say nothing wrong any more, by themselves.",
+    table::print_line(format!(
+        "Each listener gets a check every 15 ms; an offer is timed by when its check was sent. SIGSTOP lasts {} s, the others longer than the bound. Recovery: from the end of the fault until the affected nodes respond correctly, without intervention.",
         STOPPED.as_secs()
     ));
 }
 
-/// Whether everything promised was kept.
-pub fn is_kept(figures: &Figures) -> bool {
+/// Whether all guarantees held.
+pub fn guarantees_held(figures: &Figures) -> bool {
     let late = figures.affected_side.late_offers + figures.healthy_side.late_offers + figures.edge.late_offers;
     let is_quiet = figures.healthy_side.unanswered == 0 && figures.healthy_side.stale == 0;
     late == 0 && is_quiet && figures.writes_lost == 0 && figures.is_recovered && figures.agree
 }
 
-/// All of it.
+/// The results as JSON.
 pub fn json(figures: &Figures) -> Value {
     let ms = |at: Option<Duration>| at.map(|at| u64::try_from(at.as_millis()).unwrap_or(u64::MAX));
     json!({
-        "fault": figures.fault.to_string(), "kept": is_kept(figures),
+        "fault": figures.fault.to_string(), "kept": guarantees_held(figures),
         "last_offer_ms": {
             "affected": ms(figures.affected_side.last_offer), "healthy": ms(figures.healthy_side.last_offer), "edge": ms(figures.edge.last_offer),
         },

@@ -1,4 +1,4 @@
-//! Pauses while everything is connected: from the acknowledgement until nobody offers the release any more.
+//! Propagation latency without faults: from the acknowledgement of a pause until the release is no longer offered.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,47 +13,47 @@ use tidegate_model::{ReleaseId, Transition, Verb};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
-use crate::figures::Times;
-use crate::freshness::crowd::{Crowd, signed_us};
+use crate::freshness::simulated_edges::{SimulatedEdges, signed_us};
+use crate::latencies::Latencies;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What nodes showed.
+/// Latencies at the nodes.
 pub struct AtNodes {
     /// Per node and pause.
-    pub each: Times,
+    pub each: Latencies,
     /// Per pause, the last node.
-    pub everywhere: Times,
+    pub everywhere: Latencies,
 }
 
-/// What edges showed.
+/// Latencies at the edges.
 pub struct AtEdges {
-    /// Per edge of the crowd and pause.
-    pub each: Times,
-    /// Per pause, the last edge of the crowd.
-    pub everywhere: Times,
+    /// Per simulated edge and pause.
+    pub each: Latencies,
+    /// Per pause, the last simulated edge.
+    pub everywhere: Latencies,
     /// Per edge process and pause.
-    pub processes: Times,
+    pub processes: Latencies,
 }
 
-/// Pauses and resumes, and asks every node without pause meanwhile.
+/// Pauses and resumes `rounds` times while polling every node in a tight loop.
 pub async fn at_nodes(cluster: &Cluster, rounds: usize) -> anyhow::Result<AtNodes> {
     let client = fleet::client(cluster, &[0, 1, 2], TIMEOUT);
-    let ears = Ears::of((0..3).map(|node| cluster.device(node)));
-    let (mut each, mut everywhere) = (Times::default(), Times::default());
+    let pollers = Pollers::of((0..3).map(|node| cluster.device(node)));
+    let (mut each, mut everywhere) = (Latencies::default(), Latencies::default());
     for _ in 0..rounds {
-        ears.hear("OFFER_LATEST").await?;
-        let listening = ears.listen("PAUSED");
-        let (_, acknowledged) = turn(&client, Verb::Pause).await?;
-        let times = heard(listening, acknowledged).await?;
-        everywhere.add(times.max().context("three nodes were asked")?);
+        pollers.wait_for("OFFER_LATEST").await?;
+        let polling = pollers.poll_until("PAUSED");
+        let (_, acknowledged) = transition(&client, Verb::Pause).await?;
+        let times = latencies_since(polling, acknowledged).await?;
+        everywhere.add(times.max().context("no node was polled")?);
         each.extend(&times);
-        turn(&client, Verb::Resume { acknowledge: false }).await?;
+        transition(&client, Verb::Resume { acknowledge: false }).await?;
     }
     Ok(AtNodes { each, everywhere })
 }
 
-/// Three edges as processes, attached to all nodes and ready.
+/// Starts three edge processes and waits until they offer the release.
 pub async fn edge_processes(cluster: &Cluster) -> Vec<Edge> {
     let start = |number| Edge::start(cluster.folder.path(), &format!("edge-{number}"), &cluster.endpoints(), &[]);
     let edges: Vec<Edge> = (1..=3).map(start).collect();
@@ -63,70 +63,75 @@ pub async fn edge_processes(cluster: &Cluster) -> Vec<Edge> {
     edges
 }
 
-/// Pauses and resumes with all edges attached, and asks those that are processes without pause meanwhile.
-pub async fn at_edges(cluster: &Cluster, crowd: &Crowd, processes: &[Edge], rounds: usize) -> anyhow::Result<AtEdges> {
+/// Pauses and resumes with all edges attached, while polling the edge processes in a tight loop.
+pub async fn at_edges(
+    cluster: &Cluster,
+    simulated: &SimulatedEdges,
+    processes: &[Edge],
+    rounds: usize,
+) -> anyhow::Result<AtEdges> {
     let client = fleet::client(cluster, &[0, 1, 2], TIMEOUT);
-    let ears = Ears::of(processes.iter().map(|edge| Device::new(&edge.device)));
-    let mut found = AtEdges { each: Times::default(), everywhere: Times::default(), processes: Times::default() };
+    let pollers = Pollers::of(processes.iter().map(|edge| Device::new(&edge.device)));
+    let mut results = AtEdges { each: Latencies::default(), everywhere: Latencies::default(), processes: Latencies::default() };
     for _ in 0..rounds {
-        ears.hear("OFFER_LATEST").await?;
-        crowd.forget();
-        let listening = ears.listen("PAUSED");
-        let (moved, acknowledged) = turn(&client, Verb::Pause).await?;
-        let times = crowd.reached(moved.written.config_version, acknowledged, TIMEOUT).await?;
-        found.processes.extend(&heard(listening, acknowledged).await?);
-        found.everywhere.add(times.max().context("there are edges")?);
-        found.each.extend(&times);
-        let (moved, resumed) = turn(&client, Verb::Resume { acknowledge: false }).await?;
-        crowd.reached(moved.written.config_version, resumed, TIMEOUT).await?;
+        pollers.wait_for("OFFER_LATEST").await?;
+        simulated.clear();
+        let polling = pollers.poll_until("PAUSED");
+        let (moved, acknowledged) = transition(&client, Verb::Pause).await?;
+        let times = simulated.reached(moved.written.config_version, acknowledged, TIMEOUT).await?;
+        results.processes.extend(&latencies_since(polling, acknowledged).await?);
+        results.everywhere.add(times.max().context("there are no edges")?);
+        results.each.extend(&times);
+        let (moved, resumed) = transition(&client, Verb::Resume { acknowledge: false }).await?;
+        simulated.reached(moved.written.config_version, resumed, TIMEOUT).await?;
     }
-    Ok(found)
+    Ok(results)
 }
 
-/// Moves the rollout of the fleet's new release; when it was acknowledged.
-async fn turn(client: &Client, verb: Verb) -> anyhow::Result<(Moved, Instant)> {
-    let release = ReleaseId::new(fleet::NEW).context("a plain id")?;
+/// Applies a transition to the test rollout, and returns the result and the time of its acknowledgement.
+async fn transition(client: &Client, verb: Verb) -> anyhow::Result<(Moved, Instant)> {
+    let release = ReleaseId::new(fleet::NEW).context("invalid release id")?;
     let transition = Transition { release, expected_version: None, reason: Some("measured".to_owned()), verb };
     let moved = client.transition(&transition, &client.request_id()).await?;
     Ok((moved, Instant::now()))
 }
 
-/// Devices at several listeners, each with one kept connection.
-struct Ears(Vec<Arc<Mutex<Device>>>);
+/// One keep-alive connection to each of several device listeners.
+struct Pollers(Vec<Arc<Mutex<Device>>>);
 
-impl Ears {
+impl Pollers {
     fn of(devices: impl Iterator<Item = Device>) -> Self {
         Self(devices.map(|device| Arc::new(Mutex::new(device))).collect())
     }
 
-    /// Asks each without pause until it answers this reason; when each answer came.
-    fn listen(&self, reason: &'static str) -> JoinSet<anyhow::Result<Instant>> {
-        let mut listening = JoinSet::new();
+    /// Polls each listener until it returns this reason. Each task yields the time of that response.
+    fn poll_until(&self, reason: &'static str) -> JoinSet<anyhow::Result<Instant>> {
+        let mut polling = JoinSet::new();
         for device in &self.0 {
             let device = Arc::clone(device);
-            listening.spawn(async move {
+            polling.spawn(async move {
                 let (mut device, began) = (device.lock().await, Instant::now());
                 loop {
-                    let answer = device.check(&fleet::request("dev-1"), TIMEOUT).await?;
-                    if answer.body["reason"] == reason {
+                    let response = device.check(&fleet::request("dev-1"), TIMEOUT).await?;
+                    if response.body["reason"] == reason {
                         return Ok(Instant::now());
                     }
-                    anyhow::ensure!(began.elapsed() < TIMEOUT, "no {reason} within {TIMEOUT:?}: {}", answer.body);
+                    anyhow::ensure!(began.elapsed() < TIMEOUT, "no {reason} within {TIMEOUT:?}: {}", response.body);
                 }
             });
         }
-        listening
+        polling
     }
 
-    async fn hear(&self, reason: &'static str) -> anyhow::Result<()> {
-        self.listen(reason).join_all().await.into_iter().try_for_each(|heard| heard.map(|_| ()))
+    async fn wait_for(&self, reason: &'static str) -> anyhow::Result<()> {
+        self.poll_until(reason).join_all().await.into_iter().try_for_each(|result| result.map(|_| ()))
     }
 }
 
-/// Microseconds from the acknowledgement until each answer.
-async fn heard(listening: JoinSet<anyhow::Result<Instant>>, acknowledged: Instant) -> anyhow::Result<Times> {
-    let mut times = Times::default();
-    for at in listening.join_all().await {
+/// Microseconds from the acknowledgement to each response.
+async fn latencies_since(polling: JoinSet<anyhow::Result<Instant>>, acknowledged: Instant) -> anyhow::Result<Latencies> {
+    let mut times = Latencies::default();
+    for at in polling.join_all().await {
         times.add(signed_us(acknowledged, at?));
     }
     Ok(times)

@@ -1,31 +1,32 @@
-//! What many edges do to a cluster that restarts: a storm would show as connections and bytes within one second.
+//! Traffic from many edges while the cluster restarts. A reconnect storm would show as a peak of connections and bytes per
+//! second.
 
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use tidegate_harness::cluster::Cluster;
 
-use crate::freshness::crowd::{Crowd, Flow, Recovery};
+use crate::freshness::simulated_edges::{Flow, Recovery, SimulatedEdges};
 
-/// Longest wait for all edges.
+/// Timeout for all edges to recover.
 pub const TIMEOUT: Duration = Duration::from_secs(90);
-/// How long the idle network is looked at.
+/// How long idle traffic is measured.
 pub const IDLE: Duration = Duration::from_secs(10);
-/// How long all nodes are away: long enough for back-offs to reach their ceiling, and for every edge to go stale.
+/// Long enough for backoffs to reach their maximum, and for every edge to go stale.
 pub const OUTAGE: Duration = Duration::from_secs(15);
 
-/// All nodes killed and started again.
+/// The traffic during a full outage, and the recovery.
 pub struct Outage {
     away: Flow,
     back: Recovery,
 }
 
 /// Kills all nodes, waits, starts them, and waits for all edges.
-pub async fn all_at_once(cluster: &mut Cluster, crowd: &Crowd) -> anyhow::Result<Outage> {
+pub async fn full_outage(cluster: &mut Cluster, simulated: &SimulatedEdges) -> anyhow::Result<Outage> {
     cluster.nodes.iter_mut().for_each(|node| node.kill());
-    let away = crowd.rates(OUTAGE).await;
+    let away = simulated.rates(OUTAGE).await;
     (0..cluster.nodes.len()).for_each(|index| cluster.start_node(index));
-    let mut recorder = crowd.record();
+    let mut recorder = simulated.record();
     let ready = async {
         cluster.wait_ready().await;
         Instant::now()
@@ -37,14 +38,14 @@ pub async fn all_at_once(cluster: &mut Cluster, crowd: &Crowd) -> anyhow::Result
             () = recorder.tick() => {}
         }
     };
-    let mut back = crowd.recovered(ready, TIMEOUT).await?;
+    let mut back = simulated.recovered(ready, TIMEOUT).await?;
     back.flow = back.flow.after(recorder.flow());
     Ok(Outage { away, back })
 }
 
-/// Stops, starts and awaits one node after another.
-pub async fn one_after_another(cluster: &mut Cluster, crowd: &Crowd) -> anyhow::Result<Recovery> {
-    let mut recorder = crowd.record();
+/// Performs a rolling restart.
+pub async fn rolling_restart(cluster: &mut Cluster, simulated: &SimulatedEdges) -> anyhow::Result<Recovery> {
+    let mut recorder = simulated.record();
     for index in 0..cluster.nodes.len() {
         let code = tokio::task::block_in_place(|| cluster.nodes[index].stop());
         anyhow::ensure!(code == Some(0), "a node exited with {code:?} on shutdown");
@@ -58,7 +59,7 @@ pub async fn one_after_another(cluster: &mut Cluster, crowd: &Crowd) -> anyhow::
             }
         }
     }
-    let mut back = crowd.recovered(Instant::now(), TIMEOUT).await?;
+    let mut back = simulated.recovered(Instant::now(), TIMEOUT).await?;
     back.flow = back.flow.after(recorder.flow());
     Ok(back)
 }
@@ -67,11 +68,12 @@ impl Outage {
     /// Two rows of the table.
     pub fn rows(&self) -> [Vec<String>; 2] {
         let none = ["-", "-", "-"].map(str::to_owned).to_vec();
-        let away = [vec!["all nodes killed: while away".to_owned()], self.away.cells(), none, vec![self.away.oldest()]].concat();
-        [away, self.back.row("all nodes killed: back")]
+        let away =
+            [vec!["all nodes killed: outage".to_owned()], self.away.cells(), none, vec![self.away.max_staleness()]].concat();
+        [away, self.back.row("all nodes killed: recovery")]
     }
 
-    /// All of it.
+    /// The results as JSON.
     pub fn json(&self) -> Value {
         json!({"away": self.away.json(), "back": self.back.json()})
     }

@@ -1,4 +1,4 @@
-//! Downloads: clients that fetch a file again and again and throw it away.
+//! Download throughput: clients fetch a file repeatedly and discard it.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -16,35 +16,35 @@ use crate::usage::Usage;
 
 /// Bytes that a client reads at a time.
 const READ_BYTES: usize = 128 * 1024;
-/// Time in which connections come up to speed, before anything is counted.
+/// Warm-up time before bytes are counted.
 const WARM_UP: Duration = Duration::from_millis(400);
 
 /// A file on a server.
 #[derive(Clone)]
-pub struct Target {
+pub struct ServedFile {
     pub address: String,
     pub path: String,
-    /// Processes of the server.
+    /// The server's process ids.
     pub processes: Vec<u32>,
 }
 
-/// What a slice has found.
+/// The result of one slice.
 #[derive(Clone, Copy)]
 pub struct Rate {
-    /// Megabytes per second by all clients together.
+    /// Total throughput in MB/s.
     pub mb_per_s: f64,
-    /// Processor time of the server for a gigabyte, in seconds.
+    /// The server's CPU seconds per GB.
     pub cpu_s_per_gb: f64,
 }
 
-/// Connects as a device behind the link does.
+/// Connects from the address whose bandwidth can be limited.
 pub async fn connect(address: &str) -> anyhow::Result<TcpStream> {
     let socket = TcpSocket::new_v4()?;
     socket.bind(SocketAddr::from((link::CLIENT, 0)))?;
     socket.connect(address.parse()?).await.with_context(|| format!("cannot connect to {address}"))
 }
 
-/// Reads an answer to its end, and counts the bytes of its body; they are at least one.
+/// Reads a whole response, adds the body bytes to `count` as they arrive, and returns the body length.
 pub async fn drain(stream: &mut TcpStream, buffer: &mut Vec<u8>, count: &AtomicU64) -> anyhow::Result<u64> {
     buffer.clear();
     let (head, length) = loop {
@@ -58,15 +58,15 @@ pub async fn drain(stream: &mut TcpStream, buffer: &mut Vec<u8>, count: &AtomicU
     while read < length {
         buffer.clear();
         let more = stream.read_buf(buffer).await? as u64;
-        anyhow::ensure!(more > 0, "the answer ends after {read} of {length} bytes");
+        anyhow::ensure!(more > 0, "the response ends after {read} of {length} bytes");
         count.fetch_add(more, Ordering::Relaxed);
         read += more;
     }
     Ok(length)
 }
 
-/// So many clients that download until the value is dropped, and the bytes that they have read.
-pub fn clients(target: &Target, count: usize) -> (JoinSet<anyhow::Result<()>>, Arc<AtomicU64>) {
+/// Starts `count` clients that download until the set is dropped. Also returns their byte counter.
+pub fn clients(target: &ServedFile, count: usize) -> (JoinSet<anyhow::Result<()>>, Arc<AtomicU64>) {
     let (mut running, bytes) = (JoinSet::new(), Arc::new(AtomicU64::new(0)));
     for _ in 0..count {
         let (target, bytes) = (target.clone(), Arc::clone(&bytes));
@@ -83,8 +83,8 @@ pub fn clients(target: &Target, count: usize) -> (JoinSet<anyhow::Result<()>>, A
     (running, bytes)
 }
 
-/// Downloads for the time of a slice.
-pub async fn rate(target: &Target, count: usize, slice: Duration) -> anyhow::Result<Rate> {
+/// Downloads for one slice.
+pub async fn rate(target: &ServedFile, count: usize, slice: Duration) -> anyhow::Result<Rate> {
     let (mut running, bytes) = clients(target, count);
     let cpu = || target.processes.iter().try_fold(Duration::ZERO, |sum, pid| anyhow::Ok(sum + Usage::of(*pid)?.cpu));
     tokio::time::sleep_until((Instant::now() + WARM_UP).into()).await;
@@ -92,7 +92,7 @@ pub async fn rate(target: &Target, count: usize, slice: Duration) -> anyhow::Res
     tokio::time::sleep_until((began + slice).into()).await;
     let (read, took) = (bytes.load(Ordering::Relaxed) - before, began.elapsed().as_secs_f64());
     let cpu = cpu()?.saturating_sub(cpu_before).as_secs_f64();
-    // Nobody ends as long as everything works.
+    // A client only exits on an error.
     if let Some(ended) = running.try_join_next() {
         ended??;
     }
@@ -101,31 +101,37 @@ pub async fn rate(target: &Target, count: usize, slice: Duration) -> anyhow::Res
     Ok(Rate { mb_per_s: mb / took, cpu_s_per_gb: cpu / (mb / 1e3) })
 }
 
-/// Ours and theirs in turn.
-pub async fn compare(plan: Plan, ours: &Target, theirs: &Target, way: &str, bar: Option<f64>) -> anyhow::Result<Vec<Row>> {
+/// Compares both servers in alternating slices.
+pub async fn compare(
+    plan: Plan,
+    ours: &ServedFile,
+    theirs: &ServedFile,
+    way: &str,
+    target: Option<f64>,
+) -> anyhow::Result<Vec<Row>> {
     let mut rows = Vec::new();
     for count in super::CLIENTS {
-        let (mut found, mut ratios) = ([Vec::new(), Vec::new()], Vec::new());
+        let (mut results, mut ratios) = ([Vec::new(), Vec::new()], Vec::new());
         for pair in 0..plan.pairs {
             let mut rates = [None; 2];
             for side in [pair % 2, (pair + 1) % 2] {
                 let rate = rate([ours, theirs][side], count, plan.slice).await?;
                 rates[side] = Some(rate.mb_per_s);
-                found[side].push(rate);
+                results[side].push(rate);
             }
             ratios.push(rates[0].unwrap_or(0.0) / rates[1].unwrap_or(f64::NAN));
         }
         let side = |rates: &[Rate]| {
-            let middle = |pick: fn(&Rate) -> f64| median(rates.iter().map(pick).collect());
-            format!("{:.0} MB/s, {:.2} s/GB", middle(|rate| rate.mb_per_s), middle(|rate| rate.cpu_s_per_gb))
+            let median_of = |pick: fn(&Rate) -> f64| median(rates.iter().map(pick).collect());
+            format!("{:.0} MB/s, {:.2} s/GB", median_of(|rate| rate.mb_per_s), median_of(|rate| rate.cpu_s_per_gb))
         };
         rows.push(Row {
             what: format!("download {way}, {count} clients"),
-            ours: side(&found[0]),
-            peer: format!("nginx: {}", side(&found[1])),
+            ours: side(&results[0]),
+            peer: format!("nginx: {}", side(&results[1])),
             ratio: Some(median(ratios)),
-            bar,
-            is_most: false,
+            target,
+            is_upper_limit: false,
         });
     }
     Ok(rows)

@@ -1,21 +1,21 @@
-//! A link of 1 Gbit/s for downloads: a token bucket on the loopback device of a network namespace that belongs to this run alone.
+//! Limits downloads to 1 Gbit/s with a token bucket on the loopback device of a private network namespace.
 
 use std::process::{Command, ExitStatus, Stdio};
 
 use anyhow::Context as _;
 
-/// Set in the program that runs inside.
+/// Set in the process that runs inside the namespace.
 const INSIDE: &str = "TIDEGATE_BENCH_NAMESPACE";
-/// Downloads come from here, and only what goes there passes the narrow link.
+/// The source address of downloads. Only traffic to it is limited.
 pub const CLIENT: std::net::Ipv4Addr = std::net::Ipv4Addr::new(127, 0, 0, 2);
 
-/// Whether this program has a namespace of its own.
+/// Whether this process runs in the private namespace.
 pub fn is_inside() -> bool {
     std::env::var_os(INSIDE).is_some()
 }
 
-/// Runs this program again in a namespace of its own, with the same arguments; nothing if the machine does not allow that.
-pub fn inside_a_namespace() -> anyhow::Result<Option<ExitStatus>> {
+/// Re-executes this binary in a new namespace with the same arguments; `None` if that is not permitted.
+pub fn run_in_namespace() -> anyhow::Result<Option<ExitStatus>> {
     let up = "ip link set lo up";
     let try_it = Command::new("unshare").args(["--net", "sh", "-c", up]).stdout(Stdio::null()).stderr(Stdio::null()).status();
     if !try_it.is_ok_and(|status| status.success()) {
@@ -27,12 +27,12 @@ pub fn inside_a_namespace() -> anyhow::Result<Option<ExitStatus>> {
     Ok(Some(command.status().context("cannot re-execute the benchmark")?))
 }
 
-/// The link is narrow while this value is there.
+/// The bandwidth limit, removed on drop.
 pub struct Link;
 
 impl Link {
-    /// Makes it so; fails where that is not possible.
-    pub fn narrow() -> anyhow::Result<Self> {
+    /// Sets the limit. It needs the private namespace and `tc`.
+    pub fn limit() -> anyhow::Result<Self> {
         anyhow::ensure!(is_inside(), "cannot create a network namespace");
         let link = Self;
         for line in [
@@ -49,7 +49,7 @@ impl Link {
 
 impl Drop for Link {
     fn drop(&mut self) {
-        // It goes with the namespace anyway.
+        // It also disappears with the namespace.
         let _is_gone = tc("qdisc del dev lo root").is_ok();
     }
 }

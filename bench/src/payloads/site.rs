@@ -1,4 +1,4 @@
-//! A site with an edge: a thousand devices fetch the same file at once, and it should come from outside once.
+//! A thousand devices fetch the same file from one edge at once. The edge should download it only once.
 
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -11,20 +11,20 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::task::JoinSet;
 
 use super::{Row, download, push};
+use crate::counting_proxy::CountingProxy;
 use crate::http1;
-use crate::tap::Tap;
 
 const DEVICES: usize = 1_000;
 const BYTES: usize = 8_000_000;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Bytes that pass between the edge and the node, by the size of the file.
+/// Measures the edge's upstream traffic relative to the file size.
 pub async fn fetch(cluster: &Cluster) -> anyhow::Result<Row> {
     let file = push(cluster, &noise(BYTES, 5), "4.0.0").await?;
-    let tap = Tap::before(&cluster.nodes[0].addresses.admin).await?;
-    let edge = Edge::start(cluster.folder.path(), "site", &format!("http://{}", tap.address), &[]);
+    let proxy = CountingProxy::start(&cluster.nodes[0].addresses.admin).await?;
+    let edge = Edge::start(cluster.folder.path(), "site", &format!("http://{}", proxy.address), &[]);
     wait::until("the edge is ready", TIMEOUT, || async { (edge.readiness().await == 200).then_some(()) }).await;
-    let before = tap.passed();
+    let before = proxy.traffic();
     let mut devices = JoinSet::new();
     for _ in 0..DEVICES {
         let (address, path) = (edge.device.clone(), file.path.clone());
@@ -35,15 +35,15 @@ pub async fn fetch(cluster: &Cluster) -> anyhow::Result<Row> {
         });
     }
     while let Some(device) = devices.join_next().await {
-        anyhow::ensure!(device?? == BYTES as u64, "a device has got another file");
+        anyhow::ensure!(device?? == BYTES as u64, "a device received a file of the wrong size");
     }
-    let came = tap.passed().since(before).down;
+    let came = proxy.traffic().since(before).down;
     Ok(Row {
         what: format!("{DEVICES} devices at one edge fetch 8 MB at once"),
-        ours: format!("{:.1} MB from outside", came as f64 / 1e6),
+        ours: format!("{:.1} MB from upstream", came as f64 / 1e6),
         peer: "-".to_owned(),
         ratio: Some(came as f64 / BYTES as f64),
-        bar: Some(1.2),
-        is_most: true,
+        target: Some(1.2),
+        is_upper_limit: true,
     })
 }

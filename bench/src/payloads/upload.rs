@@ -1,4 +1,4 @@
-//! Uploads, beside the time that the disk takes for as many copies as make a majority.
+//! Upload throughput, compared with writing a majority of copies directly to the disk.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -12,17 +12,17 @@ use tidegate_harness::content::noise;
 use super::{Plan, Row, median};
 
 const BYTES: usize = 256 * 1024 * 1024;
-const PIECE_BYTES: usize = 4 * 1024 * 1024;
+const CHUNK_BYTES: usize = 4 * 1024 * 1024;
 /// Copies that make a majority of three nodes.
 const COPIES: usize = 2;
-/// Pieces that are written at once.
-const AT_ONCE: usize = 4;
+/// Concurrent chunk writes.
+const CONCURRENCY: usize = 4;
 
-/// Pushes new files, and writes as much, in turn.
+/// Alternates between pushing a new file and writing its copies directly.
 pub async fn compare(plan: Plan, cluster: &Cluster) -> anyhow::Result<Vec<Row>> {
     let (mut ratios, mut ours, mut theirs) = (Vec::new(), Vec::new(), Vec::new());
     let path = cluster.folder.path().join("upload.bin");
-    let file = path.to_str().context("temporary folders have plain names")?;
+    let file = path.to_str().context("the temporary path is not UTF-8")?;
     for pair in 0..plan.pairs.min(5) {
         let content = noise(BYTES, 101 + 2 * pair as u64);
         std::fs::write(&path, &content)?;
@@ -49,23 +49,23 @@ pub async fn compare(plan: Plan, cluster: &Cluster) -> anyhow::Result<Vec<Row>> 
         ours: format!("{:.0} MB/s", median(ours)),
         peer: format!("two copies on the disk: {:.0} MB/s", median(theirs)),
         ratio: Some(median(ratios)),
-        bar: Some(0.8),
-        is_most: false,
+        target: Some(0.8),
+        is_upper_limit: false,
     }])
 }
 
-/// Writes the copies in pieces, each durable, several at once.
+/// Writes the copies in concurrent chunks, with an fsync for each.
 fn write(folder: &Path, content: &[u8]) -> anyhow::Result<()> {
     std::fs::create_dir_all(folder)?;
-    let pieces: Vec<(usize, &[u8])> = (0..COPIES).flat_map(|_| content.chunks(PIECE_BYTES)).enumerate().collect();
+    let chunks: Vec<(usize, &[u8])> = (0..COPIES).flat_map(|_| content.chunks(CHUNK_BYTES)).enumerate().collect();
     std::thread::scope(|scope| {
-        let writers: Vec<_> = (0..AT_ONCE)
+        let writers: Vec<_> = (0..CONCURRENCY)
             .map(|first| {
-                let pieces = &pieces;
+                let chunks = &chunks;
                 scope.spawn(move || {
-                    for (number, piece) in pieces.iter().skip(first).step_by(AT_ONCE) {
+                    for (number, chunk) in chunks.iter().skip(first).step_by(CONCURRENCY) {
                         let mut file = File::create(folder.join(number.to_string()))?;
-                        file.write_all(piece)?;
+                        file.write_all(chunk)?;
                         file.sync_data()?;
                     }
                     anyhow::Ok(())

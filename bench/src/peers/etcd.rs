@@ -1,7 +1,6 @@
-//! A cluster of etcd (`etcd-server` of Debian) and the few calls of its API that are measured.
+//! An etcd cluster (Debian: `etcd-server`) and a client for the calls that are measured.
 //!
-//! The messages are written out by hand, with the field numbers of etcd's public API v3: the measured calls need a dozen
-//! fields.
+//! The protobuf messages are declared here with the field numbers of etcd's v3 API, because only a dozen fields are needed.
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -28,14 +27,14 @@ pub fn is_installed() -> bool {
         .is_ok_and(|status| status.success())
 }
 
-/// Its version, in its own words.
+/// The first line of `etcd --version`.
 pub fn version() -> String {
     let output = Command::new("etcd").arg("--version").output();
     let text = output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default();
     text.lines().next().unwrap_or("unknown").to_owned()
 }
 
-/// Three members; they end with this value.
+/// Three members, killed on drop.
 pub struct Etcd {
     members: Vec<Child>,
     /// Client address of each, `host:port`.
@@ -55,7 +54,7 @@ impl Etcd {
             .collect::<anyhow::Result<_>>()?;
         let etcd = Self { members, addresses: clients, _folder: folder };
         for address in &etcd.addresses {
-            wait::until(&format!("etcd at {address} serves"), Duration::from_secs(60), || async {
+            wait::until(&format!("etcd at {address} is ready"), Duration::from_secs(60), || async {
                 let mut member = Member::connect(address).await.ok()?;
                 member.get(b"none", false).await.ok().map(|_| ())
             })
@@ -64,7 +63,7 @@ impl Etcd {
         Ok(etcd)
     }
 
-    /// The member that leads.
+    /// The client address of the leader.
     pub async fn leader(&self) -> anyhow::Result<String> {
         for address in &self.addresses {
             let status = Member::connect(address).await?.status().await?;
@@ -73,7 +72,7 @@ impl Etcd {
                 return Ok(address.clone());
             }
         }
-        anyhow::bail!("no member of etcd leads")
+        anyhow::bail!("etcd has no leader")
     }
 }
 
@@ -120,28 +119,28 @@ impl Member {
         })
     }
 
-    /// What it is connected by.
+    /// The underlying connection.
     pub fn connection(&mut self) -> &mut Connection {
         &mut self.connection
     }
 
-    /// Writes a value if the key has this version (0: if it is not there). An error if it has another one.
+    /// Writes a value if the key has this version (0: it does not exist), and fails otherwise.
     pub async fn put_if(&mut self, key: &[u8], version: i64, value: &[u8]) -> anyhow::Result<()> {
         let put = PutRequest { key: key.to_vec(), value: value.to_vec() };
         let txn = TxnRequest {
             compare: vec![Compare { result: 0, target: 0, key: key.to_vec(), version: Some(version) }],
             success: vec![RequestOp { put: Some(put) }],
         };
-        let answer: TxnResponse = self.connection.call(&self.txn, &txn).await?;
-        ensure!(answer.succeeded, "the key has another version than {version}");
+        let response: TxnResponse = self.connection.call(&self.txn, &txn).await?;
+        ensure!(response.succeeded, "the key does not have version {version}");
         Ok(())
     }
 
-    /// Reads a key; `local`: without asking the others.
+    /// Reads a key and returns the number of results. `local` selects a serializable read.
     pub async fn get(&mut self, key: &[u8], local: bool) -> anyhow::Result<usize> {
         let range = RangeRequest { key: key.to_vec(), serializable: local };
-        let answer: RangeResponse = self.connection.call(&self.range, &range).await?;
-        Ok(answer.kvs.len())
+        let response: RangeResponse = self.connection.call(&self.range, &range).await?;
+        Ok(response.kvs.len())
     }
 
     async fn status(&mut self) -> anyhow::Result<StatusResponse> {
@@ -149,35 +148,35 @@ impl Member {
     }
 }
 
-/// Changes of a key from now on, once the member at this address has confirmed the watch.
+/// Watches a key. Returns once the member has confirmed the watch.
 pub async fn watch(address: &str, key: &[u8]) -> anyhow::Result<Changes> {
     let channel = Endpoint::from_shared(format!("http://{address}"))?.tcp_nodelay(true).connect().await?;
     let mut client = tonic::client::Grpc::new(channel);
     client.ready().await?;
     let create = WatchRequest { create: Some(WatchCreateRequest { key: key.to_vec() }) };
-    // The stream of questions must stay open.
-    let (questions, receiver) = tokio::sync::mpsc::channel(1);
-    questions.send(create).await.context("a new channel has room")?;
+    // The request stream must stay open.
+    let (requests, receiver) = tokio::sync::mpsc::channel(1);
+    requests.send(create).await.context("cannot send the watch request")?;
     let path = PathAndQuery::from_static("/etcdserverpb.Watch/Watch");
     let request = tonic::Request::new(tokio_stream::wrappers::ReceiverStream::new(receiver));
     let codec = ProstCodec::<WatchRequest, WatchResponse>::default();
-    let mut answers = client.streaming(request, path, codec).await?.into_inner();
-    let first = answers.message().await?.context("a watch is confirmed")?;
-    ensure!(first.created, "a watch is confirmed first");
-    Ok(Changes { answers, _questions: questions })
+    let mut responses = client.streaming(request, path, codec).await?.into_inner();
+    let first = responses.message().await?.context("the watch was not confirmed")?;
+    ensure!(first.created, "the first watch response is not a confirmation");
+    Ok(Changes { responses, _requests: requests })
 }
 
-/// A watch.
+/// A watch stream.
 pub struct Changes {
-    answers: Streaming<WatchResponse>,
-    _questions: tokio::sync::mpsc::Sender<WatchRequest>,
+    responses: Streaming<WatchResponse>,
+    _requests: tokio::sync::mpsc::Sender<WatchRequest>,
 }
 
 impl Changes {
-    /// Waits for the next message that has changes; how many it has.
+    /// Waits for the next message with events, and returns their number.
     pub async fn next(&mut self) -> anyhow::Result<usize> {
         loop {
-            let message = self.answers.message().await?.context("the watch has ended")?;
+            let message = self.responses.message().await?.context("the watch has ended")?;
             if !message.events.is_empty() {
                 return Ok(message.events.len());
             }
@@ -234,7 +233,7 @@ struct Compare {
     target: i32,
     #[prost(bytes = "vec", tag = "3")]
     key: Vec<u8>,
-    /// An arm of a oneof: sent also when it is 0.
+    /// Part of a oneof, so 0 must be encoded too.
     #[prost(int64, optional, tag = "4")]
     version: Option<i64>,
 }

@@ -1,5 +1,5 @@
-//! The ceiling: a bare hyper server that answers a fixed body of the size of ours, and does nothing else. It runs as a
-//! process of its own, which is this program again.
+//! The upper bound for checks: a hyper server that returns a fixed body of the size of a check response. It runs as a child
+//! process of the benchmark binary.
 
 use std::convert::Infallible;
 use std::io::{BufRead as _, BufReader};
@@ -16,7 +16,7 @@ use hyper_util::server::conn::auto;
 
 use crate::table;
 
-/// What the server answers.
+/// Options of `serve-fixed`.
 #[derive(clap::Args)]
 pub struct Arguments {
     /// Length of the body.
@@ -24,10 +24,10 @@ pub struct Arguments {
     bytes: usize,
 }
 
-/// Serves until its standard input ends; its address is its first line of output.
+/// Prints the listen address, then serves until stdin closes.
 pub async fn serve(arguments: &Arguments) -> anyhow::Result<()> {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
-    table::say(listener.local_addr()?);
+    table::print_line(listener.local_addr()?);
     let body = Bytes::from(vec![b' '; arguments.bytes]);
     let message = grpc_message(arguments.bytes);
     let accept = async {
@@ -36,7 +36,7 @@ pub async fn serve(arguments: &Arguments) -> anyhow::Result<()> {
             stream.set_nodelay(true).ok();
             let (body, message) = (body.clone(), message.clone());
             tokio::spawn(async move {
-                let service = service_fn(|request| answer(request, body.clone(), message.clone()));
+                let service = service_fn(|request| respond(request, body.clone(), message.clone()));
                 auto::Builder::new(TokioExecutor::new()).serve_connection(TokioIo::new(stream), service).await.ok();
             });
         }
@@ -54,7 +54,7 @@ type Body = http_body_util::Either<
     http_body_util::combinators::WithTrailers<Full<Bytes>, std::future::Ready<Option<Result<HeaderMap, Infallible>>>>,
 >;
 
-async fn answer(request: Request<Incoming>, body: Bytes, message: Bytes) -> Result<Response<Body>, hyper::Error> {
+async fn respond(request: Request<Incoming>, body: Bytes, message: Bytes) -> Result<Response<Body>, hyper::Error> {
     let is_grpc = request.headers().get("content-type").is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
     request.into_body().collect().await?;
     let mut response = if is_grpc {
@@ -69,9 +69,9 @@ async fn answer(request: Request<Incoming>, body: Bytes, message: Bytes) -> Resu
     Ok(response)
 }
 
-/// A gRPC message of this length that every reader of ours takes: one unknown field.
+/// A gRPC message of this length with one unknown field, so that it decodes as any type.
 fn grpc_message(length: usize) -> Bytes {
-    // Field 1000 of bytes, whose length takes two bytes up to 16 KiB.
+    // Field 1000, of type bytes. Its length prefix takes two bytes up to 16 KiB.
     let head = prost::encoding::encoded_len_varint(1_000 << 3 | 2);
     let content = length.saturating_sub(head + 2).max(128);
     let mut message = Vec::with_capacity(5 + length);
@@ -82,15 +82,15 @@ fn grpc_message(length: usize) -> Bytes {
     framed.into()
 }
 
-/// A running bare server; it ends with this value.
-pub struct Bare {
+/// A running server, killed on drop.
+pub struct HyperServer {
     child: Child,
-    /// Where it listens.
+    /// Its listen address.
     pub address: String,
 }
 
-impl Bare {
-    /// Starts one that answers bodies of this length.
+impl HyperServer {
+    /// Starts a server that returns bodies of this length.
     pub fn start(bytes: usize) -> anyhow::Result<Self> {
         let mut child = Command::new(std::env::current_exe()?)
             .args(["serve-fixed", "--bytes", &bytes.to_string()])
@@ -99,12 +99,12 @@ impl Bare {
             .spawn()
             .context("cannot re-execute the benchmark")?;
         let mut address = String::new();
-        BufReader::new(child.stdout.take().context("it was piped")?).read_line(&mut address)?;
+        BufReader::new(child.stdout.take().context("stdout is not piped")?).read_line(&mut address)?;
         Ok(Self { child, address: address.trim().to_owned() })
     }
 }
 
-impl Drop for Bare {
+impl Drop for HyperServer {
     fn drop(&mut self) {
         self.child.kill().ok();
         self.child.wait().ok();

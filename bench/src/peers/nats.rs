@@ -1,5 +1,4 @@
-//! A cluster of NATS servers with JetStream (`nats-server` 2.10 or newer on the PATH) that syncs each message to disk, as a replicated
-//! event log does.
+//! A NATS JetStream cluster (`nats-server` 2.10 or newer on the PATH) that fsyncs each message, as the event log does.
 
 use std::fs;
 use std::process::{Child, Command, Stdio};
@@ -15,13 +14,13 @@ use tidegate_harness::wait;
 /// The stream that all clients write to.
 const STREAM: &str = "EVENTS";
 
-/// Its version, in its own words; `None` if it is not installed.
+/// The output of `nats-server --version`; `None` if it is not installed.
 pub fn version() -> Option<String> {
     let output = Command::new("nats-server").arg("--version").output().ok()?;
     Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-/// Three servers with one stream of three replicas; they end with this value.
+/// Three servers with one stream of three replicas, killed on drop.
 pub struct Nats {
     servers: Vec<Child>,
     /// Client address of each, `host:port`.
@@ -30,7 +29,7 @@ pub struct Nats {
 }
 
 impl Nats {
-    /// Starts the servers and makes the stream.
+    /// Starts the servers and creates the stream.
     pub async fn start() -> anyhow::Result<Self> {
         let folder = TempDir::new()?;
         let addresses: Vec<String> = (0..3).map(|_| free_address().to_string()).collect();
@@ -52,7 +51,7 @@ impl Nats {
             servers.push(command.spawn().context("cannot start nats-server")?);
         }
         let nats = Self { servers, addresses, _folder: folder };
-        wait::until("the stream of NATS", Duration::from_secs(60), || async {
+        wait::until("the NATS stream is created", Duration::from_secs(60), || async {
             let client = async_nats::connect(&nats.addresses[0]).await.ok()?;
             let config = Config {
                 name: STREAM.to_owned(),
@@ -77,34 +76,34 @@ impl Drop for Nats {
     }
 }
 
-/// A connection that writes messages.
+/// A connection that publishes messages.
 pub struct Publisher {
     address: String,
     jetstream: Option<jetstream::Context>,
 }
 
 impl Publisher {
-    /// Not connected yet.
+    /// Creates a publisher without connecting.
     pub fn new(address: &str) -> Self {
         Self { address: address.to_owned(), jetstream: None }
     }
 
-    /// Connects anew.
+    /// Opens a new connection.
     pub async fn connect(&mut self) -> anyhow::Result<()> {
         self.jetstream = Some(jetstream::new(async_nats::connect(&self.address).await?));
         Ok(())
     }
 
-    /// Writes messages, each with an id by which a repetition is dropped; all of them are kept when it returns.
+    /// Publishes messages with deduplication ids, and waits until all are acknowledged.
     pub async fn publish(&self, messages: Vec<(String, Vec<u8>)>) -> anyhow::Result<()> {
-        let jetstream = self.jetstream.as_ref().context("connected")?;
-        let mut under_way = Vec::with_capacity(messages.len());
+        let jetstream = self.jetstream.as_ref().context("not connected")?;
+        let mut pending = Vec::with_capacity(messages.len());
         for (id, body) in messages {
             let mut headers = HeaderMap::new();
             headers.insert("Nats-Msg-Id", id.as_str());
-            under_way.push(jetstream.publish_with_headers("events.app", headers, body.into()).await?);
+            pending.push(jetstream.publish_with_headers("events.app", headers, body.into()).await?);
         }
-        for acknowledged in under_way {
+        for acknowledged in pending {
             acknowledged.await?;
         }
         Ok(())

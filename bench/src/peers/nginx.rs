@@ -1,4 +1,4 @@
-//! nginx of Debian, answering a static file.
+//! Debian's nginx, serving a static file.
 
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -8,24 +8,24 @@ use tempfile::TempDir;
 use tidegate_harness::ports::free_address;
 use tidegate_harness::wait;
 
-/// Debian keeps it out of a user's path.
-const PROGRAM: &str = "/usr/sbin/nginx";
+/// On Debian, it is not on an ordinary user's PATH.
+const BINARY: &str = "/usr/sbin/nginx";
 
 /// Whether it is installed.
 pub fn is_installed() -> bool {
-    std::path::Path::new(PROGRAM).exists()
+    std::path::Path::new(BINARY).exists()
 }
 
-/// A running server; it ends with this value.
+/// A running server, stopped on drop.
 pub struct Nginx {
     child: Child,
-    /// Where it listens; the file is at `/answer.json`.
+    /// Its listen address. The file is at `/answer.json`.
     pub address: String,
     _folder: TempDir,
 }
 
 impl Nginx {
-    /// Starts one that has this file.
+    /// Starts a server for a file with this content.
     pub async fn start(content: &[u8]) -> anyhow::Result<Self> {
         let folder = TempDir::new()?;
         let at = folder.path().display();
@@ -40,9 +40,9 @@ impl Nginx {
         );
         let config = folder.path().join("nginx.conf");
         std::fs::write(&config, text)?;
-        // Its workers may run as somebody else, who must be able to read the file.
+        // Workers may run as another user, who must be able to read the file.
         std::fs::set_permissions(folder.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
-        let mut command = Command::new(PROGRAM);
+        let mut command = Command::new(BINARY);
         command.arg("-c").arg(&config).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         let child = command.spawn().context("cannot start nginx")?;
         let nginx = Self { child, address, _folder: folder };
@@ -55,7 +55,7 @@ impl Nginx {
 }
 
 impl Nginx {
-    /// Its processes: the master and the workers.
+    /// The pids of the master and the workers.
     pub fn processes(&self) -> Vec<u32> {
         let master = self.child.id();
         let children = std::fs::read_to_string(format!("/proc/{master}/task/{master}/children")).unwrap_or_default();
@@ -65,7 +65,7 @@ impl Nginx {
 
 impl Drop for Nginx {
     fn drop(&mut self) {
-        // The master takes its workers along only when it is asked to end.
+        // SIGTERM, because SIGKILL would leave the workers running.
         Command::new("kill").arg(self.child.id().to_string()).status().ok();
         self.child.wait().ok();
     }

@@ -1,4 +1,4 @@
-//! Unleash Edge in its offline mode: the nearest thing that people run for gradual rollouts (`cargo install --locked unleash-edge`).
+//! Unleash Edge in offline mode, the closest widely used system for gradual rollouts (`cargo install --locked unleash-edge`).
 
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -10,26 +10,26 @@ use tempfile::TempDir;
 use tidegate_harness::ports::free_address;
 use tidegate_harness::wait;
 
-/// Where it was installed: `UNLEASH_EDGE` names the program, else it is looked for in the path.
-pub fn program() -> Option<PathBuf> {
+/// The binary: `UNLEASH_EDGE` if that file exists, else `unleash-edge` on the PATH.
+pub fn binary() -> Option<PathBuf> {
     let named = std::env::var_os("UNLEASH_EDGE").map(PathBuf::from).filter(|path| path.exists());
     let folders = std::env::var_os("PATH").unwrap_or_default();
     named.or_else(|| std::env::split_paths(&folders).map(|folder| folder.join("unleash-edge")).find(|path| path.exists()))
 }
 
-/// What requests must show.
+/// The API token of all requests.
 pub const TOKEN: &str = "*:development.0000000000000000000000000000000000000000000000000000000000";
 
-/// A running server; it ends with this value.
+/// A running server, killed on drop.
 pub struct Unleash {
     child: Child,
-    /// Where it listens.
+    /// Its listen address.
     pub address: String,
     _folder: TempDir,
 }
 
 impl Unleash {
-    /// Starts one with a handful of features, each a gradual rollout.
+    /// Starts a server with five features, each a gradual rollout.
     pub async fn start() -> anyhow::Result<Self> {
         let folder = TempDir::new()?;
         let feature = |number: u32| {
@@ -43,7 +43,7 @@ impl Unleash {
         let file = folder.path().join("features.json");
         std::fs::write(&file, features.to_string())?;
         let address = free_address();
-        let child = Command::new(program().context("unleash-edge is not installed")?)
+        let child = Command::new(binary().context("unleash-edge is not installed")?)
             .args(["--interface", "127.0.0.1", "--port", &address.port().to_string()])
             .arg("offline")
             .arg("--bootstrap-file")

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::{BOUND, Fault};
 use crate::load::{EDGE, Outcome, Seen};
 
-/// The moments of one run.
+/// The timeline of one run.
 #[derive(Clone, Copy)]
 pub(super) struct Times {
     /// The fault begins.
@@ -22,9 +22,9 @@ pub(super) struct Times {
 /// One run of one fault.
 #[derive(Clone, Debug)]
 pub struct Figures {
-    /// What happened.
+    /// The injected fault.
     pub fault: Fault,
-    /// Indices of the nodes that it happened to.
+    /// Indices of the affected nodes.
     pub affected: Vec<usize>,
     /// Responses of the affected nodes.
     pub affected_side: Side,
@@ -32,7 +32,7 @@ pub struct Figures {
     pub healthy_side: Side,
     /// Responses of the edge, which initially followed an affected node.
     pub edge: Side,
-    /// From the beginning of the fault until the pause was acknowledged: elections and retries are part of it. Zero for
+    /// From the start of the fault until the pause was acknowledged, including elections and retries. Zero for
     /// [`Fault::KillAll`], which follows the pause.
     pub paused_after: Duration,
     /// Recovery time: from healing until the affected nodes respond correctly. `None` if they never do.
@@ -43,7 +43,7 @@ pub struct Figures {
     pub agree: bool,
     /// Writes that were acknowledged.
     pub writes_acknowledged: usize,
-    /// Acknowledged writes that a node does not show in the end, counted once for each node.
+    /// Acknowledged writes that are missing at the end, counted per node.
     pub writes_lost: usize,
     /// Client errors of the writes that failed or have an unknown outcome.
     pub writes_refused: Vec<String>,
@@ -51,20 +51,20 @@ pub struct Figures {
     pub writes_gap: Duration,
 }
 
-/// What one side of the fault answered to devices.
+/// The responses that one side of the fault gave to devices.
 #[derive(Clone, Debug, Default)]
 pub struct Side {
     /// Checks.
     pub checks: usize,
-    /// Checks without a decision: no answer in time, no connection, or an HTTP error. One of them is kept as a sample.
+    /// Checks without a decision: a timeout, a connection error, or an HTTP error.
     pub unanswered: usize,
     /// The error of one of them.
     pub unanswered_sample: Option<String>,
     /// Checks that returned SNAPSHOT_STALE.
     pub stale: usize,
-    /// Reasons that nothing in the run explains, with how often.
+    /// Unexpected reason codes, with their counts.
     pub unexpected: BTreeMap<String, usize>,
-    /// Longest wait for a decision.
+    /// The maximum latency.
     pub slowest: Duration,
     /// Time from the acknowledgement of the pause to the last check that got an offer, if there was one.
     pub last_offer: Option<Duration>,
@@ -76,11 +76,11 @@ pub struct Side {
 
 impl Figures {
     pub(super) fn of(fault: Fault, affected: Vec<usize>, outcome: &Outcome, times: Times) -> Self {
-        let of = |is_meant: &dyn Fn(usize) -> bool| outcome.seen.iter().filter(|one| is_meant(one.node)).collect::<Vec<&Seen>>();
+        let of = |includes: &dyn Fn(usize) -> bool| outcome.seen.iter().filter(|one| includes(one.node)).collect::<Vec<&Seen>>();
         let touched = of(&|node| affected.contains(&node));
         Self {
             fault,
-            right_again_after: right_again(&touched, times),
+            right_again_after: recovery_time(&touched, times),
             affected_side: Side::of(&touched, times),
             healthy_side: Side::of(&of(&|node| node != EDGE && !affected.contains(&node)), times),
             edge: Side::of(&of(&|node| node == EDGE), times),
@@ -116,7 +116,7 @@ impl Side {
                 "OFFER_LATEST" | "PAUSED" => {}
                 other => *side.unexpected.entry(other.to_owned()).or_default() += 1,
             }
-            // After it the rollout goes on, and an offer is right.
+            // From then on the rollout is resumed, so an offer is correct.
             if one.sent + one.took > times.ended {
                 continue;
             }
@@ -133,13 +133,13 @@ impl Side {
     }
 }
 
-/// From the heal until the first answer after the last wrong one, among checks sent between heal and end.
-fn right_again(seen: &[&Seen], times: Times) -> Option<Duration> {
+/// The time from healing to the first response after the last wrong one.
+fn recovery_time(seen: &[&Seen], times: Times) -> Option<Duration> {
     let mut after: Vec<&&Seen> =
         seen.iter().filter(|one| one.sent >= times.healed && one.sent + one.took <= times.ended).collect();
     after.sort_by_key(|one| one.sent);
-    let is_right = |one: &Seen| one.result.as_ref().is_ok_and(|result| result.starts_with("PAUSED"));
-    let first = after.iter().rposition(|one| !is_right(one)).map_or(0, |wrong| wrong + 1);
+    let is_correct = |one: &Seen| one.result.as_ref().is_ok_and(|result| result.starts_with("PAUSED"));
+    let first = after.iter().rposition(|one| !is_correct(one)).map_or(0, |wrong| wrong + 1);
     after.get(first).map(|one| (one.sent + one.took).duration_since(times.healed))
 }
 

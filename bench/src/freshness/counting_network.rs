@@ -1,4 +1,4 @@
-//! A network that counts: connections asked for, connections made, bytes in both directions.
+//! A network that counts connection attempts, connections, and bytes in both directions.
 
 use std::io;
 use std::net::SocketAddr;
@@ -11,12 +11,12 @@ use tidegate_platform::net::NetFuture;
 use tidegate_platform::{Io, Listener, Network, TcpNetwork};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// Counts since the beginning.
+/// Running totals.
 #[derive(Debug, Default)]
 pub struct Counters {
-    /// Connections asked for, made or not.
+    /// Connection attempts, including failed ones.
     pub attempts: AtomicU64,
-    /// Connections made.
+    /// Established connections.
     pub connections: AtomicU64,
     /// Bytes received.
     pub received: AtomicU64,
@@ -24,7 +24,7 @@ pub struct Counters {
     pub sent: AtomicU64,
 }
 
-/// Counts at one moment.
+/// A snapshot of the counters.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counts {
     pub attempts: u64,
@@ -34,7 +34,7 @@ pub struct Counts {
 }
 
 impl Counters {
-    /// What has been counted so far.
+    /// The current values.
     pub fn now(&self) -> Counts {
         let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         Counts {
@@ -47,18 +47,18 @@ impl Counters {
 }
 
 impl Counts {
-    /// What was counted since `before`.
+    /// The increase since `before`.
     pub fn since(self, before: Self) -> Self {
         self.with(before, |now, before| now - before)
     }
 
-    /// Both together.
+    /// The sum.
     pub fn plus(self, other: Self) -> Self {
         self.with(other, |one, other| one + other)
     }
 
-    /// The larger one of each.
-    pub fn most(self, other: Self) -> Self {
+    /// The field-wise maximum.
+    pub fn max(self, other: Self) -> Self {
         self.with(other, u64::max)
     }
 
@@ -72,7 +72,7 @@ impl Counts {
     }
 }
 
-/// TCP, counted.
+/// TCP with counters.
 pub struct CountedNetwork(pub Arc<Counters>);
 
 impl Network for CountedNetwork {

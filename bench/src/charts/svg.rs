@@ -1,41 +1,37 @@
-//! Lines, dots and texts as SVG. There is no background, and no colour that needs one: the same picture is read on white and
-//! on black.
+//! Writes SVG. The background is transparent, and all colours are legible on light and dark pages.
 
 use std::fmt::Write as _;
 
-/// Grey of texts, axes and what does not matter.
+/// The colour of text, axes and grid lines.
 pub const GREY: &str = "#767676";
-/// Colours of what matters, in order of their use.
+/// The colours of the series.
 pub const COLOURS: [&str; 7] = ["#2f7ed8", "#d9660a", "#2a9150", "#a45ad1", "#d2405c", "#8a7410", "#138c9c"];
 
-/// Where a text stands relative to its place.
+/// Horizontal text alignment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Anchor {
-    /// Begins there.
     Start,
-    /// Has its middle there.
     Middle,
-    /// Ends there.
     End,
 }
 
-/// A picture that is being drawn; lengths are pixels from the upper left corner.
-pub struct Paper {
+/// An SVG document under construction. Coordinates are pixels from the top left corner.
+pub struct Svg {
     body: String,
     width: u32,
     height: u32,
     title: String,
 }
 
-const NO_ERROR: &str = "a string takes everything";
+const NO_ERROR: &str = "writing to a String cannot fail";
 
-impl Paper {
-    /// An empty one; the title is also what a screen reader says.
+impl Svg {
+    /// An empty document. Screen readers also use the title.
     pub fn new(width: u32, height: u32, title: &str) -> Self {
-        let mut paper = Self { body: String::new(), width, height, title: title.to_owned() };
-        writeln!(paper.body, "<text x=\"16\" y=\"26\" font-size=\"15\" font-weight=\"bold\">{}</text>", escape(title))
+        let mut svg = Self { body: String::new(), width, height, title: title.to_owned() };
+        writeln!(svg.body, "<text x=\"16\" y=\"26\" font-size=\"15\" font-weight=\"bold\">{}</text>", escape(title))
             .expect(NO_ERROR);
-        paper
+        svg
     }
 
     /// A straight line.
@@ -46,7 +42,7 @@ impl Paper {
             .expect(NO_ERROR);
     }
 
-    /// Lines from point to point.
+    /// A polyline.
     pub fn path(&mut self, points: &[(f64, f64)], colour: &str, is_dashed: bool) {
         let points: Vec<String> = points.iter().map(|(x, y)| format!("{x:.1},{y:.1}")).collect();
         let dashes = if is_dashed { " stroke-dasharray=\"5 4\"" } else { "" };
@@ -55,7 +51,7 @@ impl Paper {
             .expect(NO_ERROR);
     }
 
-    /// A dot; empty ones are drawn as rings.
+    /// A filled or hollow marker.
     pub fn dot(&mut self, (x, y): (f64, f64), colour: &str, is_full: bool) {
         let fill = if is_full { colour } else { "none" };
         writeln!(
@@ -65,7 +61,7 @@ impl Paper {
         .expect(NO_ERROR);
     }
 
-    /// A text on one line.
+    /// One line of text.
     pub fn text(&mut self, (x, y): (f64, f64), anchor: Anchor, text: &str) {
         let anchor = match anchor {
             Anchor::Start => "",
@@ -75,7 +71,7 @@ impl Paper {
         writeln!(self.body, "<text x=\"{x:.1}\" y=\"{y:.1}\"{anchor}>{}</text>", escape(text)).expect(NO_ERROR);
     }
 
-    /// A text that is read from below, with its middle there.
+    /// Vertical text, centred on the point.
     pub fn text_upwards(&mut self, (x, y): (f64, f64), text: &str) {
         writeln!(
             self.body,
@@ -85,7 +81,7 @@ impl Paper {
         .expect(NO_ERROR);
     }
 
-    /// The whole file.
+    /// Returns the document.
     pub fn finish(self) -> String {
         let Self { body, width, height, title } = self;
         format!(
@@ -115,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn colours_are_read_on_white_and_on_dark_pages() {
+    fn colours_have_contrast_on_light_and_dark_pages() {
         for colour in COLOURS.into_iter().chain([GREY]) {
             for page in ["#ffffff", "#0d1117"] {
                 let (one, other) = (luminance(colour), luminance(page));
@@ -126,10 +122,10 @@ mod tests {
     }
 
     #[test]
-    fn texts_cannot_break_the_picture() {
-        let mut paper = Paper::new(10, 10, "a < b");
-        paper.text((1.0, 2.0), Anchor::Start, "<b> & c");
-        let text = paper.finish();
+    fn text_is_escaped() {
+        let mut svg = Svg::new(10, 10, "a < b");
+        svg.text((1.0, 2.0), Anchor::Start, "<b> & c");
+        let text = svg.finish();
         assert!(text.contains("a &lt; b") && text.contains("&lt;b&gt; &amp; c") && !text.contains("<b>"));
     }
 }

@@ -1,4 +1,4 @@
-//! How large a program's file is, and how much of it is there to run.
+//! The size of a binary, with and without symbols.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -9,21 +9,20 @@ use anyhow::Context as _;
 /// Sizes in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Size {
-    /// The file, with whatever the profile leaves in it for stack traces.
+    /// The file, including symbols.
     pub file: u64,
-    /// What is loaded to run it, which is what stripping leaves but for a table of some kilobytes; `None` for a file that is no
-    /// 64-bit ELF of a little-endian machine.
+    /// The loaded sections: the stripped size, within a few kilobytes. `None` unless the file is a 64-bit little-endian ELF.
     pub loaded: Option<u64>,
 }
 
-/// Looks at a program.
+/// Measures the binary at `path`.
 pub fn size(path: &Path) -> anyhow::Result<Size> {
     let named = || format!("cannot read {}", path.display());
     let file = File::open(path).with_context(named)?;
     Ok(Size { file: file.metadata().with_context(named)?.len(), loaded: loaded(&file) })
 }
 
-/// Sections with room in memory (`SHF_ALLOC`) and bytes in the file (not `SHT_NOBITS`), by the table that the head points to.
+/// Sums the sections that are allocated (`SHF_ALLOC`) and stored in the file (not `SHT_NOBITS`).
 fn loaded(file: &File) -> Option<u64> {
     let mut head = [0; 64];
     file.read_exact_at(&mut head, 0).ok()?;
@@ -61,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_program_loads_a_part_of_its_file_and_a_text_nothing() {
+    fn only_an_elf_file_has_a_loaded_size() {
         let own = size(&std::env::current_exe().unwrap()).unwrap();
         let loaded = own.loaded.unwrap();
         assert!(loaded > 100_000 && loaded < own.file, "{own:?}");

@@ -1,27 +1,27 @@
-//! Requests against a generated catalog, sorted by what they hear: one class for every way that a decision can end.
+//! Generates requests for a catalog, with one class for each outcome of a decision.
 
 use tidegate_eligibility::{Mode, Reason, Request, Snapshot, decide};
 
 use crate::catalog::World;
-use crate::dice::Dice;
 use crate::objects::{self, NOW};
+use crate::rng::Rng;
 
-/// How a decision ends.
+/// The outcome of a decision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
-    /// The latest release, by its ramp.
+    /// The ramp admits the device to the latest release.
     Offer,
-    /// The device has the latest release: what most checks hear.
+    /// The device has the latest release. This is the most common outcome.
     UpToDate,
     /// A hold keeps the device where it is.
     Held,
-    /// Its turn in the ramp has not come.
+    /// The ramp has not reached the device.
     NotInPhase,
     /// The latest release is paused.
     Paused,
     /// An override gives it a bundle.
     Override,
-    /// No record: what it reports puts it into a cohort.
+    /// The device has no record, and its attributes select the cohort.
     Unregistered,
 }
 
@@ -44,7 +44,7 @@ impl Class {
         }
     }
 
-    fn is_heard(self, reason: Reason) -> bool {
+    fn matches(self, reason: Reason) -> bool {
         match self {
             Self::Offer => reason == Reason::OfferLatest,
             Self::UpToDate => reason == Reason::UpToDate,
@@ -59,7 +59,7 @@ impl Class {
 
 /// One request, owned.
 #[derive(Clone, Debug)]
-pub struct Ask {
+pub struct OwnedRequest {
     product: String,
     device: String,
     release: Option<String>,
@@ -70,67 +70,66 @@ pub struct Ask {
 
 /// Requests of one class.
 #[derive(Clone, Debug)]
-pub struct Asks {
-    /// What all of them hear.
+pub struct RequestSet {
+    /// Their outcome.
     pub class: Class,
-    asks: Vec<Ask>,
+    requests: Vec<OwnedRequest>,
 }
 
-/// How often a request may be drawn that ends in another class, for one that fits.
-const DRAWS_MAX: usize = 200;
+/// Attempts to generate one request with the wanted outcome.
+const ATTEMPTS_MAX: usize = 200;
 
-/// Draws `count` requests of each class that the catalog has; the same ones for the same seed. A class that the catalog
-/// has nothing for (no override, no record) is left out.
+/// Generates `count` requests of each class, deterministically for a seed. Classes that the catalog cannot produce are omitted.
 #[must_use]
-pub fn draw(world: &World, snapshot: &Snapshot, count: usize, seed: u64) -> Vec<Asks> {
+pub fn generate(world: &World, snapshot: &Snapshot, count: usize, seed: u64) -> Vec<RequestSet> {
     let of_class = |class: Class| {
-        let dice = &mut Dice::new(seed ^ class as u64);
-        let one = |dice: &mut Dice| {
-            let mut tries = (0..DRAWS_MAX).filter_map(|_| ask(world, class, dice));
-            tries.find(|ask| ask.with(|request| class.is_heard(decide(snapshot, request, NOW).reason)))
+        let rng = &mut Rng::new(seed ^ class as u64);
+        let one = |rng: &mut Rng| {
+            let mut tries = (0..ATTEMPTS_MAX).filter_map(|_| candidate(world, class, rng));
+            tries.find(|candidate| candidate.with(|request| class.matches(decide(snapshot, request, NOW).reason)))
         };
-        let asks = (0..count).map_while(|_| one(dice)).collect();
-        Asks { class, asks }
+        let requests = (0..count).map_while(|_| one(rng)).collect();
+        RequestSet { class, requests }
     };
-    Class::ALL.into_iter().map(of_class).filter(|asks| asks.asks.len() == count).collect()
+    Class::ALL.into_iter().map(of_class).filter(|set| set.requests.len() == count).collect()
 }
 
-/// A request that may end in this class; `None` if the catalog has nothing for it.
-fn ask(world: &World, class: Class, dice: &mut Dice) -> Option<Ask> {
+/// A request that probably has this outcome; `None` if the catalog cannot produce it.
+fn candidate(world: &World, class: Class, rng: &mut Rng) -> Option<OwnedRequest> {
     let shape = &world.shape;
     let depth = shape.depth();
-    let plain = |dice: &mut Dice| match world.plain_devices() {
-        0 => shape.devices + shape.overrides + shape.holds + 10 + dice.below(1_000),
-        plain => dice.below(plain),
+    let plain = |rng: &mut Rng| match world.plain_devices() {
+        0 => shape.devices + shape.overrides + shape.holds + 10 + rng.below(1_000),
+        plain => rng.below(plain),
     };
     let device = match class {
         Class::Override if shape.overrides == 0 => return None,
-        Class::Override => world.overridden(dice.below(shape.overrides)),
+        Class::Override => world.overridden(rng.below(shape.overrides)),
         Class::Held if shape.holds == 0 => return None,
-        Class::Held => world.held(dice.below(shape.holds)),
-        // Beyond all that records, overrides and holds name.
-        Class::Unregistered => shape.devices + shape.overrides + shape.holds + 10 + dice.below(1_000_000),
-        Class::Offer | Class::UpToDate | Class::NotInPhase | Class::Paused => plain(dice),
+        Class::Held => world.held(rng.below(shape.holds)),
+        // A device that no record, override or hold names.
+        Class::Unregistered => shape.devices + shape.overrides + shape.holds + 10 + rng.below(1_000_000),
+        Class::Offer | Class::UpToDate | Class::NotInPhase | Class::Paused => plain(rng),
     };
     let place = match class {
         Class::UpToDate => depth - 1,
-        // Whoever is further behind hears of the release before it.
+        // A device that is further behind is offered the previous release.
         Class::NotInPhase | Class::Paused => depth - 2,
-        Class::Offer | Class::Held | Class::Override | Class::Unregistered => behind(depth, dice),
+        Class::Offer | Class::Held | Class::Override | Class::Unregistered => behind(depth, rng),
     };
-    Some(Ask::of(device, device % shape.cohorts(), place, dice))
+    Some(OwnedRequest::of(device, device % shape.cohorts(), place, rng))
 }
 
-/// A place before the latest. Nine of ten devices of a fleet run one of the last dozen releases, the tenth any.
-fn behind(depth: usize, dice: &mut Dice) -> usize {
-    let reach = if dice.below(10) == 0 { depth - 1 } else { (depth - 1).min(12) };
-    depth - 2 - dice.below(reach)
+/// A position before the latest. Nine in ten devices run one of the last twelve releases.
+fn behind(depth: usize, rng: &mut Rng) -> usize {
+    let reach = if rng.below(10) == 0 { depth - 1 } else { (depth - 1).min(12) };
+    depth - 2 - rng.below(reach)
 }
 
-impl Ask {
-    /// Three of five devices report the release that they are on, one its bundle, one a version only.
-    fn of(device: usize, cohort: usize, place: usize, dice: &mut Dice) -> Self {
-        let by = dice.below(5);
+impl OwnedRequest {
+    /// Three in five devices report their release, one its bundle, and one only a version.
+    fn of(device: usize, cohort: usize, place: usize, rng: &mut Rng) -> Self {
+        let by = rng.below(5);
         Self {
             product: objects::product_id(0).to_string(),
             device: objects::device_key(device),
@@ -170,23 +169,24 @@ impl Ask {
     }
 }
 
-impl Asks {
+impl RequestSet {
     /// Number of requests.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.asks.len()
+        self.requests.len()
     }
 
     /// True if there is none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.asks.is_empty()
+        self.requests.is_empty()
     }
 
-    /// Calls `read` with the requests as `decide` takes them: borrowed once, outside of whatever is measured.
+    /// Calls `read` with the borrowed requests that `decide` takes, so that building them is not measured.
     pub fn with<R>(&self, read: impl FnOnce(&[Request<'_>]) -> R) -> R {
-        let attributes: Vec<_> = self.asks.iter().map(Ask::attributes).collect();
-        let requests: Vec<_> = self.asks.iter().zip(&attributes).map(|(ask, attributes)| ask.request(attributes)).collect();
+        let attributes: Vec<_> = self.requests.iter().map(OwnedRequest::attributes).collect();
+        let requests: Vec<_> =
+            self.requests.iter().zip(&attributes).map(|(owned, attributes)| owned.request(attributes)).collect();
         read(&requests)
     }
 }

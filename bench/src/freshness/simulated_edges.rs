@@ -1,5 +1,5 @@
-//! Many edges as connections of one process: each is the product's follower with a replica of its own, which it verifies
-//! and compiles as an edge does. What an edge has beyond that, listeners and a disk copy, they have not.
+//! Many simulated edges in one process. Each runs the production follower, and verifies and compiles its own replica. Unlike real
+//! edges, they have no listeners and no disk cache.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -15,52 +15,52 @@ use tidegate_platform::{Freshness, Platform};
 use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 
-use crate::figures::{Times, ms};
 use crate::freshness::BOUND;
-use crate::freshness::wire::{CountedNetwork, Counters, Counts};
+use crate::freshness::counting_network::{CountedNetwork, Counters, Counts};
+use crate::latencies::{Latencies, ms};
 
-/// Interval of the probes, an edge's default.
+/// An edge's default probe interval.
 const PROBE_INTERVAL: Duration = Duration::from_millis(200);
-/// Interval of the samples.
+/// The sampling interval.
 const TICK: Duration = Duration::from_millis(50);
 
-/// What one edge has shown, and since when.
-type Shown = Arc<Mutex<Vec<(u64, Instant)>>>;
+/// The config versions that one edge has applied, and when.
+type Applied = Arc<Mutex<Vec<(u64, Instant)>>>;
 
 struct Follower {
-    shown: Shown,
+    applied: Applied,
     freshness: Freshness,
 }
 
-/// Running edges; they end with it.
-pub struct Crowd {
+/// Running edges, stopped on drop.
+pub struct SimulatedEdges {
     followers: Vec<Follower>,
     counters: Arc<Counters>,
     stop: watch::Sender<bool>,
 }
 
-/// Takes in what a follower brings.
-struct Mark {
-    shown: Shown,
+/// Compiles each update and records when it was applied.
+struct RecordingSink {
+    applied: Applied,
     snapshot: Snapshot,
 }
 
-impl Mark {
-    fn show(&mut self, snapshot: Snapshot) {
+impl RecordingSink {
+    fn apply(&mut self, snapshot: Snapshot) {
         let config_version = snapshot.stamp().config_version;
         self.snapshot = snapshot;
-        self.shown.lock().expect("no panic happens under this lock").push((config_version, Instant::now()));
+        self.applied.lock().expect("no panic happens under this lock").push((config_version, Instant::now()));
     }
 }
 
-impl Sink for Mark {
-    async fn replaced(&mut self, held: &VerifiedCatalog) {
-        self.show(Snapshot::of(&held.catalog, held.stamp));
+impl Sink for RecordingSink {
+    async fn replaced(&mut self, verified: &VerifiedCatalog) {
+        self.apply(Snapshot::of(&verified.catalog, verified.stamp));
     }
 
-    fn advanced(&mut self, held: &VerifiedCatalog, batches: Vec<Batch>) {
+    fn advanced(&mut self, verified: &VerifiedCatalog, batches: Vec<Batch>) {
         let changes: Vec<CatalogChange> = batches.iter().flat_map(|batch| batch.changes.iter().cloned()).collect();
-        self.show(compile(&self.snapshot, &held.catalog, &changes, held.stamp));
+        self.apply(compile(&self.snapshot, &verified.catalog, &changes, verified.stamp));
     }
 
     fn stopped(&mut self, _stops: Vec<Stop>) {}
@@ -68,15 +68,15 @@ impl Sink for Mark {
     fn on_event(&mut self, _event: Event<'_>) {}
 }
 
-impl Crowd {
-    /// Attaches `count` edges, each of which knows all nodes.
+impl SimulatedEdges {
+    /// Starts `count` edges, each with all nodes as upstreams.
     pub fn start(cluster: &Cluster, count: usize) -> Self {
         let platform = Platform::system();
         let counters = Arc::new(Counters::default());
         let addresses: Vec<String> = cluster.nodes.iter().map(|node| node.addresses.admin.clone()).collect();
         let (stop, _) = watch::channel(false);
         let followers = (0..count).map(|_| {
-            let (shown, freshness) = (Shown::default(), Freshness::new(Arc::clone(&platform.clock), BOUND));
+            let (applied, freshness) = (Applied::default(), Freshness::new(Arc::clone(&platform.clock), BOUND));
             let following = Following {
                 upstreams: Upstreams {
                     network: Arc::new(CountedNetwork(Arc::clone(&counters))),
@@ -86,30 +86,30 @@ impl Crowd {
                 platform: platform.clone(),
                 replica: Replica::new(Scope::of(BTreeSet::new()), None),
                 freshness: freshness.clone(),
-                sink: Mark { shown: Arc::clone(&shown), snapshot: Snapshot::empty() },
+                sink: RecordingSink { applied: Arc::clone(&applied), snapshot: Snapshot::empty() },
                 probe_interval: PROBE_INTERVAL,
             };
             tokio::spawn(following.run(stop.subscribe()));
-            Follower { shown, freshness }
+            Follower { applied, freshness }
         });
         Self { followers: followers.collect(), counters, stop }
     }
 
-    /// Forgets what was shown so far.
-    pub fn forget(&self) {
-        self.followers.iter().for_each(|follower| follower.shown.lock().expect("no panic happens under this lock").clear());
+    /// Clears the recorded versions.
+    pub fn clear(&self) {
+        self.followers.iter().for_each(|follower| follower.applied.lock().expect("no panic happens under this lock").clear());
     }
 
-    /// Waits until every edge has shown this config version; gives the microseconds from `since` until each had.
-    pub async fn reached(&self, config_version: u64, since: Instant, timeout: Duration) -> anyhow::Result<Times> {
+    /// Waits until every edge has applied this config version, and returns each edge's latency from `since`.
+    pub async fn reached(&self, config_version: u64, since: Instant, timeout: Duration) -> anyhow::Result<Latencies> {
         let mut ticks = tokio::time::interval(TICK);
-        let mut times = Times::default();
+        let mut times = Latencies::default();
         let mut missing: Vec<&Follower> = self.followers.iter().collect();
         while !missing.is_empty() {
             ticks.tick().await;
             missing.retain(|follower| {
-                let shown = follower.shown.lock().expect("no panic happens under this lock");
-                let first = shown.iter().find(|(version, _)| *version >= config_version);
+                let applied = follower.applied.lock().expect("no panic happens under this lock");
+                let first = applied.iter().find(|(version, _)| *version >= config_version);
                 first.inspect(|(_, at)| times.add(signed_us(since, *at))).is_none()
             });
             if since.elapsed() > timeout {
@@ -119,16 +119,16 @@ impl Crowd {
         Ok(times)
     }
 
-    /// Waits for the first time until every edge can prove an age within the bound; counts from nothing.
+    /// Like [`Self::recovered`], but counts all traffic since the edges started.
     pub async fn all_fresh(&self, since: Instant, timeout: Duration) -> anyhow::Result<Recovery> {
         let mut recovery = self.recovered(since, timeout).await?;
         recovery.flow.total = self.counters.now();
         Ok(recovery)
     }
 
-    /// Waits until every edge can prove an age within the bound, and notes what the network carried meanwhile.
+    /// Waits until every edge is within the staleness bound, and records the traffic meanwhile.
     pub async fn recovered(&self, since: Instant, timeout: Duration) -> anyhow::Result<Recovery> {
-        let (mut recorder, mut times) = (self.record(), Times::default());
+        let (mut recorder, mut times) = (self.record(), Latencies::default());
         let mut missing: Vec<&Follower> = self.followers.iter().collect();
         while !missing.is_empty() {
             recorder.tick().await;
@@ -147,7 +147,7 @@ impl Crowd {
         Ok(Recovery { times, flow: recorder.flow() })
     }
 
-    /// What the network carries within this time.
+    /// Records the traffic for this duration.
     pub async fn rates(&self, duration: Duration) -> Flow {
         let mut recorder = self.record();
         while recorder.began.elapsed() < duration {
@@ -156,59 +156,59 @@ impl Crowd {
         recorder.flow()
     }
 
-    /// Begins to note what the network carries.
+    /// Starts recording the traffic.
     pub fn record(&self) -> Recorder<'_> {
         let mut ticks = tokio::time::interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Recorder {
-            crowd: self,
+            simulated: self,
             ticks,
             began: Instant::now(),
             samples: vec![(Instant::now(), self.counters.now())],
-            oldest: Duration::ZERO,
+            max_staleness: Duration::ZERO,
         }
     }
 
-    /// Greatest age that an edge can prove now, as long as all can prove one.
-    fn oldest(&self) -> Option<Duration> {
+    /// The maximum staleness over all edges; `None` if that of any edge is unknown.
+    fn max_staleness(&self) -> Option<Duration> {
         self.followers
             .iter()
             .map(|follower| follower.freshness.current_staleness())
-            .try_fold(Duration::ZERO, |oldest, age| age.map(|age| oldest.max(age)))
+            .try_fold(Duration::ZERO, |max_staleness, age| age.map(|age| max_staleness.max(age)))
     }
 }
 
-impl Drop for Crowd {
+impl Drop for SimulatedEdges {
     fn drop(&mut self) {
         self.stop.send_replace(true);
     }
 }
 
-/// Notes what the network carries.
+/// Samples the network counters.
 pub struct Recorder<'c> {
-    crowd: &'c Crowd,
+    simulated: &'c SimulatedEdges,
     ticks: tokio::time::Interval,
     began: Instant,
     samples: Vec<(Instant, Counts)>,
-    oldest: Duration,
+    max_staleness: Duration,
 }
 
 impl Recorder<'_> {
     /// Waits for the next sample and takes it.
     pub async fn tick(&mut self) {
         self.ticks.tick().await;
-        self.samples.push((Instant::now(), self.crowd.counters.now()));
-        self.oldest = self.oldest.max(self.crowd.oldest().unwrap_or(Duration::MAX));
+        self.samples.push((Instant::now(), self.simulated.counters.now()));
+        self.max_staleness = self.max_staleness.max(self.simulated.max_staleness().unwrap_or(Duration::MAX));
     }
 
-    /// All of it together.
+    /// Summarizes the samples.
     pub fn flow(&self) -> Flow {
         let total = |from: usize, to: usize| self.samples[to].1.since(self.samples[from].1);
         let mut flow = Flow {
             seconds: self.began.elapsed().as_secs_f64(),
             total: total(0, self.samples.len() - 1),
             peak: Counts::default(),
-            oldest: self.oldest,
+            max_staleness: self.max_staleness,
         };
         let mut from = 0;
         for to in 0..self.samples.len() {
@@ -216,40 +216,40 @@ impl Recorder<'_> {
                 from += 1;
             }
             let within = total(from, to);
-            flow.peak = flow.peak.most(within);
+            flow.peak = flow.peak.max(within);
         }
         flow
     }
 }
 
-/// What the network carried.
+/// The traffic of a period.
 #[derive(Clone, Debug)]
 pub struct Flow {
     pub seconds: f64,
     pub total: Counts,
-    /// The most within one second, each for itself.
+    /// The peak of each counter over one second.
     pub peak: Counts,
-    /// Greatest age that an edge could prove; the largest there is if one could prove none.
-    pub oldest: Duration,
+    /// The maximum staleness; `Duration::MAX` if that of an edge was unknown.
+    pub max_staleness: Duration,
 }
 
-/// What it took until all edges were fresh.
+/// Latencies and traffic until all edges were fresh.
 pub struct Recovery {
-    pub times: Times,
+    pub times: Latencies,
     pub flow: Flow,
 }
 
 impl Flow {
-    /// This after another one, as one.
+    /// Merges an earlier period into this one.
     pub fn after(mut self, before: Self) -> Self {
         self.seconds += before.seconds;
         self.total = self.total.plus(before.total);
-        self.peak = self.peak.most(before.peak);
-        self.oldest = self.oldest.max(before.oldest);
+        self.peak = self.peak.max(before.peak);
+        self.max_staleness = self.max_staleness.max(before.max_staleness);
         self
     }
 
-    /// Cells from the attempts on to the bytes.
+    /// The table cells for connection attempts, duration and bytes.
     pub fn cells(&self) -> Vec<String> {
         let mb = |bytes: u64| format!("{}.{:02}", bytes / 1_000_000, bytes % 1_000_000 / 10_000);
         vec![
@@ -261,12 +261,12 @@ impl Flow {
         ]
     }
 
-    /// The oldest age as a cell.
-    pub fn oldest(&self) -> String {
-        if self.oldest == Duration::MAX { "stale".to_owned() } else { self.oldest.as_millis().to_string() }
+    /// The table cell for the maximum staleness.
+    pub fn max_staleness(&self) -> String {
+        if self.max_staleness == Duration::MAX { "stale".to_owned() } else { self.max_staleness.as_millis().to_string() }
     }
 
-    /// All of it.
+    /// The results as JSON.
     pub fn json(&self) -> Value {
         json!({
             "seconds": self.seconds,
@@ -276,7 +276,7 @@ impl Flow {
             "bytes_received": self.total.received,
             "bytes_received_most_in_1_s": self.peak.received,
             "bytes_sent": self.total.sent,
-            "oldest_age_ms": self.oldest(),
+            "oldest_age_ms": self.max_staleness(),
         })
     }
 }
@@ -284,17 +284,17 @@ impl Flow {
 impl Recovery {
     /// One row of the table of restarts.
     pub fn row(&self, what: &str) -> Vec<String> {
-        let times = [ms(self.times.at(500)), ms(self.times.at(990)), ms(self.times.max()), self.flow.oldest()];
+        let times = [ms(self.times.at(500)), ms(self.times.at(990)), ms(self.times.max()), self.flow.max_staleness()];
         [vec![what.to_owned()], self.flow.cells(), times.to_vec()].concat()
     }
 
-    /// All of it.
+    /// The results as JSON.
     pub fn json(&self) -> Value {
         json!({"fresh_again": self.times.json(), "network": self.flow.json()})
     }
 }
 
-/// Microseconds from one moment to another, negative if it came before.
+/// Microseconds from `from` to `to`; negative if `to` is earlier.
 pub fn signed_us(from: Instant, to: Instant) -> i64 {
     let us = |span: Duration| i64::try_from(span.as_micros()).unwrap_or(i64::MAX);
     to.checked_duration_since(from).map_or_else(|| -us(from.duration_since(to)), us)

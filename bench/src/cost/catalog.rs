@@ -1,4 +1,4 @@
-//! The catalog that grows: one product with six channels beside that of the fleet, written through `apply` as an operator would.
+//! Generates a growing catalog: one product with six channels, written through `apply`.
 
 use std::fmt::Write as _;
 use std::time::{Duration, Instant};
@@ -16,20 +16,20 @@ const MODELS: [&str; 8] = ["akita", "bluejay", "caiman", "felix", "husky", "komo
 const REGIONS: [&str; 3] = ["ap", "eu", "us"];
 const TAGS: [&str; 6] = ["canary", "demo", "kiosk", "lab", "rugged", "staff"];
 
-/// A graph grows at its old end, so that what is published comes after all of it; older releases have lower versions than this.
+/// The highest minor version. A graph grows at its old end, so that new releases can be published after all of it.
 const OLDER: usize = 1_000_000;
 
-/// What there is more and more of.
+/// The kind of object whose number grows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Axis {
-    /// Records of devices: four attributes and two tags each, as in the catalogs of `micro`.
+    /// Device records with four attributes and two tags each, as in `micro`.
     Devices,
     /// Completed releases with their bundles, in graphs of six channels.
     Releases,
 }
 
 impl Axis {
-    /// What the figures stand under.
+    /// Its name in the results.
     pub fn name(self) -> &'static str {
         match self {
             Self::Devices => "device records",
@@ -37,7 +37,7 @@ impl Axis {
         }
     }
 
-    /// So many of them come in one entry: some 250 KiB, of the 512 that one entry holds at most.
+    /// Objects per write: about 250 KiB, of the 512 KiB that a log entry can hold.
     fn batch(self) -> usize {
         match self {
             Self::Devices => 2_000,
@@ -45,7 +45,7 @@ impl Axis {
         }
     }
 
-    /// Objects of the catalog with so many of them, each of which is a document that was written.
+    /// The total number of objects in a catalog of this size.
     pub fn objects(self, size: usize) -> usize {
         let product_and_cohorts = 1 + CHANNELS;
         match self {
@@ -67,9 +67,9 @@ impl Axis {
     }
 }
 
-/// A record; consecutive numbers have nothing in common.
+/// The manifest of a device. Consecutive numbers give unrelated keys.
 pub fn device(number: usize) -> String {
-    // The finishing step of splitmix64, so that keys look like serial numbers.
+    // The finalizer of splitmix64, so that keys look like serial numbers.
     let mut key = (number as u64).wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     key = (key ^ (key >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     key ^= key >> 31;
@@ -85,7 +85,7 @@ pub fn device(number: usize) -> String {
     )
 }
 
-/// A release with its bundle, and `more` of its fields.
+/// The manifests of a release and its bundle. `more` are additional fields of the release.
 pub fn release(id: &str, channel: usize, version: &str, more: &str) -> String {
     format!(
         "{{kind: bundle, id: b-{id}, product: grown, version: {version}, artifacts: [{{name: image.raw.xz, size: 700000000, \
@@ -95,23 +95,24 @@ pub fn release(id: &str, channel: usize, version: &str, more: &str) -> String {
     )
 }
 
-/// An override of one device.
-pub fn overriding(number: usize) -> String {
+/// The manifest of an override for one device.
+pub fn device_override(number: usize) -> String {
     format!(
         "{{kind: override, id: override-{number}, product: grown, devices: [KIOSK-{number:08}], bundle: b-c0-r0, force: true, \
          allow_downgrade: true}}\n"
     )
 }
 
-/// Documents of a manifest text.
+/// Parses a manifest.
 pub fn documents(text: String) -> anyhow::Result<Vec<Document>> {
     let source = Source { name: "generated".to_owned(), text };
-    let parsed = tidegate_manifest::parse(&[source]).map_err(|errors| anyhow::anyhow!("a generated manifest: {errors:?}"))?;
+    let parsed =
+        tidegate_manifest::parse(&[source]).map_err(|errors| anyhow::anyhow!("invalid generated manifest: {errors:?}"))?;
     Ok(parsed.into_iter().map(|located| located.value).collect())
 }
 
 /// Writes the product, its channels, and one completed release in each.
-pub async fn begin(client: &Client) -> anyhow::Result<()> {
+pub async fn create(client: &Client) -> anyhow::Result<()> {
     let mut text = PRODUCT.to_owned();
     for channel in 0..CHANNELS {
         writeln!(
@@ -127,9 +128,9 @@ pub async fn begin(client: &Client) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes what lies between two sizes, one entry after the other; how many a second were written, if any.
+/// Grows the catalog from one size to another in sequential batches. Returns the objects written per second, if any were.
 pub async fn grow(client: &Client, axis: Axis, from: usize, to: usize) -> anyhow::Result<Option<f64>> {
-    // Those of the beginning are there.
+    // `create` has written one release per channel.
     let from = if axis == Axis::Releases { from.max(CHANNELS) } else { from };
     let mut took = Duration::ZERO;
     for first in (from..to).step_by(axis.batch()) {
@@ -137,7 +138,7 @@ pub async fn grow(client: &Client, axis: Axis, from: usize, to: usize) -> anyhow
         let documents = documents(texts.join("---\n"))?;
         let began = Instant::now();
         let written = client.apply(&documents, &client.request_id(), Run::Commit).await;
-        written.with_context(|| format!("{} from {first} on", axis.name()))?;
+        written.with_context(|| format!("cannot write {} from {first} on", axis.name()))?;
         took += began.elapsed();
     }
     #[allow(clippy::cast_precision_loss, reason = "counts of objects")]
@@ -151,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn generated_manifests_are_read_and_name_each_object_once() {
+    fn generated_manifests_parse_and_have_unique_names() {
         for axis in [Axis::Devices, Axis::Releases] {
             let texts: Vec<String> = (0..axis.batch()).map(|number| axis.text(number)).collect();
             let documents = documents(texts.join("---\n")).unwrap();
@@ -161,6 +162,6 @@ mod tests {
                 documents.iter().map(|document| format!("{:?}", document.spec)).collect();
             assert_eq!(names.len(), documents.len());
         }
-        assert_eq!(documents(overriding(7)).unwrap().len(), 1);
+        assert_eq!(documents(device_override(7)).unwrap().len(), 1);
     }
 }

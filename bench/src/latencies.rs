@@ -1,28 +1,28 @@
-//! Distributions of measured times.
+//! Latency distributions.
 
 use serde_json::{Value, json};
 
-/// Times of one kind, in microseconds; negative: before the moment that they are measured from.
+/// Latencies in microseconds. A negative one ended before the moment that it is measured from.
 #[derive(Clone, Debug, Default)]
-pub struct Times(Vec<i64>);
+pub struct Latencies(Vec<i64>);
 
-impl Times {
-    /// Adds one.
+impl Latencies {
+    /// Adds a sample.
     pub fn add(&mut self, us: i64) {
         self.0.push(us);
     }
 
-    /// Adds all of another kind.
+    /// Adds all samples of `other`.
     pub fn extend(&mut self, other: &Self) {
         self.0.extend(&other.0);
     }
 
-    /// How many there are.
+    /// The number of samples.
     pub fn count(&self) -> usize {
         self.0.len()
     }
 
-    /// The value that at least `permille` of a thousand do not exceed (nearest rank); `None` without any.
+    /// The nearest-rank quantile, e.g. 990 for p99; `None` without samples.
     pub fn at(&self, permille: usize) -> Option<i64> {
         let mut sorted = self.0.clone();
         sorted.sort_unstable();
@@ -30,18 +30,18 @@ impl Times {
         sorted.get(rank - 1).copied()
     }
 
-    /// The largest.
+    /// The maximum.
     pub fn max(&self) -> Option<i64> {
         self.0.iter().max().copied()
     }
 
-    /// Count, p50, p99 and the largest, in milliseconds.
+    /// Count, p50, p99 and maximum, in milliseconds.
     pub fn json(&self) -> Value {
         json!({"count": self.count(), "p50_ms": ms(self.at(500)), "p99_ms": ms(self.at(990)), "max_ms": ms(self.max())})
     }
 }
 
-/// Microseconds as milliseconds with three digits, or a dash.
+/// Formats microseconds as milliseconds with three decimals, or `None` as a dash.
 pub fn ms(us: Option<i64>) -> String {
     us.map_or_else(
         || "-".to_owned(),
@@ -54,8 +54,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranks_are_nearest_ranks_and_nothing_has_none() {
-        let mut times = Times::default();
+    fn quantiles_use_the_nearest_rank() {
+        let mut times = Latencies::default();
         assert_eq!((times.at(500), times.max()), (None, None));
         (1..=200).rev().for_each(|us| times.add(us * 1_000));
         assert_eq!((times.at(500), times.at(990), times.at(1_000)), (Some(100_000), Some(198_000), Some(200_000)));

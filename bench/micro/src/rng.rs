@@ -1,11 +1,11 @@
-//! Choices from a seed, so that every run and every machine measures the same catalogs and requests.
+//! Seeded random numbers, so that every run measures the same catalogs and requests.
 
-/// Splitmix64: nothing here needs better chance.
+/// A splitmix64 generator.
 #[derive(Clone, Debug)]
-pub struct Dice(u64);
+pub struct Rng(u64);
 
-impl Dice {
-    /// Dice that always fall alike for one seed.
+impl Rng {
+    /// The same seed gives the same sequence.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self(seed)
@@ -19,7 +19,7 @@ impl Dice {
     }
 }
 
-/// Spreads a number over all 64 bits, so that keys made of consecutive numbers share no beginnings.
+/// Hashes a number, so that the keys of consecutive numbers share no prefix.
 #[must_use]
 pub fn mix(number: u64) -> u64 {
     let mut z = number;

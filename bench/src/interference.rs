@@ -1,4 +1,4 @@
-//! Checks and configuration writes at a fixed rate, alone and beside events at their peak: neither may wait for events.
+//! Latency of checks and writes at a fixed rate, with and without peak event load. Events must not delay either.
 
 use std::sync::Arc;
 
@@ -8,42 +8,42 @@ use tidegate_harness::fleet;
 use tokio::sync::Mutex;
 
 use crate::events::Device;
-use crate::figures::{Times, ms};
 use crate::http1;
-use crate::slices::{Client, Plan, Slice, at_rate, closed_loop_behind, turn};
+use crate::latencies::{Latencies, ms};
+use crate::slices::{Client, Plan, Slice, at_rate, background_loop, run_slice};
 use crate::store::{StoreClient as _, TidegateClient};
 use crate::table;
 
-/// Connections of the checks, clients that write, and devices that report.
+/// Numbers of check connections, writers, and reporting devices.
 const CLIENTS: (usize, usize, usize) = (64, 16, 64);
-/// Part of the peak at which checks and writes come.
-const PART_OF_PEAK: f64 = 0.3;
-/// How many times as long the slowest hundredth may take.
-const BAR: f64 = 1.5;
+/// The rate of checks and writes, as a fraction of their peak throughput.
+const FRACTION_OF_PEAK: f64 = 0.3;
+/// The maximum ratio of p99 with events to p99 without.
+const TARGET: f64 = 1.5;
 
-/// One kind of request.
-pub struct Beside {
+/// The results for one kind of request.
+pub struct Interference {
     what: &'static str,
     per_second: f64,
-    /// Alone, and beside events.
-    times: [Times; 2],
+    /// Without and with events.
+    times: [Latencies; 2],
     /// The ratio of p99 in each pair.
     ratios: Vec<f64>,
     events_per_second: f64,
 }
 
-impl Beside {
+impl Interference {
     fn ratio(&self) -> f64 {
         self.ratios.get(self.ratios.len() / 2).copied().unwrap_or(f64::NAN)
     }
 
     fn is_met(&self) -> bool {
-        self.ratio() <= BAR
+        self.ratio() <= TARGET
     }
 }
 
-/// Slices with and without events in turn.
-pub async fn measure(plan: Plan, cluster: &Cluster) -> anyhow::Result<Vec<Beside>> {
+/// Alternates slices with and without events.
+pub async fn measure(plan: Plan, cluster: &Cluster) -> anyhow::Result<Vec<Interference>> {
     if !plan.wants("beside events") {
         return Ok(Vec::new());
     }
@@ -59,49 +59,49 @@ pub async fn measure(plan: Plan, cluster: &Cluster) -> anyhow::Result<Vec<Beside
         writes.push(TidegateClient::new(leader, &format!("beside-{number}"), 1_000_000 + number as u64).await?);
     }
     let (checks, writes) = (Mutex::new(checks), Mutex::new(writes));
-    let peak_of_checks = turn(&checks, plan, async |one: &mut http1::Connection| one.exchange().await).await?.rate;
-    let peak_of_writes = turn(&writes, plan, async |one: &mut TidegateClient| one.write().await).await?.rate;
+    let peak_of_checks = run_slice(&checks, plan, async |one: &mut http1::Connection| one.exchange().await).await?.rate;
+    let peak_of_writes = run_slice(&writes, plan, async |one: &mut TidegateClient| one.write().await).await?.rate;
     let mut devices = Device::several(cluster, CLIENTS.2, "beside").await?;
-    let beside = |what, peak: f64| Beside {
+    let beside = |what, peak: f64| Interference {
         what,
-        per_second: peak * PART_OF_PEAK,
+        per_second: peak * FRACTION_OF_PEAK,
         times: Default::default(),
         ratios: Vec::new(),
         events_per_second: 0.0,
     };
-    let mut found = [beside("checks", peak_of_checks), beside("compare-and-set writes", peak_of_writes)];
+    let mut results = [beside("checks", peak_of_checks), beside("compare-and-set writes", peak_of_writes)];
     for pair in 0..plan.pairs {
         let mut slices = [const { None }; 2];
-        for is_beside in [pair % 2 == 0, pair % 2 != 0] {
-            let checks = paced(&checks, plan, found[0].per_second, async |one: &mut http1::Connection| one.exchange().await);
-            let writes = paced(&writes, plan, found[1].per_second, async |one: &mut TidegateClient| one.write().await);
+        for has_events in [pair % 2 == 0, pair % 2 != 0] {
+            let checks = paced(&checks, plan, results[0].per_second, async |one: &mut http1::Connection| one.exchange().await);
+            let writes = paced(&writes, plan, results[1].per_second, async |one: &mut TidegateClient| one.write().await);
             let events = async {
-                let reporting = if is_beside { std::mem::take(&mut devices) } else { Vec::new() };
+                let reporting = if has_events { std::mem::take(&mut devices) } else { Vec::new() };
                 if reporting.is_empty() {
                     return anyhow::Ok(None);
                 }
-                Ok(Some(closed_loop_behind(reporting, plan.slice, async |device: &mut Device| device.report().await).await?))
+                Ok(Some(background_loop(reporting, plan.slice, async |device: &mut Device| device.report().await).await?))
             };
             let (checks, writes, events) = tokio::try_join!(checks, writes, events)?;
             if let Some((reported, back)) = events {
                 devices = back;
-                found.iter_mut().for_each(|one| one.events_per_second += reported.rate / plan.pairs as f64);
+                results.iter_mut().for_each(|one| one.events_per_second += reported.rate / plan.pairs as f64);
             }
-            slices[usize::from(is_beside)] = Some([checks, writes]);
+            slices[usize::from(has_events)] = Some([checks, writes]);
         }
         let [Some(alone), Some(beside)] = slices else { anyhow::bail!("a measurement is missing") };
-        for (one, (alone, beside)) in found.iter_mut().zip(alone.into_iter().zip(beside)) {
+        for (one, (alone, beside)) in results.iter_mut().zip(alone.into_iter().zip(beside)) {
             let p99 = |slice: &Slice| slice.times.at(990).map_or(f64::NAN, |us| us as f64);
             one.ratios.push(p99(&beside) / p99(&alone));
             one.times[0].extend(&alone.times);
             one.times[1].extend(&beside.times);
         }
     }
-    found.iter_mut().for_each(|one| one.ratios.sort_by(f64::total_cmp));
-    Ok(found.into())
+    results.iter_mut().for_each(|one| one.ratios.sort_by(f64::total_cmp));
+    Ok(results.into())
 }
 
-/// One slice at a fixed rate. An error of any request ends the run: all have to be answered.
+/// Runs one slice at a fixed rate. Any failed request fails the run.
 async fn paced<C: Client>(
     clients: &Mutex<Vec<C>>,
     plan: Plan,
@@ -114,11 +114,11 @@ async fn paced<C: Client>(
     Ok(slice)
 }
 
-/// The figures as a table, if there are any.
-pub fn print(found: &[Beside]) {
-    let Some(events) = found.first().map(|one| one.events_per_second) else { return };
-    let times = |times: &Times| format!("p50 {} p99 {} ms", ms(times.at(500)), ms(times.at(990)));
-    let row = |one: &Beside| {
+/// Prints the table, unless there are no results.
+pub fn print(results: &[Interference]) {
+    let Some(events) = results.first().map(|one| one.events_per_second) else { return };
+    let times = |times: &Latencies| format!("p50 {} p99 {} ms", ms(times.at(500)), ms(times.at(990)));
+    let row = |one: &Interference| {
         let met = if one.is_met() { "met" } else { "NOT MET" };
         let [alone, beside] = &one.times;
         let rate = format!("{:.0}/s", one.per_second);
@@ -128,26 +128,27 @@ pub fn print(found: &[Beside]) {
             times(alone),
             times(beside),
             format!("{:.2}", one.ratio()),
-            format!("{BAR:.2}"),
+            format!("{TARGET:.2}"),
             met.to_owned(),
         ]
     };
-    let title =
-        format!("At 30 % of the peak, alone and beside {events:.0} single events a second, ratio: the median of the pairs' p99");
+    let title = format!(
+        "Latency at 30% of peak throughput, without and with {events:.0} single events a second (ratio: median p99 ratio)"
+    );
     table::print(
         &title,
-        &["what", "rate", "alone", "beside events", "ratio", "bar", "met"],
-        &found.iter().map(row).collect::<Vec<_>>(),
+        &["workload", "rate", "without events", "with events", "ratio", "target", "result"],
+        &results.iter().map(row).collect::<Vec<_>>(),
     );
 }
 
-/// All of it.
-pub fn json(found: &[Beside]) -> Value {
-    let one = |one: &Beside| {
+/// The results as JSON.
+pub fn json(results: &[Interference]) -> Value {
+    let one = |one: &Interference| {
         json!({
             "what": one.what, "per_second": one.per_second, "events_per_second": one.events_per_second, "ratio": one.ratio(),
-            "bar": BAR, "met": one.is_met(), "alone": one.times[0].json(), "beside": one.times[1].json(),
+            "bar": TARGET, "met": one.is_met(), "alone": one.times[0].json(), "beside": one.times[1].json(),
         })
     };
-    found.iter().map(one).collect()
+    results.iter().map(one).collect()
 }

@@ -9,13 +9,13 @@ use tidegate_client::{Error, Run};
 use super::{Fault, Role, Scene, TIMEOUT, Way};
 use crate::{fleet, small_disk, wait};
 
-/// Size of the disk that can be filled: room for the log of a run, not for much more.
+/// The size of the small disk: just enough for the log of one run.
 pub(super) const SMALL_DISK_MIB: u32 = 48;
-/// A log that uses it up quickly.
+/// Log settings that fill it quickly.
 pub(super) const SMALL_LOG: &str = "storage.segment_bytes = 1048576\nstorage.snapshot_entries = 100000\n";
 /// The node on the small disk.
 const SMALL_DISK_NODE: usize = 0;
-/// Writes that use up the log of a full disk, and some more.
+/// More than enough writes to fill the preallocated log segments.
 const LARGE_WRITES: u32 = 100;
 
 const HOUR_MS: i64 = 3_600_000;
@@ -39,7 +39,7 @@ impl Scene {
         }
     }
 
-    pub(super) async fn strike(&mut self, fault: Fault, affected: &[usize]) -> anyhow::Result<()> {
+    pub(super) async fn inject(&mut self, fault: Fault, affected: &[usize]) -> anyhow::Result<()> {
         let victim = affected[0];
         let id = self.cluster.nodes[victim].id;
         let others: Vec<u64> = self.cluster.nodes.iter().map(|node| node.id).filter(|other| *other != id).collect();
@@ -54,13 +54,13 @@ impl Scene {
                 wait::until("every thread is stopped", TIMEOUT, || async { node.is_stopped().then_some(()) }).await;
             }
             Fault::Clock(_, hours) => self.cluster.nodes[victim].set_clock(hours * HOUR_MS),
-            Fault::FullDisk(role) => return self.use_up_disk(role).await,
+            Fault::FullDisk(role) => return self.fill_disk(role).await,
             Fault::StalledDisk(_) => self.cluster.nodes[victim].set_disk_stalled(true),
         }
         Ok(())
     }
 
-    /// Ends the fault; returns when it did.
+    /// Heals the fault and returns when.
     pub(super) async fn heal(&mut self, fault: Fault, affected: &[usize]) -> Instant {
         let victim = affected[0];
         if let Fault::StalledDisk(_) = fault {
@@ -80,7 +80,7 @@ impl Scene {
     }
 
     /// Fills the disk, then writes until the preallocated log segments are full too.
-    async fn use_up_disk(&self, role: Role) -> anyhow::Result<()> {
+    async fn fill_disk(&self, role: Role) -> anyhow::Result<()> {
         self.disk.as_ref().expect("the scene was set for this fault").fill();
         let client = fleet::client(&self.cluster, &[0, 1, 2], TIMEOUT);
         for number in 0..LARGE_WRITES {
@@ -90,6 +90,6 @@ impl Scene {
                 Err(error) => bail!("large write {number}: {error}"),
             }
         }
-        if role == Role::Leader { bail!("the leader never said that its disk is low") } else { Ok(()) }
+        if role == Role::Leader { bail!("the leader never returned DISK_LOW") } else { Ok(()) }
     }
 }

@@ -1,10 +1,10 @@
-//! Which charts there are, and where in the results their figures stand. A figure that a result does not have is left out.
+//! The charts, and the results that each one reads. Missing values are omitted.
 
 use serde_json::Value;
 
 use crate::charts::plot::{Axis, Lines, Row, Series, Spans};
 use crate::charts::scale::{Kind, number};
-use crate::processors::Processors;
+use crate::cpu_state::CpuState;
 
 /// The results that charts are drawn from.
 pub struct Results {
@@ -20,7 +20,7 @@ pub struct Results {
     pub fleet: Value,
 }
 
-/// Every chart with the name of its file.
+/// The file name and SVG of every chart.
 pub fn all(results: &Results) -> Vec<(&'static str, String)> {
     vec![
         ("checks.svg", checks(&results.compare).draw()),
@@ -45,15 +45,15 @@ fn harm(fleet: &Value) -> Lines {
         series(name, figure == "mean", colour, points)
     };
     Lines {
-        title: "Devices of three million that a bad release reaches before it is stopped",
+        title: "Devices that a bad release reaches before it is stopped, out of three million",
         source: source(fleet, "fleet.json"),
-        x: Axis { label: "share of the devices that it breaks, in percent", kind: Kind::Log },
+        x: Axis { label: "failure rate of the release, in percent", kind: Kind::Log },
         y: Axis { label: "devices", kind: Kind::Log },
         series: vec![
-            line("reached, in 99 of 100 rollouts at most", "reached", "p99", 0),
-            line("reached, on average", "reached", "mean", 0),
-            line("harmed, in 99 of 100 rollouts at most", "harmed", "p99", 1),
-            line("harmed, on average", "harmed", "mean", 1),
+            line("reached, p99", "reached", "p99", 0),
+            line("reached, mean", "reached", "mean", 0),
+            line("harmed, p99", "harmed", "p99", 1),
+            line("harmed, mean", "harmed", "mean", 1),
         ],
     }
 }
@@ -66,9 +66,9 @@ fn checks(compare: &Value) -> Lines {
         series(name, side == "theirs", colour, rates(compare, &format!("checks, {protocol}, "), " connections", peer, side))
     };
     Lines {
-        title: "Update checks answered by one node, which shares its processors with the load",
+        title: "Update checks on one node, which shares its CPUs with the load generator",
         source: source(compare, "compare.json"),
-        x: Axis { label: "connections, each with one question at a time", kind: Kind::Log },
+        x: Axis { label: "connections, each with one request at a time", kind: Kind::Log },
         y: Axis { label: "checks a second", kind: Kind::Linear },
         series: vec![
             line("HTTP/1.1: Tidegate", "HTTP/1.1", "bare hyper", "ours", 0),
@@ -86,7 +86,7 @@ fn writes(compare: &Value) -> Lines {
         let tail = format!(" clients, {tail}");
         series(name, side == "theirs", colour, rates(compare, "compare-and-set writes, ", &tail, "etcd", side))
     };
-    let [alone, awake, busy] = Processors::ALL.map(Processors::name);
+    let [alone, awake, busy] = CpuState::ALL.map(CpuState::name);
     Lines {
         title: "Compare-and-set writes, durable on a majority of three nodes",
         source: source(compare, "compare.json"),
@@ -103,7 +103,7 @@ fn writes(compare: &Value) -> Lines {
     }
 }
 
-/// Points of the catalogs that differ in their releases only.
+/// The points of the catalogs that differ only in their number of releases.
 fn by_releases(micro: &Value, figure: impl Fn(&Value) -> Option<f64>) -> Vec<(f64, f64)> {
     let point = |catalog: &Value| {
         let releases = catalog["catalog"].as_str()?.strip_prefix("releases ")?.parse().ok()?;
@@ -118,10 +118,10 @@ fn decisions(micro: &Value) -> Lines {
         series(class, false, colour, by_releases(micro, |catalog| catalog["decision_ns"][class]["least"].as_f64()))
     };
     Lines {
-        title: "One decision, by what it says",
+        title: "One decision, by outcome",
         source: source(micro, "micro.json"),
         x: RELEASES,
-        y: Axis { label: "nanoseconds, the quickest slice", kind: Kind::Linear },
+        y: Axis { label: "nanoseconds, fastest slice", kind: Kind::Linear },
         series: classes.into_iter().enumerate().map(line).collect(),
     }
 }
@@ -134,7 +134,7 @@ fn compilation(micro: &Value) -> Lines {
         title: "Compiling one change into the next snapshot",
         source: source(micro, "micro.json"),
         x: RELEASES,
-        y: Axis { label: "microseconds, the quickest slice", kind: Kind::Linear },
+        y: Axis { label: "microseconds, median", kind: Kind::Linear },
         series: kinds.into_iter().enumerate().map(line).collect(),
     }
 }
@@ -151,15 +151,15 @@ fn freshness(freshness: &Value, compare: &Value) -> Spans {
     ];
     let bound = freshness["bound_ms"].as_f64().unwrap_or(5_000.0);
     Spans {
-        title: "From the acknowledgement of a change until it is everywhere",
+        title: "Propagation latency, from the acknowledgement of a change",
         source: source(freshness, "freshness.json, compare.json"),
         label: "milliseconds",
-        bound: (bound, "the bound".to_owned()),
+        bound: (bound, "staleness bound".to_owned()),
         rows: rows.into_iter().flatten().collect(),
     }
 }
 
-/// A row, if its times are there and a logarithm can show them.
+/// A row, if its latencies exist and are positive.
 fn row(name: &str, times: &Value) -> Option<Row> {
     let of = |field: &str| times[field].as_str()?.parse::<f64>().ok().filter(|ms| *ms > 0.0);
     let count = times["count"].as_u64()?;
@@ -180,10 +180,10 @@ fn bytes(cost: &Value) -> Lines {
     };
     let whole = |axis| by_objects(cost, axis, |point| point["catalog_to_edge_bytes"].as_f64());
     let mut all: Vec<Series> = crate::cost::KINDS.iter().enumerate().map(change).collect();
-    all.push(series("the whole catalog: records", false, 4, whole(records)));
-    all.push(series("the whole catalog: releases", false, 5, whole("releases")));
+    all.push(series("full sync: device records", false, 4, whole(records)));
+    all.push(series("full sync: releases", false, 5, whole("releases")));
     Lines {
-        title: "What an edge is sent",
+        title: "Bytes sent to an edge",
         source: source(cost, "cost.json"),
         x: OBJECTS,
         y: Axis { label: "bytes", kind: Kind::Log },
@@ -198,14 +198,14 @@ fn start(cost: &Value) -> Lines {
     let cases = [
         ("one node of three", "one_node"),
         ("all three nodes", "all_nodes"),
-        ("an edge with nothing", "edge_with_nothing"),
-        ("an edge with its copy", "edge_with_its_copy"),
+        ("edge without cache", "edge_with_nothing"),
+        ("edge with cache", "edge_with_its_copy"),
     ];
     let records = cases.iter().enumerate().map(|(colour, (name, field))| line(name, colour, "device records", field));
     let releases =
         cases.iter().enumerate().map(|(colour, (name, field))| line(&format!("{name}, releases"), colour, "releases", field));
     Lines {
-        title: "From the start of a process until it is ready, device records and releases",
+        title: "Startup time, by device records and by releases",
         source: source(cost, "cost.json"),
         x: OBJECTS,
         y: Axis { label: "milliseconds", kind: Kind::Log },
@@ -213,7 +213,7 @@ fn start(cost: &Value) -> Lines {
     }
 }
 
-/// Rates of one side of the comparisons that are named by a number between two texts.
+/// The throughput of one side, for the rows whose name is `head`, a number, and `tail`.
 fn rates(compare: &Value, head: &str, tail: &str, peer: &str, side: &str) -> Vec<(f64, f64)> {
     let point = |one: &Value| {
         let count = one["what"].as_str()?.strip_prefix(head)?.strip_suffix(tail)?.parse().ok()?;
@@ -230,7 +230,7 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-/// The machine and the file, as a line below a chart.
+/// The caption with the machine and the results file.
 fn source(results: &Value, files: &str) -> String {
     let machine = &results["machine"];
     let processor = machine["cpu"].as_str().or(machine["processor"].as_str()).unwrap_or("an unknown processor");

@@ -70,7 +70,7 @@ impl Build {
     }
 }
 
-/// A command that runs `program` through a wrapper, which must exec it so that the pid stays the same.
+/// A command that runs `executable` through a wrapper, which must exec it so that the pid stays the same.
 pub(crate) fn launched(launcher: &[String], executable: &Path) -> Command {
     let Some((first, rest)) = launcher.split_first() else { return Command::new(executable) };
     let mut command = Command::new(first);

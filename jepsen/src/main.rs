@@ -102,7 +102,7 @@ fn command() -> anyhow::Result<ExitCode> {
             let events = read(&history)?;
             let known: Vec<&dyn Workload> =
                 ALL.into_iter().filter(|one| events.iter().any(|event| event.workload == one.name())).collect();
-            print_report(&Report::of(&events, &known, Vec::new()))
+            print_report(&Report::of(&events, &known))
         }
         Command::Edn { history, workload } => {
             let mut events = read(&history)?;

@@ -31,10 +31,16 @@ pub struct Report {
 }
 
 impl Report {
-    /// Runs the checkers. `problems` lists process failures, such as crashes and panics.
+    /// Runs the checkers, and reports the recorded process failures, such as crashes and panics.
     #[must_use]
-    pub fn of(history: &[Event], workloads: &[&'static dyn Workload], problems: Vec<String>) -> Self {
-        let mut verdicts = vec![("processes", Verdict::of(problems))];
+    pub fn of(history: &[Event], workloads: &[&'static dyn Workload]) -> Self {
+        let notes =
+            |by: Other, f: &'static str| history.iter().filter(move |event| event.process == Process::Other(by) && event.f == f);
+        let problems = notes(Other::Harness, "problem").map(|event| event.value.as_str().unwrap_or_default().to_owned());
+        let mut verdicts = vec![("processes", Verdict::of(problems.collect()))];
+        if workloads.is_empty() {
+            verdicts.push(("history", Verdict::Unknown("it has no operation of a known workload".to_owned())));
+        }
         let mut counts = BTreeMap::new();
         for workload in workloads {
             let mut count = [0; 3];
@@ -46,7 +52,13 @@ impl Report {
                     Kind::Info => count[2] += 1,
                 }
             }
+            let has_succeeded = |f: &&str| {
+                history.iter().any(|event| event.workload == workload.name() && event.f == *f && event.kind == Kind::Ok)
+            };
             let verdict = match workload.check(history) {
+                Verdict::Valid if !workload.final_reads().iter().all(has_succeeded) => {
+                    Verdict::Unknown("the final reads failed on every node".to_owned())
+                }
                 Verdict::Valid if count[0] < OPERATIONS_MIN => {
                     Verdict::Unknown(format!("only {} operations took effect", count[0]))
                 }
@@ -56,7 +68,7 @@ impl Report {
             counts.insert(workload.name(), count);
         }
         let (mut faults, mut reasons) = (BTreeMap::<String, [usize; 2]>::new(), BTreeMap::new());
-        for event in history.iter().filter(|event| event.process == Process::Other(Other::Nemesis) && event.f == "begin") {
+        for event in notes(Other::Nemesis, "begin") {
             let name = event.value["fault"].as_str().unwrap_or_default().to_owned();
             let is_skipped = event.value["outcome"] == "skipped";
             if is_skipped {
@@ -65,8 +77,12 @@ impl Report {
             }
             faults.entry(name).or_default()[usize::from(is_skipped)] += 1;
         }
-        let killed = history.iter().filter(|event| event.process == Process::Other(Other::Nemesis) && event.f == "killed");
-        let killed = killed.fold([0, 0], |[all, by_power_loss], event| {
+        for error in notes(Other::Nemesis, "replaced").filter_map(|event| event.value["error"].as_str()) {
+            let [installed, skipped] = faults.entry("membership".to_owned()).or_default();
+            (*installed, *skipped) = (installed.saturating_sub(1), *skipped + 1);
+            *reasons.entry(format!("membership: {error}")).or_default() += 1;
+        }
+        let killed = notes(Other::Nemesis, "killed").fold([0, 0], |[all, by_power_loss], event| {
             [all + 1, by_power_loss + usize::from(event.value["fault"] == "power-loss")]
         });
         let at = |f: &str| {

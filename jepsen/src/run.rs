@@ -104,8 +104,9 @@ pub async fn run(settings: &Settings) -> anyhow::Result<Report> {
     }
     drop(nemesis);
     problems.extend(panics(&settings.store));
+    problems.into_iter().for_each(|problem| recorder.note(Other::Harness, "problem", json!(problem)));
     let events = recorder.events()?;
-    Report::of(&events, &settings.workloads, problems).written(&settings.store)
+    Report::of(&events, &settings.workloads).written(&settings.store)
 }
 
 /// Records stalls of the test machine, so that checkers do not blame the cluster for them.

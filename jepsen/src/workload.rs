@@ -82,6 +82,11 @@ pub trait Workload: Sync {
 
     /// Checks the history of a run.
     fn check(&self, history: &[Event]) -> Verdict;
+
+    /// The final reads that `check` relies on. A run in which one of them never succeeded is inconclusive.
+    fn final_reads(&self) -> &'static [&'static str] {
+        &[]
+    }
 }
 
 /// Context shared by all clients.

@@ -1,5 +1,4 @@
-//! A short run with every workload and every fault, as part of the ordinary tests: `jepsen/README.md` says how to run longer
-//! ones.
+//! A short run with every workload and as many kinds of faults as fit. `jepsen/README.md` describes longer runs.
 
 use std::process::Command;
 

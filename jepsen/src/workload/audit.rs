@@ -126,6 +126,10 @@ impl Workload for Audit {
         })
     }
 
+    fn final_reads(&self) -> &'static [&'static str] {
+        &["records", "versions"]
+    }
+
     fn check(&self, history: &[Event]) -> Verdict {
         let operations = operations(history, NAME);
         let mut violations = Vec::new();

@@ -154,7 +154,7 @@ impl Workload for Exclusions {
     }
 
     fn check(&self, history: &[Event]) -> Verdict {
-        let mut violations = Vec::new();
+        let (mut violations, mut was_any_open) = (Vec::new(), false);
         let mut open: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for operation in operations(history, NAME) {
             let Some(Value::Object(reported)) = operation.output() else { continue };
@@ -169,11 +169,12 @@ impl Workload for Exclusions {
                 open.iter().filter(|(_, domains)| domains.contains(domain)).map(|(release, _)| release).collect()
             };
             let [east, west] = GROUP.map(holders);
+            was_any_open |= !east.is_empty() || !west.is_empty();
             if !east.is_empty() && !west.is_empty() {
                 let version = operation.version.unwrap_or(0);
                 violations.push(format!("at config version {version} east is open for {east:?}, west for {west:?}"));
             }
         }
-        Verdict::of(violations)
+        if was_any_open { Verdict::of(violations) } else { Verdict::Unknown("no domain of the group was seen open".to_owned()) }
     }
 }

@@ -119,6 +119,10 @@ impl Workload for Lifecycle {
         })
     }
 
+    fn final_reads(&self) -> &'static [&'static str] {
+        &["history"]
+    }
+
     fn check(&self, history: &[Event]) -> Verdict {
         let operations = operations(history, NAME);
         // The released binary returns the current state, not the transition's result. Before the upgrade, trust only versions.

@@ -2,6 +2,7 @@
 
 use super::super::audit::Audit;
 use super::*;
+use crate::report::Report;
 
 const CHECKER: CheckerTest = CheckerTest { workload: &Audit, valid_history };
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
@@ -209,4 +210,14 @@ fn a_write_that_made_two_versions_is_found() {
         rows.push(json!([next, again]));
         Some(())
     });
+}
+
+#[test]
+fn a_run_without_any_readable_journal_is_inconclusive() {
+    let verdict = |ops: &[Op]| Report::of(&history(ops), &[&Audit]).verdict();
+    let mut ops = valid_history(&mut TestRng::seed_from_u64(1));
+    assert_eq!(verdict(&ops), Verdict::Valid);
+    ops.iter_mut().filter(|op| op.f == "records").for_each(|read| read.ending = Ending::Fail("REBUILDING".to_owned()));
+    assert_eq!(verdict(&ops), Verdict::Unknown("audit: the final reads failed on every node".to_owned()));
+    assert!(matches!(Report::of(&[], &[]).verdict(), Verdict::Unknown(_)), "an empty history proves nothing");
 }

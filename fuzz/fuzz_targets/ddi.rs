@@ -12,6 +12,7 @@ fuzz_target!(|bytes: &[u8]| {
     let offer = tidegate_check::Offer::sample(&[]);
     let wanted = action::CurrentOffer { offer: &offer, needs_consent: false, has_failed: true, is_retried: false };
     let mut device = DdiDevice::default();
+    let mut group = RebootGroup::default();
     for part in bytes.split(|byte| *byte == 0) {
         action::decide(&mut device, Some(&wanted).filter(|_| part.len() % 2 == 0));
         let id = device.action.as_ref().map_or(0, |action| action.id);
@@ -27,7 +28,6 @@ fuzz_target!(|bytes: &[u8]| {
         assert!(next == id || next == id + 1, "action ids are sequential");
         let poll = ddi::poll(&device, Links { base: "http://x" }, 300);
         assert!(serde_json::from_str::<serde_json::Value>(&poll).is_ok());
-        let mut group = RebootGroup::default();
         if let Ok(client) = Client::read(part) {
             let _granted = lock(&mut group, &client.id, 0).is_ok();
         }

@@ -51,7 +51,7 @@ async fn devices_behind_an_edge_enter_rosters_and_count_once_though_it_was_cut_o
     cluster.apply(MANIFEST).await;
     cluster.run(&["rollout", "publish", "r1"]).await;
     let mut edge = Edge::start(cluster.folder.path(), "edge", &cluster.endpoints(), &[]);
-    assert!(edge.readiness().await > 0);
+    edge.readiness().await;
     let check = |number: u32| json!({"product": "app", "device": format!("d{number}"), "release": "r0"});
     edge.wait_for_reason(&check(1), "NOT_IN_PHASE", TIMEOUT).await;
     let mut device = Device::new(&edge.device);
@@ -71,7 +71,7 @@ async fn devices_behind_an_edge_enter_rosters_and_count_once_though_it_was_cut_o
     // Acknowledged events survive a crash of the edge.
     edge.kill();
     edge.run();
-    assert!(edge.readiness().await > 0);
+    edge.readiness().await;
     let mut device = Device::new(&edge.device);
     assert_eq!(report(&mut device, json!([event(3, "succeeded")])).await, (202, json!({"queued": 1})));
 

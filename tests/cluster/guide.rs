@@ -113,7 +113,9 @@ async fn installation() {
     let _nodes = Nodes(folder.path());
     let variables = [("TIDEGATE_ENDPOINT", endpoints.join(","))];
     let may_repeat = |command: &str| is_read_only(command) || command.starts_with("tail ") || command.starts_with("curl -s ");
-    for step in &console::steps(&text) {
+    let steps = console::steps(&text);
+    assert!(steps.len() > 10, "{PAGE} has commands");
+    for step in &steps {
         console::run(&format!("docs/guide/{PAGE}"), step, folder.path(), &variables, may_repeat).await;
     }
 }
@@ -143,6 +145,7 @@ async fn production() {
     };
     let mut variables = Vec::new();
     let steps = console::steps(&text);
+    assert!(steps.len() > 10, "{PAGE} has commands");
     for step in &steps {
         if step.command.starts_with("tidegate cluster restore") {
             let fault = Step { command: runbook::LOSE_CLUSTER.to_owned(), ..Step::default() };

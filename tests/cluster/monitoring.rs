@@ -46,7 +46,9 @@ async fn every_metric_of_alerts_and_dashboard_is_there() {
 #[test]
 fn every_alert_names_an_action() {
     let alerts = read("alerts.yaml");
-    assert_eq!(alerts.matches("- alert: ").count(), alerts.matches("action: ").count());
+    let rules: Vec<&str> = alerts.split("- alert: ").skip(1).collect();
+    assert!(!rules.is_empty(), "there are alerts");
+    rules.iter().for_each(|rule| assert!(rule.contains("action: "), "{rule}"));
 }
 
 /// The settings in the Compose file are valid.

@@ -134,7 +134,7 @@ mod tests {
     }
 
     /// Exempt from the coverage check. P-48 and P-49 concern decision signatures, which are not implemented.
-    const NOT_BUILT: [&str; 3] = ["P-42", "P-48", "P-49"];
+    const NOT_BUILT: [&str; 2] = ["P-48", "P-49"];
 
     #[test]
     fn every_implemented_property_has_a_test() {

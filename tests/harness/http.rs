@@ -31,6 +31,11 @@ impl Device {
         Self { address: address.into(), sender: None }
     }
 
+    /// `host:port` of the listener.
+    pub fn address(&self) -> &str {
+        &self.address
+    }
+
     /// `POST /v1/check`.
     pub async fn check(&mut self, request: &serde_json::Value, timeout: Duration) -> anyhow::Result<Answer> {
         self.post("/v1/check", &[], request, timeout).await

@@ -1,12 +1,16 @@
 //! A minimal client for every device protocol, which finds out what a real client would install.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use hyper::Method;
 use serde_json::{Value, json};
+use tidegate_client::device::v1::CheckRequest;
+use tidegate_client::{Client, Options};
 use tidegate_dialects::Route;
 use tidegate_model::{DottedVersion, Protocol};
+use tidegate_platform::{Platform, TcpNetwork};
 
 use crate::http::Device;
 
@@ -15,6 +19,8 @@ use crate::http::Device;
 pub enum Updater {
     /// `POST /v1/check`.
     Native,
+    /// `DeviceService.Check`.
+    Grpc,
     /// update_engine.
     OmahaXml,
     /// omaha-client.
@@ -85,7 +91,7 @@ impl Updater {
             // Reboot locks name no software.
             Route::RebootLock | Route::RebootUnlock => vec![],
         };
-        std::iter::once(Self::Native).chain(Route::ALL.into_iter().flat_map(clients)).collect()
+        [Self::Native, Self::Grpc].into_iter().chain(Route::ALL.into_iter().flat_map(clients)).collect()
     }
 
     /// Whether neither the server nor the client compares the offer with the installed version.
@@ -107,6 +113,13 @@ impl Updater {
                 let request = json!({"product": product, "device": key, "version": version});
                 let response = http.post("/v1/check", request.to_string()).await?;
                 text(&response["version"]).filter(|_| response["eligible"] == true)
+            }
+            Self::Grpc => {
+                let options = Options { deadline: timeout, ..Options::new(&[http.connection.address()])? };
+                let (product, device, version) = (product.to_owned(), Some(key.to_owned()), Some(version.to_owned()));
+                let request = CheckRequest { product, device, version, ..CheckRequest::default() };
+                let response = Client::new(options, &Platform::system(), Arc::new(TcpNetwork)).check_as_device(&request).await?;
+                response.version.filter(|_| response.eligible)
             }
             Self::OmahaXml => {
                 let app = format!(r#"<app appid="{product}" version="{version}" machineid="{key}"><updatecheck/></app>"#);

@@ -58,6 +58,7 @@ rm -r claims
 cat > values.yaml << END
 tlsSecret: fleet-tls
 statusListener: true
+clusterName: 20261225
 storage: {size: 10737418240}
 resources: {limits: {memory: 4294967296}}
 settings:
@@ -66,6 +67,7 @@ settings:
   TIDEGATE_PROTOCOLS_ALL: false
   TIDEGATE_LOG_LEVEL: null
 END
+if render --set replicas=three 2> /dev/null; then fail "a replica count that is no number is accepted"; fi
 render --values values.yaml --set settings.TIDEGATE_PAYLOADS_CACHE_BYTES=21474836480
 if grep -E '[0-9]e\+[0-9]' rendered.yaml; then fail "numbers are rendered with an exponent"; fi
 expect "large numbers reach the node" 'event_archive_bytes = "?2147483648' in_pod 0 config print --node-id 1

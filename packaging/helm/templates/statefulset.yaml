@@ -1,6 +1,7 @@
 {{- $name := .Release.Name }}
 {{- $domain := printf "%s.%s.svc" $name .Release.Namespace }}
 {{- $count := int .Values.replicas }}
+{{- if ne (toString $count) (include "tidegate.text" .Values.replicas) }}{{ fail (printf "replicas must be a whole number, got %v" .Values.replicas) }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -39,7 +40,7 @@ spec:
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: TIDEGATE_NODE_DATA_DIR, value: /data/node}
-            - {name: TIDEGATE_CLUSTER_NAME, value: {{ .Values.clusterName | quote }}}
+            - {name: TIDEGATE_CLUSTER_NAME, value: {{ include "tidegate.text" .Values.clusterName | quote }}}
             - name: TIDEGATE_CLUSTER_BOOTSTRAP
               value: "{{ range $i := until $count }}{{ if $i }},{{ end }}{{ $name }}-{{ $i }}.{{ $domain }}:7600{{ end }}"
             - {name: TIDEGATE_LISTEN_DEVICE, value: "0.0.0.0:7400"}

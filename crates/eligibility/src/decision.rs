@@ -1,6 +1,6 @@
 //! A decision, which borrows from its snapshot.
 
-use tidegate_model::{Bundle, ReleaseId, Span, Timestamp, VersionText};
+use tidegate_model::{Bundle, ReleaseId, Span, Timestamp, VersionText, named_enum};
 
 use crate::reason::Reason;
 
@@ -38,37 +38,43 @@ pub struct Target<'s> {
     pub version: Option<&'s VersionText>,
 }
 
-/// The urgency of an offer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub enum Urgency {
-    /// A regular update.
-    #[default]
-    Normal,
-    /// Critical for this device.
-    Critical,
+named_enum! {
+    /// The urgency of an offer.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+    pub enum Urgency {
+        /// A regular update.
+        #[default]
+        Normal = "normal",
+        /// Critical for this device.
+        Critical = "critical",
+    }
 }
 
-/// Who decides on the device.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub enum InstallMode {
-    /// The device installs by itself.
-    #[default]
-    Auto,
-    /// The user is asked.
-    Ask,
-    /// Nothing is installed.
-    Info,
+named_enum! {
+    /// Who decides on the device.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+    pub enum InstallMode {
+        /// The device installs by itself.
+        #[default]
+        Auto = "auto",
+        /// The user is asked.
+        Ask = "ask",
+        /// Nothing is installed.
+        Info = "info",
+    }
 }
 
-/// Where a target comes from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Source {
-    /// The release graph.
-    Release,
-    /// An override.
-    Override,
-    /// The revert target of a withdrawn release.
-    Revert,
+named_enum! {
+    /// Where a target comes from.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Source {
+        /// The release graph.
+        Release = "release",
+        /// An override.
+        Override = "override",
+        /// The revert target of a withdrawn release.
+        Revert = "revert",
+    }
 }
 
 impl PartialEq for Target<'_> {
@@ -94,40 +100,5 @@ impl Decision<'_> {
             return self;
         }
         Self { reason: Reason::UpToDate, next_eligible_at: None, ..self }
-    }
-}
-
-impl Urgency {
-    /// As devices see it.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Normal => "normal",
-            Self::Critical => "critical",
-        }
-    }
-}
-
-impl InstallMode {
-    /// As devices see it.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Auto => "auto",
-            Self::Ask => "ask",
-            Self::Info => "info",
-        }
-    }
-}
-
-impl Source {
-    /// As devices see it.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Release => "release",
-            Self::Override => "override",
-            Self::Revert => "revert",
-        }
     }
 }

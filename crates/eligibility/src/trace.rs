@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use tidegate_model::{BundleId, CohortId, HoldId, OverrideId, ReleaseId, Timestamp};
+use tidegate_model::{BundleId, CohortId, HoldId, OverrideId, ReleaseId, Timestamp, named_enum};
 
 use crate::reason::Reason;
 
@@ -18,15 +18,17 @@ impl<'s> TraceSink<'s> for Vec<Entry<'s>> {
     }
 }
 
-/// A field of the request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Field {
-    /// Reported release.
-    Release,
-    /// Reported bundle.
-    Bundle,
-    /// Reported version.
-    Version,
+named_enum! {
+    /// A field of the request.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum Field {
+        /// Reported release.
+        Release = "release",
+        /// Reported bundle.
+        Bundle = "bundle",
+        /// Reported version.
+        Version = "version",
+    }
 }
 
 /// The source of the device's position in the graph.
@@ -131,18 +133,6 @@ impl Entry<'_> {
             Self::Hold { reason, .. } | Self::Decided { reason } => Some(*reason),
             Self::Override { failure, .. } | Self::Candidate { failure, .. } | Self::Revert { failure, .. } => *failure,
             Self::Cohort { .. } | Self::Ignored { .. } | Self::Position { .. } | Self::MovedOn { .. } => None,
-        }
-    }
-}
-
-impl Field {
-    /// As requests write it.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Release => "release",
-            Self::Bundle => "bundle",
-            Self::Version => "version",
         }
     }
 }

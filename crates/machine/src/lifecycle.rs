@@ -1,49 +1,33 @@
 //! The lifecycle as a closed table: which verb is legal in which state. Guards come on top; nothing else is legal.
 
-use tidegate_model::{RolloutState, Verb};
+use tidegate_model::{RolloutState, Verb, named_enum};
 
-/// What is done with a rollout, without its options.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[allow(missing_docs, reason = "each variant is the verb of its name")]
-pub enum Action {
-    Publish,
-    Pause,
-    Resume,
-    Withdraw,
-    Complete,
-    Advance,
-    /// Approves the open stage.
-    Approve,
-    /// Consents for one device.
-    Consent,
-    Discard,
-    Disable,
-    Enable,
-    Clear,
-    Promote,
-    /// Applies or deletes the policy.
-    EditPolicy,
+named_enum! {
+    /// What is done with a rollout, without its options.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    #[allow(missing_docs, reason = "each variant is the verb of its name")]
+    pub enum Action {
+        Publish = "publish",
+        Pause = "pause",
+        Resume = "resume",
+        Withdraw = "withdraw",
+        Complete = "complete",
+        Advance = "advance",
+        /// Approves the open stage.
+        Approve = "approve",
+        /// Consents for one device.
+        Consent = "consent",
+        Discard = "discard",
+        Disable = "disable",
+        Enable = "enable",
+        Clear = "clear",
+        Promote = "promote",
+        /// Applies or deletes the policy.
+        EditPolicy = "edit policy",
+    }
 }
 
 impl Action {
-    /// All actions.
-    pub const ALL: [Self; 14] = [
-        Self::Publish,
-        Self::Pause,
-        Self::Resume,
-        Self::Withdraw,
-        Self::Complete,
-        Self::Advance,
-        Self::Approve,
-        Self::Consent,
-        Self::Discard,
-        Self::Disable,
-        Self::Enable,
-        Self::Clear,
-        Self::Promote,
-        Self::EditPolicy,
-    ];
-
     /// The action of a verb.
     #[must_use]
     pub const fn of(verb: &Verb) -> Self {
@@ -61,27 +45,6 @@ impl Action {
             Verb::Enable => Self::Enable,
             Verb::Clear { .. } => Self::Clear,
             Verb::Promote { .. } => Self::Promote,
-        }
-    }
-
-    /// The verb as commands write it.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Publish => "publish",
-            Self::Pause => "pause",
-            Self::Resume => "resume",
-            Self::Withdraw => "withdraw",
-            Self::Complete => "complete",
-            Self::Advance => "advance",
-            Self::Approve => "approve",
-            Self::Consent => "consent",
-            Self::Discard => "discard",
-            Self::Disable => "disable",
-            Self::Enable => "enable",
-            Self::Clear => "clear",
-            Self::Promote => "promote",
-            Self::EditPolicy => "edit policy",
         }
     }
 }
@@ -143,9 +106,7 @@ pub fn step(state: RolloutState, action: Action) -> Step {
 /// The state in which an action leaves every rollout that it is legal for; none where that depends on the state before.
 #[must_use]
 pub fn state_after(action: Action) -> Option<RolloutState> {
-    let states =
-        [RolloutState::Draft, RolloutState::Active, RolloutState::Paused, RolloutState::Completed, RolloutState::RolledBack];
-    let mut after = states.into_iter().filter_map(|state| match step(state, action) {
+    let mut after = RolloutState::ALL.into_iter().filter_map(|state| match step(state, action) {
         No => None,
         Stays => Some(Some(state)),
         Step::To(next) => Some(Some(next)),

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use tidegate_model::ObjectRef;
+use tidegate_model::{ObjectRef, named_enum};
 
 /// The response to a successful command, even one that changed nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,32 +26,18 @@ pub struct ObjectOutcome {
     pub version: u64,
 }
 
-/// What happened to an object.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Effect {
-    /// It is new.
-    Created,
-    /// It differs from before.
-    Changed,
-    /// It is as it was.
-    Unchanged,
-    /// It is gone.
-    Deleted,
-}
-
-impl Effect {
-    /// All effects.
-    pub const ALL: [Self; 4] = [Self::Created, Self::Changed, Self::Unchanged, Self::Deleted];
-
-    /// Its name in responses.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Created => "created",
-            Self::Changed => "changed",
-            Self::Unchanged => "unchanged",
-            Self::Deleted => "deleted",
-        }
+named_enum! {
+    /// What happened to an object.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum Effect {
+        /// It is new.
+        Created = "created",
+        /// It differs from before.
+        Changed = "changed",
+        /// It is as it was.
+        Unchanged = "unchanged",
+        /// It is gone.
+        Deleted = "deleted",
     }
 }
 
@@ -72,66 +58,29 @@ impl fmt::Display for Warning {
     }
 }
 
-/// Kinds of warnings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum WarningCode {
-    /// The last stage of a policy does not select or admit everybody: `complete` will ask for a reason.
-    LastStageNotEverybody,
-    /// A policy limits a release that is not the latest: the limit is ignored.
-    PolicyIgnored,
-    /// A required release is withdrawn by one that is not required.
-    BarrierSuperseded,
-    /// `supersede` was asked for, and there is no constrained latest.
-    NothingSuperseded,
-    /// The release to revert to has a lower security epoch: devices that ran this one are never offered it.
-    RevertBelowEpoch,
-    /// `clear` found no back-off hold for the device.
-    NothingToClear,
-    /// Ramps continue during a freeze. No longer produced, but present in stored responses.
-    RampsRunOn,
-    /// The product asks for signatures, and this build verifies none: its bundles cannot be published.
-    SignaturesNotVerified,
-    /// An exclusion is in force that no stage of the policy is bound by: none has domains on its key.
-    ExclusionNotBinding,
-    /// No artifact has the fields that an enabled protocol requires, so its clients get no offer.
-    MissingForProtocol,
-}
-
-impl WarningCode {
-    /// All kinds.
-    pub const ALL: [Self; 10] = [
-        Self::LastStageNotEverybody,
-        Self::PolicyIgnored,
-        Self::BarrierSuperseded,
-        Self::NothingSuperseded,
-        Self::RevertBelowEpoch,
-        Self::NothingToClear,
-        Self::RampsRunOn,
-        Self::SignaturesNotVerified,
-        Self::ExclusionNotBinding,
-        Self::MissingForProtocol,
-    ];
-
-    /// Its name in responses.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::LastStageNotEverybody => "LAST_STAGE_NOT_EVERYBODY",
-            Self::PolicyIgnored => "POLICY_IGNORED",
-            Self::BarrierSuperseded => "BARRIER_SUPERSEDED",
-            Self::NothingSuperseded => "NOTHING_SUPERSEDED",
-            Self::RevertBelowEpoch => "REVERT_BELOW_EPOCH",
-            Self::NothingToClear => "NOTHING_TO_CLEAR",
-            Self::RampsRunOn => "RAMPS_RUN_ON",
-            Self::SignaturesNotVerified => "SIGNATURES_NOT_VERIFIED",
-            Self::ExclusionNotBinding => "EXCLUSION_NOT_BINDING",
-            Self::MissingForProtocol => "MISSING_FOR_PROTOCOL",
-        }
-    }
-
-    /// The inverse of [`as_str`](Self::as_str).
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|code| code.as_str() == text)
+named_enum! {
+    /// Kinds of warnings.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum WarningCode {
+        /// The last stage of a policy does not select or admit everybody: `complete` will ask for a reason.
+        LastStageNotEverybody = "LAST_STAGE_NOT_EVERYBODY",
+        /// A policy limits a release that is not the latest: the limit is ignored.
+        PolicyIgnored = "POLICY_IGNORED",
+        /// A required release is withdrawn by one that is not required.
+        BarrierSuperseded = "BARRIER_SUPERSEDED",
+        /// `supersede` was asked for, and there is no constrained latest.
+        NothingSuperseded = "NOTHING_SUPERSEDED",
+        /// The release to revert to has a lower security epoch: devices that ran this one are never offered it.
+        RevertBelowEpoch = "REVERT_BELOW_EPOCH",
+        /// `clear` found no back-off hold for the device.
+        NothingToClear = "NOTHING_TO_CLEAR",
+        /// Ramps continue during a freeze. No longer produced, but present in stored responses.
+        RampsRunOn = "RAMPS_RUN_ON",
+        /// The product asks for signatures, and this build verifies none: its bundles cannot be published.
+        SignaturesNotVerified = "SIGNATURES_NOT_VERIFIED",
+        /// An exclusion is in force that no stage of the policy is bound by: none has domains on its key.
+        ExclusionNotBinding = "EXCLUSION_NOT_BINDING",
+        /// No artifact has the fields that an enabled protocol requires, so its clients get no offer.
+        MissingForProtocol = "MISSING_FOR_PROTOCOL",
     }
 }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fmt;
 
 use thiserror::Error;
-use tidegate_model::{Invalid, ObjectRef, Principal, ProductId, ReleaseId, RequestId, Role, RolloutState};
+use tidegate_model::{Invalid, ObjectRef, Principal, ProductId, ReleaseId, RequestId, Role, RolloutState, named_enum};
 
 use crate::lifecycle::Action;
 
@@ -47,88 +47,61 @@ impl fmt::Display for FieldError {
     }
 }
 
-macro_rules! codes {
-    ($($(#[$doc:meta])* $name:ident = $text:literal,)*) => {
-        /// Stable rejection codes, in order of precedence.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum Code {
-            $($(#[$doc])* $name,)*
-        }
-
-        impl Code {
-            /// All codes, in order.
-            pub const ALL: &[Self] = &[$(Self::$name,)*];
-
-            /// Its name in responses.
-            #[must_use]
-            pub const fn as_str(self) -> &'static str {
-                match self {
-                    $(Self::$name => $text,)*
-                }
-            }
-        }
-    };
-}
-
-codes! {
-    /// The caller's role is insufficient, or its token changed after authentication.
-    Forbidden = "FORBIDDEN",
-    /// The request id was used for another command.
-    RequestIdReused = "REQUEST_ID_REUSED",
-    /// The request table is full.
-    RequestTableFull = "REQUEST_TABLE_FULL",
-    /// The object does not exist.
-    NotFound = "NOT_FOUND",
-    /// The object exists.
-    AlreadyExists = "ALREADY_EXISTS",
-    /// The expected version is not the current one.
-    Conflict = "CONFLICT",
-    /// A field's value, or an unknown reference.
-    InvalidObject = "INVALID_OBJECT",
-    /// A field, stage or trigger that may not change.
-    Immutable = "IMMUTABLE",
-    /// The lifecycle does not allow it.
-    IllegalTransition = "ILLEGAL_TRANSITION",
-    /// The bundle is not ready.
-    NotAvailable = "NOT_AVAILABLE",
-    /// The bundle is recalled.
-    Recalled = "RECALLED",
-    /// The bundle lacks the signature of a trusted key.
-    Unsigned = "UNSIGNED",
-    /// The bundle lacks an attestation.
-    NotAttested = "NOT_ATTESTED",
-    /// Cycle, other cohort, second sink.
-    GraphInvalid = "GRAPH_INVALID",
-    /// An insertion is at once available to everybody and was not confirmed.
-    InsertNotConfirmed = "INSERT_NOT_CONFIRMED",
-    /// The current latest still limits its rollout.
-    LatestConstrained = "LATEST_CONSTRAINED",
-    /// A failed gate was not acknowledged.
-    GateNotAcknowledged = "GATE_NOT_ACKNOWLEDGED",
-    /// The last stage has not passed or is not for everybody.
-    NotEverybody = "NOT_EVERYBODY",
-    /// A linked release cannot be deleted.
-    ReleaseLinked = "RELEASE_LINKED",
-    /// Other objects refer to it.
-    InUse = "IN_USE",
-    /// The other cohort's latest is the same bundle.
-    IdenticalLatest = "IDENTICAL_LATEST",
-    /// The version is used in the other cohort.
-    VersionUsed = "VERSION_USED",
-}
-
-impl Code {
-    /// The inverse of [`as_str`](Self::as_str).
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|code| code.as_str() == text)
+named_enum! {
+    /// Stable rejection codes, in order of precedence.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum Code {
+        /// The caller's role is insufficient, or its token changed after authentication.
+        Forbidden = "FORBIDDEN",
+        /// The request id was used for another command.
+        RequestIdReused = "REQUEST_ID_REUSED",
+        /// The request table is full.
+        RequestTableFull = "REQUEST_TABLE_FULL",
+        /// The object does not exist.
+        NotFound = "NOT_FOUND",
+        /// The object exists.
+        AlreadyExists = "ALREADY_EXISTS",
+        /// The expected version is not the current one.
+        Conflict = "CONFLICT",
+        /// A field's value, or an unknown reference.
+        InvalidObject = "INVALID_OBJECT",
+        /// A field, stage or trigger that may not change.
+        Immutable = "IMMUTABLE",
+        /// The lifecycle does not allow it.
+        IllegalTransition = "ILLEGAL_TRANSITION",
+        /// The bundle is not ready.
+        NotAvailable = "NOT_AVAILABLE",
+        /// The bundle is recalled.
+        Recalled = "RECALLED",
+        /// The bundle lacks the signature of a trusted key.
+        Unsigned = "UNSIGNED",
+        /// The bundle lacks an attestation.
+        NotAttested = "NOT_ATTESTED",
+        /// Cycle, other cohort, second sink.
+        GraphInvalid = "GRAPH_INVALID",
+        /// An insertion is at once available to everybody and was not confirmed.
+        InsertNotConfirmed = "INSERT_NOT_CONFIRMED",
+        /// The current latest still limits its rollout.
+        LatestConstrained = "LATEST_CONSTRAINED",
+        /// A failed gate was not acknowledged.
+        GateNotAcknowledged = "GATE_NOT_ACKNOWLEDGED",
+        /// The last stage has not passed or is not for everybody.
+        NotEverybody = "NOT_EVERYBODY",
+        /// A linked release cannot be deleted.
+        ReleaseLinked = "RELEASE_LINKED",
+        /// Other objects refer to it.
+        InUse = "IN_USE",
+        /// The other cohort's latest is the same bundle.
+        IdenticalLatest = "IDENTICAL_LATEST",
+        /// The version is used in the other cohort.
+        VersionUsed = "VERSION_USED",
     }
 }
 
 /// The typed cause of a rejection.
 #[derive(Clone, Debug, Error)]
 pub(crate) enum Cause {
-    #[error("{principal} has role {has} and needs {needs}", has = .has.map_or("none", role_name), needs = role_name(*.needs))]
+    #[error("{principal} has role {has} and needs {needs}", has = .has.map_or("none", Role::as_str), needs = .needs.as_str())]
     Forbidden { principal: Principal, has: Option<Role>, needs: Role },
     #[error("the credentials of {principal} changed at generation {changed}, after generation {admitted} let the caller in")]
     CredentialsChanged { principal: Principal, changed: u64, admitted: u64 },
@@ -230,15 +203,5 @@ fn invalid_sentence(fields: &[FieldError]) -> String {
     match fields.len() {
         0 | 1 => first,
         count => format!("{first} (and {} more)", count - 1),
-    }
-}
-
-/// The role's name in rejections and audit records.
-pub(crate) fn role_name(role: Role) -> &'static str {
-    match role {
-        Role::Backup => "backup",
-        Role::Read => "read",
-        Role::Operate => "operate",
-        Role::Admin => "admin",
     }
 }

@@ -5,41 +5,28 @@ use std::sync::Arc;
 use tidegate_model::exposure::Admission;
 use tidegate_model::{
     Basis, Catalog, Cell, CellState, Created, Exposure, Lack, Policy, Position, Ppm, Release, ReleaseId, Rollout, RolloutState,
-    Selector, Stage, StageState, Stored, Timestamp,
+    Selector, Stage, StageState, Stored, Timestamp, named_enum,
 };
 
 /// The reason of a rollout whose stage or cell has no known device.
 pub(crate) const EMPTY_STAGE: &str = "EMPTY_STAGE";
 
-/// What an active rollout is doing; for humans.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum SubStatus {
-    /// Its trigger has not fired.
-    WaitingTrigger,
-    /// The current stage admits.
-    Running,
-    /// The current stage has settled and bakes.
-    Baking,
-    /// The bake is over, and nothing but approvals is missing.
-    AwaitingApproval,
-    /// The bake is over and evidence is missing.
-    Inconclusive,
-    /// No cell is open, and a closed one waits for its turn or for its exclusion.
-    WaitingDomain,
-}
-
-impl SubStatus {
-    /// Its name in responses.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::WaitingTrigger => "WAITING_TRIGGER",
-            Self::Running => "RUNNING",
-            Self::Baking => "BAKING",
-            Self::AwaitingApproval => "AWAITING_APPROVAL",
-            Self::Inconclusive => "INCONCLUSIVE",
-            Self::WaitingDomain => "WAITING_DOMAIN",
-        }
+named_enum! {
+    /// What an active rollout is doing; for humans.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum SubStatus {
+        /// Its trigger has not fired.
+        WaitingTrigger = "WAITING_TRIGGER",
+        /// The current stage admits.
+        Running = "RUNNING",
+        /// The current stage has settled and bakes.
+        Baking = "BAKING",
+        /// The bake is over, and nothing but approvals is missing.
+        AwaitingApproval = "AWAITING_APPROVAL",
+        /// The bake is over and evidence is missing.
+        Inconclusive = "INCONCLUSIVE",
+        /// No cell is open, and a closed one waits for its turn or for its exclusion.
+        WaitingDomain = "WAITING_DOMAIN",
     }
 }
 

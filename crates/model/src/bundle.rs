@@ -7,6 +7,7 @@ use crate::ids::{BundleId, ObjectRef, Principal, ProductId};
 use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
 use crate::limits;
+use crate::named_enum;
 use crate::requirement::Requirement;
 use crate::validate::{FieldErrors, is_hex};
 use crate::version::{DottedVersion, VersionScheme, VersionText};
@@ -45,15 +46,17 @@ impl Bundle {
     }
 }
 
-/// Uploading -> Ready -> Recalled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BundleState {
-    /// Chunks are still missing.
-    Uploading,
-    /// May be offered.
-    Ready,
-    /// Never offered again.
-    Recalled,
+named_enum! {
+    /// Uploading -> Ready -> Recalled.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum BundleState {
+        /// Chunks are still missing.
+        Uploading = "UPLOADING",
+        /// May be offered.
+        Ready = "READY",
+        /// Never offered again.
+        Recalled = "RECALLED",
+    }
 }
 
 /// URL prefix of hosted files; the SHA-256 follows. Such a URL is relative to the node or edge that the device uses.

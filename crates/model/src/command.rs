@@ -6,6 +6,7 @@
 use crate::controller_step::{ControllerStep, StepAction};
 use crate::digest::Digest;
 use crate::ids::{CohortId, DeviceKey, ObjectRef, Principal, ReleaseId, RequestId};
+use crate::named_enum;
 use crate::position::{Ppm, Salt};
 use crate::time::Timestamp;
 
@@ -185,17 +186,19 @@ pub struct SettingsChange {
     pub cluster_version: Option<u32>,
 }
 
-/// A caller's permissions. Each role includes the earlier ones, except that only `Admin` includes `Backup`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Role {
-    /// Take backups, and nothing else.
-    Backup,
-    /// Read only.
-    Read,
-    /// Move rollouts and change objects.
-    Operate,
-    /// Settings, tokens and membership.
-    Admin,
+named_enum! {
+    /// A caller's permissions. Each role includes the earlier ones, except that only `Admin` includes `Backup`.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum Role {
+        /// Take backups, and nothing else.
+        Backup = "backup",
+        /// Read only.
+        Read = "read",
+        /// Move rollouts and change objects.
+        Operate = "operate",
+        /// Settings, tokens and membership.
+        Admin = "admin",
+    }
 }
 
 impl Role {

@@ -5,6 +5,7 @@ use crate::ids::{BundleId, CohortId, DeviceKey, HoldId, ObjectRef, Principal, Pr
 use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
 use crate::limits;
+use crate::named_enum;
 use crate::selector::Selector;
 use crate::time::{Span, Timestamp};
 use crate::validate::FieldErrors;
@@ -51,32 +52,30 @@ pub enum HoldScope {
     Product,
 }
 
-/// Kinds of holds; the first four are hard.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum HoldKind {
-    /// Suspected of being broken or hostile.
-    Quarantine,
-    /// In maintenance.
-    Repair,
-    /// A change freeze.
-    Freeze,
-    /// Known to harm this kind of device.
-    Safeguard,
-    /// The owner does not want updates.
-    OptOut,
-    /// The owner must agree first.
-    Consent,
-    /// Failed too often, or rolled back locally.
-    Backoff,
-    /// A maintenance window.
-    Window,
+named_enum! {
+    /// Kinds of holds, in the order in which they are checked. The first four are hard.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum HoldKind {
+        /// Suspected of being broken or hostile.
+        Quarantine = "quarantine",
+        /// In maintenance.
+        Repair = "repair",
+        /// A change freeze.
+        Freeze = "freeze",
+        /// Known to harm this kind of device.
+        Safeguard = "safeguard",
+        /// The owner does not want updates.
+        OptOut = "opt_out",
+        /// The owner must agree first.
+        Consent = "consent",
+        /// Failed too often, or rolled back locally.
+        Backoff = "backoff",
+        /// A maintenance window.
+        Window = "window",
+    }
 }
 
 impl HoldKind {
-    /// All kinds, in the order in which they are tried.
-    pub const ALL: [Self; 8] =
-        [Self::Quarantine, Self::Repair, Self::Freeze, Self::Safeguard, Self::OptOut, Self::Consent, Self::Backoff, Self::Window];
-
     /// Hard holds beat overrides.
     #[must_use]
     pub fn is_hard(self) -> bool {

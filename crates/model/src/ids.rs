@@ -5,6 +5,7 @@ use std::fmt;
 use crate::canonical::encode_variants;
 use crate::invalid::Invalid;
 use crate::limits;
+use crate::named_enum;
 
 /// True if `text` may be the id of a stored object: 1 to 128 bytes of ASCII letters, digits and `. _ @ : + ~ -`,
 /// starting with a letter or digit.
@@ -99,20 +100,22 @@ id!(
     "must be 1 to 256 bytes without control characters"
 );
 
-/// Kinds of stored objects, in the order in which one apply works through them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[allow(missing_docs, reason = "each variant is the kind of its name")]
-pub enum ObjectKind {
-    Product,
-    Cohort,
-    Bundle,
-    Release,
-    Policy,
-    Device,
-    Hold,
-    Override,
-    Exclusion,
-    Attestation,
+named_enum! {
+    /// Kinds of stored objects, in the order in which one apply works through them.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    #[allow(missing_docs, reason = "each variant is the kind of its name")]
+    pub enum ObjectKind {
+        Product = "product",
+        Cohort = "cohort",
+        Bundle = "bundle",
+        Release = "release",
+        Policy = "policy",
+        Device = "device",
+        Hold = "hold",
+        Override = "override",
+        Exclusion = "exclusion",
+        Attestation = "attestation",
+    }
 }
 
 /// Names one stored object.
@@ -130,45 +133,6 @@ pub enum ObjectRef {
     Override(OverrideId),
     Exclusion(ExclusionId),
     Attestation(BundleId, AttestationKind, Principal),
-}
-
-impl ObjectKind {
-    /// All kinds.
-    pub const ALL: [Self; 10] = [
-        Self::Product,
-        Self::Cohort,
-        Self::Bundle,
-        Self::Release,
-        Self::Policy,
-        Self::Device,
-        Self::Hold,
-        Self::Override,
-        Self::Exclusion,
-        Self::Attestation,
-    ];
-
-    /// The kind as manifests and commands write it.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Product => "product",
-            Self::Cohort => "cohort",
-            Self::Bundle => "bundle",
-            Self::Release => "release",
-            Self::Policy => "policy",
-            Self::Device => "device",
-            Self::Hold => "hold",
-            Self::Override => "override",
-            Self::Exclusion => "exclusion",
-            Self::Attestation => "attestation",
-        }
-    }
-
-    /// Reads a kind as manifests write it.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.as_str() == text)
-    }
 }
 
 impl ObjectRef {

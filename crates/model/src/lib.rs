@@ -25,6 +25,7 @@ pub mod invalid;
 pub mod kind;
 pub mod limits;
 pub mod missing_files;
+mod named_enum;
 pub mod object;
 pub mod operation;
 pub mod overrides;

@@ -6,6 +6,7 @@ use crate::ids::{ObjectRef, Principal, ReleaseId};
 use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
 use crate::limits;
+use crate::named_enum;
 use crate::selector::Selector;
 use crate::time::Timestamp;
 use crate::validate::FieldErrors;
@@ -83,15 +84,17 @@ pub struct Domains {
     pub gate_each: bool,
 }
 
-/// In which order domains open.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DomainOrder {
-    /// As written.
-    Listed,
-    /// Fewest devices first.
-    SmallestFirst,
-    /// By the position of the value.
-    ByPosition,
+named_enum! {
+    /// In which order domains open.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum DomainOrder {
+        /// As written.
+        Listed = "listed",
+        /// Fewest devices first.
+        SmallestFirst = "smallest_first",
+        /// By the position of the value.
+        ByPosition = "by_position",
+    }
 }
 
 impl Policy {

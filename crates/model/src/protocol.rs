@@ -2,51 +2,30 @@
 
 use crate::bundle::{Artifact, Digests};
 use crate::canonical::encode_variants;
+use crate::named_enum;
 
-/// A third-party update protocol. The native one is always enabled.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Protocol {
-    /// Omaha 3, in XML and in JSON.
-    Omaha,
-    /// Cincinnati's graph.
-    Cincinnati,
-    /// A Sparkle feed.
-    Sparkle,
-    /// The updaters of Tauri and cargo-packager.
-    Tauri,
-    /// electron-updater.
-    Electron,
-    /// Flags of OpenFeature, over OFREP.
-    Openfeature,
-    /// hawkBit's Direct Device Integration API, used by SWUpdate, RAUC and others.
-    Ddi,
+named_enum! {
+    /// A third-party update protocol. The native one is always enabled.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum Protocol {
+        /// Omaha 3, in XML and in JSON.
+        Omaha = "omaha",
+        /// Cincinnati's graph.
+        Cincinnati = "cincinnati",
+        /// A Sparkle feed.
+        Sparkle = "sparkle",
+        /// The updaters of Tauri and cargo-packager.
+        Tauri = "tauri",
+        /// electron-updater.
+        Electron = "electron",
+        /// Flags of OpenFeature, over OFREP.
+        Openfeature = "openfeature",
+        /// hawkBit's Direct Device Integration API, used by SWUpdate, RAUC and others.
+        Ddi = "ddi",
+    }
 }
 
 impl Protocol {
-    /// All of them.
-    pub const ALL: [Self; 7] =
-        [Self::Omaha, Self::Cincinnati, Self::Sparkle, Self::Tauri, Self::Electron, Self::Openfeature, Self::Ddi];
-
-    /// Its name in manifests.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Omaha => "omaha",
-            Self::Cincinnati => "cincinnati",
-            Self::Sparkle => "sparkle",
-            Self::Tauri => "tauri",
-            Self::Electron => "electron",
-            Self::Openfeature => "openfeature",
-            Self::Ddi => "ddi",
-        }
-    }
-
-    /// Parses its name in manifests.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|protocol| protocol.as_str() == text)
-    }
-
     /// The fields that this protocol requires and the artifact lacks. Without them, its clients get no offer.
     #[must_use]
     pub fn missing(self, artifact: &Artifact) -> Vec<&'static str> {

@@ -6,6 +6,7 @@ use crate::controller_step::Lack;
 use crate::evidence::Evidence;
 use crate::exposure::Exposure;
 use crate::ids::{DeviceKey, Principal, ReleaseId};
+use crate::named_enum;
 use crate::position::{Ppm, Salt};
 use crate::time::{Span, Timestamp};
 
@@ -71,32 +72,20 @@ pub struct Rollout {
     pub evidence: Evidence,
 }
 
-/// The five states.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum RolloutState {
-    /// Not published.
-    Draft,
-    /// Published, rolling out.
-    Active,
-    /// Stopped for now.
-    Paused,
-    /// Withdrawn for ever.
-    RolledBack,
-    /// Offered to all devices.
-    Completed,
-}
-
-impl RolloutState {
-    /// Its name in responses, manifests and messages.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Draft => "DRAFT",
-            Self::Active => "ACTIVE",
-            Self::Paused => "PAUSED",
-            Self::RolledBack => "ROLLED_BACK",
-            Self::Completed => "COMPLETED",
-        }
+named_enum! {
+    /// The five states.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum RolloutState {
+        /// Not published.
+        Draft = "DRAFT",
+        /// Published, rolling out.
+        Active = "ACTIVE",
+        /// Stopped for now.
+        Paused = "PAUSED",
+        /// Withdrawn for ever.
+        RolledBack = "ROLLED_BACK",
+        /// Offered to all devices.
+        Completed = "COMPLETED",
     }
 }
 
@@ -111,23 +100,25 @@ pub enum SaltOrigin {
     CohortFixed,
 }
 
-/// State of a stage.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StageState {
-    /// Not reached.
-    Pending,
-    /// Admitting.
-    Open,
-    /// Settled; the bake runs.
-    Baking,
-    /// The bake is over, evidence is missing.
-    Inconclusive,
-    /// The bake is over, and nothing but approvals is missing.
-    AwaitingApproval,
-    /// Passed.
-    Passed,
-    /// Its gate failed.
-    Failed,
+named_enum! {
+    /// State of a stage.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum StageState {
+        /// Not reached.
+        Pending = "PENDING",
+        /// Admitting.
+        Open = "OPEN",
+        /// Settled; the bake runs.
+        Baking = "BAKING",
+        /// The bake is over, evidence is missing.
+        Inconclusive = "INCONCLUSIVE",
+        /// The bake is over, and nothing but approvals is missing.
+        AwaitingApproval = "AWAITING_APPROVAL",
+        /// Passed.
+        Passed = "PASSED",
+        /// Its gate failed.
+        Failed = "FAILED",
+    }
 }
 
 /// A stage that has passed goes on admitting with the exposure it ended with.
@@ -152,19 +143,21 @@ pub struct Cell {
     pub lack: Option<Lack>,
 }
 
-/// State of a cell.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CellState {
-    /// Waiting for its turn.
-    Closed,
-    /// Admitting.
-    Open,
-    /// Settled; the bake runs.
-    Settled,
-    /// Passed.
-    Passed,
-    /// Its gate failed.
-    Failed,
+named_enum! {
+    /// State of a cell.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub enum CellState {
+        /// Waiting for its turn.
+        Closed = "CLOSED",
+        /// Admitting.
+        Open = "OPEN",
+        /// Settled; the bake runs.
+        Settled = "SETTLED",
+        /// Passed.
+        Passed = "PASSED",
+        /// Its gate failed.
+        Failed = "FAILED",
+    }
 }
 
 impl Cell {

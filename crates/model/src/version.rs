@@ -15,16 +15,19 @@ pub use requirement::{Comparator, VersionRequirement};
 
 use crate::invalid::Invalid;
 use crate::limits;
+use crate::named_enum;
 
-/// How a product writes its versions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum VersionScheme {
-    /// Semantic versions, ordered by precedence (build metadata does not count).
-    SemVer,
-    /// Numbers joined by dots, of any count; a missing part is 0.
-    Dotted,
-    /// One number.
-    Integer,
+named_enum! {
+    /// How a product writes its versions.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum VersionScheme {
+        /// Semantic versions, ordered by precedence (build metadata does not count).
+        SemVer = "semver",
+        /// Numbers joined by dots, of any count; a missing part is 0.
+        Dotted = "dotted",
+        /// One number.
+        Integer = "integer",
+    }
 }
 
 /// A version as its author wrote it. 1 to 128 bytes, no spaces or control characters.

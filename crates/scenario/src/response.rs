@@ -4,68 +4,28 @@ use std::fmt;
 
 use tidegate_eligibility::{Decision, Entry};
 use tidegate_manifest::tree::{Data, Node, ScalarType};
-use tidegate_model::{Artifact, Timestamp};
+use tidegate_model::{Artifact, Timestamp, named_enum};
 
-/// Response fields that a test can assert.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ResponseField {
-    Eligible,
-    Reason,
-    TargetRelease,
-    TargetBundle,
-    Version,
-    Artifacts,
-    Urgency,
-    InstallMode,
-    Source,
-    ConfigVersion,
-    StalenessMs,
-    Node,
-    RetryAfterS,
-    NextEligibleAt,
-    ExpiresAt,
-    Nonce,
-}
-
-impl ResponseField {
-    pub(crate) const ALL: [Self; 16] = [
-        Self::Eligible,
-        Self::Reason,
-        Self::TargetRelease,
-        Self::TargetBundle,
-        Self::Version,
-        Self::Artifacts,
-        Self::Urgency,
-        Self::InstallMode,
-        Self::Source,
-        Self::ConfigVersion,
-        Self::StalenessMs,
-        Self::Node,
-        Self::RetryAfterS,
-        Self::NextEligibleAt,
-        Self::ExpiresAt,
-        Self::Nonce,
-    ];
-
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::Eligible => "eligible",
-            Self::Reason => "reason",
-            Self::TargetRelease => "target_release",
-            Self::TargetBundle => "target_bundle",
-            Self::Version => "version",
-            Self::Artifacts => "artifacts",
-            Self::Urgency => "urgency",
-            Self::InstallMode => "install_mode",
-            Self::Source => "source",
-            Self::ConfigVersion => "config_version",
-            Self::StalenessMs => "staleness_ms",
-            Self::Node => "node",
-            Self::RetryAfterS => "retry_after_s",
-            Self::NextEligibleAt => "next_eligible_at",
-            Self::ExpiresAt => "expires_at",
-            Self::Nonce => "nonce",
-        }
+named_enum! {
+    /// Response fields that a test can assert.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(crate) enum ResponseField {
+        Eligible = "eligible",
+        Reason = "reason",
+        TargetRelease = "target_release",
+        TargetBundle = "target_bundle",
+        Version = "version",
+        Artifacts = "artifacts",
+        Urgency = "urgency",
+        InstallMode = "install_mode",
+        Source = "source",
+        ConfigVersion = "config_version",
+        StalenessMs = "staleness_ms",
+        Node = "node",
+        RetryAfterS = "retry_after_s",
+        NextEligibleAt = "next_eligible_at",
+        ExpiresAt = "expires_at",
+        Nonce = "nonce",
     }
 }
 
@@ -149,7 +109,7 @@ impl<'s> Response<'s> {
 
     /// Formats the actual values of the expected fields.
     pub(crate) fn named(&self, expected: &Expectation) -> String {
-        let all = expected.fields.iter().map(|(field, _)| format!("{}: {}", field.name(), self.value(*field)));
+        let all = expected.fields.iter().map(|(field, _)| format!("{}: {}", field.as_str(), self.value(*field)));
         all.collect::<Vec<_>>().join(", ")
     }
 }
@@ -242,7 +202,7 @@ impl fmt::Display for Value {
 
 impl fmt::Display for Expectation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut all: Vec<_> = self.fields.iter().map(|(field, value)| format!("{}: {value}", field.name())).collect();
+        let mut all: Vec<_> = self.fields.iter().map(|(field, value)| format!("{}: {value}", field.as_str())).collect();
         if !self.trace_has.is_empty() {
             all.push(format!("trace_has: [{}]", self.trace_has.join(", ")));
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use tidegate_manifest::ManifestError;
 use tidegate_manifest::tree::Node;
-use tidegate_model::{Document, ObjectKind, Principal, ReleaseId, RequestId, Timestamp, Transition};
+use tidegate_model::{Document, ObjectKind, Principal, ReleaseId, RequestId, Timestamp, Transition, named_enum};
 
 use crate::response::Expectation;
 
@@ -194,42 +194,18 @@ pub(crate) struct RolloutExpectation {
     pub fields: Vec<(RolloutField, ExpectedValue)>,
 }
 
-/// Fields of a rollout that can be expected.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RolloutField {
-    State,
-    Stage,
-    SubStatus,
-    Reason,
-    Admitted,
-    OpenDomains,
-    PassedDomains,
-    Flag,
-}
-
-impl RolloutField {
-    pub(crate) const ALL: [Self; 8] = [
-        Self::State,
-        Self::Stage,
-        Self::SubStatus,
-        Self::Reason,
-        Self::Admitted,
-        Self::OpenDomains,
-        Self::PassedDomains,
-        Self::Flag,
-    ];
-
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::State => "state",
-            Self::Stage => "stage",
-            Self::SubStatus => "sub_status",
-            Self::Reason => "reason",
-            Self::Admitted => "admitted",
-            Self::OpenDomains => "open_domains",
-            Self::PassedDomains => "passed_domains",
-            Self::Flag => "flag",
-        }
+named_enum! {
+    /// Fields of a rollout that can be expected.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(crate) enum RolloutField {
+        State = "state",
+        Stage = "stage",
+        SubStatus = "sub_status",
+        Reason = "reason",
+        Admitted = "admitted",
+        OpenDomains = "open_domains",
+        PassedDomains = "passed_domains",
+        Flag = "flag",
     }
 }
 

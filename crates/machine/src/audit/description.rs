@@ -9,7 +9,6 @@ use tidegate_model::{
 
 use crate::lifecycle::Action;
 use crate::limits::{AUDIT_NAMES_MAX, AUDIT_REASON_CHARS_MAX};
-use crate::rejection::role_name;
 use crate::settings::DETAILED_AUDIT;
 
 /// What an audit record says about a command.
@@ -49,7 +48,7 @@ impl Summary<'_> {
             Command::Settings(change) => settings(change).for_each(|setting| self.add("settings", setting)),
             Command::Token(TokenChange { name, grant: None }) => self.add("revoke token", name.to_string()),
             Command::Token(TokenChange { name, grant: Some((_, role)) }) => {
-                self.add("grant token", format!("{name} (role {})", role_name(*role)));
+                self.add("grant token", format!("{name} (role {})", role.as_str()));
             }
             Command::ControllerStep(step) => self.add(step.step.as_str(), step.release.to_string()),
             // Nested batches are refused.

@@ -88,11 +88,7 @@ fn product(args: &Args) -> Product {
     let attestation = |kind: &str| AttestationKind::new(kind).unwrap();
     Product {
         id: ProductId::new(args.word(0)).unwrap(),
-        version_scheme: match args.get("scheme") {
-            Some("integer") => VersionScheme::Integer,
-            Some("dotted") => VersionScheme::Dotted,
-            _ => VersionScheme::SemVer,
-        },
+        version_scheme: args.get("scheme").and_then(VersionScheme::parse).unwrap_or(VersionScheme::SemVer),
         allow_unregistered: true,
         default_cohort: args.get("default").map(|id| CohortId::new(id).unwrap()),
         max_staleness: None,
@@ -159,8 +155,6 @@ fn release(args: &Args) -> ReleaseSpec {
 }
 
 fn hold(args: &Args) -> HoldSpec {
-    let kinds = ["quarantine", "repair", "freeze", "safeguard", "opt_out", "consent", "backoff", "window"];
-    let kind = kinds.iter().position(|kind| Some(*kind) == args.get("kind")).unwrap();
     HoldSpec {
         id: HoldId::new(args.word(0)).unwrap(),
         product: product_id(args),
@@ -169,7 +163,7 @@ fn hold(args: &Args) -> HoldSpec {
             (None, Some(device)) => HoldScope::Device(DeviceKey::new(device).unwrap()),
             (None, None) => HoldScope::Product,
         },
-        kind: HoldKind::ALL[kind],
+        kind: args.get("kind").and_then(HoldKind::parse).unwrap(),
         release: args.get("release").map(release_id),
         bundle: args.get("bundle").map(bundle_id),
         from: args.get("from").map(instant),

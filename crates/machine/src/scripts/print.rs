@@ -7,7 +7,6 @@ use tidegate_model::{Catalog, CatalogChange, Exposure, Outcomes, Rollout, Timest
 use super::START;
 use super::nouns::release_id;
 use super::verbs;
-use crate::rejection::role_name;
 use crate::{Applied, State, sub_status};
 
 /// What holds for every entry, whatever the script is about: changes lead from the old catalog to the new one, and a
@@ -198,7 +197,7 @@ pub(super) fn changes(state: &State, since: u64) -> String {
 pub(super) fn tokens(state: &State) -> String {
     let mut out = format!("generation {}\n", state.auth_epoch());
     for (name, token) in state.tokens() {
-        writeln!(out, "{name} {} v{} generation {}", role_name(token.role), token.version, token.auth_epoch).unwrap();
+        writeln!(out, "{name} {} v{} generation {}", token.role.as_str(), token.version, token.auth_epoch).unwrap();
     }
     out
 }

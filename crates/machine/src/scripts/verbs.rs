@@ -19,11 +19,7 @@ pub(super) fn command(verb: &str, args: &Args, expected_version: Option<u64>) ->
             cluster_version: args.get("cluster_version").map(|text| text.parse().unwrap()),
         }),
         "grant" => {
-            let role = match args.word(1) {
-                "read" => Role::Read,
-                "operate" => Role::Operate,
-                _ => Role::Admin,
-            };
+            let role = Role::parse(args.word(1)).unwrap_or(Role::Admin);
             let hash = Digest::of("secret", args.get("secret").unwrap_or(args.word(0)).as_bytes());
             Command::Token(TokenChange { name: Principal::new(args.word(0)).unwrap(), grant: Some((hash, role)) })
         }

@@ -70,7 +70,7 @@ impl Manifest for HoldSpec {
         map.text("id", &self.id)
             .text("product", &self.product)
             .put("scope", scope)
-            .text("hold", print_kind(self.kind))
+            .text("hold", self.kind.as_str())
             .optional_text("release", self.release.as_ref())
             .optional_text("bundle", self.bundle.as_ref())
             .optional_instant("from", self.from)
@@ -115,17 +115,4 @@ fn read_window(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Win
         return None;
     }
     Some(window)
-}
-
-fn print_kind(kind: HoldKind) -> &'static str {
-    match kind {
-        HoldKind::Quarantine => "quarantine",
-        HoldKind::Repair => "repair",
-        HoldKind::Freeze => "freeze",
-        HoldKind::Safeguard => "safeguard",
-        HoldKind::OptOut => "opt_out",
-        HoldKind::Consent => "consent",
-        HoldKind::Backoff => "backoff",
-        HoldKind::Window => "window",
-    }
 }

@@ -15,9 +15,6 @@ use crate::print::value::Value;
 use crate::scalar;
 use crate::tree::{Data, Node};
 
-const DOMAIN_ORDERS: &[(&str, DomainOrder)] =
-    &[("listed", DomainOrder::Listed), ("smallest_first", DomainOrder::SmallestFirst), ("by_position", DomainOrder::ByPosition)];
-
 /// What a policy and a default policy have in common.
 fn read_common(fields: &mut Fields<'_, '_, '_>) -> DefaultPolicy {
     reject_empty(fields, &["stages"]);
@@ -104,7 +101,7 @@ fn read_domains(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Do
     let mut fields = Fields::open(context, node, path)?;
     let key = fields.required("key", text);
     let values = fields.required("values", list(text));
-    let order = fields.optional("order", word(DOMAIN_ORDERS)).unwrap_or(DomainOrder::Listed);
+    let order = fields.optional("order", word(DomainOrder::NAMES)).unwrap_or(DomainOrder::Listed);
     let parallel = fields.optional("parallel", small_number).unwrap_or(1);
     let gate_each = fields.optional("gate_each", flag).unwrap_or(true);
     fields.finish();
@@ -158,15 +155,10 @@ fn print_stage(stage: &Stage) -> Value {
 }
 
 fn print_domains(domains: &Domains) -> Value {
-    let order = match domains.order {
-        DomainOrder::Listed => None,
-        DomainOrder::SmallestFirst => Some("smallest_first"),
-        DomainOrder::ByPosition => Some("by_position"),
-    };
     Map::default()
         .text("key", &domains.key)
         .put("values", Value::List(domains.values.iter().map(Value::text).collect()))
-        .optional_text("order", order)
+        .optional_text("order", (domains.order != DomainOrder::Listed).then_some(domains.order.as_str()))
         .optional("parallel", (domains.parallel != 1).then(|| Value::number(domains.parallel)))
         .optional("gate_each", (!domains.gate_each).then_some(Value::Bool(false)))
         .into_value()

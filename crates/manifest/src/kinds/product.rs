@@ -10,23 +10,10 @@ use crate::print::map::Map;
 use crate::print::value::Value;
 use crate::tree::Node;
 
-const SCHEMES: &[(&str, VersionScheme)] =
-    &[("semver", VersionScheme::SemVer), ("dotted", VersionScheme::Dotted), ("integer", VersionScheme::Integer)];
-
-const PROTOCOLS: &[(&str, Protocol)] = &[
-    ("omaha", Protocol::Omaha),
-    ("cincinnati", Protocol::Cincinnati),
-    ("sparkle", Protocol::Sparkle),
-    ("tauri", Protocol::Tauri),
-    ("electron", Protocol::Electron),
-    ("openfeature", Protocol::Openfeature),
-    ("ddi", Protocol::Ddi),
-];
-
 impl Manifest for Product {
     fn read(fields: &mut Fields<'_, '_, '_>) -> Option<Self> {
         let id = fields.required("id", checked(ProductId::new));
-        let version_scheme = fields.optional("version_scheme", word(SCHEMES)).unwrap_or(VersionScheme::SemVer);
+        let version_scheme = fields.optional("version_scheme", word(VersionScheme::NAMES)).unwrap_or(VersionScheme::SemVer);
         let allow_unregistered = fields.optional("allow_unregistered", flag).unwrap_or(false);
         let default_cohort = fields.optional("default_cohort", checked(CohortId::new));
         let max_staleness = fields.optional("max_staleness", span);
@@ -39,7 +26,7 @@ impl Manifest for Product {
         let retry = fields.optional("retry", read_retry);
         let flatten_reasons = fields.optional("flatten_reasons", flag).unwrap_or(false);
         let version_identifies_release = fields.optional("version_identifies_release", flag);
-        let protocols = fields.optional("protocols", set(word(PROTOCOLS))).unwrap_or_default();
+        let protocols = fields.optional("protocols", set(word(Protocol::NAMES))).unwrap_or_default();
         let gateway_token_sha256 = fields.optional("gateway_token_sha256", text);
         Some(Product {
             id: id?,
@@ -61,17 +48,12 @@ impl Manifest for Product {
     }
 
     fn print(&self, map: Map) -> Map {
-        let scheme = match self.version_scheme {
-            VersionScheme::SemVer => "semver",
-            VersionScheme::Dotted => "dotted",
-            VersionScheme::Integer => "integer",
-        };
         let retry = self
             .retry
             .map(|retry| Map::default().put("limit", Value::number(retry.limit)).text("backoff", retry.backoff).into_value());
         let window = (self.active_window != Product::ACTIVE_WINDOW_DEFAULT).then_some(self.active_window);
         map.text("id", &self.id)
-            .text("version_scheme", scheme)
+            .text("version_scheme", self.version_scheme.as_str())
             .flag("allow_unregistered", self.allow_unregistered)
             .optional_text("default_cohort", self.default_cohort.as_ref())
             .optional_text("max_staleness", self.max_staleness)

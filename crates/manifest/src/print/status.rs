@@ -1,6 +1,6 @@
 //! The read-only `status` of an object.
 
-use tidegate_model::{BundleState, CellState, Created, Object, Release, Rollout, RolloutState, SaltOrigin, Span, StageState};
+use tidegate_model::{Created, Object, Release, Rollout, RolloutState, SaltOrigin, Span};
 
 use super::map::Map;
 use super::value::Value;
@@ -16,14 +16,7 @@ pub fn status(object: &Object) -> Map {
             let identifies = stored.body.version_identifies_release.unwrap_or(false);
             map.put("version_identifies_release", Value::Bool(identifies))
         }
-        Object::Bundle(stored) => {
-            let state = match stored.body.state {
-                BundleState::Uploading => "UPLOADING",
-                BundleState::Ready => "READY",
-                BundleState::Recalled => "RECALLED",
-            };
-            map.text("state", state)
-        }
+        Object::Bundle(stored) => map.text("state", stored.body.state.as_str()),
         Object::Release(stored) => release(map, &stored.body),
         Object::Hold(stored) => map.text("author", &stored.body.author),
         Object::Attestation(stored) => map.optional_instant("at", Some(stored.body.at)),
@@ -51,14 +44,14 @@ fn rollout(map: Map, rollout: &Rollout) -> Map {
     let passed = |passed: &tidegate_model::PassedStage| {
         Map::default().text("name", &passed.name).put("exposure", exposure::print(&passed.exposure)).into_value()
     };
-    let cells = rollout.cells.iter().fold(Map::default(), |map, (domain, cell)| map.text(domain, cell_state(cell.state)));
+    let cells = rollout.cells.iter().fold(Map::default(), |map, (domain, cell)| map.text(domain, cell.state.as_str()));
     let is_live = rollout.state != RolloutState::Draft;
     let some_span = |span: Span| (span != Span::ZERO).then_some(span);
     map.optional_text("salt", rollout.salt)
         .optional_text("salt_origin", salt_origin)
         .optional_instant("activated_at", rollout.activated_at)
         .optional("stage_index", is_live.then(|| Value::number(rollout.stage_index)))
-        .optional_text("stage_state", is_live.then(|| stage_state(rollout.stage_state)))
+        .optional_text("stage_state", is_live.then(|| rollout.stage_state.as_str()))
         .optional_instant("stage_opened_at", rollout.stage_opened_at)
         .optional_instant("stage_settled_at", rollout.stage_settled_at)
         .optional_text("stage_paused", some_span(rollout.stage_paused))
@@ -75,26 +68,4 @@ fn rollout(map: Map, rollout: &Rollout) -> Map {
         .flag("was_completed", rollout.was_completed)
         .some_text("reason", &rollout.reason)
         .optional_text("flag", rollout.flag.as_ref())
-}
-
-fn stage_state(state: StageState) -> &'static str {
-    match state {
-        StageState::Pending => "PENDING",
-        StageState::Open => "OPEN",
-        StageState::Baking => "BAKING",
-        StageState::Inconclusive => "INCONCLUSIVE",
-        StageState::Passed => "PASSED",
-        StageState::AwaitingApproval => "AWAITING_APPROVAL",
-        StageState::Failed => "FAILED",
-    }
-}
-
-fn cell_state(state: CellState) -> &'static str {
-    match state {
-        CellState::Closed => "CLOSED",
-        CellState::Open => "OPEN",
-        CellState::Settled => "SETTLED",
-        CellState::Passed => "PASSED",
-        CellState::Failed => "FAILED",
-    }
 }

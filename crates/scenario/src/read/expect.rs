@@ -26,7 +26,7 @@ pub(super) fn response(clock: Clock) -> impl FnOnce(&mut Context<'_>, &Node, &st
 
 /// The expected value of one field; `null` is one, too.
 fn response_field(fields: &mut Fields<'_, '_, '_>, clock: Clock, field: ResponseField) -> Option<Value> {
-    let name = field.name();
+    let name = field.as_str();
     match field {
         ResponseField::Eligible => fields.optional(name, values::flag).map(Value::Flag),
         ResponseField::Reason => fields.optional(name, reason).map(Value::Text),

@@ -2,21 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use tidegate_machine::SubStatus;
 use tidegate_manifest::read::{Context, Fields, field_names, values};
 use tidegate_manifest::tree::Node;
-use tidegate_model::{ObjectKind, ReleaseId};
+use tidegate_model::{ObjectKind, ReleaseId, RolloutState};
 
 use crate::script::{ExpectedValue, ObjectExpectation, ObjectName, RolloutExpectation, RolloutField};
-
-const KINDS: &[(&str, ObjectKind)] = &{
-    let mut words = [("", ObjectKind::Product); ObjectKind::ALL.len()];
-    let mut i = 0;
-    while i < words.len() {
-        words[i] = (ObjectKind::ALL[i].as_str(), ObjectKind::ALL[i]);
-        i += 1;
-    }
-    words
-};
 
 /// `{kind, id}`; cohorts and devices may be written `PRODUCT/ID` or have a `product` beside it, a policy is named by its
 /// `release`, an attestation by `BUNDLE/TYPE/BY` or by these three fields.
@@ -28,7 +19,7 @@ pub(super) fn name(context: &mut Context<'_>, node: &Node, path: &str) -> Option
 }
 
 fn names(fields: &mut Fields<'_, '_, '_>) -> Option<ObjectName> {
-    let kind = fields.required("kind", values::word(KINDS))?;
+    let kind = fields.required("kind", values::word(ObjectKind::NAMES))?;
     let mut id = fields.optional("id", values::digits);
     let mut product = None;
     match kind {
@@ -58,8 +49,7 @@ pub(super) fn release(context: &mut Context<'_>, node: &Node, path: &str) -> Opt
 /// The object that a manifest names, even if its other fields are invalid.
 pub(crate) fn named(manifest: &Node) -> Option<ObjectName> {
     let text = |name: &str| manifest.get(name).filter(|node| !node.is_null()).map(|node| node.quote().to_owned());
-    let written = text("kind")?;
-    let (_, kind) = *KINDS.iter().find(|(name, _)| name.eq_ignore_ascii_case(&written))?;
+    let kind = ObjectKind::parse(&text("kind")?.to_ascii_lowercase())?;
     let id = match kind {
         ObjectKind::Policy => text("release")?,
         ObjectKind::Attestation => format!("{}/{}/{}", text("bundle")?, text("type")?, text("by")?),
@@ -99,30 +89,17 @@ pub(super) fn object(context: &mut Context<'_>, node: &Node, path: &str) -> Opti
     Some(ObjectExpectation { object, exists, version, software_version, fields: expected })
 }
 
-const STATES: &[(&str, &str)] =
-    &[("DRAFT", "DRAFT"), ("ACTIVE", "ACTIVE"), ("PAUSED", "PAUSED"), ("ROLLED_BACK", "ROLLED_BACK"), ("COMPLETED", "COMPLETED")];
-
-const SUB_STATUSES: &[(&str, &str)] = &[
-    ("WAITING_TRIGGER", "WAITING_TRIGGER"),
-    ("RUNNING", "RUNNING"),
-    ("BAKING", "BAKING"),
-    ("AWAITING_APPROVAL", "AWAITING_APPROVAL"),
-    ("INCONCLUSIVE", "INCONCLUSIVE"),
-    ("WAITING_DOMAIN", "WAITING_DOMAIN"),
-];
-
 /// `expect_rollout: {...}`.
 pub(super) fn rollout(context: &mut Context<'_>, node: &Node, path: &str) -> Option<RolloutExpectation> {
     let mut fields = Fields::open(context, node, path)?;
     let release = fields.required("release", release);
     let mut expected = Vec::new();
+    let text = |text: &str| ExpectedValue::Text(text.to_owned());
     for field in RolloutField::ALL {
-        let name = field.name();
+        let name = field.as_str();
         let expectation = match field {
-            RolloutField::State => fields.optional(name, values::word(STATES)).map(|state| ExpectedValue::Text(state.to_owned())),
-            RolloutField::SubStatus => {
-                fields.optional(name, values::word(SUB_STATUSES)).map(|status| ExpectedValue::Text(status.to_owned()))
-            }
+            RolloutField::State => fields.optional(name, values::word(RolloutState::NAMES)).map(|state| text(state.as_str())),
+            RolloutField::SubStatus => fields.optional(name, values::word(SubStatus::NAMES)).map(|status| text(status.as_str())),
             RolloutField::Stage | RolloutField::Reason | RolloutField::Flag => {
                 fields.optional(name, values::digits).map(ExpectedValue::Text)
             }

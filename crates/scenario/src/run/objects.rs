@@ -22,12 +22,15 @@ pub(super) fn rollout(world: &World, expected: &RolloutExpectation) -> Result<St
     };
     let value = |field: RolloutField| field_of(world, stored, field);
     let summary = |of: &dyn Fn(RolloutField, &ExpectedValue) -> String| {
-        let fields: Vec<_> =
-            expected.fields.iter().map(|(field, expectation)| format!("{}: {}", field.name(), of(*field, expectation))).collect();
+        let fields: Vec<_> = expected
+            .fields
+            .iter()
+            .map(|(field, expectation)| format!("{}: {}", field.as_str(), of(*field, expectation)))
+            .collect();
         fields.join(", ")
     };
     let wanted = summary(&|_, expectation| print(expectation));
-    let all = RolloutField::ALL.map(|field| format!("{}: {}", field.name(), print(&value(field)))).join(", ");
+    let all = RolloutField::ALL.map(|field| format!("{}: {}", field.as_str(), print(&value(field)))).join(", ");
     let is_equal = |field: RolloutField, expectation: &ExpectedValue| match (expectation, value(field)) {
         (ExpectedValue::Nothing, ExpectedValue::Set(set)) => set.is_empty(),
         (ExpectedValue::Nothing, ExpectedValue::Number(number)) => number == 0,

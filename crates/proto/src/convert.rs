@@ -9,6 +9,7 @@ mod controller_step;
 mod fields;
 mod message;
 mod object;
+mod oneof;
 mod rollout;
 mod selector;
 

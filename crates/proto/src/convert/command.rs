@@ -1,15 +1,12 @@
 //! `command.proto`: documents, transitions, commands.
 
 use prost::bytes::Bytes;
-use tidegate_model::{
-    CohortId, Command, DeviceKey, Digest, Document, Ppm, Principal, ReleaseId, Role, SettingsChange, TokenChange, Transition,
-    Verb,
-};
+use tidegate_model::{Command, Digest, Document, Ppm, Principal, ReleaseId, Role, SettingsChange, TokenChange, Transition};
 use wire::command::Op;
-use wire::transition::Verb as WireVerb;
 
-use super::fields::{Field as _, array, enumeration, inner, inners, share, string, text, text_if};
+use super::fields::{Field as _, alternative, array, enumeration, inner, inners, text};
 use super::message::{message, required};
+use super::oneof::oneof;
 use crate::error::{Malformed, Problem};
 use crate::types::v1 as wire;
 
@@ -48,7 +45,7 @@ impl TryFrom<wire::Command> for Command {
     type Error = Malformed;
 
     fn try_from(value: wire::Command) -> Result<Self, Malformed> {
-        Ok(match value.op.ok_or_else(|| Malformed::new("op", Problem::UnknownAlternative))? {
+        Ok(match alternative("op", value.op)? {
             Op::Apply(apply) => Self::Apply(inners("documents", apply.documents)?),
             Op::Transition(transition) => Self::Transition(inner("transition", transition)?),
             Op::Delete(delete) => Self::Delete(inner("delete", delete)?),
@@ -79,42 +76,19 @@ impl TryFrom<wire::Document> for Document {
     type Error = Malformed;
 
     fn try_from(value: wire::Document) -> Result<Self, Malformed> {
-        let spec = value.spec.ok_or_else(|| Malformed::new("spec", Problem::UnknownAlternative))?;
-        Ok(Self { spec: spec.try_into()?, expected_version: value.expected_version })
+        Ok(Self { spec: alternative("spec", value.spec)?.try_into()?, expected_version: value.expected_version })
     }
 }
 
 impl From<&Transition> for wire::Transition {
     fn from(value: &Transition) -> Self {
         let Transition { release, expected_version, reason, verb } = value;
-        let unit = wire::Unit {};
-        let verb = match verb {
-            Verb::Publish { supersede, insert_unphased } => {
-                WireVerb::Publish(wire::Publish { supersede: *supersede, insert_unphased: *insert_unphased })
-            }
-            Verb::Pause => WireVerb::Pause(unit),
-            Verb::Resume { acknowledge } => WireVerb::Resume(wire::Resume { acknowledge: *acknowledge }),
-            Verb::Withdraw { revert_to, revert_share, open_barrier } => WireVerb::Withdraw(wire::Withdraw {
-                revert_to: string(revert_to.as_ref()),
-                revert_share_ppm: Some(revert_share.get()),
-                open_barrier: *open_barrier,
-            }),
-            Verb::Complete => WireVerb::Complete(unit),
-            Verb::Advance { domain } => WireVerb::Advance(wire::Advance { domain: domain.clone() }),
-            Verb::Approve { by, device } => {
-                WireVerb::Approve(wire::Approve { by: string(by.as_ref()), device: string(device.as_ref()) })
-            }
-            Verb::Discard => WireVerb::Discard(unit),
-            Verb::Disable => WireVerb::Disable(unit),
-            Verb::Enable => WireVerb::Enable(unit),
-            Verb::Clear { device } => WireVerb::Clear(wire::Clear { device: device.to_string() }),
-            Verb::Promote { to, new_id, keep_version } => WireVerb::Promote(wire::Promote {
-                to: to.to_string(),
-                new_id: string(new_id.as_ref()),
-                keep_version: *keep_version,
-            }),
-        };
-        Self { release: release.to_string(), expected_version: *expected_version, reason: reason.clone(), verb: Some(verb) }
+        Self {
+            release: release.to_string(),
+            expected_version: *expected_version,
+            reason: reason.clone(),
+            verb: Some(verb.into()),
+        }
     }
 }
 
@@ -122,37 +96,26 @@ impl TryFrom<wire::Transition> for Transition {
     type Error = Malformed;
 
     fn try_from(value: wire::Transition) -> Result<Self, Malformed> {
-        let verb = match value.verb.ok_or_else(|| Malformed::new("verb", Problem::UnknownAlternative))? {
-            WireVerb::Publish(wire::Publish { supersede, insert_unphased }) => Verb::Publish { supersede, insert_unphased },
-            WireVerb::Pause(wire::Unit {}) => Verb::Pause,
-            WireVerb::Resume(wire::Resume { acknowledge }) => Verb::Resume { acknowledge },
-            WireVerb::Withdraw(withdraw) => Verb::Withdraw {
-                revert_to: text_if("withdraw.revert_to", withdraw.revert_to.as_ref(), ReleaseId::new)?,
-                revert_share: share("withdraw.revert_share_ppm", withdraw.revert_share_ppm.unwrap_or(Ppm::EVERYBODY.get()))?,
-                open_barrier: withdraw.open_barrier,
-            },
-            WireVerb::Complete(wire::Unit {}) => Verb::Complete,
-            WireVerb::Advance(wire::Advance { domain }) => Verb::Advance { domain },
-            WireVerb::Approve(wire::Approve { by, device }) => Verb::Approve {
-                by: text_if("approve.by", by.as_ref(), Principal::new)?,
-                device: text_if("approve.device", device.as_ref(), DeviceKey::new)?,
-            },
-            WireVerb::Discard(wire::Unit {}) => Verb::Discard,
-            WireVerb::Disable(wire::Unit {}) => Verb::Disable,
-            WireVerb::Enable(wire::Unit {}) => Verb::Enable,
-            WireVerb::Clear(wire::Clear { device }) => Verb::Clear { device: text("clear.device", &device, DeviceKey::new)? },
-            WireVerb::Promote(wire::Promote { to, new_id, keep_version }) => Verb::Promote {
-                to: text("promote.to", &to, CohortId::new)?,
-                new_id: text_if("promote.new_id", new_id.as_ref(), ReleaseId::new)?,
-                keep_version,
-            },
-        };
-        Ok(Self {
-            release: text("release", &value.release, ReleaseId::new)?,
-            expected_version: value.expected_version,
-            reason: value.reason,
-            verb,
-        })
+        let wire::Transition { release, expected_version, reason, verb } = value;
+        let verb = alternative("verb", verb)?.try_into()?;
+        Ok(Self { release: text("release", &release, ReleaseId::new)?, expected_version, reason, verb })
+    }
+}
+
+oneof! {
+    Verb: wire::transition::Verb {
+        Publish("publish": Publish { supersede, insert_unphased }),
+        Pause,
+        Resume("resume": Resume { acknowledge }),
+        Withdraw("withdraw": Withdraw { revert_to, revert_share as revert_share_ppm = Ok(Ppm::EVERYBODY), open_barrier }),
+        Complete,
+        Advance("advance": Advance { domain }),
+        Approve("approve": Approve { by, device }),
+        Discard,
+        Disable,
+        Enable,
+        Clear("clear": Clear { device }),
+        Promote("promote": Promote { to, new_id, keep_version }),
     }
 }
 

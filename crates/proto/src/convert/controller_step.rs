@@ -1,10 +1,10 @@
 //! The controller's part of `command.proto`.
 
-use tidegate_model::{CohortId, ControllerStep, DeviceKey, Lack, ReleaseId, StepAction, Timestamp};
+use tidegate_model::{CohortId, ControllerStep, Lack, ReleaseId, StepAction, Timestamp};
 use wire::steer::Step;
 
-use super::fields::{Field, set, strings, text, texts};
-use crate::error::{Malformed, Problem};
+use super::fields::{Field, alternative, text};
+use crate::error::Malformed;
 use crate::types::v1 as wire;
 
 impl From<&ControllerStep> for wire::Steer {
@@ -12,11 +12,9 @@ impl From<&ControllerStep> for wire::Steer {
         let ControllerStep { release, expected_version, step } = value;
         let step = match step {
             StepAction::Fire => Step::Fire(wire::Unit {}),
-            StepAction::OpenCells(domains) => Step::OpenCells(wire::StringSet { values: domains.iter().cloned().collect() }),
+            StepAction::OpenCells(domains) => Step::OpenCells(domains.write()),
             StepAction::Settle { domain } => Step::Settle(wire::Settle { domain: domain.clone() }),
-            StepAction::Doubt { domain, lack } => {
-                Step::Doubt(wire::Doubt { domain: domain.clone(), lack: wire::Lack::from(*lack).into() })
-            }
+            StepAction::Doubt { domain, lack } => Step::Doubt(wire::Doubt { domain: domain.clone(), lack: lack.write() }),
             StepAction::Pass { domain, evidence } => {
                 Step::Pass(wire::Pass { domain: domain.clone(), evidence: evidence.write() })
             }
@@ -24,7 +22,7 @@ impl From<&ControllerStep> for wire::Steer {
                 let evidence = evidence.write();
                 Step::Fail(wire::Fail { domain: domain.clone(), reason: reason.clone(), evidence })
             }
-            StepAction::Admit { devices, size } => Step::Admit(wire::Admit { devices: strings(devices), size: *size }),
+            StepAction::Admit { devices, size } => Step::Admit(wire::Admit { devices: devices.write(), size: *size }),
             StepAction::Freeze { since } => Step::FreezeSinceMs(since.as_millis()),
             StepAction::Thaw { until } => Step::ThawUntilMs(until.as_millis()),
             StepAction::Complete => Step::Complete(wire::Unit {}),
@@ -38,9 +36,9 @@ impl TryFrom<wire::Steer> for ControllerStep {
     type Error = Malformed;
 
     fn try_from(value: wire::Steer) -> Result<Self, Malformed> {
-        let step = match value.step.ok_or_else(|| Malformed::new("step", Problem::UnknownAlternative))? {
+        let step = match alternative("step", value.step)? {
             Step::Fire(wire::Unit {}) => StepAction::Fire,
-            Step::OpenCells(domains) => StepAction::OpenCells(set(domains.values)),
+            Step::OpenCells(domains) => StepAction::OpenCells(Field::read("open_cells", domains)?),
             Step::Settle(wire::Settle { domain }) => StepAction::Settle { domain },
             Step::Doubt(wire::Doubt { domain, lack }) => StepAction::Doubt { domain, lack: Lack::read("doubt.lack", lack)? },
             Step::Pass(wire::Pass { domain, evidence }) => {
@@ -50,7 +48,7 @@ impl TryFrom<wire::Steer> for ControllerStep {
                 StepAction::Fail { domain, reason, evidence: Field::read("evidence", evidence)? }
             }
             Step::Admit(wire::Admit { devices, size }) => {
-                StepAction::Admit { devices: texts("admit.devices", &devices, DeviceKey::new)?, size }
+                StepAction::Admit { devices: Field::read("admit.devices", devices)?, size }
             }
             Step::FreezeSinceMs(since) => StepAction::Freeze { since: Timestamp::from_millis(since) },
             Step::ThawUntilMs(until) => StepAction::Thaw { until: Timestamp::from_millis(until) },

@@ -1,7 +1,5 @@
 //! Field converters. Decoders put the field's name into their error; those ending in `_if` take an optional field.
 
-use std::collections::BTreeSet;
-
 use prost::bytes::Bytes;
 use tidegate_model::{Invalid, Ppm};
 
@@ -12,30 +10,14 @@ pub(crate) fn text<T>(field: &str, text: &str, new: impl FnOnce(&str) -> Result<
     new(text).map_err(|invalid| broken(field, invalid))
 }
 
-pub(super) fn text_if<T>(
-    field: &str,
-    value: Option<&String>,
-    new: impl FnOnce(&str) -> Result<T, Invalid>,
-) -> Result<Option<T>, Malformed> {
-    value.map(|value| text(field, value, new)).transpose()
-}
-
-pub(super) fn texts<T, C: FromIterator<T>>(
-    field: &str,
-    values: &[String],
-    new: impl Fn(&str) -> Result<T, Invalid>,
-) -> Result<C, Malformed> {
-    values.iter().enumerate().map(|(i, value)| new(value).map_err(|invalid| broken(&format!("{field}[{i}]"), invalid))).collect()
-}
-
 /// A required field.
 pub(crate) fn must<T>(field: &str, value: Option<T>) -> Result<T, Malformed> {
     value.ok_or_else(|| Malformed::new(field, Problem::Missing))
 }
 
-/// The alternative of a oneof.
-pub(super) fn alternative<T>(value: Option<T>) -> Result<T, Malformed> {
-    value.ok_or_else(|| Malformed::new("kind", Problem::UnknownAlternative))
+/// The variant that a oneof is set to.
+pub(super) fn alternative<T>(field: &str, value: Option<T>) -> Result<T, Malformed> {
+    value.ok_or_else(|| Malformed::new(field, Problem::UnknownAlternative))
 }
 
 /// A nested message.
@@ -58,18 +40,6 @@ pub(super) fn share_if(field: &str, ppm: Option<u32>) -> Result<Option<Ppm>, Mal
 /// A hash, salt or seed.
 pub(crate) fn array<const N: usize>(field: &str, bytes: &Bytes) -> Result<[u8; N], Malformed> {
     bytes.as_ref().try_into().map_err(|_| Malformed::new(field, Problem::Length { actual: bytes.len(), expected: N }))
-}
-
-pub(super) fn strings<'a, T: ToString + 'a>(values: impl IntoIterator<Item = &'a T>) -> Vec<String> {
-    values.into_iter().map(ToString::to_string).collect()
-}
-
-pub(super) fn string<T: ToString>(value: Option<&T>) -> Option<String> {
-    value.map(ToString::to_string)
-}
-
-pub(super) fn set(values: Vec<String>) -> BTreeSet<String> {
-    values.into_iter().collect()
 }
 
 fn broken(field: &str, invalid: Invalid) -> Malformed {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use prost::bytes::Bytes;
 use tidegate_model::{self as model, Ppm, Salt, Span, Timestamp};
 
-use super::fields::{Field, array, inner, set, share, text};
+use super::fields::{Field, array, inner, share, text};
 use crate::error::{Malformed, Problem};
 use crate::types::v1 as wire;
 
@@ -33,12 +33,15 @@ macro_rules! message {
             }
         }
 
-        impl crate::convert::fields::Field<crate::types::v1::$name> for tidegate_model::$name {
-            fn write(&self) -> crate::types::v1::$name {
+        message!(@field $name crate::types::v1::$name);
+    };
+    (@field $name:ident $message:ty) => {
+        impl crate::convert::fields::Field<$message> for tidegate_model::$name {
+            fn write(&self) -> $message {
                 self.into()
             }
 
-            fn read(field: &str, value: crate::types::v1::$name) -> Result<Self, crate::Malformed> {
+            fn read(field: &str, value: $message) -> Result<Self, crate::Malformed> {
                 crate::convert::fields::inner(field, value)
             }
         }
@@ -82,7 +85,6 @@ field! { String: String => |value| value.clone(), |_, value| Ok(value) }
 field! { Timestamp: i64, Span: u64 => |time| time.as_millis(), |_, ms| Ok(Self::from_millis(ms)) }
 field! { Ppm: u32 => |ppm| ppm.get(), |field, ppm| share(field, ppm) }
 field! { Salt: Bytes => |salt| Bytes::copy_from_slice(&salt.0), |field, bytes| array(field, &bytes).map(Self) }
-field! { BTreeSet<String>: wire::StringSet => |values| values.into(), |_, value| Ok(set(value.values)) }
 field! { model::DottedVersion: String => |version| version.to_string(), |field, value| text(field, &value, Self::parse) }
 field! {
     model::ProductId: String, model::CohortId: String, model::BundleId: String, model::ReleaseId: String, model::HoldId: String,
@@ -92,9 +94,7 @@ field! {
 }
 // Messages whose conversions are written by hand.
 field! {
-    model::HoldScope: wire::HoldScope, model::OverrideTarget: wire::OverrideTarget, model::Trigger: wire::Trigger,
-    model::Exposure: wire::Exposure, model::Gate: wire::Gate, model::GraphPlacement: wire::Place, model::Urgency: wire::Urgency,
-    model::InstallMode: wire::InstallMode, model::SaltOrigin: wire::SaltOrigin, model::ObjectRef: wire::ObjectRef
+    model::Gate: wire::Gate, model::Object: wire::Object, model::ObjectRef: wire::ObjectRef
     => |value| value.into(), |field, value| inner(field, value)
 }
 field! {
@@ -119,6 +119,16 @@ impl<T: Field<W>, W> Field<BTreeMap<String, W>> for BTreeMap<String, T> {
 
     fn read(field: &str, values: BTreeMap<String, W>) -> Result<Self, Malformed> {
         values.into_iter().map(|(key, value)| Ok((key, T::read(field, value)?))).collect()
+    }
+}
+
+impl<T: Field<String> + Ord> Field<wire::StringSet> for BTreeSet<T> {
+    fn write(&self) -> wire::StringSet {
+        wire::StringSet { values: self.iter().map(T::write).collect() }
+    }
+
+    fn read(field: &str, set: wire::StringSet) -> Result<Self, Malformed> {
+        <Self as Field<Vec<String>>>::read(field, set.values)
     }
 }
 

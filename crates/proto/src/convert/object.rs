@@ -14,16 +14,16 @@ mod release;
 use std::sync::Arc;
 
 use tidegate_model::{
-    Attestation, AttestationKind, Bundle, BundleId, CatalogChange, Cohort, CohortId, Created, Device, DeviceKey, Exclusion,
-    ExclusionId, Hold, HoldId, Object, ObjectKind, ObjectRef, Override, OverrideId, Policy, Principal, Product, ProductId,
-    Release, ReleaseId, Spec, Stored, StoredBody,
+    Attestation, AttestationKind, Bundle, BundleId, Cohort, CohortId, Created, Device, DeviceKey, Exclusion, ExclusionId, Hold,
+    HoldId, Object, ObjectKind, ObjectRef, Override, OverrideId, Policy, Principal, Product, ProductId, Release, ReleaseId,
+    ReleaseSpec, Stored, StoredBody,
 };
-use wire::change::Kind as ChangeKind;
-use wire::document::Spec as WireSpec;
 use wire::object::Body;
 use wire::object_ref::Kind as RefKind;
 
-use super::fields::{Field as _, alternative, enumeration, inner, must, text};
+use super::fields::{Field, alternative, enumeration, inner, must, text};
+use super::message::{field, message};
+use super::oneof::oneof;
 use crate::error::{Malformed, Problem};
 use crate::types::v1 as wire;
 
@@ -68,7 +68,7 @@ impl TryFrom<wire::Object> for Object {
         let version = value.version;
         let wire::Created { config_version, seq } = must("created", value.created)?;
         let created = Created { config_version, seq };
-        match value.body.ok_or_else(|| Malformed::new("body", Problem::UnknownAlternative))? {
+        match alternative("body", value.body)? {
             Body::Product(body) => object::<Product, _>(version, created, "product", body),
             Body::Cohort(body) => object::<Cohort, _>(version, created, "cohort", body),
             Body::Bundle(body) => object::<Bundle, _>(version, created, "bundle", body),
@@ -92,41 +92,15 @@ fn object<T: StoredBody + TryFrom<W, Error = Malformed>, W>(
     Ok(T::into_object(Arc::new(Stored { version, created, body: inner(field, body)? })))
 }
 
-impl From<&Spec> for WireSpec {
-    fn from(value: &Spec) -> Self {
-        match value {
-            Spec::Product(spec) => Self::Product(spec.into()),
-            Spec::Cohort(spec) => Self::Cohort(spec.into()),
-            Spec::Bundle(spec) => Self::Bundle(spec.into()),
-            Spec::Release(spec) => Self::Release(spec.as_ref().into()),
-            Spec::Policy(spec) => Self::Policy(spec.into()),
-            Spec::Device(spec) => Self::Device(spec.into()),
-            Spec::Hold(spec) => Self::Hold(spec.into()),
-            Spec::Override(spec) => Self::Override(spec.into()),
-            Spec::Exclusion(spec) => Self::Exclusion(spec.into()),
-            Spec::Attestation(spec) => Self::Attestation(spec.into()),
-        }
+oneof! {
+    Spec: wire::document::Spec {
+        Product("product"), Cohort("cohort"), Bundle("bundle"), Release("release"), Policy("policy"), Device("device"),
+        Hold("hold"), Override("override"), Exclusion("exclusion"), Attestation("attestation"),
     }
+    CatalogChange: wire::change::Kind => wire::Change { Put("put"), Remove("remove") }
 }
 
-impl TryFrom<WireSpec> for Spec {
-    type Error = Malformed;
-
-    fn try_from(value: WireSpec) -> Result<Self, Malformed> {
-        Ok(match value {
-            WireSpec::Product(spec) => Self::Product(inner("product", spec)?),
-            WireSpec::Cohort(spec) => Self::Cohort(inner("cohort", spec)?),
-            WireSpec::Bundle(spec) => Self::Bundle(inner("bundle", spec)?),
-            WireSpec::Release(spec) => Self::Release(Box::new(inner("release", spec)?)),
-            WireSpec::Policy(spec) => Self::Policy(inner("policy", spec)?),
-            WireSpec::Device(spec) => Self::Device(inner("device", spec)?),
-            WireSpec::Hold(spec) => Self::Hold(inner("hold", spec)?),
-            WireSpec::Override(spec) => Self::Override(inner("override", spec)?),
-            WireSpec::Exclusion(spec) => Self::Exclusion(inner("exclusion", spec)?),
-            WireSpec::Attestation(spec) => Self::Attestation(inner("attestation", spec)?),
-        })
-    }
-}
+field! { Box<ReleaseSpec>: wire::ReleaseSpec => |spec| spec.as_ref().into(), |field, spec| inner(field, spec).map(Box::new) }
 
 impl From<&ObjectRef> for wire::ObjectRef {
     fn from(value: &ObjectRef) -> Self {
@@ -158,7 +132,7 @@ impl TryFrom<wire::ObjectRef> for ObjectRef {
     type Error = Malformed;
 
     fn try_from(value: wire::ObjectRef) -> Result<Self, Malformed> {
-        Ok(match alternative(value.kind)? {
+        Ok(match alternative("kind", value.kind)? {
             RefKind::Product(id) => Self::Product(text("product", &id, ProductId::new)?),
             RefKind::Cohort(wire::ScopedId { product, id }) => {
                 Self::Cohort(text("cohort.product", &product, ProductId::new)?, text("cohort.id", &id, CohortId::new)?)
@@ -177,27 +151,6 @@ impl TryFrom<wire::ObjectRef> for ObjectRef {
                 text("attestation.kind", &kind, AttestationKind::new)?,
                 text("attestation.by", &by, Principal::new)?,
             ),
-        })
-    }
-}
-
-impl From<&CatalogChange> for wire::Change {
-    fn from(value: &CatalogChange) -> Self {
-        let kind = match value {
-            CatalogChange::Put(object) => ChangeKind::Put(object.into()),
-            CatalogChange::Remove(reference) => ChangeKind::Remove(reference.into()),
-        };
-        Self { kind: Some(kind) }
-    }
-}
-
-impl TryFrom<wire::Change> for CatalogChange {
-    type Error = Malformed;
-
-    fn try_from(value: wire::Change) -> Result<Self, Malformed> {
-        Ok(match alternative(value.kind)? {
-            ChangeKind::Put(object) => Self::Put(inner("put", object)?),
-            ChangeKind::Remove(reference) => Self::Remove(inner("remove", reference)?),
         })
     }
 }

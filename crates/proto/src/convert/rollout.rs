@@ -1,10 +1,10 @@
 //! The rollout part of `release.proto`.
 
-use tidegate_model::{Evidence, Lack, ReleaseId, SaltOrigin};
-use wire::salt_origin::Kind as SaltOriginKind;
+use tidegate_model::{Evidence, Lack};
 
-use super::fields::{Field, alternative, enumeration, inner, text};
+use super::fields::{Field, enumeration, inner};
 use super::message::{field, message, required};
+use super::oneof::oneof;
 use crate::error::{Malformed, Problem};
 use crate::types::v1 as wire;
 
@@ -47,25 +47,6 @@ field! {
     |field, value| (value != 0).then(|| Lack::read(field, value)).transpose()
 }
 
-impl From<&SaltOrigin> for wire::SaltOrigin {
-    fn from(value: &SaltOrigin) -> Self {
-        let kind = match value {
-            SaltOrigin::Fresh => SaltOriginKind::Fresh(wire::Unit {}),
-            SaltOrigin::Inherited(release) => SaltOriginKind::Inherited(release.to_string()),
-            SaltOrigin::CohortFixed => SaltOriginKind::CohortFixed(wire::Unit {}),
-        };
-        Self { kind: Some(kind) }
-    }
-}
-
-impl TryFrom<wire::SaltOrigin> for SaltOrigin {
-    type Error = Malformed;
-
-    fn try_from(value: wire::SaltOrigin) -> Result<Self, Malformed> {
-        Ok(match alternative(value.kind)? {
-            SaltOriginKind::Fresh(wire::Unit {}) => Self::Fresh,
-            SaltOriginKind::Inherited(release) => Self::Inherited(text("inherited", &release, ReleaseId::new)?),
-            SaltOriginKind::CohortFixed(wire::Unit {}) => Self::CohortFixed,
-        })
-    }
+oneof! {
+    SaltOrigin: wire::salt_origin::Kind => wire::SaltOrigin { Fresh, Inherited("inherited"), CohortFixed }
 }

@@ -1,11 +1,11 @@
 //! Holds.
 
-use tidegate_model::{CohortId, DeviceKey, HoldScope, Span, Window};
-use wire::hold_scope::Kind as ScopeKind;
+use tidegate_model::{Span, Window};
 
-use crate::convert::fields::{alternative, enumeration, inner, text};
+use crate::convert::fields::enumeration;
 use crate::convert::message::{message, required};
-use crate::error::{Malformed, Problem};
+use crate::convert::oneof::oneof;
+use crate::error::Problem;
 use crate::types::v1 as wire;
 
 enumeration! {
@@ -26,29 +26,8 @@ message! {
     }
 }
 
-impl From<&HoldScope> for wire::HoldScope {
-    fn from(value: &HoldScope) -> Self {
-        let kind = match value {
-            HoldScope::Device(key) => ScopeKind::Device(key.to_string()),
-            HoldScope::Selector(selector) => ScopeKind::Selector(selector.into()),
-            HoldScope::Cohort(cohort) => ScopeKind::Cohort(cohort.to_string()),
-            HoldScope::Product => ScopeKind::Product(wire::Unit {}),
-        };
-        Self { kind: Some(kind) }
-    }
-}
-
-impl TryFrom<wire::HoldScope> for HoldScope {
-    type Error = Malformed;
-
-    fn try_from(value: wire::HoldScope) -> Result<Self, Malformed> {
-        Ok(match alternative(value.kind)? {
-            ScopeKind::Device(key) => Self::Device(text("device", &key, DeviceKey::new)?),
-            ScopeKind::Selector(selector) => Self::Selector(inner("selector", selector)?),
-            ScopeKind::Cohort(cohort) => Self::Cohort(text("cohort", &cohort, CohortId::new)?),
-            ScopeKind::Product(wire::Unit {}) => Self::Product,
-        })
-    }
+oneof! {
+    HoldScope: wire::hold_scope::Kind => wire::HoldScope { Device("device"), Selector("selector"), Cohort("cohort"), Product }
 }
 
 impl From<&Window> for wire::Window {

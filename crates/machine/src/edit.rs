@@ -11,7 +11,6 @@ use tidegate_model::{
     Object, ObjectRef, Policy, Principal, Product, ProductId, Release, ReleaseId, Seed, Stored, StoredBody, Timestamp,
 };
 
-use crate::exclusions;
 use crate::index::Index;
 use crate::limits;
 use crate::outcome::{Effect, ObjectOutcome, Warning, WarningCode};
@@ -264,23 +263,5 @@ impl Edit {
             (Some(_), Some(after)) => (Effect::Changed, after.version()),
         };
         Some(ObjectOutcome { reference: name.clone(), effect, version })
-    }
-}
-
-impl exclusions::View for Edit {
-    fn release_body(&self, id: &ReleaseId) -> Option<Release> {
-        self.release(id).map(|release| release.body.clone())
-    }
-
-    fn domain_key(&self, release: &Release) -> Option<String> {
-        stages::current_domain_key(release, &self.policy_of(release).body)
-    }
-
-    fn holding(&self, value: &str) -> Vec<ReleaseId> {
-        self.index().holding(value).cloned().collect()
-    }
-
-    fn all_exclusions(&self) -> Vec<Exclusion> {
-        self.exclusions().values().map(|exclusion| exclusion.body.clone()).collect()
     }
 }

@@ -8,33 +8,26 @@ use std::collections::BTreeSet;
 
 use tidegate_model::{Exclusion, ExclusionScope, ProductId, Release, ReleaseId};
 
-/// Who holds the token that a cell would need.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Holder {
-    /// The release whose cell is open.
-    pub release: ReleaseId,
-    /// The other value of the group.
-    pub domain: String,
-}
+use crate::edit::Edit;
+use crate::stages;
 
-/// Read access to a state or an uncommitted edit.
-pub(crate) trait View {
-    fn release_body(&self, id: &ReleaseId) -> Option<Release>;
-    /// The attribute whose values are the domains of the release's current stage.
-    fn domain_key(&self, release: &Release) -> Option<String>;
-    /// Releases with a cell of this value that holds a token, whatever its key.
-    fn holding(&self, value: &str) -> Vec<ReleaseId>;
-    fn all_exclusions(&self) -> Vec<Exclusion>;
+/// Who holds the token that a cell would need.
+#[derive(Clone)]
+pub(crate) struct Holder {
+    /// The release whose cell is open.
+    pub(crate) release: ReleaseId,
+    /// The other value of the group.
+    pub(crate) domain: String,
 }
 
 /// The open cell, possibly of the same release, that blocks this one.
-pub(crate) fn blocker(view: &impl View, release: &Release, value: &str) -> Option<Holder> {
-    let key = view.domain_key(release)?;
-    for exclusion in view.all_exclusions().iter().filter(|exclusion| exclusion.key == key) {
+pub(crate) fn blocker(edit: &Edit, release: &Release, value: &str) -> Option<Holder> {
+    let key = domain_key(edit, release)?;
+    for exclusion in edit.exclusions().values().map(|stored| &stored.body).filter(|exclusion| exclusion.key == key) {
         for group in exclusion.groups.iter().filter(|group| group.contains(value)) {
             for other in group.iter().filter(|other| *other != value) {
                 let in_scope = |product: &ProductId| exclusion.scope == ExclusionScope::Global || *product == release.product;
-                if let Some((release, _)) = holders(view, &key, other).into_iter().find(|(_, product)| in_scope(product)) {
+                if let Some((release, _)) = holders(edit, &key, other).into_iter().find(|(_, product)| in_scope(product)) {
                     return Some(Holder { release, domain: other.clone() });
                 }
             }
@@ -49,11 +42,11 @@ pub(crate) fn closed_by(value: &str, holder: &Holder) -> String {
 }
 
 /// Two open cells that this exclusion would keep apart; `None` if there are none.
-pub(crate) fn violated(view: &impl View, exclusion: &Exclusion) -> Option<(Holder, Holder)> {
+pub(crate) fn violated(edit: &Edit, exclusion: &Exclusion) -> Option<(Holder, Holder)> {
     for group in &exclusion.groups {
         let mut open: Vec<(Holder, ProductId)> = Vec::new();
         for value in group {
-            for (release, product) in holders(view, &exclusion.key, value) {
+            for (release, product) in holders(edit, &exclusion.key, value) {
                 let is_against = |(holder, other): &&(Holder, ProductId)| {
                     holder.domain != *value && (exclusion.scope == ExclusionScope::Global || *other == product)
                 };
@@ -69,10 +62,13 @@ pub(crate) fn violated(view: &impl View, exclusion: &Exclusion) -> Option<(Holde
 }
 
 /// Releases that hold the token of a value of this key, with their products.
-fn holders(view: &impl View, key: &str, value: &str) -> BTreeSet<(ReleaseId, ProductId)> {
-    let releases = view.holding(value).into_iter().filter_map(|id| view.release_body(&id));
-    releases
-        .filter(|release| view.domain_key(release).as_deref() == Some(key))
-        .map(|release| (release.id, release.product))
-        .collect()
+fn holders(edit: &Edit, key: &str, value: &str) -> BTreeSet<(ReleaseId, ProductId)> {
+    let releases = edit.index().holding(value).filter_map(|id| edit.release(id));
+    let of_key = releases.filter(|release| domain_key(edit, &release.body).as_deref() == Some(key));
+    of_key.map(|release| (release.body.id.clone(), release.body.product.clone())).collect()
+}
+
+/// The attribute whose values are the domains of the release's current stage.
+fn domain_key(edit: &Edit, release: &Release) -> Option<String> {
+    stages::current_stage(release, &edit.policy_of(release).body)?.domains.as_ref().map(|domains| domains.key.clone())
 }

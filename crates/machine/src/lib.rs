@@ -12,7 +12,7 @@ mod commands;
 mod default_policy;
 mod edit;
 pub mod epoch;
-pub mod exclusions;
+mod exclusions;
 mod follows;
 mod graph;
 mod index;

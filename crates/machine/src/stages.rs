@@ -93,11 +93,6 @@ pub fn current_stage<'a>(release: &Release, policy: &'a Policy) -> Option<&'a St
     policy.stages.get(current_index(release))
 }
 
-/// The attribute whose values are the domains of the current stage.
-pub(crate) fn current_domain_key(release: &Release, policy: &Policy) -> Option<String> {
-    current_stage(release, policy)?.domains.as_ref().map(|domains| domains.key.clone())
-}
-
 /// True if the rollout no longer limits anybody, so that another release may become the latest.
 pub(crate) fn is_unconstrained(release: &Release, policy: &Policy, now: Timestamp) -> bool {
     let rollout = &release.rollout;

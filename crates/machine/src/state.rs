@@ -1,15 +1,13 @@
 //! The replicated state.
 
 use imbl::OrdMap;
-use tidegate_model::{Catalog, Digest, Exclusion, Principal, Release, ReleaseId, Role, Timestamp};
+use tidegate_model::{Catalog, Digest, Principal, Role, Timestamp};
 
 use crate::audit::AuditHead;
 use crate::changes::ChangeTable;
-use crate::exclusions::{self, Holder};
 use crate::index::Index;
 use crate::requests::RequestTable;
 use crate::settings::{CONTROLLER, Settings, Token};
-use crate::stages;
 
 /// The fixed parameters of a cluster's epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,13 +131,6 @@ impl State {
         self.tokens.get(principal).map(|token| token.role)
     }
 
-    /// The token with this secret, by the secret's hash. Compares all of them in constant time each.
-    #[must_use]
-    pub fn token_by_hash(&self, hash: &Digest) -> Option<(&Principal, &Token)> {
-        let differs = |token: &Token| token.hash.0.iter().zip(hash.0).fold(0, |all, (a, b)| all | (a ^ b)) != 0;
-        self.tokens.iter().find(|(_, token)| !differs(token))
-    }
-
     /// The request table.
     #[must_use]
     pub fn requests(&self) -> &RequestTable {
@@ -165,13 +156,6 @@ impl State {
     #[must_use]
     pub fn with_requests(self, requests: RequestTable) -> Self {
         Self { requests, ..self }
-    }
-
-    /// The open cell that blocks this domain of the release through an exclusion, if any.
-    #[must_use]
-    pub fn exclusion_holder(&self, release: &ReleaseId, domain: &str) -> Option<Holder> {
-        let release = self.catalog.releases().get(release)?;
-        exclusions::blocker(self, &release.body, domain)
     }
 
     /// Which objects changed at which config version.
@@ -210,23 +194,5 @@ impl State {
         }
         out.extend(self.log_time.as_millis().to_be_bytes());
         Digest::of("state", &out)
-    }
-}
-
-impl exclusions::View for State {
-    fn release_body(&self, id: &ReleaseId) -> Option<Release> {
-        self.catalog.releases().get(id).map(|release| release.body.clone())
-    }
-
-    fn domain_key(&self, release: &Release) -> Option<String> {
-        stages::current_domain_key(release, &stages::policy_in(&self.catalog, &release.id).body)
-    }
-
-    fn holding(&self, value: &str) -> Vec<ReleaseId> {
-        self.index.holding(value).cloned().collect()
-    }
-
-    fn all_exclusions(&self) -> Vec<Exclusion> {
-        self.catalog.exclusions().values().map(|exclusion| exclusion.body.clone()).collect()
     }
 }

@@ -37,6 +37,18 @@ fn open_domains(catalog: &Catalog) -> BTreeSet<(String, String, String)> {
     open
 }
 
+/// True if another value of one of this value's exclusion groups is open within the exclusion's scope.
+fn is_excluded(catalog: &Catalog, product: &str, key: &str, value: &str) -> bool {
+    let open = open_domains(catalog);
+    catalog.exclusions().values().map(|stored| &stored.body).filter(|exclusion| exclusion.key == key).any(|exclusion| {
+        open.iter().any(|(other_product, other_key, other)| {
+            let is_in_scope = exclusion.scope == ExclusionScope::Global || other_product == product;
+            let is_grouped = exclusion.groups.iter().any(|group| group.contains(value) && group.contains(other));
+            other_key == key && other != value && is_in_scope && is_grouped
+        })
+    })
+}
+
 /// The states after each entry, with the one before.
 fn pairs<'a>(steps: &'a [(State, tidegate_machine::Applied)], last: &'a State) -> Vec<(&'a State, &'a State)> {
     let afters = steps.iter().skip(1).map(|(before, _)| before).chain([last]);
@@ -172,7 +184,7 @@ proptest! {
         }
     }
 
-    /// Whoever looks at the state alone finds the same holders as a command at work, and what may open does open.
+    /// A closed cell with a free slot opens if and only if no exclusion blocks it.
     #[test]
     fn what_an_exclusion_lets_open_opens(moves in lively_moves(80)) {
         let (state, _) = run(&log(&moves));
@@ -193,7 +205,7 @@ proptest! {
                 let index = next.applied_index() + 1;
                 let entry = entry(index, 0, "controller", "open", Command::ControllerStep(steer));
                 let opened = apply(&mut next, index, &entry).result.is_ok();
-                prop_assert_eq!(opened, state.exclusion_holder(id, value).is_none());
+                prop_assert_eq!(opened, !is_excluded(state.catalog(), stored.body.product.as_str(), &domains.key, value));
             }
         }
     }

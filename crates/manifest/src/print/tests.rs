@@ -32,9 +32,10 @@ proptest! {
         prop_assert_eq!(&read(to_yaml(&printed)), &documents);
         let list = Value::List(printed);
         prop_assert_eq!(&read(list.to_json()), &documents);
-        prop_assert_eq!(&read(list.to_json_pretty()), &documents);
+
         prop_assert_eq!(&read(list.to_yaml()), &documents);
-        let value = serde_json::from_str(&list.to_json()).expect("what is printed is JSON");
+        let value: serde_json::Value = serde_json::from_str(&list.to_json()).expect("what is printed is JSON");
+prop_assert_eq!(&read(format!("{value:#}")), &documents);
         let decoded: Vec<_> = from_value(&value).expect("it reads").into_iter().map(|located| located.value).collect();
         prop_assert_eq!(&decoded, &documents);
     }

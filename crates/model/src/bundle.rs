@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::canonical::{Canonical, encode_fields, encode_variants};
+use crate::canonical::{Canonical, bitmap, encode_fields, encode_leading, encode_variants};
 use crate::ids::{BundleId, ObjectRef, Principal, ProductId};
 use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
@@ -206,14 +206,11 @@ impl Artifact {
 
 impl Canonical for Artifact {
     fn encode(&self, out: &mut Vec<u8>) {
-        let Self { name, size, sha256, base_sha256, url, digests: Digests { md5, sha1, sha512 }, signature, platform } = self;
-        name.encode(out);
-        size.encode(out);
-        sha256.encode(out);
-        base_sha256.encode(out);
+        encode_leading! { self => out: name, size, sha256, base_sha256; url, digests, signature, platform }
+        let Digests { md5, sha1, sha512 } = digests;
         // A presence bitmap, because trailing optional fields would be ambiguous inside a list.
         let rest = [url, md5, sha1, sha512, signature, platform];
-        rest.iter().enumerate().fold(0, |byte, (bit, text)| byte | u8::from(text.is_some()) << bit).encode(out);
+        bitmap(&rest.map(Option::is_some)).encode(out);
         rest.into_iter().flatten().for_each(|text| text.encode(out));
     }
 }

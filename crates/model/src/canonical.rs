@@ -41,7 +41,15 @@ macro_rules! encode_variants {
         }
     )*};
 }
-pub(crate) use {encode_fields, encode_variants};
+/// Encodes the fields before the semicolon, and binds those after it for the caller to encode. Omitting one is a compile error.
+macro_rules! encode_leading {
+    ($value:expr => $out:ident: $($leading:ident),*; $($rest:ident),*) => {
+        let Self { $($leading),*, $($rest),* } = $value;
+        $($crate::canonical::Canonical::encode($leading, $out);)*
+    };
+}
+
+pub(crate) use {encode_fields, encode_leading, encode_variants};
 
 mod commands;
 mod values;
@@ -61,33 +69,26 @@ pub(crate) fn hash(name: &str, value: &impl Canonical) -> Digest {
     Digest::of(name, &out)
 }
 
-impl Canonical for u8 {
-    fn encode(&self, out: &mut Vec<u8>) {
-        out.push(*self);
-    }
+/// Packs up to eight flags into a byte, the first into bit 0.
+pub(crate) fn bitmap(flags: &[bool]) -> u8 {
+    flags.iter().enumerate().fold(0, |byte, (bit, is_set)| byte | u8::from(*is_set) << bit)
 }
+
+macro_rules! big_endian {
+    ($($integer:ty)*) => {$(
+        impl Canonical for $integer {
+            fn encode(&self, out: &mut Vec<u8>) {
+                out.extend(self.to_be_bytes());
+            }
+        }
+    )*};
+}
+
+big_endian! { u8 u32 u64 i64 }
 
 impl Canonical for bool {
     fn encode(&self, out: &mut Vec<u8>) {
         out.push(u8::from(*self));
-    }
-}
-
-impl Canonical for u32 {
-    fn encode(&self, out: &mut Vec<u8>) {
-        out.extend(self.to_be_bytes());
-    }
-}
-
-impl Canonical for u64 {
-    fn encode(&self, out: &mut Vec<u8>) {
-        out.extend(self.to_be_bytes());
-    }
-}
-
-impl Canonical for i64 {
-    fn encode(&self, out: &mut Vec<u8>) {
-        out.extend(self.to_be_bytes());
     }
 }
 
@@ -148,20 +149,14 @@ impl<T: Canonical + Ord + Clone> Canonical for imbl::OrdSet<T> {
 impl Canonical for Attributes {
     fn encode(&self, out: &mut Vec<u8>) {
         length(self.len(), out);
-        for (name, value) in self.iter() {
-            name.encode(out);
-            value.encode(out);
-        }
+        self.iter().for_each(|pair| pair.encode(out));
     }
 }
 
 impl<K: Canonical, V: Canonical> Canonical for BTreeMap<K, V> {
     fn encode(&self, out: &mut Vec<u8>) {
         length(self.len(), out);
-        for (key, value) in self {
-            key.encode(out);
-            value.encode(out);
-        }
+        self.iter().for_each(|pair| pair.encode(out));
     }
 }
 

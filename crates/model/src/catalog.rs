@@ -72,10 +72,7 @@ macro_rules! catalog {
             #[must_use]
             pub fn get(&self, reference: &ObjectRef) -> Option<Object> {
                 match reference {
-                    $(ObjectRef::$kind { .. } => {
-                        let $r = reference else { unreachable!("matched just above") };
-                        self.$field.get(&$key_of).cloned().map(Object::$kind)
-                    })*
+                    $($r => self.$field.get(&$key_of).cloned().map(Object::$kind),)*
                 }
             }
 
@@ -119,10 +116,7 @@ macro_rules! catalog {
 
             fn take(&mut self, reference: &ObjectRef) -> Option<Object> {
                 match reference {
-                    $(ObjectRef::$kind { .. } => {
-                        let $r = reference else { unreachable!("matched just above") };
-                        self.$field.remove(&$key_of).map(Object::$kind)
-                    })*
+                    $($r => self.$field.remove(&$key_of).map(Object::$kind),)*
                 }
             }
         }

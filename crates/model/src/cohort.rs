@@ -1,6 +1,6 @@
 //! A cohort is a channel with its members; its releases form one graph.
 
-use crate::canonical::Canonical;
+use crate::canonical::{Canonical, bitmap, encode_leading};
 use crate::default_policy::DefaultPolicy;
 use crate::ids::{CohortId, ObjectRef, Principal, ProductId, ReleaseId};
 use crate::invalid::Invalid;
@@ -77,14 +77,9 @@ impl ObjectSpec for Cohort {
 
 impl Canonical for Cohort {
     fn encode(&self, out: &mut Vec<u8>) {
-        let Self { id, product, rules, entry_release, follows, fixed_salt, default_policy } = self;
-        id.encode(out);
-        product.encode(out);
-        rules.encode(out);
-        entry_release.encode(out);
-        follows.encode(out);
+        encode_leading! { self => out: id, product, rules, entry_release, follows; fixed_salt, default_policy }
         // A presence bitmap, because trailing optional fields would be ambiguous inside a document.
-        (u8::from(fixed_salt.is_some()) | u8::from(default_policy.is_some()) << 1).encode(out);
+        bitmap(&[fixed_salt.is_some(), default_policy.is_some()]).encode(out);
         fixed_salt.iter().for_each(|salt| salt.encode(out));
         default_policy.iter().for_each(|policy| policy.encode(out));
     }

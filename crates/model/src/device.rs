@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::attributes::Attributes;
-use crate::canonical::Canonical;
+use crate::canonical::{Canonical, encode_leading};
 use crate::ids::{CohortId, DeviceKey, ObjectRef, Principal, ProductId};
 use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
@@ -109,12 +109,7 @@ impl ObjectSpec for Device {
 
 impl Canonical for Device {
     fn encode(&self, out: &mut Vec<u8>) {
-        let Self { key, product, cohort, attributes, tags, state, security_epoch, token_sha256 } = self;
-        key.encode(out);
-        product.encode(out);
-        cohort.encode(out);
-        attributes.encode(out);
-        tags.encode(out);
+        encode_leading! { self => out: key, product, cohort, attributes, tags; state, security_epoch, token_sha256 }
         // The top bit marks a token, because a trailing optional field would be ambiguous inside a document.
         let state: u8 = match state {
             DeviceState::Active => 1,

@@ -1,6 +1,6 @@
 //! Gates: the conditions for passing or failing a stage.
 
-use crate::canonical::{Canonical, encode_fields};
+use crate::canonical::{Canonical, bitmap, encode_fields, encode_leading};
 use crate::invalid::Invalid;
 use crate::limits;
 use crate::position::Ppm;
@@ -92,37 +92,21 @@ impl Gate {
 
 impl Canonical for Gate {
     fn encode(&self, out: &mut Vec<u8>) {
-        let Self {
-            bake,
-            min_sample,
-            max_failure_share,
-            max_failures,
-            min_success_share,
-            approvals,
-            allow_empty,
-            fail_on_new_problem,
-            sequential_test,
-            deadline,
-            isolate,
-            site,
-        } = self;
-        bake.encode(out);
-        min_sample.encode(out);
-        max_failure_share.encode(out);
-        max_failures.encode(out);
-        min_success_share.encode(out);
-        approvals.encode(out);
+        encode_leading! { self => out:
+            bake, min_sample, max_failure_share, max_failures, min_success_share, approvals;
+            allow_empty, fail_on_new_problem, sequential_test, deadline, isolate, site
+        }
         // A presence bitmap, because trailing optional fields would be ambiguous inside a policy.
         let isolate = (!isolate.is_empty()).then_some(isolate);
-        let flags = [
-            (0, *allow_empty),
-            (4, *fail_on_new_problem),
-            (1, sequential_test.is_some()),
-            (2, deadline.is_some()),
-            (3, isolate.is_some()),
-            (5, site.is_some()),
-        ];
-        flags.iter().fold(0, |byte, (bit, is_set)| byte | u8::from(*is_set) << bit).encode(out);
+        bitmap(&[
+            *allow_empty,
+            sequential_test.is_some(),
+            deadline.is_some(),
+            isolate.is_some(),
+            *fail_on_new_problem,
+            site.is_some(),
+        ])
+        .encode(out);
         sequential_test.iter().for_each(|test| test.encode(out));
         deadline.iter().for_each(|deadline| deadline.encode(out));
         isolate.iter().for_each(|isolate| isolate.encode(out));

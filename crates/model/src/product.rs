@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::canonical::{Canonical, encode_fields};
+use crate::canonical::{Canonical, encode_fields, encode_leading};
 use crate::ids::{AttestationKind, CohortId, ObjectRef, Principal, ProductId};
 use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
@@ -114,13 +114,7 @@ impl ObjectSpec for Product {
 
 impl Canonical for Product {
     fn encode(&self, out: &mut Vec<u8>) {
-        macro_rules! write {
-            ($($first:ident),*; $($last:ident),*) => {
-                let Self { $($first),*, $($last),* } = self;
-                $($first.encode(out);)*
-            };
-        }
-        write! {
+        encode_leading! { self => out:
             id, version_scheme, allow_unregistered, default_cohort, max_staleness, required_attestations, poll_interval,
             trusted_keys, client_phased, active_window, retry;
             flatten_reasons, version_identifies_release, protocols, gateway_token_sha256

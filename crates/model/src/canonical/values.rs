@@ -65,13 +65,7 @@ impl<T: Canonical> Canonical for std::sync::Arc<T> {
 // a rollout is the last field of a release. Cells, gates and products use spare bits of an existing byte instead.
 impl Canonical for Rollout {
     fn encode(&self, out: &mut Vec<u8>) {
-        macro_rules! write {
-            ($($first:ident),*; $($later:ident),*) => {
-                let Self { $($first),*, $($later),* } = self;
-                $($first.encode(out);)*
-            };
-        }
-        write! {
+        encode_leading! { self => out:
             state, salt, salt_origin, activated_at, stage_index, stage_state, stage_opened_at, stage_settled_at,
             stage_paused, passed, paused_at, paused_total, cells, admitted, admitted_max, approvals, gate_failed, revert_to,
             revert_share, open_barrier, was_completed, reason, flag;

@@ -31,7 +31,7 @@ pub fn parse(sources: &[Source]) -> Result<Vec<Located<Document>>, Vec<ManifestE
     if bytes > limits::MANIFEST_BYTES_MAX {
         let name = sources.first().map_or("", |source| source.name.as_str());
         let rule = format!("{bytes} bytes of manifests must be at most {} in one call", limits::MANIFEST_BYTES_MAX);
-        errors.push(ManifestError::at(name, Mark::default(), tidegate_model::Invalid::new("", "", rule)));
+        errors.push(ManifestError::of_source(name, rule));
         return errors.into_result(documents);
     }
     let mut budget = tree::Budget::default();

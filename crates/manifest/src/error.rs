@@ -5,6 +5,7 @@ use std::fmt;
 use thiserror::Error;
 use tidegate_model::Invalid;
 
+use crate::limits::MANIFEST_BYTES_MAX;
 use crate::tree::Mark;
 
 /// Message prefix for unknown fields.
@@ -41,6 +42,17 @@ impl ManifestError {
     #[must_use]
     pub fn is_unknown_field(&self) -> bool {
         self.rule.starts_with(UNKNOWN_FIELD)
+    }
+
+    /// An error about the source as a whole.
+    pub(crate) fn of_source(source_name: &str, rule: impl Into<String>) -> Self {
+        Self::at(source_name, Mark::default(), Invalid::new("", "", rule))
+    }
+
+    /// Rejects a source above the size limit.
+    pub(crate) fn check_size(source_name: &str, text: &str) -> Result<(), Vec<Self>> {
+        let (bytes, max) = (text.len(), MANIFEST_BYTES_MAX);
+        if bytes > max { Err(vec![Self::of_source(source_name, format!("{bytes} bytes must be at most {max}"))]) } else { Ok(()) }
     }
 
     pub(crate) fn at(source_name: &str, mark: Mark, invalid: Invalid) -> Self {

@@ -21,13 +21,12 @@ mod document;
 #[cfg(test)]
 mod tests;
 
-use tidegate_model::{CohortId, Invalid, ProductId};
+use tidegate_model::{CohortId, ProductId};
 
 pub use crate::stream::{Known, Plan};
 
 use crate::error::ManifestError;
 use crate::stream;
-use crate::tree::Mark;
 
 /// Plans the import into `cohort`. Creates the product and the cohort if missing.
 ///
@@ -41,7 +40,7 @@ pub fn import(
     known: &Known,
 ) -> Result<Plan, Vec<ManifestError>> {
     let stream = document::read(source_name, text)?;
-    let refuse = |rule| vec![ManifestError::at(source_name, Mark::default(), Invalid::new("", "", rule))];
+    let refuse = |rule: String| vec![ManifestError::of_source(source_name, rule)];
     let plan = stream::plan(&stream, product, cohort, known).map_err(refuse)?;
     Ok(Plan { has_no_items: stream.entries.is_empty(), ..plan })
 }

@@ -12,13 +12,11 @@ mod tauri;
 #[cfg(test)]
 mod tests;
 
-use tidegate_model::Invalid;
-
 pub use self::found::{Found, FoundDevice, FoundVersion};
 use self::reader::Reader;
+use crate::Source;
 use crate::error::ManifestError;
 use crate::tree::{self, Node};
-use crate::{Source, limits};
 
 /// The source format.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -59,17 +57,15 @@ pub fn read(updater: &Updater, sources: &[Source], base_url: Option<&str>) -> Re
 }
 
 fn document(source: &Source) -> Result<Node, Vec<ManifestError>> {
-    let refuse = |rule: String| vec![ManifestError::at(&source.name, tree::Mark::default(), Invalid::new("", "", rule))];
-    if source.text.len() > limits::MANIFEST_BYTES_MAX {
-        return Err(refuse(format!("{} bytes must be at most {}", source.text.len(), limits::MANIFEST_BYTES_MAX)));
-    }
+    let refuse = |rule: &str| vec![ManifestError::of_source(&source.name, rule)];
+    ManifestError::check_size(&source.name, &source.text)?;
     let (mut nodes, errors) = tree::read(&source.name, &source.text, &mut tree::Budget::default());
     if !errors.is_empty() {
         return Err(errors);
     }
     match (nodes.pop(), nodes.is_empty()) {
         (Some(node), true) => Ok(node),
-        (None, _) => Err(refuse("is empty".to_owned())),
-        (Some(_), false) => Err(refuse("must be one document".to_owned())),
+        (None, _) => Err(refuse("is empty")),
+        (Some(_), false) => Err(refuse("must be one document")),
     }
 }

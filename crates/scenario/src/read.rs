@@ -151,7 +151,7 @@ fn step(context: &mut Context<'_>, node: &Node, clock: Clock, files: &ReadFile<'
 fn action(fields: &mut Fields<'_, '_, '_>, which: &str, clock: Clock, files: &ReadFile<'_>) -> Option<Action> {
     match which {
         "check" => {
-            let request = fields.required("check", request::check);
+            let request = fields.required("check", values::nested(|fields| Some(request::request(fields))));
             let expected = fields.optional("expect", expect::response(clock));
             let error = refusal(fields);
             if let (Some(_), Some(_)) = (&expected, &error) {

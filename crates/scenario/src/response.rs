@@ -1,5 +1,6 @@
 //! Compares a check's response with a test's expectation.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use tidegate_eligibility::{Decision, Entry};
@@ -35,30 +36,22 @@ const NODE: &str = "test";
 /// The expected response; only these fields are compared.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Expectation {
-    pub fields: Vec<(ResponseField, Value)>,
+    pub fields: Vec<(ResponseField, Value<'static>)>,
     /// Codes that must all occur in the trace.
     pub trace_has: Vec<String>,
 }
 
-/// An expected value.
+/// An expected or actual value.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Value {
+pub(crate) enum Value<'a> {
     Nothing,
     Flag(bool),
     Number(u64),
-    Text(String),
-    Instant(Timestamp),
-    /// A list of maps; of each only the fields named are compared.
-    Artifacts(Node),
-}
-
-enum ActualValue<'a> {
-    Nothing,
-    Flag(bool),
-    Number(u64),
-    Text(&'a str),
+    Text(Cow<'a, str>),
     Instant(Timestamp),
     Artifacts(&'a [Artifact]),
+    /// A list of maps. Only the fields that a map names are compared.
+    ExpectedArtifacts(Node),
 }
 
 /// The response to a check.
@@ -77,25 +70,25 @@ impl<'s> Response<'s> {
         target.release.map(|release| release.as_str())
     }
 
-    fn value(&self, field: ResponseField) -> ActualValue<'s> {
+    fn value(&self, field: ResponseField) -> Value<'s> {
         let Self { decision, now, nonce } = self;
         let target = decision.target.as_ref();
-        let text = |text: Option<&'s str>| text.map_or(ActualValue::Nothing, ActualValue::Text);
-        let instant = |at: Option<Timestamp>| at.map_or(ActualValue::Nothing, ActualValue::Instant);
+        let text = |text: Option<&'s str>| text.map_or(Value::Nothing, |text| Value::Text(text.into()));
+        let instant = |at: Option<Timestamp>| at.map_or(Value::Nothing, Value::Instant);
         match field {
-            ResponseField::Eligible => ActualValue::Flag(decision.is_offer()),
-            ResponseField::Reason => ActualValue::Text(decision.reason.as_str()),
+            ResponseField::Eligible => Value::Flag(decision.is_offer()),
+            ResponseField::Reason => text(Some(decision.reason.as_str())),
             ResponseField::TargetRelease => text(target.and_then(|target| target.release).map(|id| id.as_str())),
             ResponseField::TargetBundle => text(target.map(|target| target.bundle.id.as_str())),
             ResponseField::Version => text(target.and_then(|target| target.version).map(|version| version.as_str())),
-            ResponseField::Artifacts => ActualValue::Artifacts(target.map_or(&[], |target| target.bundle.artifacts.as_slice())),
+            ResponseField::Artifacts => Value::Artifacts(target.map_or(&[], |target| target.bundle.artifacts.as_slice())),
             ResponseField::Urgency => text(target.map(|_| decision.urgency.as_str())),
             ResponseField::InstallMode => text(target.map(|_| decision.install_mode.as_str())),
             ResponseField::Source => text(decision.source.map(tidegate_eligibility::Source::as_str)),
-            ResponseField::ConfigVersion => ActualValue::Number(decision.config_version),
-            ResponseField::StalenessMs => ActualValue::Number(0),
-            ResponseField::Node => ActualValue::Text(NODE),
-            ResponseField::RetryAfterS => ActualValue::Number(decision.retry_after.as_millis() / 1_000),
+            ResponseField::ConfigVersion => Value::Number(decision.config_version),
+            ResponseField::StalenessMs => Value::Number(0),
+            ResponseField::Node => text(Some(NODE)),
+            ResponseField::RetryAfterS => Value::Number(decision.retry_after.as_millis() / 1_000),
             ResponseField::NextEligibleAt => instant(decision.next_eligible_at),
             ResponseField::ExpiresAt => instant(decision.is_offer().then(|| now.plus(decision.retry_after))),
             ResponseField::Nonce => text(*nonce),
@@ -136,21 +129,16 @@ pub(crate) fn trace_has(trace: &[Entry<'_>], codes: &[String]) -> bool {
     codes.iter().all(|code| trace.iter().any(|entry| entry.code().is_some_and(|reason| reason.as_str() == code)))
 }
 
-fn is_equal(expected: &Value, actual: &ActualValue<'_>) -> bool {
+fn is_equal(expected: &Value<'_>, actual: &Value<'_>) -> bool {
     match (expected, actual) {
-        (Value::Nothing, ActualValue::Nothing) => true,
-        (Value::Nothing, ActualValue::Artifacts(artifacts)) => artifacts.is_empty(),
-        (Value::Flag(expected), ActualValue::Flag(actual)) => expected == actual,
-        (Value::Number(expected), ActualValue::Number(actual)) => expected == actual,
-        (Value::Text(expected), ActualValue::Text(actual)) => expected == actual,
-        (Value::Instant(expected), ActualValue::Instant(actual)) => expected == actual,
-        (Value::Artifacts(node), ActualValue::Artifacts(actual)) => match &node.data {
+        (Value::Nothing, Value::Artifacts(artifacts)) => artifacts.is_empty(),
+        (Value::ExpectedArtifacts(node), Value::Artifacts(actual)) => match &node.data {
             Data::List(items) => {
                 items.len() == actual.len() && items.iter().zip(*actual).all(|(item, actual)| is_artifact(item, actual))
             }
             Data::Scalar(_) | Data::Map(_) => false,
         },
-        _ => false, // Two kinds of values are never equal.
+        _ => expected == actual, // Scalars.
     }
 }
 
@@ -171,7 +159,7 @@ fn is_artifact(expected: &Node, actual: &Artifact) -> bool {
     })
 }
 
-impl fmt::Display for ActualValue<'_> {
+impl fmt::Display for Value<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Nothing => f.write_str("null"),
@@ -179,23 +167,11 @@ impl fmt::Display for ActualValue<'_> {
             Self::Number(number) => write!(f, "{number}"),
             Self::Text(text) => f.write_str(text),
             Self::Instant(at) => write!(f, "{at}"),
+            Self::ExpectedArtifacts(node) => f.write_str(node.quote()),
             Self::Artifacts(artifacts) => {
                 let names: Vec<_> = artifacts.iter().map(|artifact| artifact.name.as_str()).collect();
                 write!(f, "[{}]", names.join(", "))
             }
-        }
-    }
-}
-
-impl fmt::Display for Value {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Nothing => f.write_str("null"),
-            Self::Flag(flag) => write!(f, "{flag}"),
-            Self::Number(number) => write!(f, "{number}"),
-            Self::Text(text) => f.write_str(text),
-            Self::Instant(at) => write!(f, "{at}"),
-            Self::Artifacts(node) => f.write_str(node.quote()),
         }
     }
 }

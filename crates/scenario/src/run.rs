@@ -25,55 +25,31 @@ pub fn run(scenario: &Scenario) -> Report {
     };
     let mut world = World::new(scenario.start, &scenario.seed);
     let mut remembered = Remembered::new();
+    let source_name = &scenario.source_name;
+    // Returns false if the step failed.
+    let mut record = |world: &mut World, number, line, title: String, actions_before, outcome: Result<String, Mismatch>| {
+        let actual = outcome.unwrap_or_else(|Mismatch { expected, actual, trace }| {
+            let (source_name, title) = (source_name.clone(), title.clone());
+            report.failure = Some(Failure { source_name, step: number, line, title, expected, actual: actual.clone(), trace });
+            actual
+        });
+        let (at, actions_after) = (world.now(), world.take_actions());
+        report.steps.push(StepReport { number, line, at, title, actual, actions_before, actions_after });
+        report.failure.is_none()
+    };
     let outcome = writing::objects(&mut world, scenario);
-    if !note(&mut report, &mut world, StepId { number: 0, line: 1, title: "objects".to_owned() }, Vec::new(), outcome) {
+    if !record(&mut world, 0, 1, "objects".to_owned(), Vec::new(), outcome) {
         return report;
     }
     for step in &scenario.steps {
-        let moved = step.at.map_or(Ok(()), |at| converged(world.advance_to(at)));
-        let acts_before = world.take_actions();
-        let outcome = moved.and_then(|()| play(&mut world, &mut remembered, scenario, step));
-        let place = StepId { number: step.number, line: step.line, title: title(&step.action) };
-        if !note(&mut report, &mut world, place, acts_before, outcome) {
+        let advanced = step.at.map_or(Ok(()), |at| converged(world.advance_to(at)));
+        let actions_before = world.take_actions();
+        let outcome = advanced.and_then(|()| play(&mut world, &mut remembered, scenario, step));
+        if !record(&mut world, step.number, step.line, title(&step.action), actions_before, outcome) {
             break;
         }
     }
     report
-}
-
-struct StepId {
-    number: usize,
-    line: usize,
-    title: String,
-}
-
-/// Records a step's result; false if it failed.
-fn note(
-    report: &mut Report,
-    world: &mut World,
-    place: StepId,
-    acts_before: Vec<String>,
-    outcome: Result<String, Mismatch>,
-) -> bool {
-    let StepId { number, line, title } = place;
-    let source_name = report.source_name.clone();
-    let (actual, failure) = match outcome {
-        Ok(actual) => (actual, None),
-        Err(Mismatch { expected, actual, trace }) => {
-            (actual.clone(), Some(Failure { source_name, step: number, line, title: title.clone(), expected, actual, trace }))
-        }
-    };
-    report.steps.push(StepReport {
-        number,
-        line,
-        at: world.now(),
-        title,
-        actual,
-        actions_before: acts_before,
-        actions_after: world.take_actions(),
-    });
-    report.failure = failure;
-    report.failure.is_none()
 }
 
 /// Executes a step, then runs the controller until it converges.

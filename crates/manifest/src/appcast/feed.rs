@@ -32,15 +32,13 @@ pub fn read(
     let channel = root.children().find(|node| xml::is_plain(*node, "channel")).filter(|_| xml::is_plain(root, "rss"));
     let Some(channel) = channel else {
         let rule = "must be an rss element with a channel in it";
-        report.refuse(xml::place(root), "", Invalid::new("", root.tag_name().name(), rule));
-        return Err(std::mem::take(&mut report.errors));
+        return Err(vec![report.error(xml::place(root), "", Invalid::new("", root.tag_name().name(), rule))]);
     };
     let mut items = Vec::new();
     for (i, node) in channel.children().filter(|node| xml::is_plain(*node, "item")).enumerate() {
         if i == limits::STREAM_RELEASES_MAX {
             let rule = format!("must have at most {} items", limits::STREAM_RELEASES_MAX);
-            report.refuse(xml::place(node), "", Invalid::new("channel", "", rule));
-            return Err(std::mem::take(&mut report.errors));
+            return Err(vec![report.error(xml::place(node), "", Invalid::new("channel", "", rule))]);
         }
         items.extend(Reader::new(report, node, url, i).item());
     }
@@ -157,9 +155,6 @@ pub fn skip_duplicates(report: &mut Report<'_>, items: &mut Vec<Item>, ranks: &B
             }
         }
     }
-    let mut i = 0;
-    items.retain(|_| {
-        i += 1;
-        kept.contains(&(i - 1))
-    });
+    let mut indices = 0..;
+    items.retain(|_| indices.next().is_some_and(|i| kept.contains(&i)));
 }

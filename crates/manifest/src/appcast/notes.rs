@@ -11,41 +11,33 @@
 //! **Everything** is new.
 //! ```
 
+use tidegate_model::named_enum;
+
 use crate::limits;
 
-/// The name of a header line.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Part {
-    /// Title, if it is not just the version.
-    Title,
-    /// The display version, if different.
-    ShortVersion,
-    /// Web page.
-    Link,
-    /// URL of the release notes.
-    ReleaseNotes,
-    /// URL of the full release notes.
-    FullReleaseNotes,
-    InstallationType,
-    /// Language of the description.
-    DescriptionLanguage,
-    /// How the description is written, if not in HTML.
-    DescriptionFormat,
-    /// The description in a further language, its line ends escaped.
-    Description,
+named_enum! {
+    /// The name of a header line.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum Part {
+        /// Title, if it is not just the version.
+        Title = "Title",
+        /// The display version, if different.
+        ShortVersion = "Short version",
+        /// Web page.
+        Link = "Link",
+        /// URL of the release notes.
+        ReleaseNotes = "Release notes",
+        /// URL of the full release notes.
+        FullReleaseNotes = "Full release notes",
+        InstallationType = "Installation type",
+        /// Language of the description.
+        DescriptionLanguage = "Description language",
+        /// How the description is written, if not in HTML.
+        DescriptionFormat = "Description format",
+        /// The description in a further language, its line ends escaped.
+        Description = "Description",
+    }
 }
-
-const PARTS: [(Part, &str); 9] = [
-    (Part::Title, "Title"),
-    (Part::ShortVersion, "Short version"),
-    (Part::Link, "Link"),
-    (Part::ReleaseNotes, "Release notes"),
-    (Part::FullReleaseNotes, "Full release notes"),
-    (Part::InstallationType, "Installation type"),
-    (Part::DescriptionLanguage, "Description language"),
-    (Part::DescriptionFormat, "Description format"),
-    (Part::Description, "Description"),
-];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
@@ -87,8 +79,8 @@ impl Notes {
         let (mut text, mut dropped) = (String::new(), Vec::new());
         for Line { part, language, value } in &self.lines {
             let name = match language {
-                Some(language) => format!("{} ({language})", name_of(*part)),
-                None => name_of(*part).to_owned(),
+                Some(language) => format!("{} ({language})", part.as_str()),
+                None => part.as_str().to_owned(),
             };
             let line = format!("{name}: {value}\n");
             let line_max = if *part == Part::Description { usize::MAX } else { limits::APPCAST_LINE_BYTES_MAX };
@@ -129,18 +121,13 @@ impl Notes {
     }
 }
 
-fn name_of(part: Part) -> &'static str {
-    PARTS.iter().find(|(other, _)| *other == part).map_or("", |(_, name)| name)
-}
-
 fn read_line(line: &str) -> Option<Line> {
     let (name, value) = line.split_once(": ")?;
     let (name, language) = match name.strip_suffix(')').and_then(|name| name.split_once(" (")) {
         Some((name, language)) => (name, Some(language.to_owned())),
         None => (name, None),
     };
-    let (part, _) = PARTS.iter().find(|(_, other)| *other == name)?;
-    Some(Line { part: *part, language, value: value.to_owned() })
+    Some(Line { part: Part::parse(name)?, language, value: value.to_owned() })
 }
 
 fn one_line(text: &str) -> String {

@@ -21,9 +21,8 @@ pub struct Report<'a> {
     text: &'a str,
     // Byte offset of each line.
     lines: Vec<usize>,
-    /// Fatal errors. All three lists are bounded.
-    pub errors: Vec<ManifestError>,
-    /// Errors that skipped an item.
+
+    /// Errors that skipped an item. Both lists are bounded.
     pub skipped: Vec<ManifestError>,
     pub warnings: Vec<String>,
 }
@@ -32,14 +31,7 @@ impl<'a> Report<'a> {
     pub fn new(source_name: &'a str, text: &'a str) -> Self {
         let newlines = text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n').map(|(at, _)| at + 1);
         let lines = std::iter::once(0).chain(newlines).collect();
-        Self { source_name, text, lines, errors: Vec::new(), skipped: Vec::new(), warnings: Vec::new() }
-    }
-
-    /// Records a fatal error at byte offset `at`. `document` names the item.
-    pub fn refuse(&mut self, at: usize, document: &str, invalid: Invalid) {
-        if self.errors.len() < limits::ERRORS_MAX {
-            self.errors.push(self.error(at, document, invalid));
-        }
+        Self { source_name, text, lines, skipped: Vec::new(), warnings: Vec::new() }
     }
 
     /// Records a skipped item.
@@ -55,7 +47,8 @@ impl<'a> Report<'a> {
         }
     }
 
-    fn error(&self, at: usize, document: &str, invalid: Invalid) -> ManifestError {
+    /// An error at byte offset `at`. `document` names the item.
+    pub fn error(&self, at: usize, document: &str, invalid: Invalid) -> ManifestError {
         ManifestError { document: document.to_owned(), ..ManifestError::at(self.source_name, self.mark(at), invalid) }
     }
 
@@ -80,9 +73,7 @@ impl<'a> Report<'a> {
 /// The first error, with its location.
 pub fn parse<'t>(source_name: &str, text: &'t str) -> Result<Document<'t>, Vec<ManifestError>> {
     let refuse = |mark, rule: String| vec![ManifestError::at(source_name, mark, Invalid::new("", "", rule))];
-    if text.len() > limits::MANIFEST_BYTES_MAX {
-        return Err(refuse(Mark::default(), format!("{} bytes must be at most {}", text.len(), limits::MANIFEST_BYTES_MAX)));
-    }
+    ManifestError::check_size(source_name, text)?;
     let nodes_limit = u32::try_from(limits::NODES_MAX).unwrap_or(u32::MAX);
     let options = ParsingOptions { allow_dtd: false, nodes_limit, entity_resolver: None };
     Document::parse_with_options(text, options).map_err(|error| {

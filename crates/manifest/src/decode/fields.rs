@@ -56,17 +56,15 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
 
     /// Decodes a required field.
     pub fn required<T>(&mut self, name: &'static str, read: impl Read<T>) -> Option<T> {
-        match self.find(name) {
-            Some(value) => {
-                let path = self.path(name);
-                read(self.context, value, &path)
-            }
-            None => {
-                let path = self.path(name);
-                self.context.report(self.node, tidegate_model::Invalid::new(path, "", "must be given"));
-                None
-            }
+        if self.node.get(name).is_none_or(Node::is_null) {
+            self.context.report(self.node, tidegate_model::Invalid::new(self.path(name), "", "must be given"));
         }
+        self.optional(name, read)
+    }
+
+    /// Reports that `node`, the value of the field `name`, breaks a rule.
+    pub fn refuse(&mut self, node: &Node, name: &str, rule: impl Into<String>) {
+        self.context.refuse(node, &self.path(name), rule);
     }
 
     /// Returns the name of the only one of these fields that is present, without decoding it.
@@ -91,9 +89,7 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
                 None
             }
             [first, second, ..] => {
-                let value = self.node.get(second).unwrap_or(self.node);
-                let path = self.path(second);
-                self.context.refuse(value, &path, format!("must not be combined with {first}"));
+                self.refuse(self.node.get(second).unwrap_or(self.node), second, format!("must not be combined with {first}"));
                 None
             }
         }

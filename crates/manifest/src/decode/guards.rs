@@ -11,9 +11,8 @@ pub fn reject_empty(fields: &mut Fields<'_, '_, '_>, names: &[&str]) {
 pub fn reject_empty_with_hint(fields: &mut Fields<'_, '_, '_>, names: &[&str], instead: &str) {
     for name in names {
         if let Some(node) = fields.node.get(name).filter(|node| node.is_null()) {
-            let path = fields.path(name);
             let rule = format!("must not be empty (is a template variable unset?): write a value, or {instead}");
-            fields.context.refuse(node, &path, rule);
+            fields.refuse(node, name, rule);
         }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_model::{DottedVersion, Invalid, Ppm, Span, Timestamp, VersionText};
 
 use super::context::Context;
-use super::fields::suggestion;
+use super::fields::{Fields, suggestion};
 use crate::scalar;
 use crate::tree::{Data, Node, Scalar, ScalarType};
 
@@ -63,6 +63,11 @@ pub fn checked<T>(parse: impl Fn(&str) -> Result<T, Invalid>) -> impl Fn(&mut Co
         let text = text(context, node, path)?;
         parse(&text).map_err(|invalid| context.report(node, invalid.at(path))).ok()
     }
+}
+
+/// Any scalar, with or without quotes, validated by `parse`.
+pub fn checked_verbatim<T>(parse: impl Fn(&str) -> Result<T, Invalid>) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<T> {
+    move |context, node, path| parse(&digits(context, node, path)?).map_err(|invalid| context.report(node, invalid.at(path))).ok()
 }
 
 /// Rejects typographic quotes, which would become part of the value so that it never matches.
@@ -178,15 +183,27 @@ pub fn word_or<T: Copy>(
 pub fn list<T>(
     read: impl Fn(&mut Context<'_>, &Node, &str) -> Option<T>,
 ) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<Vec<T>> {
-    move |context, node, path| match &node.data {
-        Data::List(items) => {
-            let read_item = |(i, item)| read(context, item, &format!("{path}[{i}]"));
-            Some(items.iter().enumerate().filter_map(read_item).collect())
-        }
-        Data::Scalar(_) | Data::Map(_) => {
-            context.refuse(node, path, "must be a list");
-            None
-        }
+    move |context, node, path| {
+        let items = items(context, node, path)?.iter().enumerate();
+        Some(items.filter_map(|(i, item)| read(context, item, &format!("{path}[{i}]"))).collect())
+    }
+}
+
+fn items<'n>(context: &mut Context<'_>, node: &'n Node, path: &str) -> Option<&'n [Node]> {
+    let Data::List(items) = &node.data else {
+        context.refuse(node, path, "must be a list");
+        return None;
+    };
+    Some(items)
+}
+
+/// A map with fixed fields, which `read` decodes. Other fields are errors.
+pub fn nested<T>(read: impl Fn(&mut Fields<'_, '_, '_>) -> Option<T>) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<T> {
+    move |context, node, path| {
+        let mut fields = Fields::open(context, node, path)?;
+        let value = read(&mut fields);
+        fields.finish();
+        value
     }
 }
 
@@ -194,23 +211,17 @@ pub fn list<T>(
 pub fn set<T: Ord>(
     read: impl Fn(&mut Context<'_>, &Node, &str) -> Option<T>,
 ) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<BTreeSet<T>> {
-    move |context, node, path| match &node.data {
-        Data::List(items) => {
-            let mut set = BTreeSet::new();
-            for (i, item) in items.iter().enumerate() {
-                let path = format!("{path}[{i}]");
-                if let Some(value) = read(context, item, &path)
-                    && !set.insert(value)
-                {
-                    context.refuse(item, &path, "occurs twice");
-                }
+    move |context, node, path| {
+        let mut set = BTreeSet::new();
+        for (i, item) in items(context, node, path)?.iter().enumerate() {
+            let path = format!("{path}[{i}]");
+            if let Some(value) = read(context, item, &path)
+                && !set.insert(value)
+            {
+                context.refuse(item, &path, "occurs twice");
             }
-            Some(set)
         }
-        Data::Scalar(_) | Data::Map(_) => {
-            context.refuse(node, path, "must be a list");
-            None
-        }
+        Some(set)
     }
 }
 

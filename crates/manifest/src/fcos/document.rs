@@ -4,7 +4,7 @@ mod number;
 
 use std::collections::BTreeMap;
 
-use tidegate_model::{DottedVersion, Invalid, Ppm, Ramp, RampStep, Span, Timestamp, VersionScheme, VersionText};
+use tidegate_model::{DottedVersion, Ppm, Ramp, RampStep, Span, Timestamp, VersionScheme, VersionText};
 
 use crate::error::ManifestError;
 use crate::stream::{Defaults, Entry, Order, Rollout, Stream};
@@ -16,10 +16,7 @@ use crate::{limits, scalar};
 /// # Errors
 /// All of them.
 pub fn read(source_name: &str, text: &str) -> Result<Stream, Vec<ManifestError>> {
-    if text.len() > limits::MANIFEST_BYTES_MAX {
-        let rule = format!("{} bytes must be at most {}", text.len(), limits::MANIFEST_BYTES_MAX);
-        return Err(vec![ManifestError::at(source_name, tree::Mark::default(), Invalid::new("", "", rule))]);
-    }
+    ManifestError::check_size(source_name, text)?;
     let (nodes, errors) = tree::read(source_name, text, &mut tree::Budget::default());
     let mut reader = Reader { source_name, errors, skipped: Vec::new(), warnings: Vec::new() };
     let stream = match nodes.as_slice() {
@@ -27,7 +24,7 @@ pub fn read(source_name: &str, text: &str) -> Result<Stream, Vec<ManifestError>>
         _ if !reader.errors.is_empty() => None,
         _ => {
             let rule = format!("{} documents found, expected one", nodes.len());
-            reader.errors.push(ManifestError::at(source_name, tree::Mark::default(), Invalid::new("", "", rule)));
+            reader.errors.push(ManifestError::of_source(source_name, rule));
             None
         }
     };
@@ -81,11 +78,13 @@ impl Reader<'_> {
         self.warnings.push(format!("line {line}: {field}: {value:?} {rule}: {consequence}"));
     }
 
-    fn skip(&mut self, broken: &Broken<'_>) {
+    /// Records why a release is skipped, and returns no entry for it.
+    fn skip(&mut self, broken: &Broken<'_>) -> Option<Entry> {
         self.warn(broken, "the release is left out");
         if self.skipped.len() < limits::ERRORS_MAX {
             self.skipped.push(self.error(broken));
         }
+        None
     }
 
     fn stream(&mut self, node: &Node) -> Option<Stream> {
@@ -148,14 +147,10 @@ impl Reader<'_> {
                 self.refuse(&broken);
                 return None;
             }
-            Err(broken) => {
-                self.skip(&broken);
-                return None;
-            }
+            Err(broken) => return self.skip(&broken),
         };
         if !matches!(metadata.data, Data::Map(_)) {
-            self.skip(&Broken::new(metadata, at, "must be a map"));
-            return None;
+            return self.skip(&Broken::new(metadata, at, "must be a map"));
         }
         self.known_fields(metadata, &at, &["barrier", "deadend", "rollout"]);
         let barrier = self.reason(metadata.get("barrier"), &format!("{at}.barrier"));
@@ -176,10 +171,7 @@ impl Reader<'_> {
                     self.warn(&broken, "it is not offered anyway");
                     None
                 }
-                Err(broken) => {
-                    self.skip(&broken);
-                    return None;
-                }
+                Err(broken) => return self.skip(&broken),
             },
         };
         if dead_end.is_some() && rollout.is_some() {

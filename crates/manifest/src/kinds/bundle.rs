@@ -3,13 +3,11 @@
 use tidegate_model::{Artifact, Bundle, BundleId, BundleState, Digests, ProductId, Provides, Signature};
 
 use super::{Manifest, requirement};
-use crate::decode::context::Context;
 use crate::decode::fields::Fields;
 use crate::decode::guards::reject_empty;
-use crate::decode::values::{checked, dotted, flag, hash, list, number, text, version};
+use crate::decode::values::{checked, dotted, flag, hash, list, nested, number, text, version};
 use crate::print::map::Map;
 use crate::print::value::Value;
-use crate::tree::Node;
 
 impl Manifest for Bundle {
     /// It is Ready: there is no way to upload chunks through a manifest.
@@ -17,13 +15,13 @@ impl Manifest for Bundle {
         let id = fields.required("id", checked(BundleId::new));
         let product = fields.required("product", checked(ProductId::new));
         let version = fields.optional("version", version);
-        let artifacts = fields.optional("artifacts", list(read_artifact)).unwrap_or_default();
+        let artifacts = fields.optional("artifacts", list(nested(read_artifact))).unwrap_or_default();
         reject_empty(fields, &["requires", "security_epoch", "recalled"]);
         let requires = fields.optional("requires", requirement::read).unwrap_or_default();
-        let provides = fields.optional("provides", list(read_provides)).unwrap_or_default();
+        let provides = fields.optional("provides", list(nested(read_provides))).unwrap_or_default();
         let security_epoch = fields.optional("security_epoch", number).unwrap_or(0);
         let recalled = fields.optional("recalled", flag).unwrap_or(false);
-        let signatures = fields.optional("signatures", list(read_signature)).unwrap_or_default();
+        let signatures = fields.optional("signatures", list(nested(read_signature))).unwrap_or_default();
         let state = if recalled { BundleState::Recalled } else { BundleState::Ready };
         Some(Bundle { id: id?, product: product?, version, artifacts, requires, provides, security_epoch, state, signatures })
     }
@@ -46,8 +44,7 @@ impl Manifest for Bundle {
     }
 }
 
-fn read_artifact(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Artifact> {
-    let mut fields = Fields::open(context, node, path)?;
+fn read_artifact(fields: &mut Fields<'_, '_, '_>) -> Option<Artifact> {
     let name = fields.required("name", text);
     let size = fields.required("size", number);
     let sha256 = fields.required("sha256", hash);
@@ -57,23 +54,18 @@ fn read_artifact(context: &mut Context<'_>, node: &Node, path: &str) -> Option<A
     let digests = Digests { md5, sha1, sha512: fields.optional("sha512", hash) };
     let signature = fields.optional("signature", text);
     let platform = fields.optional("platform", text);
-    fields.finish();
     Some(Artifact { name: name?, size: size?, sha256: sha256?, base_sha256, url, digests, signature, platform })
 }
 
-fn read_provides(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Provides> {
-    let mut fields = Fields::open(context, node, path)?;
+fn read_provides(fields: &mut Fields<'_, '_, '_>) -> Option<Provides> {
     let name = fields.required("name", text);
     let version = fields.required("version", dotted);
-    fields.finish();
     Some(Provides { name: name?, version: version? })
 }
 
-fn read_signature(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Signature> {
-    let mut fields = Fields::open(context, node, path)?;
+fn read_signature(fields: &mut Fields<'_, '_, '_>) -> Option<Signature> {
     let key = fields.required("key", text);
     let signature = fields.optional("signature", text);
-    fields.finish();
     Some(Signature { key: key?, signature })
 }
 

@@ -5,7 +5,7 @@ use tidegate_model::{Basis, Exposure, Ppm, Proven, Ramp, RampStep};
 use super::selector;
 use crate::decode::context::Context;
 use crate::decode::fields::Fields;
-use crate::decode::values::{flag, list, numeric, percent, small_number, span, word, word_or};
+use crate::decode::values::{flag, list, nested, numeric, percent, small_number, span, word, word_or};
 use crate::print::map::{Map, only};
 use crate::print::value::Value;
 use crate::scalar;
@@ -29,8 +29,7 @@ pub fn read(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Exposu
         fields.exactly_one_or(&["percent", "count", "tags", "ramp", "proven", "phase_value"], "all or a percentage such as 10%");
     let basis = fields.optional("basis", word(&[("hash", Basis::Hash), ("roster", Basis::Roster)]));
     if let (Some(written), Some("count" | "tags" | "ramp" | "proven" | "phase_value")) = (node.get("basis"), kind) {
-        let path = fields.path("basis");
-        fields.context.refuse(written, &path, "requires percent: only a percentage has a basis");
+        fields.refuse(written, "basis", "requires percent: only a percentage has a basis");
     }
     let exposure = match kind {
         Some("percent") => {
@@ -39,8 +38,8 @@ pub fn read(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Exposu
         }
         Some("count") => fields.required("count", small_number).map(Exposure::Count),
         Some("tags") => fields.required("tags", selector::tidy_texts).map(Exposure::Tags),
-        Some("ramp") => fields.required("ramp", read_ramp).map(Exposure::Ramp),
-        Some("proven") => fields.required("proven", read_proven).map(Exposure::Proven),
+        Some("ramp") => fields.required("ramp", nested(read_ramp)).map(Exposure::Ramp),
+        Some("proven") => fields.required("proven", nested(read_proven)).map(Exposure::Proven),
         Some(_) => {
             let rule = "must be 0 to 1 with at most six decimals (a share) or a whole number from 2 (a count of devices)";
             fields.required("phase_value", numeric(rule, read_phase_value))
@@ -61,10 +60,9 @@ fn read_phase_value(text: &str) -> Option<Exposure> {
 }
 
 /// A map with exactly one of `steps`, `groups` (with `interval`), `apple`, `linear`.
-fn read_ramp(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Ramp> {
-    let mut fields = Fields::open(context, node, path)?;
+fn read_ramp(fields: &mut Fields<'_, '_, '_>) -> Option<Ramp> {
     let kind = fields.exactly_one(&["steps", "groups", "apple", "linear"]);
-    let ramp = match kind {
+    match kind {
         Some("steps") => fields.required("steps", list(read_step)).map(Ramp::Steps),
         Some("groups") => {
             let (groups, interval) = (fields.required("groups", small_number), fields.required("interval", span));
@@ -77,14 +75,12 @@ fn read_ramp(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Ramp>
             context.refuse(node, path, "must be true");
             None
         }),
-        Some(_) => fields.required("linear", read_linear),
+        Some(_) => fields.required("linear", nested(read_linear)),
         None => {
             fields.optional("interval", |_, _, _| Some(()));
             None
         }
-    };
-    fields.finish();
-    ramp
+    }
 }
 
 /// `[OFFSET, PERCENT]`.
@@ -100,21 +96,17 @@ fn read_step(context: &mut Context<'_>, node: &Node, path: &str) -> Option<RampS
     None
 }
 
-fn read_linear(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Ramp> {
-    let mut fields = Fields::open(context, node, path)?;
+fn read_linear(fields: &mut Fields<'_, '_, '_>) -> Option<Ramp> {
     let from = fields.optional("from", percent).unwrap_or(Ppm::NOBODY);
     let duration = fields.required("duration", span);
-    fields.finish();
     Some(Ramp::Linear { from, duration: duration? })
 }
 
 /// `first`, `factor` and `soak`.
-fn read_proven(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Proven> {
-    let mut fields = Fields::open(context, node, path)?;
+fn read_proven(fields: &mut Fields<'_, '_, '_>) -> Option<Proven> {
     let first = fields.required("first", small_number);
     let factor = fields.required("factor", small_number);
     let soak = fields.required("soak", span);
-    fields.finish();
     Some(Proven { first: first?, factor: factor?, soak: soak? })
 }
 

@@ -31,25 +31,18 @@ impl Manifest for HoldSpec {
             read_scope(context, node, path, product.as_ref())
         });
         let kind = fields.required("hold", word(HOLD_KINDS));
-        let release = fields.optional("release", checked(ReleaseId::new));
-        let bundle = fields.optional("bundle", checked(BundleId::new));
-        let from = fields.optional("from", instant);
-        let until = fields.optional("until", instant);
-        let window = fields.optional("window", read_window);
-        let critical_pierces = fields.optional("critical_pierces", flag).unwrap_or(false);
-        let reason = fields.optional("reason", text).unwrap_or_default();
         Some(HoldSpec {
+            release: fields.optional("release", checked(ReleaseId::new)),
+            bundle: fields.optional("bundle", checked(BundleId::new)),
+            from: fields.optional("from", instant),
+            until: fields.optional("until", instant),
+            window: fields.optional("window", read_window),
+            critical_pierces: fields.optional("critical_pierces", flag).unwrap_or(false),
+            reason: fields.optional("reason", text).unwrap_or_default(),
             id: id?,
             product: product?,
             scope: scope?,
             kind: kind?,
-            release,
-            bundle,
-            from,
-            until,
-            window,
-            critical_pierces,
-            reason,
         })
     }
 

@@ -24,7 +24,8 @@ use crate::print::map::Map;
 
 /// A kind of object in a manifest.
 trait Manifest: ObjectSpec + Sized {
-    /// Decodes the fields; `None` after reporting an error.
+    /// Decodes the fields; `None` after reporting an error. It must request every field before its first `?`, or the rest would
+    /// be reported as unknown.
     fn read(fields: &mut Fields<'_, '_, '_>) -> Option<Self>;
 
     /// Adds the fields to the map of the manifest; those at their default are left out.

@@ -19,19 +19,15 @@ impl Manifest for OverrideSpec {
         });
         let bundle = fields.required("bundle", checked(BundleId::new));
         reject_empty(fields, &["starts_at", "ends_at", "force"]);
-        let starts_at = fields.optional("starts_at", instant);
-        let ends_at = fields.optional("ends_at", instant);
-        let force = fields.optional("force", flag).unwrap_or(true);
-        let allow_downgrade = fields.optional("allow_downgrade", flag).unwrap_or(false);
         Some(OverrideSpec {
+            starts_at: fields.optional("starts_at", instant),
+            ends_at: fields.optional("ends_at", instant),
+            force: fields.optional("force", flag).unwrap_or(true),
+            allow_downgrade: fields.optional("allow_downgrade", flag).unwrap_or(false),
             id: id?,
             product: product?,
             target: target?,
             bundle: bundle?,
-            starts_at,
-            ends_at,
-            force,
-            allow_downgrade,
         })
     }
 

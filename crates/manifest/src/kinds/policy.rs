@@ -9,7 +9,7 @@ use super::{Manifest, exposure, selector};
 use crate::decode::context::Context;
 use crate::decode::fields::Fields;
 use crate::decode::guards::{reject_empty, reject_empty_with_hint};
-use crate::decode::values::{checked, flag, instant, list, percent, small_number, span, text, word, word_or};
+use crate::decode::values::{checked, flag, instant, list, nested, percent, small_number, span, text, word, word_or};
 use crate::print::map::{Map, only};
 use crate::print::value::Value;
 use crate::scalar;
@@ -18,7 +18,7 @@ use crate::tree::{Data, Node};
 /// What a policy and a default policy have in common.
 fn read_common(fields: &mut Fields<'_, '_, '_>) -> DefaultPolicy {
     reject_empty(fields, &["stages"]);
-    let stages = fields.optional("stages", list(read_stage));
+    let stages = fields.optional("stages", list(nested(read_stage)));
     let on_gate_fail = fields.optional("on_gate_fail", word(&[("pause", OnGateFail::Pause), ("withdraw", OnGateFail::Withdraw)]));
     DefaultPolicy {
         stages: stages.unwrap_or_else(|| vec![Stage::everybody()]),
@@ -39,10 +39,7 @@ fn print_common(map: Map, common: &DefaultPolicy) -> Map {
 
 /// The `default_policy` of a cohort.
 pub fn read_default(context: &mut Context<'_>, node: &Node, path: &str) -> Option<DefaultPolicy> {
-    let mut fields = Fields::open(context, node, path)?;
-    let policy = read_common(&mut fields);
-    fields.finish();
-    Some(policy)
+    nested(|fields| Some(read_common(fields)))(context, node, path)
 }
 
 pub fn print_default(policy: &DefaultPolicy) -> Value {
@@ -83,37 +80,32 @@ fn read_trigger(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Tr
     trigger
 }
 
-fn read_stage(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Stage> {
-    let mut fields = Fields::open(context, node, path)?;
+fn read_stage(fields: &mut Fields<'_, '_, '_>) -> Option<Stage> {
     let name = fields.required("name", text);
-    reject_empty_with_hint(&mut fields, &["selector"], "{} for everybody");
-    reject_empty_with_hint(&mut fields, &["exposure"], "all for everybody");
-    reject_empty(&mut fields, &["domains", "gate"]);
+    reject_empty_with_hint(fields, &["selector"], "{} for everybody");
+    reject_empty_with_hint(fields, &["exposure"], "all for everybody");
+    reject_empty(fields, &["domains", "gate"]);
     let selector = fields.optional("selector", selector::read).unwrap_or_default();
     let exposure = fields.optional("exposure", exposure::read).unwrap_or(Exposure::All);
-    let domains = fields.optional("domains", read_domains);
-    let gate = fields.optional("gate", read_gate);
-    fields.finish();
+    let domains = fields.optional("domains", nested(read_domains));
+    let gate = fields.optional("gate", nested(read_gate));
     Some(Stage { name: name?, selector, exposure, domains, gate })
 }
 
-fn read_domains(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Domains> {
-    let mut fields = Fields::open(context, node, path)?;
+fn read_domains(fields: &mut Fields<'_, '_, '_>) -> Option<Domains> {
     let key = fields.required("key", text);
     let values = fields.required("values", list(text));
     let order = fields.optional("order", word(DomainOrder::NAMES)).unwrap_or(DomainOrder::Listed);
     let parallel = fields.optional("parallel", small_number).unwrap_or(1);
     let gate_each = fields.optional("gate_each", flag).unwrap_or(true);
-    fields.finish();
     Some(Domains { key: key?, values: values?, order, parallel, gate_each }.tidied())
 }
 
-fn read_gate(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Gate> {
-    let mut fields = Fields::open(context, node, path)?;
+fn read_gate(fields: &mut Fields<'_, '_, '_>) -> Option<Gate> {
     let bounds = ["max_failure_percent", "max_failures", "min_success_percent", "fail_on_new_problem"];
-    reject_empty(&mut fields, &["bake", "min_sample", "approvals"]);
-    reject_empty(&mut fields, &bounds);
-    reject_empty(&mut fields, &["tolerate_percent", "stop_percent", "deadline", "isolate", "site"]);
+    reject_empty(fields, &["bake", "min_sample", "approvals"]);
+    reject_empty(fields, &bounds);
+    reject_empty(fields, &["tolerate_percent", "stop_percent", "deadline", "isolate", "site"]);
     let gate = Gate {
         bake: fields.optional("bake", span).unwrap_or_default(),
         min_sample: fields.optional("min_sample", small_number).unwrap_or(0),
@@ -123,12 +115,11 @@ fn read_gate(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Gate>
         approvals: fields.optional("approvals", small_number).unwrap_or(0),
         allow_empty: fields.optional("allow_empty", flag).unwrap_or(false),
         fail_on_new_problem: fields.optional("fail_on_new_problem", flag).unwrap_or(false),
-        sequential_test: read_sequential_test(&mut fields),
+        sequential_test: read_sequential_test(fields),
         deadline: fields.optional("deadline", span),
         isolate: fields.optional("isolate", list(text)).unwrap_or_default(),
         site: fields.optional("site", text),
     };
-    fields.finish();
     Some(gate.tidied())
 }
 
@@ -137,8 +128,7 @@ fn read_sequential_test(fields: &mut Fields<'_, '_, '_>) -> Option<SequentialTes
     let (tolerate, stop) = (fields.optional("tolerate_percent", percent), fields.optional("stop_percent", percent));
     for (name, other) in [("tolerate_percent", "stop_percent"), ("stop_percent", "tolerate_percent")] {
         if let Some(alone) = fields.node.get(name).filter(|_| fields.node.get(other).is_none()) {
-            let path = fields.path(name);
-            fields.context.refuse(alone, &path, format!("requires {other}"));
+            fields.refuse(alone, name, format!("requires {other}"));
         }
     }
     Some(SequentialTest { tolerate: tolerate?, stop: stop? })

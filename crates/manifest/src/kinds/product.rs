@@ -3,47 +3,32 @@
 use tidegate_model::{AttestationKind, CohortId, Product, ProductId, Protocol, Retry, VersionScheme};
 
 use super::Manifest;
-use crate::decode::context::Context;
 use crate::decode::fields::Fields;
-use crate::decode::values::{checked, flag, set, small_number, span, text, texts, word};
+use crate::decode::values::{checked, flag, nested, set, small_number, span, text, texts, word};
 use crate::print::map::Map;
 use crate::print::value::Value;
-use crate::tree::Node;
 
 impl Manifest for Product {
     fn read(fields: &mut Fields<'_, '_, '_>) -> Option<Self> {
         let id = fields.required("id", checked(ProductId::new));
-        let version_scheme = fields.optional("version_scheme", word(VersionScheme::NAMES)).unwrap_or(VersionScheme::SemVer);
-        let allow_unregistered = fields.optional("allow_unregistered", flag).unwrap_or(false);
-        let default_cohort = fields.optional("default_cohort", checked(CohortId::new));
-        let max_staleness = fields.optional("max_staleness", span);
-        let required_attestations =
-            fields.optional("required_attestations", set(checked(AttestationKind::new))).unwrap_or_default();
-        let poll_interval = fields.optional("poll_interval", span);
-        let trusted_keys = fields.optional("trusted_keys", texts).unwrap_or_default();
-        let client_phased = fields.optional("client_phased", flag).unwrap_or(false);
-        let active_window = fields.optional("active_window", span).unwrap_or(Product::ACTIVE_WINDOW_DEFAULT);
-        let retry = fields.optional("retry", read_retry);
-        let flatten_reasons = fields.optional("flatten_reasons", flag).unwrap_or(false);
-        let version_identifies_release = fields.optional("version_identifies_release", flag);
-        let protocols = fields.optional("protocols", set(word(Protocol::NAMES))).unwrap_or_default();
-        let gateway_token_sha256 = fields.optional("gateway_token_sha256", text);
         Some(Product {
+            version_scheme: fields.optional("version_scheme", word(VersionScheme::NAMES)).unwrap_or(VersionScheme::SemVer),
+            allow_unregistered: fields.optional("allow_unregistered", flag).unwrap_or(false),
+            default_cohort: fields.optional("default_cohort", checked(CohortId::new)),
+            max_staleness: fields.optional("max_staleness", span),
+            required_attestations: fields
+                .optional("required_attestations", set(checked(AttestationKind::new)))
+                .unwrap_or_default(),
+            poll_interval: fields.optional("poll_interval", span),
+            trusted_keys: fields.optional("trusted_keys", texts).unwrap_or_default(),
+            client_phased: fields.optional("client_phased", flag).unwrap_or(false),
+            active_window: fields.optional("active_window", span).unwrap_or(Product::ACTIVE_WINDOW_DEFAULT),
+            retry: fields.optional("retry", nested(read_retry)),
+            flatten_reasons: fields.optional("flatten_reasons", flag).unwrap_or(false),
+            version_identifies_release: fields.optional("version_identifies_release", flag),
+            protocols: fields.optional("protocols", set(word(Protocol::NAMES))).unwrap_or_default(),
+            gateway_token_sha256: fields.optional("gateway_token_sha256", text),
             id: id?,
-            version_scheme,
-            allow_unregistered,
-            default_cohort,
-            max_staleness,
-            required_attestations,
-            poll_interval,
-            trusted_keys,
-            client_phased,
-            active_window,
-            retry,
-            flatten_reasons,
-            version_identifies_release,
-            protocols,
-            gateway_token_sha256,
         })
     }
 
@@ -70,10 +55,8 @@ impl Manifest for Product {
     }
 }
 
-fn read_retry(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Retry> {
-    let mut fields = Fields::open(context, node, path)?;
+fn read_retry(fields: &mut Fields<'_, '_, '_>) -> Option<Retry> {
     let limit = fields.required("limit", small_number);
     let backoff = fields.required("backoff", span);
-    fields.finish();
     Some(Retry { limit: limit?, backoff: backoff? })
 }

@@ -1,12 +1,12 @@
 //! Releases.
 
-use tidegate_model::{BundleId, CohortId, InstallMode, ProductId, ReleaseId, ReleaseSpec, Urgency, VersionText};
+use tidegate_model::{BundleId, CohortId, InstallMode, ProductId, ReleaseId, ReleaseSpec, Urgency};
 
 use super::{Manifest, requirement};
 use crate::decode::context::Context;
 use crate::decode::fields::Fields;
 use crate::decode::guards::reject_empty;
-use crate::decode::values::{checked, flag, instant, set, text, version, word, word_or};
+use crate::decode::values::{checked, flag, instant, nested, set, text, version, word, word_or};
 use crate::print::map::{Map, only};
 use crate::print::value::Value;
 use crate::tree::{Data, Node};
@@ -26,38 +26,25 @@ impl Manifest for ReleaseSpec {
         let bundle = fields.required("bundle", checked(BundleId::new));
         let version = fields.optional("version", version);
         reject_empty(fields, &["version_requirement", "required", "disabled", "dead_end", "requirement", "install_mode"]);
-        let version_requirement = fields.optional("version_requirement", text);
-        let required = fields.optional("required", flag).unwrap_or(false);
-        let disabled = fields.optional("disabled", flag);
-        let dead_end = fields.optional("dead_end", flag).unwrap_or(false);
-        let requirement = fields.optional("requirement", requirement::read).unwrap_or_default();
-        let urgency = fields.optional("urgency", read_urgency).unwrap_or(Urgency::Normal);
-        let install_mode = fields.optional("install_mode", read_install_mode).unwrap_or(InstallMode::Auto);
-        let published_at = fields.optional("published_at", instant);
-        let notes = fields.optional("notes", text).unwrap_or_default();
-        let previous = fields.optional("previous", set(checked(ReleaseId::new))).unwrap_or_default();
-        let next = fields.optional("next", checked(ReleaseId::new));
-        let adopt = fields.optional("adopt", word(&[("completed", ())])).is_some();
-        let replace = fields.optional("replace", flag).unwrap_or(false);
         Some(ReleaseSpec {
+            version_requirement: fields.optional("version_requirement", text),
+            required: fields.optional("required", flag).unwrap_or(false),
+            disabled: fields.optional("disabled", flag),
+            dead_end: fields.optional("dead_end", flag).unwrap_or(false),
+            requirement: fields.optional("requirement", requirement::read).unwrap_or_default(),
+            urgency: fields.optional("urgency", read_urgency).unwrap_or(Urgency::Normal),
+            install_mode: fields.optional("install_mode", read_install_mode).unwrap_or(InstallMode::Auto),
+            published_at: fields.optional("published_at", instant),
+            notes: fields.optional("notes", text).unwrap_or_default(),
+            previous: fields.optional("previous", set(checked(ReleaseId::new))).unwrap_or_default(),
+            next: fields.optional("next", checked(ReleaseId::new)),
+            adopt: fields.optional("adopt", word(&[("completed", ())])).is_some(),
+            replace: fields.optional("replace", flag).unwrap_or(false),
             id: id?,
             product: product?,
             cohort: cohort?,
             bundle: bundle?,
             version,
-            version_requirement,
-            required,
-            disabled,
-            dead_end,
-            requirement,
-            urgency,
-            install_mode,
-            published_at,
-            notes,
-            previous,
-            next,
-            adopt,
-            replace,
         })
     }
 
@@ -114,34 +101,29 @@ fn read_urgency(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Ur
 
 /// `auto`, `ask`, `info`, or the latter two with their rules.
 fn read_install_mode(context: &mut Context<'_>, node: &Node, path: &str) -> Option<InstallMode> {
-    let info = |versions: Option<_>, below| InstallMode::Info { versions: versions.unwrap_or_default(), below };
     if !matches!(node.data, Data::Map(_)) {
         let long_forms = &["{ask: {auto_from: VERSION}}", "{info: {versions: [VERSION], below: VERSION}}"];
         return match word_or(&[("auto", Mode::Auto), ("ask", Mode::Ask), ("info", Mode::Info)], long_forms)(context, node, path)?
         {
             Mode::Auto => Some(InstallMode::Auto),
             Mode::Ask => Some(InstallMode::Ask { auto_from: None }),
-            Mode::Info => Some(info(None, None)),
+            Mode::Info => Some(InstallMode::Info { versions: Default::default(), below: None }),
         };
     }
     let mut fields = Fields::open(context, node, path)?;
     let mode = match fields.exactly_one_or(&["ask", "info"], "auto, ask or info")? {
-        "ask" => fields.required("ask", read_ask).map(|auto_from| InstallMode::Ask { auto_from }),
-        _ => fields.required("info", |context: &mut Context<'_>, node: &Node, path: &str| {
-            let mut fields = Fields::open(context, node, path)?;
-            let versions = fields.optional("versions", set(version));
-            let below = fields.optional("below", version);
-            fields.finish();
-            Some(info(versions, below))
-        }),
+        "ask" => fields.required("ask", nested(read_ask)),
+        _ => fields.required("info", nested(read_info)),
     };
     fields.finish();
     mode
 }
 
-fn read_ask(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Option<VersionText>> {
-    let mut fields = Fields::open(context, node, path)?;
-    let auto_from = fields.optional("auto_from", version);
-    fields.finish();
-    Some(auto_from)
+fn read_ask(fields: &mut Fields<'_, '_, '_>) -> Option<InstallMode> {
+    Some(InstallMode::Ask { auto_from: fields.optional("auto_from", version) })
+}
+
+fn read_info(fields: &mut Fields<'_, '_, '_>) -> Option<InstallMode> {
+    let versions = fields.optional("versions", set(version)).unwrap_or_default();
+    Some(InstallMode::Info { versions, below: fields.optional("below", version) })
 }

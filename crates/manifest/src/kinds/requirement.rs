@@ -1,13 +1,13 @@
 //! `requires` of a bundle, `requirement` of a release.
 
 use tidegate_eligibility::spelling::Tidy as _;
-use tidegate_model::{Framework, Requirement};
+use tidegate_model::{DottedVersion, Framework, Requirement};
 
 use super::selector;
 use crate::decode::context::Context;
 use crate::decode::fields::Fields;
 use crate::decode::guards::reject_empty;
-use crate::decode::values::{dotted, list, text, texts};
+use crate::decode::values::{dotted, list, nested, text, texts};
 use crate::print::map::Map;
 use crate::tree::Node;
 
@@ -15,24 +15,22 @@ pub fn read(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Requir
     let mut fields = Fields::open(context, node, path)?;
     reject_empty(&mut fields, &["attributes", "os", "frameworks"]);
     let attributes = fields.optional("attributes", selector::attributes(texts)).unwrap_or_default();
-    let os = fields.optional("os", |context: &mut Context<'_>, node: &Node, path: &str| {
-        let mut fields = Fields::open(context, node, path)?;
-        reject_empty(&mut fields, &["min", "max"]);
-        let bounds = (fields.optional("min", dotted), fields.optional("max", dotted));
-        fields.finish();
-        Some(bounds)
-    });
-    let frameworks = fields.optional("frameworks", list(read_framework)).unwrap_or_default();
+    let os = fields.optional("os", nested(read_os));
+    let frameworks = fields.optional("frameworks", list(nested(read_framework))).unwrap_or_default();
     fields.finish();
     let (os_min, os_max) = os.unwrap_or_default();
     Some(Requirement { attributes, os_min, os_max, frameworks }.tidied())
 }
 
-fn read_framework(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Framework> {
-    let mut fields = Fields::open(context, node, path)?;
+/// The minimum and maximum version.
+fn read_os(fields: &mut Fields<'_, '_, '_>) -> Option<(Option<DottedVersion>, Option<DottedVersion>)> {
+    reject_empty(fields, &["min", "max"]);
+    Some((fields.optional("min", dotted), fields.optional("max", dotted)))
+}
+
+fn read_framework(fields: &mut Fields<'_, '_, '_>) -> Option<Framework> {
     let name = fields.required("name", text);
     let min = fields.required("min", dotted);
-    fields.finish();
     Some(Framework { name: name?, min: min? })
 }
 

@@ -74,8 +74,7 @@ pub fn tidy_texts(context: &mut Context<'_>, node: &Node, path: &str) -> Option<
 /// An empty list would match all devices, like an omitted one: dangerous for a generated list of canaries.
 fn reject_empty_list(fields: &mut Fields<'_, '_, '_>, name: &str) {
     if let Some(node) = fields.node.get(name).filter(|node| matches!(&node.data, Data::List(items) if items.is_empty())) {
-        let path = fields.path(name);
-        fields.context.refuse(node, &path, "must name at least one, or be left out");
+        fields.refuse(node, name, "must name at least one, or be left out");
     }
 }
 

@@ -67,9 +67,7 @@ fn is_inline(value: &Value) -> bool {
 
 fn inline(out: &mut String, value: &Value) {
     match value {
-        Value::Null => out.push_str("null"),
-        Value::Bool(flag) => out.push_str(if *flag { "true" } else { "false" }),
-        Value::Number(digits) => out.push_str(digits),
+        Value::Null | Value::Bool(_) | Value::Number(_) => out.push_str(&value.to_json()),
         Value::Text(content) => text(out, content),
         Value::List(items) => {
             out.push('[');
@@ -117,17 +115,16 @@ fn text(out: &mut String, content: &str) {
 /// Double quotes with JSON's escapes, which YAML shares, and escapes for what YAML counts as unprintable.
 fn quoted(out: &mut String, content: &str) {
     let mut plain = String::new();
-    let mut escaped = String::new();
+
     json::text(&mut plain, content);
     for character in plain.chars() {
         match character {
             '\u{7f}'..='\u{9f}' | '\u{2028}' | '\u{2029}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}' => {
-                escaped.push_str(&format!("\\u{:04x}", u32::from(character)));
+                out.push_str(&format!("\\u{:04x}", u32::from(character)));
             }
-            character => escaped.push(character),
+            character => out.push(character),
         }
     }
-    out.push_str(&escaped);
 }
 
 #[cfg(test)]

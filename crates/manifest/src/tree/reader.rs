@@ -36,7 +36,7 @@ pub fn read(source_name: &str, text: &str, budget: &mut Budget) -> (Vec<Node>, V
             Some((mark, rule)) => {
                 // A map with a malformed first colon was parsed as a scalar document: drop it.
                 let _text = reader.documents.pop_if(|last| matches!(last.data, Data::Scalar(_)));
-                reader.report(Broken(mark, Invalid::new("", "", rule)));
+                reader.report(Broken::new(mark, rule));
             }
             None => reader.report(Broken(mark, invalid)),
         }
@@ -60,6 +60,13 @@ struct Reader<'a> {
 /// A fatal error and its position.
 struct Broken(Mark, Invalid);
 
+impl Broken {
+    /// An error that concerns no field or value.
+    fn new(mark: Mark, rule: impl Into<String>) -> Self {
+        Self(mark, Invalid::new("", "", rule))
+    }
+}
+
 /// A list or map whose end has not been read.
 struct Open {
     mark: Mark,
@@ -77,8 +84,8 @@ enum Content {
 impl Reader<'_> {
     fn run(&mut self, mut parser: Parser<'_, StrInput<'_>>) -> Result<(), Broken> {
         while let Some(event) = parser.next_event() {
-            let (event, span) = event
-                .map_err(|error| Broken(mark(*error.marker()), Invalid::new("", "", format!("{NOT_YAML}: {}", error.info()))))?;
+            let (event, span) =
+                event.map_err(|error| Broken::new(mark(*error.marker()), format!("{NOT_YAML}: {}", error.info())))?;
             let mark = mark(span.start);
             match event {
                 Event::Scalar(text, style, anchor, tag) => {
@@ -108,7 +115,7 @@ impl Reader<'_> {
 
     fn open(&mut self, mark: Mark, anchor: usize, content: Content) -> Result<(), Broken> {
         if self.stack.len() >= limits::DEPTH_MAX {
-            return Err(Broken(mark, Invalid::new("", "", format!("is nested deeper than {} levels", limits::DEPTH_MAX))));
+            return Err(Broken::new(mark, format!("is nested deeper than {} levels", limits::DEPTH_MAX)));
         }
         self.spend(mark, 1)?;
         self.stack.push(Open { mark, anchor, nodes: 1, content });
@@ -117,7 +124,7 @@ impl Reader<'_> {
 
     fn close(&mut self, mark: Mark) -> Result<(), Broken> {
         let Some(open) = self.stack.pop() else {
-            return Err(Broken(mark, Invalid::new("", "", "is not YAML or JSON: an end without a beginning")));
+            return Err(Broken::new(mark, "is not YAML or JSON: an end without a beginning"));
         };
         let data = match open.content {
             Content::List(items) => Data::List(items),
@@ -128,11 +135,11 @@ impl Reader<'_> {
 
     fn expand(&mut self, mark: Mark, anchor: usize) -> Result<(), Broken> {
         let Some((node, nodes)) = self.anchors.get(&anchor) else {
-            return Err(Broken(mark, Invalid::new("", "", "is a recursive alias")));
+            return Err(Broken::new(mark, "is a recursive alias"));
         };
         let (node, nodes) = (node.clone(), *nodes);
         if self.stack.len() + depth(&node) > limits::DEPTH_MAX {
-            return Err(Broken(mark, Invalid::new("", "", format!("is nested deeper than {} levels", limits::DEPTH_MAX))));
+            return Err(Broken::new(mark, format!("is nested deeper than {} levels", limits::DEPTH_MAX)));
         }
         self.spend(mark, nodes)?;
         self.add(Node { mark, ..node }, nodes, 0)
@@ -148,7 +155,7 @@ impl Reader<'_> {
         let Some(open) = self.stack.last_mut() else {
             if self.budget.documents == 0 {
                 let rule = format!("exceeds the document limit: at most {} in one call", limits::DOCUMENTS_MAX);
-                return Err(Broken(node.mark, Invalid::new("", "", rule)));
+                return Err(Broken::new(node.mark, rule));
             }
             self.budget.documents -= 1;
             // A document with nothing in it (a comment between two separators) is no document.
@@ -195,16 +202,9 @@ impl Reader<'_> {
     }
 
     fn spend(&mut self, mark: Mark, nodes: usize) -> Result<(), Broken> {
-        match self.budget.nodes.checked_sub(nodes) {
-            Some(rest) => {
-                self.budget.nodes = rest;
-                Ok(())
-            }
-            None => {
-                let rule = format!("exceeds the size limit: at most {} values in one call, aliases expanded", limits::NODES_MAX);
-                Err(Broken(mark, Invalid::new("", "", rule)))
-            }
-        }
+        let rule = || format!("exceeds the size limit: at most {} values in one call, aliases expanded", limits::NODES_MAX);
+        self.budget.nodes = self.budget.nodes.checked_sub(nodes).ok_or_else(|| Broken::new(mark, rule()))?;
+        Ok(())
     }
 
     /// Rejects tags outside YAML's core schema, which would otherwise be silently ignored.

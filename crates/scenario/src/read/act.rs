@@ -18,7 +18,7 @@ const VERBS: [&str; 13] = [
 pub(super) fn act(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Write> {
     let mut fields = Fields::open(context, node, path)?;
     let verb = fields.exactly_one(&VERBS);
-    let by = fields.optional("by", principal);
+    let by = fields.optional("by", values::checked_verbatim(Principal::new));
     let request_id = fields.optional("request_id", values::checked(RequestId::new));
     let expected_version = fields.optional("expected_version", values::number);
     let reason = fields.optional("reason", values::digits);
@@ -26,7 +26,7 @@ pub(super) fn act(context: &mut Context<'_>, node: &Node, path: &str) -> Option<
     let what = match verb {
         None => None,
         Some("delete") => {
-            let object = fields.required("delete", object::name);
+            let object = fields.required("delete", values::nested(object::name));
             object.map(|object| WriteKind::Delete { object, expected_version })
         }
         Some(verb) => {
@@ -52,11 +52,11 @@ fn options(fields: &mut Fields<'_, '_, '_>, verb: &str, by: Option<Principal>, m
         },
         "complete" => Verb::Complete,
         "advance" => Verb::Advance { domain: fields.optional("domain", values::digits) },
-        "approve" => Verb::Approve { by, device: value(fields, "device", malformed, device) },
+        "approve" => Verb::Approve { by, device: value(fields, "device", malformed, values::checked_verbatim(DeviceKey::new)) },
         "discard" => Verb::Discard,
         "disable" => Verb::Disable,
         "enable" => Verb::Enable,
-        "clear" => Verb::Clear { device: fields.required("device", device)? },
+        "clear" => Verb::Clear { device: fields.required("device", values::checked_verbatim(DeviceKey::new))? },
         _ => {
             let to = fields.required("to", values::checked(CohortId::new));
             let new_id = fields.optional("as", object::release);
@@ -84,14 +84,4 @@ fn value<T>(
 
 fn flag(fields: &mut Fields<'_, '_, '_>, name: &'static str) -> bool {
     fields.optional(name, values::flag).unwrap_or(false)
-}
-
-fn device(context: &mut Context<'_>, node: &Node, path: &str) -> Option<DeviceKey> {
-    let text = values::digits(context, node, path)?;
-    DeviceKey::new(&text).map_err(|invalid| context.report(node, invalid.at(path))).ok()
-}
-
-fn principal(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Principal> {
-    let text = values::digits(context, node, path)?;
-    Principal::new(&text).map_err(|invalid| context.report(node, invalid.at(path))).ok()
 }

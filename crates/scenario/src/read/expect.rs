@@ -10,26 +10,24 @@ use crate::response::{Expectation, ResponseField, Value};
 
 /// `expect: {...}` of a check, `others: {...}` of a fleet.
 pub(super) fn response(clock: Clock) -> impl FnOnce(&mut Context<'_>, &Node, &str) -> Option<Expectation> {
-    move |context, node, path| {
-        let mut fields = Fields::open(context, node, path)?;
+    values::nested(move |fields| {
         let mut expectation = Expectation::default();
         for field in ResponseField::ALL {
-            if let Some(value) = response_field(&mut fields, clock, field) {
+            if let Some(value) = response_field(fields, clock, field) {
                 expectation.fields.push((field, value));
             }
         }
         expectation.trace_has = fields.optional("trace_has", codes).unwrap_or_default();
-        fields.finish();
         Some(expectation)
-    }
+    })
 }
 
 /// The expected value of one field; `null` is one, too.
-fn response_field(fields: &mut Fields<'_, '_, '_>, clock: Clock, field: ResponseField) -> Option<Value> {
+fn response_field(fields: &mut Fields<'_, '_, '_>, clock: Clock, field: ResponseField) -> Option<Value<'static>> {
     let name = field.as_str();
     match field {
         ResponseField::Eligible => fields.optional(name, values::flag).map(Value::Flag),
-        ResponseField::Reason => fields.optional(name, reason).map(Value::Text),
+        ResponseField::Reason => fields.optional(name, reason).map(|text| Value::Text(text.into())),
         ResponseField::TargetRelease
         | ResponseField::TargetBundle
         | ResponseField::Version
@@ -37,7 +35,7 @@ fn response_field(fields: &mut Fields<'_, '_, '_>, clock: Clock, field: Response
         | ResponseField::InstallMode
         | ResponseField::Source
         | ResponseField::Node
-        | ResponseField::Nonce => fields.optional(name, values::digits).map(Value::Text),
+        | ResponseField::Nonce => fields.optional(name, values::digits).map(|text| Value::Text(text.into())),
         ResponseField::ConfigVersion | ResponseField::StalenessMs | ResponseField::RetryAfterS => {
             fields.optional(name, values::number).map(Value::Number)
         }
@@ -45,7 +43,7 @@ fn response_field(fields: &mut Fields<'_, '_, '_>, clock: Clock, field: Response
             let read = |context: &mut Context<'_>, node: &Node, path: &str| clock.read(context, node, path);
             fields.optional(name, read).map(Value::Instant)
         }
-        ResponseField::Artifacts => fields.optional(name, artifacts).map(Value::Artifacts),
+        ResponseField::Artifacts => fields.optional(name, artifacts).map(Value::ExpectedArtifacts),
     }
     .or_else(|| fields.node.get(name).filter(|value| value.is_null()).map(|_| Value::Nothing))
 }
@@ -92,13 +90,11 @@ fn codes(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Vec<Strin
 
 /// A list of artifacts, each with the fields to compare.
 fn artifacts(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Node> {
-    let item = |context: &mut Context<'_>, node: &Node, path: &str| {
-        let mut fields = Fields::open(context, node, path)?;
+    let item = values::nested(|fields| {
         for name in ["name", "size", "sha256", "base_sha256", "url"] {
             fields.optional(name, |_, _, _| Some(()));
         }
-        fields.finish();
         Some(())
-    };
+    });
     values::list(item)(context, node, path).map(|_| node.clone())
 }

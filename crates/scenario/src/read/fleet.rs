@@ -1,6 +1,6 @@
 //! Fleets: many checks at one instant, and what is expected of their sum.
 
-use tidegate_manifest::read::{Context, Fields, values};
+use tidegate_manifest::read::{Context, Fields, Read, values};
 use tidegate_manifest::tree::Node;
 
 use super::clock::Clock;
@@ -31,7 +31,7 @@ pub(super) fn fleet(context: &mut Context<'_>, node: &Node, path: &str) -> Optio
 
 /// Adds the step's `expect`. A set comparison may be under `fleet` or `expect`, but not both.
 pub(super) fn with_expectation(fields: &mut Fields<'_, '_, '_>, clock: Clock, mut fleet: Fleet) -> Fleet {
-    let (mut expected, mut remember) = (fleet.expected.clone(), fleet.remember.clone());
+    let Fleet { expected, remember, .. } = &mut fleet;
     fields.optional("expect", |context: &mut Context<'_>, node: &Node, path: &str| {
         let mut fields = Fields::open(context, node, path)?;
         expected.offered = fields.optional("offered", values::number);
@@ -39,33 +39,25 @@ pub(super) fn with_expectation(fields: &mut Fields<'_, '_, '_>, clock: Clock, mu
         expected.offered_max = fields.optional("offered_max", values::number);
         expected.target_release = fields.optional("target_release", values::digits);
         expected.others = fields.optional("others", expect::response(clock));
-        sets(&mut fields, &mut expected);
-        once(&mut fields, "remember", &mut remember);
+        sets(&mut fields, expected);
+        once(&mut fields, "remember", values::digits, remember);
         fields.finish();
         Some(())
     });
-    fleet.expected = expected;
-    fleet.remember = remember;
+
     fleet
 }
 
 fn sets(fields: &mut Fields<'_, '_, '_>, expected: &mut FleetExpectation) {
-    once(fields, "same_as", &mut expected.same_as);
-    once(fields, "contains", &mut expected.contains);
-    once(fields, "within", &mut expected.within);
-    let had_one = expected.overlap.is_some();
-    if let Some(overlap) = fields.optional("overlap", overlap) {
-        if had_one {
-            let node = fields.node;
-            fields.context.refuse(node, "overlap", "occurs twice");
-        }
-        expected.overlap = Some(overlap);
-    }
+    once(fields, "same_as", values::digits, &mut expected.same_as);
+    once(fields, "contains", values::digits, &mut expected.contains);
+    once(fields, "within", values::digits, &mut expected.within);
+    once(fields, "overlap", overlap, &mut expected.overlap);
 }
 
-/// A name that may be given in one of two places.
-fn once(fields: &mut Fields<'_, '_, '_>, name: &'static str, value: &mut Option<String>) {
-    if let Some(written) = fields.optional(name, values::digits) {
+/// A field that may be given in one of two places.
+fn once<T>(fields: &mut Fields<'_, '_, '_>, name: &'static str, read: impl Read<T>, value: &mut Option<T>) {
+    if let Some(written) = fields.optional(name, read) {
         if value.is_some() {
             let node = fields.node;
             fields.context.refuse(node, name, "occurs twice");

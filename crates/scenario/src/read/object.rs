@@ -11,14 +11,7 @@ use crate::script::{ExpectedValue, ObjectExpectation, ObjectName, RolloutExpecta
 
 /// `{kind, id}`; cohorts and devices may be written `PRODUCT/ID` or have a `product` beside it, a policy is named by its
 /// `release`, an attestation by `BUNDLE/TYPE/BY` or by these three fields.
-pub(super) fn name(context: &mut Context<'_>, node: &Node, path: &str) -> Option<ObjectName> {
-    let mut fields = Fields::open(context, node, path)?;
-    let name = names(&mut fields);
-    fields.finish();
-    name
-}
-
-fn names(fields: &mut Fields<'_, '_, '_>) -> Option<ObjectName> {
+pub(super) fn name(fields: &mut Fields<'_, '_, '_>) -> Option<ObjectName> {
     let kind = fields.required("kind", values::word(ObjectKind::NAMES))?;
     let mut id = fields.optional("id", values::digits);
     let mut product = None;
@@ -42,8 +35,7 @@ fn names(fields: &mut Fields<'_, '_, '_>) -> Option<ObjectName> {
 }
 
 pub(super) fn release(context: &mut Context<'_>, node: &Node, path: &str) -> Option<ReleaseId> {
-    let text = values::digits(context, node, path)?;
-    ReleaseId::new(&text).map_err(|invalid| context.report(node, invalid.at(path))).ok()
+    values::checked_verbatim(ReleaseId::new)(context, node, path)
 }
 
 /// The object that a manifest names, even if its other fields are invalid.
@@ -61,7 +53,7 @@ pub(crate) fn named(manifest: &Node) -> Option<ObjectName> {
 /// `expect_object: {...}`.
 pub(super) fn object(context: &mut Context<'_>, node: &Node, path: &str) -> Option<ObjectExpectation> {
     let mut fields = Fields::open(context, node, path)?;
-    let object = names(&mut fields)?;
+    let object = name(&mut fields)?;
     let exists = fields.optional("exists", values::flag).unwrap_or(true);
     let version = fields.optional("version", values::number);
     let mut software_version = None;

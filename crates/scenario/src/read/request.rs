@@ -1,7 +1,7 @@
 //! Parses a check request. Field names are validated here, values when the step runs.
 
 use serde_json::{Map, Value};
-use tidegate_manifest::read::{Context, Fields};
+use tidegate_manifest::read::Fields;
 use tidegate_manifest::tree::{Data, Node, ScalarType};
 
 use crate::script::CheckFields;
@@ -24,15 +24,7 @@ const FIELDS: [&str; 14] = [
     "explain",
 ];
 
-/// `check: {...}`.
-pub(super) fn check(context: &mut Context<'_>, node: &Node, path: &str) -> Option<CheckFields> {
-    let mut fields = Fields::open(context, node, path)?;
-    let request = request(&mut fields);
-    fields.finish();
-    Some(request)
-}
-
-/// The fields of a check among those of a larger map.
+/// The fields of a check. The map may have others.
 pub(super) fn request(fields: &mut Fields<'_, '_, '_>) -> CheckFields {
     let mut written = Map::new();
     for name in FIELDS {

@@ -8,7 +8,8 @@ use tidegate_manifest::compare;
 use tidegate_manifest::print::Value;
 use tidegate_manifest::tree::{Data, Node};
 use tidegate_model::{
-    CellState, CohortId, DeviceKey, Invalid, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, RolloutState, Stored,
+    Cell, CellState, CohortId, DeviceKey, Invalid, Object, ObjectKind, ObjectRef, ProductId, Release, ReleaseId, RolloutState,
+    Stored,
 };
 
 use crate::report::Mismatch;
@@ -46,9 +47,8 @@ pub(super) fn rollout(world: &World, expected: &RolloutExpectation) -> Result<St
 fn field_of(world: &World, stored: &Stored<Release>, field: RolloutField) -> ExpectedValue {
     let (release, rollout) = (&stored.body, &stored.body.rollout);
     let text = |text: &str| if text.is_empty() { ExpectedValue::Nothing } else { ExpectedValue::Text(text.to_owned()) };
-    let cells = |is_meant: &dyn Fn(CellState) -> bool| {
-        let meant = rollout.cells.iter().filter(|(_, cell)| is_meant(cell.state)).map(|(domain, _)| domain.clone());
-        ExpectedValue::Set(meant.collect::<BTreeSet<_>>())
+    let cells = |is_selected: fn(&Cell) -> bool| {
+        ExpectedValue::Set(rollout.cells.iter().filter(|(_, cell)| is_selected(cell)).map(|(domain, _)| domain.clone()).collect())
     };
     match field {
         RolloutField::State => text(rollout.state.as_str()),
@@ -65,11 +65,8 @@ fn field_of(world: &World, stored: &Stored<Release>, field: RolloutField) -> Exp
         RolloutField::OpenDomains if matches!(rollout.state, RolloutState::Completed | RolloutState::RolledBack) => {
             ExpectedValue::Set(BTreeSet::new())
         }
-        RolloutField::OpenDomains => cells(&|state| match state {
-            CellState::Open | CellState::Settled | CellState::Failed => true,
-            CellState::Closed | CellState::Passed => false,
-        }),
-        RolloutField::PassedDomains => cells(&|state| state == CellState::Passed),
+        RolloutField::OpenDomains => cells(Cell::holds_token),
+        RolloutField::PassedDomains => cells(|cell| cell.state == CellState::Passed),
         RolloutField::Flag => text(rollout.flag.as_deref().unwrap_or_default()),
     }
 }

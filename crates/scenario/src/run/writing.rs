@@ -1,9 +1,10 @@
 //! Steps that write: `objects`, `do`, `apply`.
 
+use tidegate_machine::lifecycle::Action;
 use tidegate_machine::{Outcome, Rejection};
 use tidegate_manifest::ManifestError;
 use tidegate_manifest::tree::Node;
-use tidegate_model::{Command, Delete, Verb};
+use tidegate_model::{Command, Delete};
 
 use super::verify::{converged, verify_write};
 use super::{objects, precedence};
@@ -110,11 +111,7 @@ fn summary(outcome: Outcome) -> String {
 /// Verb and release.
 pub(super) fn title(act: &Write) -> String {
     match &act.what {
-        WriteKind::Transition(transition) => format!("{} {}", verb(&transition.verb), transition.release),
+        WriteKind::Transition(transition) => format!("{} {}", Action::of(&transition.verb).as_str(), transition.release),
         WriteKind::Delete { object, .. } => format!("delete {} {}", object.kind.as_str(), object.id),
     }
-}
-
-fn verb(verb: &Verb) -> &'static str {
-    tidegate_machine::lifecycle::Action::of(verb).as_str()
 }

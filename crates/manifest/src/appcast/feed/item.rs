@@ -275,12 +275,6 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
 
     fn os(&mut self, name: &str) -> Option<DottedVersion> {
         let (node, text) = self.non_empty(name)?;
-        match DottedVersion::parse(&text) {
-            Ok(version) => Some(version),
-            Err(invalid) => {
-                self.refuse(node, &format!("sparkle:{name}"), &text, invalid.rule);
-                None
-            }
-        }
+        DottedVersion::parse(&text).map_err(|invalid| self.refuse(node, &format!("sparkle:{name}"), &text, invalid.rule)).ok()
     }
 }

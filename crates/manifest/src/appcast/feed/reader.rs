@@ -39,13 +39,7 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
     }
 
     pub(super) fn version(&mut self, node: Node<'_, '_>, field: &str, text: &str) -> Option<VersionText> {
-        match VersionText::new(text) {
-            Ok(version) => Some(version),
-            Err(invalid) => {
-                self.refuse(node, field, text, invalid.rule);
-                None
-            }
-        }
+        VersionText::new(text).map_err(|invalid| self.refuse(node, field, text, invalid.rule)).ok()
     }
 }
 

@@ -76,7 +76,7 @@ impl DeviceFacts for Facts<'_> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use tidegate_model::{DeviceKey, DeviceState, ProductId};
+    use tidegate_model::{DeviceKey, ProductId};
 
     use super::*;
 
@@ -86,14 +86,10 @@ mod tests {
         let request = Request { product: "os", attributes: &attributes, tags: &["canary"], ..Request::default() };
         let pairs = |pairs: &[(&str, &str)]| pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
         let device = Device {
-            key: DeviceKey::new("d").unwrap(),
-            product: ProductId::new("os").unwrap(),
             cohort: Some(CohortId::new("beta").unwrap()),
             attributes: pairs(&[("mf", "7"), ("model", "komodo"), ("framework.sdk", "1"), ("framework.x", "2"), ("serial", "9")]),
             tags: BTreeSet::from(["gold".to_owned()]),
-            state: DeviceState::Active,
-            security_epoch: 0,
-            token_sha256: None,
+            ..Device::new(DeviceKey::new("d").unwrap(), ProductId::new("os").unwrap())
         };
         let facts = Facts { request: &request, device: Some(&device), key: None, cohort: None };
         assert_eq!(facts.attribute("region"), None, "authoritative, and the record has none");

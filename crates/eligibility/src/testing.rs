@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tidegate_model::{
-    Attestation, AttestationKind, Bundle, BundleId, BundleState, Catalog, CatalogChange, Cohort, CohortId, Created, Device,
-    DeviceKey, DeviceState, GraphPlacement, Hold, HoldId, HoldKind, HoldScope, InstallMode, Object, Override, OverrideId,
-    OverrideTarget, Policy, Principal, Product, ProductId, Release, ReleaseId, Requirement, Rollout, RolloutState, Salt,
-    Selector, Span, StageState, Stored, Timestamp, Urgency, VersionScheme, VersionText,
+    Attestation, AttestationKind, Bundle, BundleId, Catalog, CatalogChange, Cohort, CohortId, Created, Device, DeviceKey,
+    GraphPlacement, Hold, HoldId, HoldKind, HoldScope, InstallMode, Object, Override, OverrideId, OverrideTarget, Policy,
+    Principal, Product, ProductId, Release, ReleaseId, Requirement, Rollout, RolloutState, Salt, Selector, Span, StageState,
+    Stored, Timestamp, Urgency, VersionText,
 };
 
 pub(crate) use dice::Dice;
@@ -123,15 +123,7 @@ impl World {
     }
 
     pub(crate) fn cohort(&mut self, id: &str, edit: impl FnOnce(&mut Cohort)) {
-        let mut body = Cohort {
-            id: CohortId::new(id).unwrap(),
-            product: ProductId::new("os").unwrap(),
-            rules: Vec::new(),
-            entry_release: None,
-            follows: None,
-            fixed_salt: None,
-            default_policy: None,
-        };
+        let mut body = Cohort::new(CohortId::new(id).unwrap(), ProductId::new("os").unwrap());
         edit(&mut body);
         self.put(|version, created| Object::Cohort(Arc::new(Stored { version, created, body })));
     }
@@ -213,16 +205,7 @@ impl World {
     }
 
     pub(crate) fn device(&mut self, key: &str, edit: impl FnOnce(&mut Device)) {
-        let mut body = Device {
-            key: device_key(key),
-            product: ProductId::new("os").unwrap(),
-            cohort: None,
-            attributes: tidegate_model::Attributes::default(),
-            tags: BTreeSet::new(),
-            state: DeviceState::Active,
-            security_epoch: 0,
-            token_sha256: None,
-        };
+        let mut body = Device::new(device_key(key), ProductId::new("os").unwrap());
         edit(&mut body);
         self.put(|version, created| Object::Device(Arc::new(Stored { version, created, body })));
     }
@@ -284,36 +267,14 @@ impl World {
 
 fn new_product() -> Product {
     Product {
-        id: ProductId::new("os").unwrap(),
-        version_scheme: VersionScheme::SemVer,
         allow_unregistered: true,
         default_cohort: Some(CohortId::new("stable").unwrap()),
-        max_staleness: None,
-        required_attestations: BTreeSet::new(),
-        poll_interval: None,
-        trusted_keys: BTreeSet::new(),
-        client_phased: false,
-        active_window: Product::ACTIVE_WINDOW_DEFAULT,
-        retry: None,
-        flatten_reasons: false,
-        version_identifies_release: None,
-        protocols: Default::default(),
-        gateway_token_sha256: None,
+        ..Product::new(ProductId::new("os").unwrap())
     }
 }
 
 fn new_bundle(id: &str) -> Bundle {
-    Bundle {
-        id: bundle_id(id),
-        product: ProductId::new("os").unwrap(),
-        version: None,
-        artifacts: Vec::new(),
-        requires: Requirement::default(),
-        provides: Vec::new(),
-        security_epoch: 0,
-        state: BundleState::Ready,
-        signatures: Vec::new(),
-    }
+    Bundle::new(bundle_id(id), ProductId::new("os").unwrap())
 }
 
 fn new_release(id: &str) -> Release {

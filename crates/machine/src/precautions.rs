@@ -52,17 +52,9 @@ fn freeze(product: &ProductId, epoch: u64, from: Timestamp, reason: &str) -> Com
         .or_else(|_too_long| HoldId::new(&format!("epoch-{epoch}-{}", Digest::of("product", product.as_str().as_bytes()))))
         .expect("a number and a digest fit an id");
     let hold = HoldSpec {
-        id,
-        product: product.clone(),
-        scope: HoldScope::Product,
-        kind: HoldKind::Freeze,
-        release: None,
-        bundle: None,
         from: Some(from),
-        until: None,
-        window: None,
-        critical_pierces: false,
         reason: reason.to_owned(),
+        ..HoldSpec::new(id, product.clone(), HoldScope::Product, HoldKind::Freeze)
     };
     Command::Apply(vec![Document { spec: Spec::Hold(hold), expected_version: Some(0) }])
 }

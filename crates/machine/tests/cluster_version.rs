@@ -3,8 +3,8 @@
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Applied, Code, State, apply};
 use tidegate_model::{
-    Bundle, BundleId, BundleState, Command, Entry, Principal, Product, ProductId, RequestId, Requirement, Seed, SettingsChange,
-    Spec, Timestamp, VersionScheme, VersionText,
+    Bundle, BundleId, Command, Entry, Principal, Product, ProductId, RequestId, Seed, SettingsChange, Spec, Timestamp,
+    VersionScheme, VersionText,
 };
 
 use crate::world::{GENESIS, START, document};
@@ -56,35 +56,17 @@ impl Cluster {
 
 fn product(id: &str, version_scheme: VersionScheme, version_identifies_release: Option<bool>) -> Spec {
     Spec::Product(Product {
-        id: ProductId::new(id).unwrap(),
         version_scheme,
         allow_unregistered: true,
-        default_cohort: None,
-        max_staleness: None,
-        required_attestations: Default::default(),
-        poll_interval: None,
-        trusted_keys: Default::default(),
-        client_phased: false,
-        active_window: Product::ACTIVE_WINDOW_DEFAULT,
-        retry: None,
-        flatten_reasons: false,
         version_identifies_release,
-        protocols: Default::default(),
-        gateway_token_sha256: None,
+        ..Product::new(ProductId::new(id).unwrap())
     })
 }
 
 fn bundle(id: &str, product: &str, version: &str) -> Spec {
     Spec::Bundle(Bundle {
-        id: BundleId::new(id).unwrap(),
-        product: ProductId::new(product).unwrap(),
         version: Some(VersionText::new(version).unwrap()),
-        artifacts: Vec::new(),
-        requires: Requirement::default(),
-        provides: Vec::new(),
-        security_epoch: 0,
-        state: BundleState::Ready,
-        signatures: Vec::new(),
+        ..Bundle::new(BundleId::new(id).unwrap(), ProductId::new(product).unwrap())
     })
 }
 

@@ -36,6 +36,22 @@ pub struct Bundle {
 }
 
 impl Bundle {
+    /// A ready bundle without a version or files.
+    #[must_use]
+    pub fn new(id: BundleId, product: ProductId) -> Self {
+        Self {
+            id,
+            product,
+            version: None,
+            artifacts: Vec::new(),
+            requires: Requirement::default(),
+            provides: Vec::new(),
+            security_epoch: 0,
+            state: BundleState::Ready,
+            signatures: Vec::new(),
+        }
+    }
+
     /// True if `trusted_keys` is empty or one of them has signed the bundle.
     ///
     /// Signature values cannot be verified yet and are ignored, so that `trusted_keys` never appears to protect more than it

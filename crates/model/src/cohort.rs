@@ -29,6 +29,14 @@ pub struct Cohort {
     pub default_policy: Option<DefaultPolicy>,
 }
 
+impl Cohort {
+    /// A cohort with the defaults of a manifest.
+    #[must_use]
+    pub fn new(id: CohortId, product: ProductId) -> Self {
+        Self { id, product, rules: Vec::new(), entry_release: None, follows: None, fixed_salt: None, default_policy: None }
+    }
+}
+
 impl ObjectBody for Cohort {
     type Spec = Self;
 

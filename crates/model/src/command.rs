@@ -102,6 +102,14 @@ pub struct Transition {
     pub verb: Verb,
 }
 
+impl Transition {
+    /// An unconditional transition without a reason.
+    #[must_use]
+    pub fn new(release: ReleaseId, verb: Verb) -> Self {
+        Self { release, expected_version: None, reason: None, verb }
+    }
+}
+
 /// What can be done with a rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verb {

@@ -50,6 +50,23 @@ pub enum DeviceState {
     Decommissioned,
 }
 
+impl Device {
+    /// An active device without a cohort, attributes or tags.
+    #[must_use]
+    pub fn new(key: DeviceKey, product: ProductId) -> Self {
+        Self {
+            key,
+            product,
+            cohort: None,
+            attributes: Attributes::default(),
+            tags: BTreeSet::new(),
+            state: DeviceState::Active,
+            security_epoch: 0,
+            token_sha256: None,
+        }
+    }
+}
+
 impl DeviceFacts for Device {
     fn key(&self) -> Option<&str> {
         Some(self.key.as_str())

@@ -135,6 +135,26 @@ pub struct HoldSpec {
     pub reason: String,
 }
 
+impl HoldSpec {
+    /// A hold on all bundles that starts when it is created and never ends.
+    #[must_use]
+    pub fn new(id: HoldId, product: ProductId, scope: HoldScope, kind: HoldKind) -> Self {
+        Self {
+            id,
+            product,
+            scope,
+            kind,
+            release: None,
+            bundle: None,
+            from: None,
+            until: None,
+            window: None,
+            critical_pierces: false,
+            reason: String::new(),
+        }
+    }
+}
+
 impl ObjectBody for Hold {
     type Spec = HoldSpec;
 

@@ -51,6 +51,28 @@ pub struct Product {
 impl Product {
     /// `active_window` when a manifest leaves it out.
     pub const ACTIVE_WINDOW_DEFAULT: Span = Span::from_days(30);
+
+    /// A product with the defaults of a manifest.
+    #[must_use]
+    pub fn new(id: ProductId) -> Self {
+        Self {
+            id,
+            version_scheme: VersionScheme::SemVer,
+            allow_unregistered: false,
+            default_cohort: None,
+            max_staleness: None,
+            required_attestations: BTreeSet::new(),
+            poll_interval: None,
+            trusted_keys: BTreeSet::new(),
+            client_phased: false,
+            active_window: Self::ACTIVE_WINDOW_DEFAULT,
+            retry: None,
+            flatten_reasons: false,
+            version_identifies_release: None,
+            protocols: BTreeSet::new(),
+            gateway_token_sha256: None,
+        }
+    }
 }
 
 /// Backoff for a device that keeps failing.

@@ -176,6 +176,31 @@ impl ObjectBody for Release {
 }
 
 impl ReleaseSpec {
+    /// A release with the defaults of a manifest.
+    #[must_use]
+    pub fn new(id: ReleaseId, product: ProductId, cohort: CohortId, bundle: BundleId) -> Self {
+        Self {
+            id,
+            product,
+            cohort,
+            bundle,
+            version: None,
+            version_requirement: None,
+            required: false,
+            disabled: None,
+            dead_end: false,
+            requirement: Requirement::default(),
+            urgency: Urgency::Normal,
+            install_mode: InstallMode::Auto,
+            published_at: None,
+            notes: String::new(),
+            previous: BTreeSet::new(),
+            next: None,
+            adopt: false,
+            replace: false,
+        }
+    }
+
     /// The spec that would produce this release. It omits `disabled: false`, so that reapplying it cannot undo a later stop. Only
     /// drafts include their placement.
     #[must_use]

@@ -63,10 +63,8 @@ fn pause() -> Entry {
         request_id: RequestId::new("q1").unwrap(),
         seed: Seed([7; 32]),
         command: Command::Transition(Transition {
-            release: ReleaseId::new("r1").unwrap(),
             expected_version: Some(3),
-            reason: None,
-            verb: Verb::Pause,
+            ..Transition::new(ReleaseId::new("r1").unwrap(), Verb::Pause)
         }),
     }
 }

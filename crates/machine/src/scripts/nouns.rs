@@ -3,9 +3,8 @@
 use tidegate_model::{
     AttestationKind, AttestationSpec, Basis, Bundle, BundleId, BundleState, Cohort, CohortId, Device, DeviceKey, DeviceState,
     DomainOrder, Domains, Exclusion, ExclusionId, ExclusionScope, Exposure, Gate, HoldId, HoldKind, HoldScope, HoldSpec,
-    InstallMode, OnGateFail, OverrideId, OverrideSpec, OverrideTarget, Policy, Ppm, Principal, Product, ProductId, Ramp,
-    RampStep, ReleaseId, ReleaseSpec, Requirement, Salt, Selector, Signature, Span, Spec, Stage, Timestamp, Trigger, Urgency,
-    VersionScheme, VersionText, memory_id,
+    OnGateFail, OverrideId, OverrideSpec, OverrideTarget, Policy, Ppm, Principal, Product, ProductId, Ramp, RampStep, ReleaseId,
+    ReleaseSpec, Salt, Selector, Signature, Span, Spec, Stage, Timestamp, Trigger, VersionScheme, VersionText, memory_id,
 };
 
 use super::{Args, START};
@@ -87,32 +86,18 @@ fn version(args: &Args) -> Option<VersionText> {
 fn product(args: &Args) -> Product {
     let attestation = |kind: &str| AttestationKind::new(kind).unwrap();
     Product {
-        id: ProductId::new(args.word(0)).unwrap(),
         version_scheme: args.get("scheme").and_then(VersionScheme::parse).unwrap_or(VersionScheme::SemVer),
         allow_unregistered: true,
         default_cohort: args.get("default").map(|id| CohortId::new(id).unwrap()),
-        max_staleness: None,
         required_attestations: args.list("attest").map(attestation).collect(),
-        poll_interval: None,
         trusted_keys: args.list("keys").map(str::to_owned).collect(),
-        client_phased: false,
-        active_window: Product::ACTIVE_WINDOW_DEFAULT,
-        retry: None,
-        flatten_reasons: false,
-        version_identifies_release: None,
-        protocols: Default::default(),
-        gateway_token_sha256: None,
+        ..Product::new(ProductId::new(args.word(0)).unwrap())
     }
 }
 
 fn bundle(args: &Args) -> Bundle {
     Bundle {
-        id: bundle_id(args.word(0)),
-        product: product_id(args),
         version: version(args),
-        artifacts: Vec::new(),
-        requires: Requirement::default(),
-        provides: Vec::new(),
         security_epoch: args.get("epoch").map_or(0, |epoch| epoch.parse().unwrap()),
         state: match (args.is("recalled"), args.is("uploading")) {
             (true, _) => BundleState::Recalled,
@@ -126,6 +111,7 @@ fn bundle(args: &Args) -> Bundle {
                 None => Signature { key: key.to_owned(), signature: None },
             })
             .collect(),
+        ..Bundle::new(bundle_id(args.word(0)), product_id(args))
     }
 }
 
@@ -133,24 +119,23 @@ fn release(args: &Args) -> ReleaseSpec {
     let id = args.word(0);
     let own_bundle = format!("b{}", id.trim_start_matches('r'));
     ReleaseSpec {
-        id: release_id(id),
-        product: product_id(args),
-        cohort: CohortId::new(args.get("cohort").unwrap_or("stable")).unwrap(),
-        bundle: bundle_id(args.get("bundle").unwrap_or(&own_bundle)),
         version: version(args),
         version_requirement: args.get("requires").map(str::to_owned),
         required: args.is("required"),
         disabled: args.get("disabled").map(|text| text == "true"),
         dead_end: args.is("dead_end"),
-        requirement: Requirement::default(),
-        urgency: Urgency::Normal,
-        install_mode: InstallMode::Auto,
         published_at: args.get("published_at").map(instant),
         notes: args.get("notes").unwrap_or_default().to_owned(),
         previous: args.list("previous").map(release_id).collect(),
         next: args.get("next").map(release_id),
         adopt: args.is("adopt"),
         replace: args.is("replace"),
+        ..ReleaseSpec::new(
+            release_id(id),
+            product_id(args),
+            CohortId::new(args.get("cohort").unwrap_or("stable")).unwrap(),
+            bundle_id(args.get("bundle").unwrap_or(&own_bundle)),
+        )
     }
 }
 
@@ -178,17 +163,8 @@ fn hold(args: &Args) -> HoldSpec {
 fn memory(args: &Args) -> HoldSpec {
     let (product, device, bundle) = (product_id(args), DeviceKey::new(args.word(0)).unwrap(), bundle_id(args.word(1)));
     HoldSpec {
-        id: memory_id(&product, &device, &bundle),
-        product,
-        scope: HoldScope::Device(device),
-        kind: HoldKind::Backoff,
-        release: None,
-        bundle: Some(bundle),
-        from: None,
-        until: None,
-        window: None,
-        critical_pierces: false,
-        reason: String::new(),
+        bundle: Some(bundle.clone()),
+        ..HoldSpec::new(memory_id(&product, &device, &bundle), product, HoldScope::Device(device), HoldKind::Backoff)
     }
 }
 

@@ -8,11 +8,10 @@ use proptest::sample::select;
 use tidegate_machine::{Applied, Genesis, State, apply};
 use tidegate_model::{
     AttestationKind, AttestationSpec, Basis, Bundle, BundleId, BundleState, Cohort, CohortId, Command, ControllerStep, Delete,
-    Device, DeviceKey, DeviceState, Digest, Document, DomainOrder, Domains, Entry, Evidence, Exclusion, ExclusionId,
-    ExclusionScope, Exposure, Gate, HoldId, HoldKind, HoldScope, HoldSpec, InstallMode, Lack, ObjectRef, OnGateFail, OverrideId,
-    OverrideSpec, OverrideTarget, Policy, Ppm, Principal, Product, ProductId, Ramp, RampStep, ReleaseId, ReleaseSpec, RequestId,
-    Requirement, Role, Salt, Seed, Selector, SettingsChange, Span, Spec, Stage, StepAction, Timestamp, TokenChange, Transition,
-    Trigger, Urgency, Verb, VersionScheme, VersionText,
+    Device, DeviceKey, Digest, Document, DomainOrder, Domains, Entry, Evidence, Exclusion, ExclusionId, ExclusionScope, Exposure,
+    Gate, HoldId, HoldKind, HoldScope, HoldSpec, Lack, ObjectRef, OnGateFail, OverrideId, OverrideSpec, OverrideTarget, Policy,
+    Ppm, Principal, Product, ProductId, Ramp, RampStep, ReleaseId, ReleaseSpec, RequestId, Role, Salt, Seed, Selector,
+    SettingsChange, Span, Spec, Stage, StepAction, Timestamp, TokenChange, Transition, Trigger, Verb, VersionScheme, VersionText,
 };
 
 pub const START: i64 = 1_700_000_000;
@@ -41,72 +40,19 @@ pub fn principal(name: &str) -> Principal {
 }
 
 pub fn product(scheme: VersionScheme) -> Product {
-    Product {
-        id: os(),
-        version_scheme: scheme,
-        allow_unregistered: true,
-        default_cohort: None,
-        max_staleness: None,
-        required_attestations: BTreeSet::new(),
-        poll_interval: None,
-        trusted_keys: BTreeSet::new(),
-        client_phased: false,
-        active_window: Product::ACTIVE_WINDOW_DEFAULT,
-        retry: None,
-        flatten_reasons: false,
-        version_identifies_release: None,
-        protocols: Default::default(),
-        gateway_token_sha256: None,
-    }
+    Product { version_scheme: scheme, allow_unregistered: true, ..Product::new(os()) }
 }
 
 pub fn cohort(number: u8) -> Cohort {
-    Cohort {
-        id: cohort_id(number),
-        product: os(),
-        rules: Vec::new(),
-        entry_release: None,
-        follows: None,
-        fixed_salt: None,
-        default_policy: None,
-    }
+    Cohort::new(cohort_id(number), os())
 }
 
 pub fn bundle(number: u8) -> Bundle {
-    Bundle {
-        id: bundle_id(number),
-        product: os(),
-        version: None,
-        artifacts: Vec::new(),
-        requires: Requirement::default(),
-        provides: Vec::new(),
-        security_epoch: u64::from(number),
-        state: BundleState::Ready,
-        signatures: Vec::new(),
-    }
+    Bundle { security_epoch: u64::from(number), ..Bundle::new(bundle_id(number), os()) }
 }
 
 pub fn release(number: u8, cohort: u8) -> ReleaseSpec {
-    ReleaseSpec {
-        id: release_id(number),
-        product: os(),
-        cohort: cohort_id(cohort),
-        bundle: bundle_id(number % 4),
-        version: None,
-        version_requirement: None,
-        required: false,
-        disabled: None,
-        dead_end: false,
-        requirement: Requirement::default(),
-        urgency: Urgency::Normal,
-        install_mode: InstallMode::Auto,
-        published_at: None,
-        notes: String::new(),
-        previous: BTreeSet::new(),
-        next: None,
-        adopt: false,
-        replace: false,
-    }
+    ReleaseSpec::new(release_id(number), os(), cohort_id(cohort), bundle_id(number % 4))
 }
 
 pub fn stage(name: &str, exposure: Exposure) -> Stage {
@@ -344,27 +290,14 @@ fn spec() -> impl Strategy<Value = Spec> {
         10 => release_spec().prop_map(|spec| Spec::Release(Box::new(spec))),
         8 => policy_spec().prop_map(Spec::Policy),
         1 => (0..3u8, prop::option::of(0..2u8)).prop_map(|(number, cohort)| Spec::Device(Device {
-            key: DeviceKey::new(&format!("d{number}")).unwrap(),
-            product: os(),
             cohort: cohort.map(cohort_id),
-            attributes: tidegate_model::Attributes::default(),
-            tags: BTreeSet::new(),
-            state: DeviceState::Active,
             security_epoch: u64::from(number),
-            token_sha256: None,
+            ..Device::new(DeviceKey::new(&format!("d{number}")).unwrap(), os())
         })),
         1 => (0..8u8, prop::option::of(0..8u8), prop::option::of(0..100i64)).prop_map(|(kind, release, until)| Spec::Hold(HoldSpec {
-            id: HoldId::new("h1").unwrap(),
-            product: os(),
-            scope: HoldScope::Product,
-            kind: HoldKind::ALL[usize::from(kind)],
             release: release.map(release_id),
-            bundle: None,
-            from: None,
             until: until.map(|secs| Timestamp::from_secs(START + secs)),
-            window: None,
-            critical_pierces: false,
-            reason: String::new(),
+            ..HoldSpec::new(HoldId::new("h1").unwrap(), os(), HoldScope::Product, HoldKind::ALL[usize::from(kind)])
         })),
         1 => (0..5u8).prop_map(|number| Spec::Override(OverrideSpec {
             id: OverrideId::new("o1").unwrap(),

@@ -6,7 +6,7 @@ mod merge;
 mod names;
 mod policy;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use tidegate_model::{
     Bundle, Cohort, CohortId, Command, Document, DottedVersion, Product, ProductId, Release, ReleaseId, ReleaseSpec, Requirement,
@@ -124,21 +124,11 @@ impl<'a> Planner<'a> {
     fn containers(&mut self) {
         if self.known.product.is_none() {
             let product = Product {
-                id: self.product.clone(),
                 version_scheme: self.stream.defaults.scheme,
                 allow_unregistered: true,
                 default_cohort: Some(self.cohort.clone()),
-                max_staleness: None,
-                required_attestations: BTreeSet::new(),
-                poll_interval: None,
-                trusted_keys: BTreeSet::new(),
                 client_phased: self.stream.defaults.client_phased,
-                active_window: Product::ACTIVE_WINDOW_DEFAULT,
-                retry: None,
-                flatten_reasons: false,
-                version_identifies_release: None,
-                protocols: Default::default(),
-                gateway_token_sha256: None,
+                ..Product::new(self.product.clone())
             };
             let scheme = match product.version_scheme {
                 VersionScheme::Dotted => "dotted",
@@ -153,13 +143,8 @@ impl<'a> Planner<'a> {
         }
         if !self.known.has_cohort {
             let cohort = Cohort {
-                id: self.cohort.clone(),
-                product: self.product.clone(),
-                rules: Vec::new(),
-                entry_release: None,
                 follows: self.stream.defaults.follows.clone(),
-                fixed_salt: None,
-                default_policy: None,
+                ..Cohort::new(self.cohort.clone(), self.product.clone())
             };
             let follows = cohort.follows.as_ref().map_or_else(String::new, |other| format!(", follows {other}"));
             self.plan.summary.push(format!("new cohort {}{follows}", self.cohort));
@@ -215,10 +200,8 @@ impl<'a> Planner<'a> {
                 if let Some(reason) = reason {
                     self.plan.summary.push(format!("complete {}: {reason}", release.id));
                     self.completions.push(Command::Transition(Transition {
-                        release: release.id.clone(),
-                        expected_version: None,
                         reason: Some(reason.to_owned()),
-                        verb: Verb::Complete,
+                        ..Transition::new(release.id.clone(), Verb::Complete)
                     }));
                 }
             }

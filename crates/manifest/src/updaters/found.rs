@@ -1,6 +1,6 @@
 //! Versions and devices read from another updater.
 
-use tidegate_model::{Artifact, Device, DeviceKey, DeviceState, ProductId};
+use tidegate_model::{Artifact, Device, DeviceKey, ProductId};
 
 /// A version with its files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,16 +26,7 @@ impl FoundDevice {
     /// The record after the import: `stored`, or a new record, with only the imported fields changed.
     #[must_use]
     pub fn merged(self, product: &ProductId, stored: Option<&Device>) -> Device {
-        let mut device = stored.cloned().unwrap_or_else(|| Device {
-            key: self.key,
-            product: product.clone(),
-            cohort: None,
-            attributes: Default::default(),
-            tags: Default::default(),
-            state: DeviceState::Active,
-            security_epoch: 0,
-            token_sha256: None,
-        });
+        let mut device = stored.cloned().unwrap_or_else(|| Device::new(self.key, product.clone()));
         device.token_sha256 = self.token_sha256.or(device.token_sha256);
         device
     }

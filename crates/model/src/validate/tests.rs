@@ -22,42 +22,16 @@ fn release_id(id: &str) -> ReleaseId {
 }
 
 fn release() -> ReleaseSpec {
-    ReleaseSpec {
-        id: release_id("r1"),
-        product: ProductId::new("os").unwrap(),
-        cohort: CohortId::new("stable").unwrap(),
-        bundle: BundleId::new("b1").unwrap(),
-        version: None,
-        version_requirement: None,
-        required: false,
-        disabled: None,
-        dead_end: false,
-        requirement: Requirement::default(),
-        urgency: Urgency::Normal,
-        install_mode: InstallMode::Auto,
-        published_at: None,
-        notes: String::new(),
-        previous: BTreeSet::new(),
-        next: None,
-        adopt: false,
-        replace: false,
-    }
+    ReleaseSpec::new(
+        release_id("r1"),
+        ProductId::new("os").unwrap(),
+        CohortId::new("stable").unwrap(),
+        BundleId::new("b1").unwrap(),
+    )
 }
 
 fn hold() -> HoldSpec {
-    HoldSpec {
-        id: HoldId::new("h1").unwrap(),
-        product: ProductId::new("os").unwrap(),
-        scope: HoldScope::Product,
-        kind: HoldKind::Freeze,
-        release: None,
-        bundle: None,
-        from: None,
-        until: None,
-        window: None,
-        critical_pierces: false,
-        reason: String::new(),
-    }
+    HoldSpec::new(HoldId::new("h1").unwrap(), ProductId::new("os").unwrap(), HoldScope::Product, HoldKind::Freeze)
 }
 
 fn stage(exposure: Exposure) -> Stage {

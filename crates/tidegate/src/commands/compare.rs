@@ -67,12 +67,10 @@ pub async fn compare(client: &Client, output: Output, manifests: &Manifests, fle
 fn commands(documents: &[Document], fleet: &Fleet) -> Outcome<Vec<Command>> {
     let mut commands = vec![Command::Apply(documents.to_vec())];
     for release in &fleet.publish {
-        commands.push(Command::Transition(Transition {
-            release: ReleaseId::new(release).map_err(Failure::flag("--publish"))?,
-            expected_version: None,
-            reason: None,
-            verb: Verb::Publish { supersede: false, insert_unphased: false },
-        }));
+        commands.push(Command::Transition(Transition::new(
+            ReleaseId::new(release).map_err(Failure::flag("--publish"))?,
+            Verb::Publish { supersede: false, insert_unphased: false },
+        )));
     }
     Ok(commands)
 }

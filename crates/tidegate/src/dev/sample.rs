@@ -22,10 +22,8 @@ pub async fn load(client: &Client) -> Outcome<bool> {
     // Advance to the second stage, which admits 10% of the fleet.
     for verb in [Verb::Publish { supersede: false, insert_unphased: false }, Verb::Advance { domain: None }] {
         let transition = Transition {
-            release: ReleaseId::new(RELEASE).map_err(|error| anyhow::anyhow!("{error}"))?,
-            expected_version: None,
             reason: Some("sample".to_owned()),
-            verb,
+            ..Transition::new(ReleaseId::new(RELEASE).map_err(|error| anyhow::anyhow!("{error}"))?, verb)
         };
         client.transition(&transition, &client.request_id()).await?;
     }

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{
-    Bundle, BundleId, BundleState, Command, DottedVersion, InstallMode, Release, ReleaseId, ReleaseSpec, Requirement, Spec,
-    Transition, Urgency, Verb, VersionText,
+    Bundle, BundleId, Command, DottedVersion, InstallMode, Release, ReleaseId, ReleaseSpec, Requirement, Spec, Transition,
+    Urgency, Verb, VersionText,
 };
 
 use super::super::entry::Entry;
@@ -113,15 +113,11 @@ impl<'a> Planner<'a> {
         let details = entry.details.as_ref();
         if is_new {
             self.objects.bundles.push(Spec::Bundle(Bundle {
-                id: id.clone(),
-                product: self.product.clone(),
                 version: Some(version.clone()),
                 artifacts: details.map(|details| details.artifacts.clone()).unwrap_or_default(),
                 requires: details.map(|details| details.requirement.clone()).unwrap_or_default(),
-                provides: Vec::new(),
-                security_epoch: 0,
-                state: BundleState::Ready,
                 signatures: details.map(|details| details.signatures.clone()).unwrap_or_default(),
+                ..Bundle::new(id.clone(), self.product.clone())
             }));
         }
         Ok(id)
@@ -179,12 +175,8 @@ impl<'a> Planner<'a> {
         self.objects.releases.push(Spec::Release(Box::new(spec)));
         if let Some((_, ramp)) = throttle {
             self.objects.policies.push(Spec::Policy(policy::of_ramp(&id, ramp, &self.stream.defaults)));
-            self.publish = Some(Command::Transition(Transition {
-                release: id,
-                expected_version: None,
-                reason: None,
-                verb: Verb::Publish { supersede: false, insert_unphased: false },
-            }));
+            self.publish =
+                Some(Command::Transition(Transition::new(id, Verb::Publish { supersede: false, insert_unphased: false })));
         }
     }
 

@@ -54,7 +54,7 @@ named_enum! {
     /// Who decides on the device.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
     pub enum InstallMode {
-        /// The device installs by itself.
+        /// The device installs automatically.
         #[default]
         Auto = "auto",
         /// The user is asked.

@@ -16,7 +16,7 @@ pub(crate) type Products = Table<Arc<ProductView>>;
 pub struct Stamp {
     /// Config version of the last entry that changed the catalog; 0: there was none yet.
     pub config_version: u64,
-    /// Generation of the cluster; grows with a restore.
+    /// The cluster's epoch, which each restore increments.
     pub epoch: u64,
     /// Index of the last applied log entry, whether it changed the catalog or not.
     pub applied_index: u64,

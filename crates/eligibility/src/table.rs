@@ -1,4 +1,4 @@
-//! A persistent hash array mapped trie with string keys. Lookups allocate nothing. The hash is fixed, so equal content has the
+//! A persistent hash array mapped trie with string keys. Lookups do not allocate. The hash is fixed, so equal content has the
 //! same shape on every node.
 
 use std::sync::Arc;

@@ -7,7 +7,7 @@ use semver::{Comparator, Op};
 use tidegate_model::version::{DottedVersion, bare};
 use tidegate_model::{Version, VersionRequirement, VersionScheme};
 
-/// A semantic version without its build metadata, which counts for nothing here.
+/// A semantic version without its build metadata, which does not affect precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Semantic<'a> {
     core: [u64; 3],

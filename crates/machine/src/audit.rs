@@ -6,10 +6,10 @@ use tidegate_model::{Digest, ObjectRef, Principal, RequestId, Timestamp};
 
 pub(crate) use self::description::Description;
 
-/// What one entry did, for the shell to store.
+/// What one entry did, for the caller to store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditRecord {
-    /// Counts all records of the cluster's life, from 1.
+    /// The cluster-wide sequence number, from 1.
     pub number: u64,
     /// Log index of the entry.
     pub index: u64,

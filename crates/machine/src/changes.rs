@@ -1,4 +1,4 @@
-//! Which objects changed at which config version: what watchers and deltas are made from.
+//! The change table: which objects changed at which config version. Watches and deltas read it.
 
 use std::ops::Bound;
 use std::sync::Arc;

@@ -19,7 +19,7 @@ use crate::state::State;
 pub enum Origin {
     /// From a backup.
     Restored,
-    /// From what one node had left, after the majority was lost for good.
+    /// From one node's data, after a permanent loss of quorum.
     Recovered,
 }
 
@@ -38,7 +38,7 @@ pub struct NewEpoch {
     pub request_id: RequestId,
     /// The reason for the audit record.
     pub reason: String,
-    /// When the state was current. Pauses count from then, so that ramps and bakes resume where they stood.
+    /// When the state was current. Pauses start then, so that ramps and bakes resume where they stopped.
     pub as_of: Timestamp,
     /// What to change before anything is served.
     pub precautions: Precautions,
@@ -55,7 +55,7 @@ pub enum EpochError {
         /// The state's.
         present: u64,
     },
-    /// Config versions would come near the largest number that every client can hold.
+    /// Config versions would approach the largest integer that all clients can represent.
     #[error("config version {config_version} of epoch {wanted} must be <= {CONFIG_VERSION_MAX}")]
     TooFar {
         /// The number wanted.

@@ -1,7 +1,7 @@
 //! The release graph of a cohort: an in-tree whose edges lead to the one latest release.
 //!
 //! A single publication cannot make a cycle: the release is new to the graph, so nothing leads to it but the edges that
-//! are written here. Only adoption writes several edges at once; [`crate::commands`] judges those.
+//! are written here. Only adoption writes several edges at once; [`crate::commands`] validates those.
 
 use tidegate_model::{GraphPlacement, ObjectRef, Release, ReleaseId};
 

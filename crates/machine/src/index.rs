@@ -6,13 +6,13 @@ use tidegate_model::{CohortId, GraphPlacement, Object, ObjectKind, ObjectRef, Pr
 /// A cohort's name.
 pub(crate) type CohortKey = (ProductId, CohortId);
 
-/// Derived lookups. Persistent, so that a clone costs nothing.
+/// Derived lookups. The maps are persistent, so a clone is O(1).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Index {
-    // For each object, those that refer to it. Devices are only counted: there may be millions.
+    // The referrers of each object. Devices are only counted: there may be millions.
     users: OrdMap<ObjectRef, OrdSet<ObjectRef>>,
     devices: OrdMap<ObjectRef, u64>,
-    // Linked releases without a next one: at most one per cohort once a command is through.
+    // Linked releases without a next one: at most one per cohort after each command.
     sinks: OrdMap<CohortKey, OrdSet<ReleaseId>>,
     drafts: OrdMap<(CohortKey, GraphPlacement), OrdSet<ReleaseId>>,
     // By domain value, whatever its key: rollouts with a cell that holds the token of the value's exclusions.
@@ -20,7 +20,7 @@ pub(crate) struct Index {
 }
 
 impl Index {
-    /// Follows one change of the catalog.
+    /// Updates the index for one change of the catalog.
     pub(crate) fn replace(&mut self, before: Option<&Object>, after: Option<&Object>) {
         // Fast path: device updates are the most frequent change, and rarely affect an index.
         if let (Some(Object::Device(before)), Some(Object::Device(after))) = (before, after)
@@ -36,7 +36,7 @@ impl Index {
         }
     }
 
-    /// Those that refer to an object, devices left out.
+    /// The referrers of an object, excluding devices.
     pub(crate) fn users(&self, object: &ObjectRef) -> impl Iterator<Item = &ObjectRef> {
         self.users.get(object).into_iter().flatten()
     }
@@ -66,7 +66,7 @@ impl Index {
         self.sinks.get(cohort).and_then(OrdSet::get_min)
     }
 
-    /// Drafts of a cohort that want this place.
+    /// Drafts of a cohort with this placement.
     pub(crate) fn drafts(&self, cohort: &CohortKey, place: &GraphPlacement) -> impl Iterator<Item = &ReleaseId> {
         self.drafts.get(&(cohort.clone(), place.clone())).into_iter().flatten()
     }
@@ -140,7 +140,7 @@ fn remove_from<K: Ord + Clone, V: Ord + Clone>(map: &mut OrdMap<K, OrdSet<V>>, k
     }
 }
 
-/// The domain values whose tokens a rollout holds: COMPLETED and ROLLED_BACK give all of them back, PAUSED keeps them.
+/// The domain values whose tokens a rollout holds: COMPLETED and ROLLED_BACK release all of them, PAUSED keeps them.
 fn tokens_of(release: &Release) -> impl Iterator<Item = &String> {
     let is_on = match release.rollout.state {
         RolloutState::Active | RolloutState::Paused => true,

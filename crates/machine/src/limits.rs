@@ -1,4 +1,4 @@
-//! Every bound of the replicated state, and what happens at it.
+//! The limits of the replicated state, and what happens when one is exceeded.
 
 use tidegate_model::Span;
 
@@ -12,11 +12,11 @@ pub const REQUEST_AGE: Span = Span::from_days(1);
 /// Expired responses that one entry evicts, which bounds its latency.
 pub const REQUESTS_EVICTED_PER_ENTRY: usize = 16;
 
-/// How far the config version jumps with each new epoch: an old cluster would have to write so often after a backup before
-/// a config version could mean two things.
+/// How far the config version jumps with each new epoch: a config version is only reused if the old cluster made this many writes
+/// after the backup.
 pub const VERSION_LEAP: u64 = 1 << 32;
-/// The largest config version with which an epoch may begin, far below 2^53, which every JSON reader holds exactly. An
-/// epoch number that would lead beyond it is refused.
+/// The largest config version with which an epoch may begin, far below 2^53, which every JSON parser represents exactly. An epoch
+/// number that would lead beyond it is refused.
 pub const CONFIG_VERSION_MAX: u64 = 1 << 52;
 
 /// References in the change table. Beyond it the oldest config versions are dropped; followers behind them get `Compacted` and

@@ -1,4 +1,4 @@
-//! Cluster-wide settings, API tokens, and who may do what.
+//! Cluster-wide settings, API tokens and authorization.
 
 use tidegate_model::{Command, Digest, Principal, Role};
 
@@ -37,7 +37,7 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// What the log of every cluster starts with. The first write to a new one raises its version before anything else.
+    /// The settings of a new cluster. Its first write raises the cluster version.
     #[must_use]
     pub const fn initial() -> Self {
         Self { version: 1, history_versions_max: 100, audit_records_max: 1_000_000, cluster_version: 1 }
@@ -49,15 +49,15 @@ impl Settings {
 pub struct Token {
     /// SHA-256 of the secret.
     pub hash: Digest,
-    /// What its bearer may do.
+    /// Its role.
     pub role: Role,
     /// The auth epoch of its last change. Callers that were authenticated earlier are rejected.
     pub auth_epoch: u64,
-    /// +1 each time that it is replaced.
+    /// The revision, incremented by each replacement.
     pub version: u64,
 }
 
-/// The principal of the controller, which runs on the leader. It bears no token and may do what operators may.
+/// The principal of the controller, which runs on the leader. It has no token, and has the role `operate`.
 pub const CONTROLLER: &str = "controller";
 /// The principal of callers without a token, while the cluster has none.
 pub const ANONYMOUS: &str = "anonymous";

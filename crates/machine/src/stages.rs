@@ -126,8 +126,8 @@ pub(crate) fn current_index(release: &Release) -> usize {
     usize::try_from(release.rollout.stage_index).unwrap_or(usize::MAX)
 }
 
-/// True if the last stage has passed: by hand, by its gate, or, without a gate, because its exposure has reached its end
-/// or, if it has domains, because every listed cell has passed.
+/// True if the last stage has passed: manually, by its gate, or, without a gate, because its exposure has reached its end or, if
+/// it has domains, because every listed cell has passed.
 #[must_use]
 pub fn last_stage_has_passed(release: &Release, policy: &Policy, now: Timestamp) -> bool {
     let rollout = &release.rollout;
@@ -148,7 +148,7 @@ pub fn last_stage_has_passed(release: &Release, policy: &Policy, now: Timestamp)
     stage.exposure.ends_at(origin, opened_at) <= rollout.ramp_now(now)
 }
 
-/// True if the last stage is for everybody in the cohort, with the exposure that it has come to.
+/// True if the last stage is for everybody in the cohort, at its current exposure.
 #[must_use]
 pub fn last_stage_is_for_everybody(release: &Release, policy: &Policy, now: Timestamp) -> bool {
     let rollout = &release.rollout;
@@ -160,7 +160,7 @@ pub fn last_stage_is_for_everybody(release: &Release, policy: &Policy, now: Time
     stage.selector.is_everybody() && exposure.is_some_and(|exposure| exposure.is_everybody(origin, now))
 }
 
-/// True if the policy can come to admit everybody in its last stage.
+/// True if the policy's last stage can eventually admit all devices.
 pub(crate) fn can_reach_everybody(policy: &Policy) -> bool {
     let is_everybody = |selector: &Selector| selector.is_everybody();
     policy.stages.last().is_some_and(|stage| {

@@ -12,7 +12,7 @@ use crate::settings::{CONTROLLER, Settings, Token};
 /// The fixed parameters of a cluster's epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Genesis {
-    /// Added to log indexes to make config versions, so that a restored cluster goes on above the one it was copied from.
+    /// Added to log indexes to make config versions, so that those of a restored cluster exceed the original's.
     pub version_base: u64,
     /// The epoch, which each restore increments.
     pub epoch: u64,
@@ -20,7 +20,7 @@ pub struct Genesis {
     pub bare_signatures: bool,
 }
 
-/// Everything that is replicated. A clone costs nothing and is a frozen view.
+/// Everything that is replicated. A clone is O(1) and is an immutable snapshot.
 #[derive(Clone, Debug)]
 pub struct State {
     pub(crate) catalog: Catalog,

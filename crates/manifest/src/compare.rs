@@ -23,8 +23,8 @@ pub fn has(object: &Object, source_name: &str, name: &str, wanted: &Node) -> Res
         }
     }
     let documents = decode(source_name, &manifest)?;
-    let as_wanted = documents.into_iter().map(|document| plain(document.value.spec)).collect::<Vec<_>>();
-    Ok(as_wanted == [plain(object.wanted())])
+    let as_wanted = documents.into_iter().map(|document| with_defaults(document.value.spec)).collect::<Vec<_>>();
+    Ok(as_wanted == [with_defaults(object.wanted())])
 }
 
 /// A field's manifest value; `None` if it is the default.
@@ -37,7 +37,7 @@ pub fn value(object: &Object, name: &str) -> Option<Value> {
 }
 
 /// Fills in the fields whose omission means "keep the stored value", so that specs are comparable.
-fn plain(spec: Spec) -> Spec {
+fn with_defaults(spec: Spec) -> Spec {
     match spec {
         Spec::Product(mut product) => {
             product.version_identifies_release = Some(product.version_identifies_release.unwrap_or(true));

@@ -36,11 +36,11 @@ pub fn parse(sources: &[Source]) -> Result<Vec<Located<Document>>, Vec<ManifestE
     }
     let mut budget = tree::Budget::default();
     for source in sources {
-        let (nodes, broken) = tree::read(&source.name, &source.text, &mut budget);
+        let (nodes, parse_errors) = tree::read(&source.name, &source.text, &mut budget);
         for node in &nodes {
             decode_into(&source.name, node, &mut documents, &mut errors);
         }
-        broken.into_iter().for_each(|error| errors.push(error));
+        parse_errors.into_iter().for_each(|error| errors.push(error));
     }
     errors.into_result(documents)
 }
@@ -55,7 +55,7 @@ pub fn decode(source_name: &str, node: &Node) -> Result<Vec<Located<Document>>, 
     errors.into_result(documents)
 }
 
-/// The same for a JSON value, whose errors have no lines.
+/// Like [`decode`], for a JSON value. Errors have no line numbers.
 ///
 /// # Errors
 /// All of them, at most [`limits::ERRORS_MAX`].

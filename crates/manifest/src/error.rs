@@ -1,4 +1,4 @@
-//! What is wrong with a manifest, and where.
+//! Manifest errors and their locations.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ pub(crate) const UNKNOWN_FIELD: &str = "is not a field";
 pub struct ManifestError {
     /// Name of the source, as given by the caller: a file name, `-`, `body`.
     pub source_name: String,
-    /// Line, from 1; 0 if the source has no lines (a value that came from no text).
+    /// Line, from 1; 0 if the value was not parsed from text.
     pub line: usize,
     /// Column in characters, from 1; 0 if the source has no lines.
     pub column: usize,

@@ -1,8 +1,8 @@
 //! Imports the update stream of Fedora CoreOS (`updates/<stream>.json`) into a cohort.
 //!
-//! The stream is a list of versions with `rollout` (who gets it, as a ramp), `barrier` (must be passed through) and
-//! `deadend` (devices on it stay). [`import`] compares it with what the cohort holds and plans the difference, as commands
-//! for one log entry. Importing the same document again plans nothing; salts are kept, so whoever was early stays early.
+//! The stream is a list of versions with `rollout` (a ramp), `barrier` (no device may skip it) and `deadend` (its devices get no
+//! further updates). [`import`] diffs it against the cohort and plans the commands for one log entry.
+//! The import is idempotent, and keeps salts so that devices keep their rollout positions.
 //!
 //! How a stream becomes a graph:
 //! - One release per version, in one chain by version. `barrier` is `required`, `deadend` is `dead_end`, a version without
@@ -11,9 +11,9 @@
 //! - A throttled version that was COMPLETED before, or is not the latest any more, gets a new attempt: another release of
 //!   the same bundle, `VERSION~2`, linked as the latest; the earlier attempt is disabled and leads straight to it, so that
 //!   a device on that bundle counts as being on the new attempt.
-//! - Every release asks for `version_requirement: <VERSION`: a device that reports nothing but its version finds its place
-//!   by it. So that such a device stays on a dead end, each dead end has a stop beside it, `VERSION~stop`: a release
-//!   that only devices of that version enter, required and disabled. Nothing leads to it.
+//! - Every release has `version_requirement: <VERSION`, which positions a device that reports only its version. To keep such a
+//!   device on a dead end, each dead end has a *stop*, `VERSION~stop`: a required, disabled release that only devices of that
+//!   version enter. It has no predecessor.
 //!
 //! `document` reads the stream; the rest is in [`crate::stream`].
 

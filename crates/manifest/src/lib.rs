@@ -42,8 +42,8 @@ pub struct Located<T> {
     pub value: T,
     /// Name of the source.
     pub source_name: String,
-    /// Line, from 1; 0 if it came from no text.
+    /// Line, from 1; 0 if it was not parsed from text.
     pub line: usize,
-    /// Column in characters, from 1; 0 if it came from no text.
+    /// Column in characters, from 1; 0 if it was not parsed from text.
     pub column: usize,
 }

@@ -31,13 +31,13 @@ pub fn document(document: &Document) -> Value {
     kinds::print(spec).optional("expected_version", expected_version.map(Value::number)).into_value()
 }
 
-/// The manifest of an object, with what the cluster adds under `status`, which is ignored when it is read again.
+/// An object's manifest with its read-only `status`, which the parser ignores.
 #[must_use]
 pub fn view(object: &Object) -> Value {
     kinds::print(&object.wanted()).put("status", status::status(object).into_value()).into_value()
 }
 
-/// Several values as one YAML text, a document each.
+/// A multi-document YAML stream, one document per value.
 #[must_use]
 pub fn to_yaml(values: &[Value]) -> String {
     values.iter().map(Value::to_yaml).collect::<Vec<_>>().join("---\n")

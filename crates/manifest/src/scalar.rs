@@ -1,4 +1,4 @@
-//! Scalars of manifests: text to value and back, exactly. No floats: shares are read digit by digit.
+//! Parses and prints scalars without loss. Shares are parsed as fixed-point numbers, never as floats.
 
 use jiff::fmt::temporal::DateTimeParser;
 use tidegate_check::json_writer::write_instant;
@@ -18,7 +18,7 @@ pub fn integer(text: &str) -> Option<u64> {
 }
 
 /// A decimal such as `12.5` or `.25` as a count of units of `10^-places`; digits beyond `places` are refused unless they
-/// are zero. `None` if it is no plain decimal, or too fine, or too large.
+/// are zero. `None` if it is malformed, too precise or too large.
 #[must_use]
 pub fn decimal(text: &str, places: usize) -> Option<u64> {
     let (whole, part) = text.split_once('.').unwrap_or((text, ""));
@@ -33,7 +33,7 @@ pub fn decimal(text: &str, places: usize) -> Option<u64> {
     format!("{whole}{part:0<places$}").parse().ok()
 }
 
-/// A percentage, 0 to 100 with at most four decimals; the sign may follow.
+/// A percentage, 0 to 100 with at most four decimals and an optional `%`.
 #[must_use]
 pub fn percent(text: &str) -> Option<Ppm> {
     let text = text.strip_suffix('%').map_or(text, str::trim_end);
@@ -46,7 +46,7 @@ pub fn span(text: &str) -> Option<Span> {
     Span::parse(text).filter(|span| span.as_millis() <= SPAN_MS_MAX)
 }
 
-/// An instant in RFC 3339 with an offset or `Z`, rounded down to the millisecond; a space may stand between date and time.
+/// An RFC 3339 timestamp with an offset or `Z`, truncated to milliseconds. A space may separate date and time.
 #[must_use]
 pub fn instant(text: &str) -> Option<Timestamp> {
     static PARSER: DateTimeParser = DateTimeParser::new();
@@ -59,7 +59,7 @@ pub fn instant(text: &str) -> Option<Timestamp> {
     Some(Timestamp::from_millis(seconds.checked_mul(1_000)?.checked_add(nanoseconds.div_euclid(1_000_000))?))
 }
 
-/// An instant as RFC 3339 in UTC.
+/// Formats a timestamp as RFC 3339 in UTC.
 #[must_use]
 pub fn print_instant(at: Timestamp) -> String {
     let mut text = String::new();

@@ -1,16 +1,14 @@
 //! The import planner, shared by all feed formats.
 //!
-//! A [`Stream`] lists versions, each with who gets it. [`plan`] compares it with what the cohort holds ([`Known`]) and
-//! plans the difference, as commands for one log entry. It must not know any foreign format: the readers are in
-//! [`crate::fcos`] and [`crate::appcast`].
+//! A [`Stream`] lists versions with their rollouts. [`plan`] diffs it against the cohort's state ([`Known`]) and returns the
+//! commands for one log entry. It must not know any foreign format: the readers are in [`crate::fcos`] and [`crate::appcast`].
 //!
 //! - One release per version, in one chain by version. What the stream does not offer is disabled. Nothing is ever
 //!   withdrawn: an entry may come back.
 //! - The newest version that is offered is the latest release; it alone can be throttled. Everything else is COMPLETED.
 //! - A throttled version that was COMPLETED before, or is not the latest any more, gets a new attempt: another release of
 //!   the same bundle, `VERSION~2`, linked as the latest; the earlier attempt is disabled and leads straight to it.
-//! - Every release asks for `version_requirement: <VERSION`: a device that reports nothing but its version finds its place
-//!   by it.
+//! - Every release has `version_requirement: <VERSION`, which positions a device that reports only its version.
 //!
 //! `graph` determines which releases to link, `plan` builds the commands, and `entries` splits a large plan into log entries.
 

@@ -14,7 +14,7 @@ use crate::limits::HEAD_BYTES_MAX;
 /// Why a file cannot be decoded.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum NotText {
-    /// A file of another kind.
+    /// A binary or unsupported format.
     #[error("is {0}, and must be text in UTF-8")]
     Foreign(&'static str),
     /// Invalid UTF-8 without an encoding declaration.
@@ -100,7 +100,7 @@ fn lines(text: &str) -> Cow<'_, str> {
     Cow::Owned(text.replace("\r\n", "\n").replace('\r', "\n").replace("\n\u{feff}", "\n"))
 }
 
-/// The number of the line that follows the text, whatever its lines end in.
+/// The line number at the end of the text, for any line ending.
 fn line_after(text: &[u8]) -> usize {
     let ends = |at: usize| text[at] == b'\n' || (text[at] == b'\r' && text.get(at + 1) != Some(&b'\n'));
     1 + (0..text.len()).filter(|at| ends(*at)).count()
@@ -120,7 +120,7 @@ fn foreign(head: &[u8]) -> Option<&'static str> {
     if !head.starts_with(b"PK\x03\x04") {
         return KINDS.iter().find(|(magic, _)| head.starts_with(magic)).map(|(_, what)| *what);
     }
-    // Names of files within the archive, and the type that OpenDocument puts first.
+    // File names within the archive, and OpenDocument's leading MIME type.
     const ARCHIVES: [(&[u8], &str); 7] = [
         (b"opendocument.spreadsheet", "an OpenDocument spreadsheet (.ods)"),
         (b".iwa", "a Numbers spreadsheet (.numbers)"),

@@ -62,7 +62,7 @@ pub enum ScalarType {
     Null,
     /// `true`, `false`.
     Bool(bool),
-    /// A whole or decimal number, also `.nan` and `.inf`.
+    /// An integer or decimal, also `.nan` and `.inf`.
     Number,
     /// Anything else, and everything quoted.
     Text,
@@ -132,13 +132,13 @@ impl Node {
         }
     }
 
-    /// True for a plain `null`, `~` or nothing at all: the same as a field that is left out.
+    /// True for an unquoted `null`, `~` or empty value, which is equivalent to an omitted field.
     #[must_use]
     pub fn is_null(&self) -> bool {
         matches!(&self.data, Data::Scalar(scalar) if scalar.scalar_type() == ScalarType::Null)
     }
 
-    /// The node at a path such as `stages[1].exposure`, or the deepest one on the way that exists.
+    /// The node at a path such as `stages[1].exposure`, or its deepest existing ancestor.
     #[must_use]
     pub fn locate(&self, path: &str) -> &Self {
         let mut node = self;
@@ -155,7 +155,7 @@ impl Node {
         node
     }
 
-    /// The text within typographic quotes, if they are what its author meant as quotes.
+    /// The content of an unquoted scalar that is enclosed in typographic quotes.
     #[must_use]
     pub fn in_typographic_quotes(&self) -> Option<&str> {
         typos::unquoted(&self.scalar().filter(|scalar| !scalar.quoted)?.text)
@@ -171,7 +171,7 @@ impl Node {
         }
     }
 
-    /// An error about this node under the name of its field.
+    /// An error for `field`, with this node as its value.
     #[must_use]
     pub fn refuse(&self, field: &str, rule: impl Into<String>) -> Invalid {
         Invalid::new(field, self.quote(), rule)

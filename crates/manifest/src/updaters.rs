@@ -2,7 +2,7 @@
 //!
 //! An invalid artifact or device is skipped with a warning. Nothing that a device would install is guessed.
 
-mod digits;
+mod digest;
 mod electron;
 mod found;
 mod hawkbit;
@@ -25,7 +25,7 @@ pub enum Updater {
     Electron,
     /// The JSON file of Tauri and cargo-packager.
     Tauri,
-    /// An application of Nebraska: its channel of this name.
+    /// One channel of a Nebraska application.
     Nebraska {
         /// The name.
         channel: String,

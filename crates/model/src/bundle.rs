@@ -23,7 +23,7 @@ pub struct Bundle {
     pub version: Option<VersionText>,
     /// Files to fetch.
     pub artifacts: Vec<Artifact>,
-    /// What the device must be.
+    /// Device requirements.
     pub requires: Requirement,
     /// What a device has once it runs this.
     pub provides: Vec<Provides>,
@@ -108,7 +108,7 @@ pub struct Digests {
     pub sha512: Option<String>,
 }
 
-/// A framework that a bundle brings with it.
+/// A framework that a bundle provides.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Provides {
     /// Name of the framework.
@@ -122,7 +122,7 @@ pub struct Provides {
 pub struct Signature {
     /// Name of the key.
     pub key: String,
-    /// The signature; absent counts as a good one only in rollout tests.
+    /// The signature; an absent one counts as valid only in rollout tests.
     pub signature: Option<String>,
 }
 

@@ -1,7 +1,7 @@
 //! The catalog: everything that a decision depends on, in persistent ordered maps, with its digest.
 //!
-//! A clone costs nothing and is a frozen view. All changes go through [`Catalog::apply`], so that the digest always is
-//! the digest of the content (the invariant that the private fields guard).
+//! A clone is O(1) and is an immutable snapshot. All changes go through [`Catalog::apply`], so that the digest always is the
+//! digest of the content (the invariant that the private fields guard).
 
 use std::ops::Bound;
 use std::sync::Arc;

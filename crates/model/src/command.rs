@@ -145,7 +145,7 @@ pub enum Verb {
     },
     /// Approves the open stage, or consents for one device.
     Approve {
-        /// Who approves; left out: the caller.
+        /// The approver; defaults to the caller.
         by: Option<Principal>,
         /// Adds this device to the release's consents instead.
         device: Option<DeviceKey>,
@@ -156,7 +156,7 @@ pub enum Verb {
     Disable,
     /// Offers a disabled release again.
     Enable,
-    /// Forgets failures and local roll-back of the release's bundle on a device.
+    /// Clears the failures and the local rollback of the release's bundle on a device.
     Clear {
         /// The device.
         device: DeviceKey,
@@ -165,7 +165,7 @@ pub enum Verb {
     Promote {
         /// The other cohort.
         to: CohortId,
-        /// Id of the new release; left out: chosen from the cohort's next number.
+        /// Id of the new release; derived from the cohort and version by default.
         new_id: Option<ReleaseId>,
         /// Whether the version stays as it is.
         keep_version: bool,

@@ -74,7 +74,7 @@ pub enum StepAction {
         /// When the hold ended, which may lie before the entry.
         until: Timestamp,
     },
-    /// The last stage has passed, and the policy completes by itself.
+    /// The last stage has passed, and the policy completes automatically.
     Complete,
     /// Brings this COMPLETED release into a cohort that follows its cohort, as `RELEASE@COHORT`.
     Follow {

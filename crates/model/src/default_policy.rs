@@ -12,7 +12,7 @@ pub struct DefaultPolicy {
     pub stages: Vec<Stage>,
     /// What a failed gate does.
     pub on_gate_fail: OnGateFail,
-    /// Whether the rollout completes by itself when its last stage has passed.
+    /// Whether the rollout completes automatically when its last stage has passed.
     pub auto_complete: bool,
     /// Whether an interactive check bypasses stage and exposure.
     pub interactive_bypasses_phase: bool,

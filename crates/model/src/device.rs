@@ -33,7 +33,7 @@ pub struct Device {
     pub attributes: Attributes,
     /// Tags; authoritative.
     pub tags: BTreeSet<String>,
-    /// Whether it is still in service.
+    /// Whether it is active or decommissioned.
     pub state: DeviceState,
     /// Greatest security epoch that it is known to have run.
     pub security_epoch: u64,

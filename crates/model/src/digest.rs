@@ -1,8 +1,7 @@
 //! SHA-256 digests and the incremental hash tree of one product.
 //!
-//! The tree is a radix-16 trie over the hashes of object names. Its shape depends on the names alone: a branch stands
-//! exactly where two or more names share a prefix. So its root is a function of the content, and one change costs one
-//! hash per level.
+//! The tree is a radix-16 trie over the hashes of object names. Its shape depends on the names alone: there is a branch exactly
+//! where two or more names share a prefix. So its root is a function of the content, and one change costs one hash per level.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -157,7 +156,7 @@ impl HashTree {
         });
     }
 
-    /// Forgets a key hash.
+    /// Removes a key hash.
     pub fn remove(&mut self, key: &Digest) {
         self.0 = self.0.take().and_then(|node| node.remove(0, key));
     }

@@ -18,14 +18,14 @@ pub struct Exclusion {
     pub key: String,
     /// The groups.
     pub groups: Vec<BTreeSet<String>>,
-    /// Where it holds.
+    /// Its scope.
     pub scope: ExclusionScope,
 }
 
-/// Where an exclusion holds.
+/// The scope of an exclusion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExclusionScope {
-    /// Within each product by itself.
+    /// Within each product separately.
     Product,
     /// Across all products.
     Global,

@@ -27,7 +27,7 @@ pub struct Hold {
     pub bundle: Option<BundleId>,
     /// First instant at which it is active.
     pub from: Timestamp,
-    /// First instant at which it is no longer active; absent: never ends by itself.
+    /// First instant at which it is no longer active; absent: it never expires.
     pub until: Option<Timestamp>,
     /// The openings of a hold of kind Window.
     pub window: Option<Window>,
@@ -123,7 +123,7 @@ pub struct HoldSpec {
     pub release: Option<ReleaseId>,
     /// Only this bundle.
     pub bundle: Option<BundleId>,
-    /// Left out: when created.
+    /// Defaults to the time of creation.
     pub from: Option<Timestamp>,
     /// End.
     pub until: Option<Timestamp>,

@@ -60,7 +60,7 @@ pub struct OverrideSpec {
     pub target: OverrideTarget,
     /// The bundle to offer.
     pub bundle: BundleId,
-    /// Left out: when created.
+    /// Defaults to the time of creation.
     pub starts_at: Option<Timestamp>,
     /// End.
     pub ends_at: Option<Timestamp>,

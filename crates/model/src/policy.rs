@@ -26,7 +26,7 @@ pub struct Policy {
     pub stages: Vec<Stage>,
     /// What a failed gate does.
     pub on_gate_fail: OnGateFail,
-    /// Whether the rollout completes by itself when its last stage has passed.
+    /// Whether the rollout completes automatically when its last stage has passed.
     pub auto_complete: bool,
     /// Whether an interactive check bypasses stage and exposure.
     pub interactive_bypasses_phase: bool,
@@ -80,7 +80,7 @@ pub struct Domains {
     pub order: DomainOrder,
     /// How many may be open at once.
     pub parallel: u32,
-    /// Whether the gate judges each cell, or the stage as a whole.
+    /// Whether the gate evaluates each cell, or the entire stage.
     pub gate_each: bool,
 }
 

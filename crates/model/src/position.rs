@@ -1,6 +1,6 @@
 //! A device's rollout position: a 64-bit hash of salt and key, compared with a share's threshold.
 //!
-//! Anybody can compute it again (SipHash-2-4); a device that does not know the salt cannot choose it.
+//! It is reproducible (SipHash-2-4), and a device that does not know the salt cannot choose it.
 
 use std::fmt;
 use std::hash::Hasher;

@@ -25,11 +25,11 @@ pub struct Product {
     pub default_cohort: Option<CohortId>,
     /// Tightest staleness that this product accepts; the node's own bound applies if it is tighter.
     pub max_staleness: Option<Span>,
-    /// Attestations without which none of its bundles may be published.
+    /// Attestations that a bundle needs before it can be published.
     pub required_attestations: BTreeSet<AttestationKind>,
     /// The check interval sent to devices.
     pub poll_interval: Option<Span>,
-    /// Keys whose signature makes a bundle acceptable; empty asks for no signature.
+    /// Keys that may sign its bundles; if empty, no signature is required.
     pub trusted_keys: BTreeSet<String>,
     /// Whether a device may report its own ramp group (0 to 6).
     pub client_phased: bool,

@@ -85,14 +85,14 @@ pub enum Urgency {
 /// Who decides on the device.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InstallMode {
-    /// The device installs by itself.
+    /// The device installs automatically.
     Auto,
     /// The user must agree, unless the device's version is at least `auto_from`.
     Ask {
-        /// Lowest version that goes on by itself; absent: nobody does.
+        /// The minimum version that updates automatically; absent: none does.
         auto_from: Option<VersionText>,
     },
-    /// The offer is only information, for devices that the rule names; everybody if it names nobody.
+    /// The offer is informational for the matching devices, or for all if both fields are empty.
     Info {
         /// Device versions for which it is information.
         versions: BTreeSet<VersionText>,
@@ -116,11 +116,11 @@ pub struct ReleaseSpec {
     pub version: Option<VersionText>,
     /// Versions that may update to it.
     pub version_requirement: Option<String>,
-    /// Must be passed through.
+    /// No device may skip it.
     pub required: bool,
-    /// Left out keeps the stored value (false for a new release): a routine apply must not undo an emergency stop.
+    /// If omitted, the stored value is kept (false for a new release): a routine apply must not undo an emergency stop.
     pub disabled: Option<bool>,
-    /// Devices on it stay.
+    /// Its devices get no further updates.
     pub dead_end: bool,
     /// In addition to the bundle's.
     pub requirement: Requirement,

@@ -36,7 +36,7 @@ pub struct Rollout {
     pub passed: Vec<PassedStage>,
     /// Since when it is paused.
     pub paused_at: Option<Timestamp>,
-    /// All paused time of its life.
+    /// Total paused time.
     pub paused_total: Span,
     /// Cells of the current stage, by domain value.
     pub cells: BTreeMap<String, Cell>,
@@ -48,7 +48,7 @@ pub struct Rollout {
     pub approvals: BTreeSet<Principal>,
     /// Whether a gate failure must be acknowledged before resume.
     pub gate_failed: bool,
-    /// Where devices on it go back to after a withdrawal.
+    /// The release that its devices revert to after a withdrawal.
     pub revert_to: Option<ReleaseId>,
     /// Share of them, by position.
     pub revert_share: Ppm,
@@ -61,7 +61,7 @@ pub struct Rollout {
     /// Why a draft that should have been published was not.
     pub flag: Option<String>,
     /// Since when an unlimited freeze holds its product or cohort, as far as it is not yet counted in `stage_paused`.
-    /// Ramps stand still at that instant: see [`Rollout::ramp_now`].
+    /// Ramps are evaluated at that time: see [`Rollout::ramp_now`].
     pub frozen_since: Option<Timestamp>,
     /// When a failed gate was last acknowledged. Failures ingested up to then do not fail it again.
     pub acknowledged_at: Option<Timestamp>,
@@ -80,9 +80,9 @@ named_enum! {
         Draft = "DRAFT",
         /// Published, rolling out.
         Active = "ACTIVE",
-        /// Stopped for now.
+        /// Temporarily stopped.
         Paused = "PAUSED",
-        /// Withdrawn for ever.
+        /// Withdrawn permanently.
         RolledBack = "ROLLED_BACK",
         /// Offered to all devices.
         Completed = "COMPLETED",
@@ -121,7 +121,7 @@ named_enum! {
     }
 }
 
-/// A stage that has passed goes on admitting with the exposure it ended with.
+/// A passed stage keeps admitting devices with its final exposure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PassedStage {
     /// Name of the stage.

@@ -51,7 +51,7 @@ impl Selector {
 }
 
 impl Selector {
-    /// Returns all field errors. One that can match nobody is a mistake, not a way to say "nobody".
+    /// Returns all field errors. A selector that cannot match any device is an error.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
         let mut errors = FieldErrors::default();

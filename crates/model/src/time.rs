@@ -1,4 +1,4 @@
-//! Instants and spans as plain numbers: nothing here can read a clock.
+//! Timestamps and durations as plain numbers, without access to a clock.
 
 use std::fmt;
 
@@ -35,7 +35,7 @@ impl Timestamp {
         if self.0 <= earlier.0 { Span(0) } else { Span(self.0.abs_diff(earlier.0)) }
     }
 
-    /// The instant `span` later; stops at the greatest instant.
+    /// Saturating addition.
     #[must_use]
     pub fn plus(self, span: Span) -> Self {
         Self(self.0.saturating_add(i64::try_from(span.0).unwrap_or(i64::MAX)))
@@ -56,8 +56,8 @@ impl fmt::Display for Timestamp {
     }
 }
 
-/// Year, month and day of a number of days since the Unix epoch, in the Gregorian calendar drawn out both ways. The year
-/// is counted from March, so that the leap day comes last.
+/// Year, month and day of a number of days since the Unix epoch, in the proleptic Gregorian calendar. The year is counted from
+/// March, so that the leap day comes last.
 fn civil_date(days: i64) -> (i64, i64, i64) {
     let days = days + 719_468;
     let (era, day_of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
@@ -115,13 +115,13 @@ impl Span {
         self.0
     }
 
-    /// Sum; stops at the greatest span.
+    /// Saturating addition.
     #[must_use]
     pub const fn plus(self, other: Self) -> Self {
         Self(self.0.saturating_add(other.0))
     }
 
-    /// This span `times` over; stops at the greatest span.
+    /// Saturating multiplication.
     #[must_use]
     pub const fn times(self, times: u64) -> Self {
         Self(self.0.saturating_mul(times))

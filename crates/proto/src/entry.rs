@@ -58,7 +58,7 @@ pub enum EntryError {
         /// Group of this log.
         expected: u32,
     },
-    /// A part that the model cannot hold, perhaps a command of a newer build.
+    /// A field that the model cannot represent, perhaps a command of a newer build.
     #[error("entry is malformed")]
     Malformed(#[from] Malformed),
 }

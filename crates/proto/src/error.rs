@@ -3,7 +3,7 @@
 use thiserror::Error;
 use tidegate_model::Invalid;
 
-/// A message that the model's types cannot hold.
+/// A message that the model cannot represent.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{field}: {problem}")]
 pub struct Malformed {
@@ -13,10 +13,10 @@ pub struct Malformed {
     pub problem: Problem,
 }
 
-/// What is wrong with a part of a message.
+/// Why a field cannot be converted.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum Problem {
-    /// A part without a default was left out.
+    /// A required field is missing.
     #[error("is missing")]
     Missing,
     /// No alternative of a oneof, or one that this build does not know: the sender may be newer.
@@ -33,7 +33,7 @@ pub enum Problem {
         /// Bytes that it must have.
         expected: usize,
     },
-    /// A value that its type does not take.
+    /// A value that is invalid for its type.
     #[error("{value:?} {rule}")]
     Invalid {
         /// The value, shortened.

@@ -1,4 +1,4 @@
-//! Every bound of reading bytes, and what happens at it.
+//! The limits of decoding, and what happens when one is exceeded.
 
 /// Longest log entry, in bytes; a longer one is refused before it is proposed, and is not read.
 pub const ENTRY_BYTES_MAX: usize = 512 * 1024;

@@ -1,4 +1,4 @@
-//! Every bound of a rollout test, and what happens at it.
+//! The limits of a rollout test, and what happens when one is exceeded.
 
 /// Most bytes of one file. A larger one is refused as a whole.
 pub const FILE_BYTES_MAX: usize = 4 * 1024 * 1024;

@@ -49,13 +49,13 @@ fn file(source: &Source, files: &ReadFile<'_>, errors: &mut Errors) -> Option<Sc
         Context::new(&source.name, errors).report(&nothing, Invalid::new("", "", rule));
         return None;
     }
-    let (documents, broken) = read(&source.name, &source.text, &mut Budget::default());
-    let is_broken = !broken.is_empty();
-    broken.into_iter().for_each(|error| errors.push(error));
+    let (documents, parse_errors) = read(&source.name, &source.text, &mut Budget::default());
+    let has_parse_errors = !parse_errors.is_empty();
+    parse_errors.into_iter().for_each(|error| errors.push(error));
     let mut context = Context::new(&source.name, errors);
     match documents.as_slice() {
         [document] => scenario(source, files, &mut context, document),
-        [] if is_broken => None,
+        [] if has_parse_errors => None,
         [] => {
             context.report(&nothing, Invalid::new("", "", "is empty: a test has name, start and steps"));
             None
@@ -69,9 +69,9 @@ fn file(source: &Source, files: &ReadFile<'_>, errors: &mut Errors) -> Option<Sc
 
 fn scenario(source: &Source, files: &ReadFile<'_>, context: &mut Context<'_>, node: &Node) -> Option<Scenario> {
     let mut fields = Fields::open(context, node, "")?;
-    let name = fields.required("name", values::digits);
+    let name = fields.required("name", values::verbatim);
     let start = fields.required("start", values::instant);
-    let seed = fields.optional("seed", values::digits);
+    let seed = fields.optional("seed", values::verbatim);
     let manifests = fields.optional("objects", manifests(files)).unwrap_or_default();
     let objects = documents(fields.context, &source.name, &manifests);
     let clock = Clock { start: start.unwrap_or_default() };

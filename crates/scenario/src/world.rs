@@ -128,8 +128,7 @@ impl World {
         applied.result.map_err(Box::new)
     }
 
-    /// Moves the clock to `at`: the controller acts at every instant on the way at which something falls due, and at `at`
-    /// itself.
+    /// Advances the clock to `at`, running the controller at each intermediate due time and at `at`.
     pub(crate) fn advance_to(&mut self, at: Timestamp) -> Result<(), NoConvergence> {
         let mut instants = 0;
         while let Some(next) = next_due(&self.state, &self.health, self.now).filter(|next| *next <= at) {
@@ -144,7 +143,7 @@ impl World {
         self.settle()
     }
 
-    /// Lets the controller act until nothing is left to do at this instant.
+    /// Runs the controller until it converges at the current time.
     pub(crate) fn settle(&mut self) -> Result<(), NoConvergence> {
         let mut entries = 0;
         loop {

@@ -98,7 +98,7 @@ impl Cluster {
         }
     }
 
-    /// When something falls due by time alone.
+    /// The next time at which a timer is due.
     pub(crate) fn next_due(&self, devices: &[crate::devices::Devices], now: Timestamp) -> Option<Timestamp> {
         let reports = FleetReports { catalog: self.state.catalog(), devices, now };
         tidegate_controller::next_due_by(&self.state, &reports, now)

@@ -11,7 +11,7 @@ use crate::fleet::{Failure, Fleet, Group};
 pub(crate) fn sample_binomial(rng: &mut ChaCha8Rng, count: u64, chance: f64) -> u64 {
     match Binomial::new(count, chance.clamp(0.0, 1.0)) {
         Ok(binomial) => binomial.sample(rng).min(count),
-        Err(_) => 0, // A chance that is no number: nobody was there.
+        Err(_) => 0, // The probability is NaN only for an empty group.
     }
 }
 

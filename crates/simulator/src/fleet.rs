@@ -13,7 +13,7 @@ pub struct Fleet {
     pub check_interval: Span,
     /// From the offer to the first report.
     pub install_in: Span,
-    /// How a device shows that the release broke it.
+    /// How a device's failure manifests.
     pub failure: Failure,
 }
 
@@ -30,7 +30,7 @@ pub struct Group {
     pub failing: Option<Ppm>,
 }
 
-/// How a device shows that the release broke it.
+/// How a device's failure manifests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failure {
     /// It reports that the installation failed.

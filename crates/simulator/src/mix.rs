@@ -89,7 +89,7 @@ impl Mix {
     }
 }
 
-/// Splits each group by shares; what rounding leaves over goes to the parts in their order.
+/// Splits each group by shares; rounding remainders are distributed in order.
 fn split(groups: &[Group], shares: &[(&str, u64)], name: impl Fn(&mut Group, &str)) -> Result<Vec<Group>, Invalid> {
     if groups.len() * shares.len() > GROUPS_MAX {
         let value = (groups.len() * shares.len()).to_string();

@@ -36,7 +36,7 @@ pub enum Ending {
     Everybody,
     /// It was stopped, for this reason.
     Stopped(String),
-    /// It waits for a person, or for evidence that never comes.
+    /// It is blocked on an operator, or on evidence that never arrives.
     Waits(String),
 }
 
@@ -112,7 +112,7 @@ struct Simulation {
     rng: ChaCha8Rng,
     now: Timestamp,
     points: Vec<Point>,
-    by_hand: Vec<String>,
+    manual_actions: Vec<String>,
 }
 
 impl Simulation {
@@ -121,7 +121,7 @@ impl Simulation {
         cluster.act("operator", Verb::Publish { supersede: false, insert_unphased: false }, None, START)?;
         let devices = run.fleet.groups.iter().cloned().map(Devices::new).collect();
         let rng = ChaCha8Rng::seed_from_u64(run.seed);
-        let mut play = Self { cluster, devices, rng, now: START, points: Vec::new(), by_hand: Vec::new() };
+        let mut play = Self { cluster, devices, rng, now: START, points: Vec::new(), manual_actions: Vec::new() };
         play.admit(run);
         play.record_point();
         Ok(play)
@@ -142,7 +142,7 @@ impl Simulation {
         if rollout.state != RolloutState::Active {
             return Ok(Some(match rollout.state {
                 RolloutState::Completed => Ending::Everybody,
-                _ => Ending::Stopped(rollout.reason), // Paused or withdrawn: by its gate, as nobody else does it here.
+                _ => Ending::Stopped(rollout.reason), // Paused or withdrawn. In a simulation, only a gate does that.
             }));
         }
         let Some(next) = self.next_instant(run) else { return self.act_as_operator(&rollout) };
@@ -150,10 +150,10 @@ impl Simulation {
             return Ok(Some(Ending::Waits(format!("still running after {DAYS_MAX} days"))));
         }
         let held = tidegate_controller::held_values(self.cluster.state.catalog(), &self.cluster.release);
-        let unlucky = f64::from(run.background_failures.get()) / 1e6 + broken;
+        let background_rate = f64::from(run.background_failures.get()) / 1e6 + broken;
         for devices in &mut self.devices {
             let is_held = held.iter().any(|(name, value)| devices.group.attributes.get(name) == Some(value));
-            let offers = (!is_held).then_some(unlucky);
+            let offers = (!is_held).then_some(background_rate);
             devices.advance((self.now, next), rollout.stage_index, offers, &run.fleet, &mut self.rng);
         }
         self.now = next;
@@ -187,14 +187,14 @@ impl Simulation {
         let view = self.cluster.rollout();
         let (release, policy) = (view.release(), &view.policy);
         let name = view.stage().map(|stage| stage.name.clone()).unwrap_or_default();
-        let is_through = stages::last_stage_has_passed(release, policy, self.now);
+        let has_finished = stages::last_stage_has_passed(release, policy, self.now);
         let gate = view.stage().and_then(|stage| stage.gate.clone());
-        if is_through {
+        if has_finished {
             return Ok(Some(Ending::Everybody));
         }
         if rollout.stage_state == StageState::AwaitingApproval {
             let number = rollout.approvals.len() + 1;
-            self.by_hand.push(format!("approval {number} of stage {name}"));
+            self.manual_actions.push(format!("approval {number} of stage {name}"));
             self.cluster.act(&format!("person-{number}"), Verb::Approve { by: None, device: None }, None, self.now)?;
             return Ok(None);
         }
@@ -202,7 +202,7 @@ impl Simulation {
             return Ok(Some(Ending::Waits(format!("stage {name} does not pass its gate"))));
         }
         let domain = rollout.cells.iter().find(|(_, cell)| cell.state != CellState::Passed).map(|(value, _)| value.clone());
-        self.by_hand
+        self.manual_actions
             .push(domain.as_ref().map_or(format!("advance of stage {name}"), |domain| format!("advance of domain {domain}")));
         self.cluster.act("operator", Verb::Advance { domain }, Some("all devices have reported"), self.now)?;
         Ok(None)
@@ -223,7 +223,7 @@ impl Simulation {
                 |group: &Group| stage.selector.matches(group) && (passed.is_some() || is_open(stage, &rollout, group));
             let mut members: Vec<&mut Devices> = self.devices.iter_mut().filter(|devices| is_selected(&devices.group)).collect();
             let known: u64 = members.iter().map(|devices| devices.group.devices).sum();
-            let places = match exposure {
+            let roster_size = match exposure {
                 Exposure::Tags(tags) => {
                     members.retain(|devices| !devices.group.tags.is_disjoint(tags));
                     None
@@ -232,12 +232,12 @@ impl Simulation {
                 Exposure::Percent { share, basis: Basis::Roster } => Some((known * u64::from(share.get())).div_ceil(1_000_000)),
                 Exposure::Proven(proven) => {
                     let healthy = members.iter().map(|devices| devices.healthy_for(proven.soak, now)).sum();
-                    Some(u64::from(proven.places(healthy)))
+                    Some(u64::from(proven.roster_size(healthy)))
                 }
                 Exposure::All | Exposure::Percent { basis: Basis::Hash, .. } | Exposure::Ramp(_) => None,
             };
-            match places {
-                Some(places) => fill(&mut members, places, now, run.fleet.check_interval, &mut self.rng),
+            match roster_size {
+                Some(roster_size) => fill(&mut members, roster_size, now, run.fleet.check_interval, &mut self.rng),
                 None => {
                     let share = release.share(exposure, now).unwrap_or(Ppm::EVERYBODY);
                     members
@@ -265,11 +265,11 @@ impl Simulation {
 
     fn report(self, ending: Ending) -> Report {
         let held = tidegate_controller::held_values(self.cluster.state.catalog(), &self.cluster.release);
-        let Self { mut points, by_hand, now, .. } = self;
+        let Self { mut points, manual_actions, now, .. } = self;
         // The end is a point of its own, whether or not something changed then.
         let last = points.last().cloned().map(|last| Point { after: now.since(START), ..last });
         points.extend(last.filter(|last| points.last() != Some(last)));
-        Report { ending, points, held, manual_actions: by_hand }
+        Report { ending, points, held, manual_actions }
     }
 }
 
@@ -280,15 +280,15 @@ fn is_open(stage: &Stage, rollout: &Rollout, group: &Group) -> bool {
         || cell.is_some_and(|cell| matches!(cell.state, CellState::Open | CellState::Settled | CellState::Passed))
 }
 
-/// Fills a roster up to `places`, sampling across the groups.
-fn fill(members: &mut [&mut Devices], places: u64, now: Timestamp, ask_every: Span, rng: &mut ChaCha8Rng) {
-    let mut new = places.saturating_sub(members.iter().map(|devices| devices.admitted).sum());
+/// Fills a roster up to `roster_size`, sampling across the groups.
+fn fill(members: &mut [&mut Devices], roster_size: u64, now: Timestamp, check_interval: Span, rng: &mut ChaCha8Rng) {
+    let mut new = roster_size.saturating_sub(members.iter().map(|devices| devices.admitted).sum());
     let mut left: u64 = members.iter().map(|devices| devices.group.devices - devices.admitted).sum();
     for devices in members {
         let own = devices.group.devices - devices.admitted;
         // The last non-empty group takes the remainder.
         let joining = if left == 0 { 0 } else { sample_binomial(rng, new, own as f64 / left as f64) }.min(own);
-        devices.admit(joining, now, ask_every);
+        devices.admit(joining, now, check_interval);
         new -= joining;
         left -= own;
     }

@@ -63,7 +63,7 @@ pub(super) fn remove_draft(edit: &mut Edit, id: &tidegate_model::ReleaseId) -> R
     Ok(())
 }
 
-/// Refuses if anything refers to the object that does not simply belong to it.
+/// Rejects the deletion if the object has a referrer that it does not own.
 fn refuse_if_used(edit: &Edit, name: &ObjectRef) -> Result<(), Cause> {
     let belongs = |user: &ObjectRef| user.kind() == ObjectKind::Attestation;
     let other_than_itself = |user: &&ObjectRef| !belongs(user) && *user != name;

@@ -61,13 +61,13 @@ fn join(base: &str, reference: &str) -> String {
     let path = match own {
         "" if more.starts_with('#') => path.to_owned(),
         "" => base_path.to_owned(),
-        own if own.starts_with('/') => without_dots(own),
-        own => without_dots(&format!("{}/{own}", base_path.rsplit_once('/').map_or("", |(directory, _)| directory))),
+        own if own.starts_with('/') => remove_dot_segments(own),
+        own => remove_dot_segments(&format!("{}/{own}", base_path.rsplit_once('/').map_or("", |(directory, _)| directory))),
     };
     format!("{scheme}://{host}{path}{more}")
 }
 
-fn without_dots(path: &str) -> String {
+fn remove_dot_segments(path: &str) -> String {
     let mut kept: Vec<&str> = Vec::new();
     let parts: Vec<&str> = path.split('/').skip(1).collect();
     for (i, part) in parts.iter().enumerate() {

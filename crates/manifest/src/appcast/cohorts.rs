@@ -88,7 +88,7 @@ fn cohorts(report: &mut Report<'_>, feed: &mut Feed, target: &Target) -> Result<
     }
     feed.items.retain(|item| match item.channel.as_ref().and_then(|channel| refused.get(channel)) {
         Some(invalid) => {
-            report.skip(item.place, &item.name(), invalid.clone());
+            report.skip(item.offset, &item.name(), invalid.clone());
             false
         }
         None => true,
@@ -110,7 +110,7 @@ fn unnamed_followers(objects: &[Object], target: &Target, cohorts: &[(CohortId, 
     unnamed.map(|id| format!("cohort {id} follows {} but is not a channel of the feed: it is unchanged", target.cohort)).collect()
 }
 
-/// A number for each version of feed and cohorts, ascending, equal for equal ones.
+/// Ranks all versions of the feed and the cohorts. Equal versions have the same rank.
 fn ranks(feed: &Feed, known: &[Known]) -> BTreeMap<VersionText, DottedVersion> {
     let of_releases = known.iter().flat_map(|known| &known.releases).filter_map(|release| release.version.as_ref());
     let texts: BTreeSet<&VersionText> = feed.items.iter().map(|item| &item.version).chain(of_releases).collect();
@@ -265,7 +265,7 @@ impl<'f> StreamBuilder<'f> {
 
     fn entry(&self, item: &Item, details: Details, version: DottedVersion) -> Entry {
         let ramp = |interval: Span| match interval {
-            // Nobody before the date, everybody from then on.
+            // 0% before the date, 100% from then on.
             Span::ZERO => Ramp::Steps(vec![RampStep { offset: Span::ZERO, share: Ppm::EVERYBODY }]),
             interval => Ramp::Groups { groups: GROUPS, interval },
         };
@@ -298,7 +298,7 @@ pub fn placeholder_sha256(url: &str, length: u64, signature: Option<&str>) -> St
 /// The merged plans of all cohorts.
 #[derive(Default)]
 struct CombinedPlan {
-    /// The cohort that those of the channels follow.
+    /// The default channel's cohort, which the other cohorts follow.
     followed: Option<CohortId>,
     /// The `disabled` flags before the import.
     disabled: BTreeMap<ReleaseId, bool>,
@@ -336,7 +336,7 @@ impl CombinedPlan {
                     known.foreign_releases.insert(release.id.clone());
                     self.propagate_disabled(release, known, &indices);
                 }
-                _ => {} // Imports make nothing else that another cohort could trip over.
+                _ => {} // No other imported object can conflict with another cohort's plan.
             }
         }
     }

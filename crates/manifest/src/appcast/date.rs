@@ -8,7 +8,7 @@ use tidegate_model::limits::{INSTANT_MS_MAX, INSTANT_MS_MIN};
 
 /// A parsed date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Read {
+pub struct ParsedDate {
     /// If time or zone is missing, the latest possible instant, so that no rollout starts early.
     pub at: Timestamp,
     /// False if time or zone is missing.
@@ -18,7 +18,7 @@ pub struct Read {
 const MONTHS: [&str; 12] =
     ["january", "february", "march", "april", "may", "june", "july", "august", "september", "october", "november", "december"];
 const WEEKDAYS: [&str; 7] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
-/// Zones by the names that RFC 2822 gives them, in hours.
+/// RFC 2822 zone names and their UTC offsets in hours.
 const ZONES: [(&str, i32); 12] = [
     ("gmt", 0),
     ("utc", 0),
@@ -33,12 +33,12 @@ const ZONES: [(&str, i32); 12] = [
     ("pdt", -7),
     ("pst", -8),
 ];
-/// The last zone in which a day ends, in seconds.
-const LAST_ZONE: i32 = -12 * 3_600;
+/// The westernmost UTC offset, in seconds.
+const WESTERNMOST_OFFSET: i32 = -12 * 3_600;
 
 /// Parses `Mon, 05 Oct 2015 19:20:11 +0000`, `2015-10-05T19:20:11Z`, `Mon Oct 5 19:20:11 UTC 2015` and variants. All-numeric
 /// dates must start with the year; other orders are ambiguous.
-pub fn read(text: &str) -> Option<Read> {
+pub fn read(text: &str) -> Option<ParsedDate> {
     let mut parts = Parts::default();
     let text = text.split_once('(').map_or(text, |(text, _comment)| text);
     for word in text.split(|c: char| c.is_whitespace() || c == ',').filter(|word| !word.is_empty()) {
@@ -47,11 +47,11 @@ pub fn read(text: &str) -> Option<Read> {
     parts.instant()
 }
 
-/// The date as feeds write it, in whole seconds, rounded up: nothing begins early.
+/// Formats an RFC 2822 date, rounded up to whole seconds so that no rollout starts early.
 pub fn print(at: Timestamp) -> Option<String> {
     let seconds = at.as_millis().div_euclid(1_000) + i64::from(at.as_millis().rem_euclid(1_000) > 0);
     let at = jiff::Timestamp::from_second(seconds).ok()?;
-    // Two digits of the day and an offset of +0000, as Sparkle's own parser asks for.
+    // Sparkle's parser requires a two-digit day and the offset +0000.
     Some(at.strftime("%a, %d %b %Y %H:%M:%S +0000").to_string())
 }
 
@@ -62,7 +62,7 @@ struct Parts {
     year: Option<i16>,
     time: Option<(i8, i8, i8)>,
     is_afternoon: Option<bool>,
-    // In seconds; the inner one is absent for a zone of an unknown name.
+    // In seconds; `Some(None)` for an unknown zone name.
     offset: Option<Option<i32>>,
 }
 
@@ -87,7 +87,7 @@ impl Parts {
         if !word.starts_with(is_digit) {
             return self.name(word);
         }
-        // 2015-10-05, 2015/10/05, and with a time behind it.
+        // 2015-10-05, 2015/10/05, optionally followed by a time.
         if word.len() >= 10 && word[..4].chars().all(is_digit) && ["-", "/"].contains(&&word[4..5]) {
             let (date, time) = word.split_at(10);
             return self.numeric_date(date).and_then(|()| match time.strip_prefix(['T', 't']) {
@@ -106,7 +106,7 @@ impl Parts {
         match (digits.len(), word[digits.len()..].to_ascii_lowercase().as_str()) {
             (4, "") => set(&mut self.year, digits.parse().ok()),
             (1 | 2, "" | "st" | "nd" | "rd" | "th") if self.day.is_none() => set(&mut self.day, digits.parse().ok()),
-            // RFC 2822: the years of two digits.
+            // Two-digit years, as in RFC 2822.
             (2, "") => set(&mut self.year, digits.parse().ok().map(|year: i16| year + if year < 50 { 2_000 } else { 1_900 })),
             _ => None,
         }
@@ -157,7 +157,7 @@ impl Parts {
         let (time, fraction) = time.split_once('.').unwrap_or((time, "0"));
         let mut numbers = time.split(':').map(|number| Some(number).filter(|number| number.len() <= 2)?.parse::<i8>().ok());
         let (hour, minute) = (numbers.next()??, numbers.next()??);
-        // A leap second counts as the one before it.
+        // A leap second is clamped to :59.
         let second = numbers.next().unwrap_or(Some(0))?;
         if numbers.next().is_some() || fraction.contains('.') {
             return None;
@@ -166,7 +166,7 @@ impl Parts {
         if rest.is_empty() { Some(()) } else { self.word(rest) }
     }
 
-    fn instant(self) -> Option<Read> {
+    fn instant(self) -> Option<ParsedDate> {
         let date = Date::new(self.year?, self.month?, self.day?).ok()?;
         let start = match (self.time, self.is_afternoon) {
             (None, None) => DateTime::from_parts(date.tomorrow().ok()?, Time::midnight()),
@@ -181,10 +181,10 @@ impl Parts {
             }
         };
         let offset = self.offset.flatten();
-        let seconds = Offset::UTC.to_timestamp(start).ok()?.as_second() - i64::from(offset.unwrap_or(LAST_ZONE));
+        let seconds = Offset::UTC.to_timestamp(start).ok()?.as_second() - i64::from(offset.unwrap_or(WESTERNMOST_OFFSET));
         let at = Timestamp::from_millis(seconds.checked_mul(1_000)?);
         let is_exact = offset.is_some() && self.time.is_some();
-        (INSTANT_MS_MIN..=INSTANT_MS_MAX).contains(&at.as_millis()).then_some(Read { at, is_exact })
+        (INSTANT_MS_MIN..=INSTANT_MS_MAX).contains(&at.as_millis()).then_some(ParsedDate { at, is_exact })
     }
 }
 
@@ -242,7 +242,7 @@ mod tests {
             "2015-10-05 19:20:11 +0000",
             "2015/10/05 19:20:11 UTC",
         ] {
-            assert_eq!(read(text), Some(Read { at: AT, is_exact: true }), "{text}");
+            assert_eq!(read(text), Some(ParsedDate { at: AT, is_exact: true }), "{text}");
         }
         assert_eq!(read("Wed, 31 Dec 2014 23:59:60 GMT"), read("Wed, 31 Dec 2014 23:59:59 GMT"));
         assert_eq!(read(&print(AT).unwrap()).unwrap().at, AT);
@@ -251,7 +251,7 @@ mod tests {
 
     #[test]
     fn incomplete_dates_resolve_to_the_latest_instant() {
-        let late = |seconds| Some(Read { at: Timestamp::from_secs(seconds), is_exact: false });
+        let late = |seconds| Some(ParsedDate { at: Timestamp::from_secs(seconds), is_exact: false });
         let half_a_day = 12 * 3_600;
         for text in ["Mon, 05 Oct 2015 19:20:11", "2015-10-05T19:20:11", "Mon, 05 Oct 2015 19:20:11 CEST"] {
             assert_eq!(read(text), late(1_444_072_811 + half_a_day), "{text}");

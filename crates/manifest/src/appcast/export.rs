@@ -65,7 +65,7 @@ pub fn render(catalog: &Catalog, product: &Product, feeds: &[Feed<'_>], base_url
     for (index, feed) in feeds.iter().enumerate() {
         let channel = (index > 0).then_some(&feed.cohort().id);
         warnings.extend(feed.excluded().iter().filter_map(|(release, reason)| exclusion_warning(release, *reason)));
-        // Of several releases with one version, the last one counts.
+        // If several releases have the same version, the last one wins.
         let mut by_version = BTreeMap::new();
         for entry in feed.entries() {
             let id = &entry.release.id;

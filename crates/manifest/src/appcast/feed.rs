@@ -3,8 +3,8 @@
 mod files;
 mod item;
 mod reader;
+mod texts;
 mod types;
-mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,24 +32,24 @@ pub fn read(
     let channel = root.children().find(|node| xml::is_plain(*node, "channel")).filter(|_| xml::is_plain(root, "rss"));
     let Some(channel) = channel else {
         let rule = "must be an rss element with a channel in it";
-        return Err(vec![report.error(xml::place(root), "", Invalid::new("", root.tag_name().name(), rule))]);
+        return Err(vec![report.error(xml::offset(root), "", Invalid::new("", root.tag_name().name(), rule))]);
     };
     let mut items = Vec::new();
     for (i, node) in channel.children().filter(|node| xml::is_plain(*node, "item")).enumerate() {
         if i == limits::STREAM_RELEASES_MAX {
             let rule = format!("must have at most {} items", limits::STREAM_RELEASES_MAX);
-            return Err(vec![report.error(xml::place(node), "", Invalid::new("channel", "", rule))]);
+            return Err(vec![report.error(xml::offset(node), "", Invalid::new("channel", "", rule))]);
         }
         items.extend(Reader::new(report, node, url, i).item());
     }
     let scheme = scheme.unwrap_or_else(|| common_scheme(&items));
-    items.retain_mut(|item| match item.fit_versions(scheme) {
+    items.retain_mut(|item| match item.normalize_versions(scheme) {
         Ok(warnings) => {
-            warnings.iter().for_each(|warning| report.warn(item.place, &format!("{}: {warning}", item.name())));
+            warnings.iter().for_each(|warning| report.warn(item.offset, &format!("{}: {warning}", item.name())));
             true
         }
         Err(invalid) => {
-            report.skip(item.place, &item.name(), invalid);
+            report.skip(item.offset, &item.name(), invalid);
             false
         }
     });
@@ -66,42 +66,42 @@ impl Item {
     }
 
     /// Normalizes all versions to `scheme`. An invalid one is an error if it restricts eligibility, else dropped with a warning.
-    fn fit_versions(&mut self, scheme: VersionScheme) -> Result<Vec<String>, Invalid> {
-        let fit = |field: &str, text: &mut VersionText| -> Result<(), Invalid> {
-            *text = fitting(scheme, text).map_err(|invalid| invalid.at(field))?;
+    fn normalize_versions(&mut self, scheme: VersionScheme) -> Result<Vec<String>, Invalid> {
+        let normalize_field = |field: &str, text: &mut VersionText| -> Result<(), Invalid> {
+            *text = normalize(scheme, text).map_err(|invalid| invalid.at(field))?;
             Ok(())
         };
-        fit("sparkle:version", &mut self.version)?;
-        self.from.iter_mut().try_for_each(|version| fit("sparkle:minimumUpdateVersion", version))?;
+        normalize_field("sparkle:version", &mut self.version)?;
+        self.from.iter_mut().try_for_each(|version| normalize_field("sparkle:minimumUpdateVersion", version))?;
         match &mut self.install_mode {
             InstallMode::Auto => {}
             InstallMode::Ask { auto_from } => {
-                auto_from.iter_mut().try_for_each(|version| fit("sparkle:minimumAutoupdateVersion", version))?;
+                auto_from.iter_mut().try_for_each(|version| normalize_field("sparkle:minimumAutoupdateVersion", version))?;
             }
             InstallMode::Info { versions, below } => {
-                let fitted = versions.iter().map(|version| fitting(scheme, version));
-                *versions = fitted.collect::<Result<_, _>>().map_err(|invalid| invalid.at("sparkle:informationalUpdate"))?;
-                below.iter_mut().try_for_each(|version| fit("sparkle:informationalUpdate", version))?;
+                let normalized = versions.iter().map(|version| normalize(scheme, version));
+                *versions = normalized.collect::<Result<_, _>>().map_err(|invalid| invalid.at("sparkle:informationalUpdate"))?;
+                below.iter_mut().try_for_each(|version| normalize_field("sparkle:informationalUpdate", version))?;
             }
         }
         let mut warnings = Vec::new();
         if let Urgency::CriticalBelow(version) = &mut self.urgency
-            && let Err(Invalid { field, value, rule }) = fit("sparkle:criticalUpdate", version)
+            && let Err(Invalid { field, value, rule }) = normalize_field("sparkle:criticalUpdate", version)
         {
             warnings.push(format!("{field}: {value:?} {rule}: the item is critical for nobody"));
             self.urgency = Urgency::Normal;
         }
         self.files.retain_mut(|file| {
-            let fitted = file.delta_from.iter_mut().try_for_each(|version| fit("sparkle:deltaFrom", version));
+            let normalized = file.delta_from.iter_mut().try_for_each(|version| normalize_field("sparkle:deltaFrom", version));
             let warning = |Invalid { field, value, rule }| format!("{field}: {value:?} {rule}: the delta is left out");
-            fitted.map_err(|invalid| warnings.push(warning(invalid))).is_ok()
+            normalized.map_err(|invalid| warnings.push(warning(invalid))).is_ok()
         });
         Ok(warnings)
     }
 }
 
 /// Normalizes a version. Like Sparkle, pads missing components: under SemVer, `2.0` is `2.0.0`.
-fn fitting(scheme: VersionScheme, version: &VersionText) -> Result<VersionText, Invalid> {
+fn normalize(scheme: VersionScheme, version: &VersionText) -> Result<VersionText, Invalid> {
     let invalid = match Version::parse(scheme, version.as_str()) {
         Ok(_) => return Ok(version.clone()),
         Err(invalid) => invalid,
@@ -133,12 +133,12 @@ pub fn skip_duplicates(report: &mut Report<'_>, items: &mut Vec<Item>, ranks: &B
     for i in order {
         let item = &items[i];
         let Some(rank) = ranks.get(&item.version) else { continue };
-        let place = (item.channel.clone(), *rank);
+        let key = (item.channel.clone(), *rank);
         let refuse = |rule: String| Invalid::new("sparkle:version", item.version.as_str(), rule);
         let urls: Vec<String> = item.files.iter().map(|file| file.url.clone()).collect();
-        let invalid = match (seen.get(&place), builds.get(&item.version)) {
+        let invalid = match (seen.get(&key), builds.get(&item.version)) {
             (Some(first), _) if *first == item.version => {
-                Some(refuse("must occur only once in a channel: the first item counts".to_owned()))
+                Some(refuse("must occur only once in a channel: the first item is used".to_owned()))
             }
             (Some(first), _) => Some(refuse(format!("must differ from {first}, which is the same version"))),
             (None, Some(build)) if *build != urls => {
@@ -147,9 +147,9 @@ pub fn skip_duplicates(report: &mut Report<'_>, items: &mut Vec<Item>, ranks: &B
             (None, _) => None,
         };
         match invalid {
-            Some(invalid) => report.skip(item.place, &item.name(), invalid),
+            Some(invalid) => report.skip(item.offset, &item.name(), invalid),
             None => {
-                seen.insert(place, item.version.clone());
+                seen.insert(key, item.version.clone());
                 builds.entry(item.version.clone()).or_insert(urls);
                 kept.insert(i);
             }

@@ -1,4 +1,4 @@
-//! The time between the groups of a phased item.
+//! Parses `sparkle:phasedRolloutInterval`.
 
 use tidegate_model::Span;
 use tidegate_model::limits::SPAN_MS_MAX;

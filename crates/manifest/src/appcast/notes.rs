@@ -32,9 +32,9 @@ named_enum! {
         InstallationType = "Installation type",
         /// Language of the description.
         DescriptionLanguage = "Description language",
-        /// How the description is written, if not in HTML.
+        /// The description's format, unless it is HTML.
         DescriptionFormat = "Description format",
-        /// The description in a further language, its line ends escaped.
+        /// The description in another language, with escaped newlines.
         Description = "Description",
     }
 }

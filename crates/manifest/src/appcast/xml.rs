@@ -9,7 +9,7 @@ use crate::tree::Mark;
 
 /// Namespace of Sparkle's elements and attributes.
 pub const SPARKLE: &str = "http://www.andymatuschak.org/xml-namespaces/sparkle";
-/// Namespace of what only this import and export understand.
+/// Namespace of Tidegate's extensions.
 pub const TIDEGATE: &str = "urn:tidegate:appcast";
 
 /// Namespace of `xml:lang`.
@@ -67,7 +67,7 @@ impl<'a> Report<'a> {
     }
 }
 
-/// Parses within the bounds.
+/// Parses within the size and node limits.
 ///
 /// # Errors
 /// The first error, with its location.
@@ -92,7 +92,7 @@ pub fn is_plain(node: Node<'_, '_>, name: &str) -> bool {
     node.is_element() && node.tag_name().namespace().is_none() && node.tag_name().name() == name
 }
 
-/// True for an element of Sparkle's.
+/// True for an element of this name in Sparkle's namespace.
 pub fn is_sparkle(node: Node<'_, '_>, name: &str) -> bool {
     node.has_tag_name((SPARKLE, name))
 }
@@ -108,6 +108,6 @@ pub fn language<'n>(node: Node<'n, '_>) -> Option<&'n str> {
 }
 
 /// An element's byte offset.
-pub fn place(node: Node<'_, '_>) -> usize {
+pub fn offset(node: Node<'_, '_>) -> usize {
     node.range().start
 }

@@ -63,7 +63,7 @@ impl<'a> Context<'a> {
         self.errors.push(error);
     }
 
-    /// The value of `node`, known as `field`, breaks a rule.
+    /// Reports that the value of `field` breaks a rule.
     pub fn refuse(&mut self, node: &Node, field: &str, rule: impl Into<String>) {
         self.report(node, node.refuse(field, rule));
     }

@@ -8,7 +8,7 @@ use super::values;
 use crate::kinds;
 use crate::tree::{Data, Node, ScalarType, typos};
 
-/// Reads a document; `None` once its errors are reported.
+/// Decodes a document; `None` after reporting its errors.
 pub fn document(context: &mut Context<'_>, node: &Node) -> Option<Document> {
     let errors_before = context.error_count();
     let Data::Map(_) = &node.data else {

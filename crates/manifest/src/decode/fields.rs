@@ -15,13 +15,13 @@ pub struct Fields<'c, 'a, 'n> {
     known: Vec<&'static str>,
 }
 
-/// Reads one value known by its path; `None` once its error is reported.
+/// Decodes the value at a field path; `None` after reporting an error.
 pub trait Read<T>: FnOnce(&mut Context<'_>, &Node, &str) -> Option<T> {}
 
 impl<T, F: FnOnce(&mut Context<'_>, &Node, &str) -> Option<T>> Read<T> for F {}
 
 impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
-    /// Begins to read `node`, which must be a map.
+    /// Starts decoding `node`, which must be a map.
     pub fn open(context: &'c mut Context<'a>, node: &'n Node, path: &str) -> Option<Self> {
         match &node.data {
             Data::Map(fields) => Some(Self { context, node, fields, path: path.to_owned(), known: Vec::new() }),
@@ -80,8 +80,8 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
     fn choice(&mut self, names: &[&'static str], rule_start: &str) -> Option<&'static str> {
         self.known.extend(names);
         let is_present = |name: &&&str| self.node.get(name).is_some_and(|value| !value.is_null());
-        let there: Vec<_> = names.iter().filter(is_present).copied().collect();
-        match there.as_slice() {
+        let present: Vec<_> = names.iter().filter(is_present).copied().collect();
+        match present.as_slice() {
             [one] => Some(one),
             [] => {
                 let rule = format!("{rule_start} have one of {}", names.join(", "));
@@ -103,8 +103,8 @@ impl<'c, 'a, 'n> Fields<'c, 'a, 'n> {
                 Some(nearest) => format!("{UNKNOWN_FIELD}{whose}; did you mean {nearest}?"),
                 None => format!("{UNKNOWN_FIELD}{whose}; there are {}", self.known.join(", ")),
             };
-            let place = Node { mark: field.mark, ..Node::unmarked(Data::List(Vec::new())) };
-            self.context.report(&place, tidegate_model::Invalid::new(self.path(&field.name), &field.name, rule));
+            let key = Node { mark: field.mark, ..Node::unmarked(Data::List(Vec::new())) };
+            self.context.report(&key, tidegate_model::Invalid::new(self.path(&field.name), &field.name, rule));
         }
     }
 }

@@ -9,7 +9,7 @@ use super::fields::{Fields, suggestion};
 use crate::scalar;
 use crate::tree::{Data, Node, Scalar, ScalarType};
 
-/// Text. A whole number is taken as written, with or without quotes; a fraction or a boolean must be quoted.
+/// A string. An integer is accepted verbatim, with or without quotes; a fraction or a boolean must be quoted.
 pub fn text(context: &mut Context<'_>, node: &Node, path: &str) -> Option<String> {
     match &node.data {
         Data::Scalar(scalar)
@@ -50,7 +50,7 @@ pub fn parsed<T>(
 }
 
 /// Any scalar, verbatim, with or without quotes.
-pub fn digits(context: &mut Context<'_>, node: &Node, path: &str) -> Option<String> {
+pub fn verbatim(context: &mut Context<'_>, node: &Node, path: &str) -> Option<String> {
     parsed(context, node, path, "must be text", |text| Some(text.to_owned()))
 }
 
@@ -67,7 +67,9 @@ pub fn checked<T>(parse: impl Fn(&str) -> Result<T, Invalid>) -> impl Fn(&mut Co
 
 /// Any scalar, with or without quotes, validated by `parse`.
 pub fn checked_verbatim<T>(parse: impl Fn(&str) -> Result<T, Invalid>) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<T> {
-    move |context, node, path| parse(&digits(context, node, path)?).map_err(|invalid| context.report(node, invalid.at(path))).ok()
+    move |context, node, path| {
+        parse(&verbatim(context, node, path)?).map_err(|invalid| context.report(node, invalid.at(path))).ok()
+    }
 }
 
 /// Rejects typographic quotes, which would become part of the value so that it never matches.
@@ -96,12 +98,18 @@ pub fn dotted(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Dott
 
 /// A hex digest, lowercased and without a `sha256:` prefix.
 pub fn hash(context: &mut Context<'_>, node: &Node, path: &str) -> Option<String> {
-    let text = digits(context, node, path)?.to_ascii_lowercase();
+    let text = verbatim(context, node, path)?.to_ascii_lowercase();
     Some(text.strip_prefix("sha256:").unwrap_or(&text).trim().to_owned())
 }
 
 /// A number, with or without quotes.
-fn plain<T>(context: &mut Context<'_>, node: &Node, path: &str, rule: &str, read: impl FnOnce(&str) -> Option<T>) -> Option<T> {
+fn parsed_number<T>(
+    context: &mut Context<'_>,
+    node: &Node,
+    path: &str,
+    rule: &str,
+    read: impl FnOnce(&str) -> Option<T>,
+) -> Option<T> {
     let value = node.scalar().and_then(|scalar| read(&scalar.text));
     if value.is_none() {
         let has_comma = node.quote().contains(',');
@@ -122,26 +130,26 @@ pub fn flag(context: &mut Context<'_>, node: &Node, path: &str) -> Option<bool> 
 
 /// An unsigned 64-bit integer.
 pub fn number(context: &mut Context<'_>, node: &Node, path: &str) -> Option<u64> {
-    plain(context, node, path, "must be a whole number from 0 to 18446744073709551615", scalar::integer)
+    parsed_number(context, node, path, "must be a whole number from 0 to 18446744073709551615", scalar::integer)
 }
 
 /// An unsigned 32-bit integer.
 pub fn small_number(context: &mut Context<'_>, node: &Node, path: &str) -> Option<u32> {
     let read = |text: &str| u32::try_from(scalar::integer(text)?).ok();
-    plain(context, node, path, "must be a whole number from 0 to 4294967295", read)
+    parsed_number(context, node, path, "must be a whole number from 0 to 4294967295", read)
 }
 
 /// A percentage.
 pub fn percent(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Ppm> {
-    plain(context, node, path, "must be 0 to 100 with at most four decimals, such as 10 or 0.5%", scalar::percent)
+    parsed_number(context, node, path, "must be 0 to 100 with at most four decimals, such as 10 or 0.5%", scalar::percent)
 }
 
-/// A number that `read` understands.
+/// A number that `read` parses.
 pub fn numeric<T>(
     rule: &'static str,
     read: impl FnOnce(&str) -> Option<T>,
 ) -> impl FnOnce(&mut Context<'_>, &Node, &str) -> Option<T> {
-    move |context, node, path| plain(context, node, path, rule, read)
+    move |context, node, path| parsed_number(context, node, path, rule, read)
 }
 
 /// A duration.
@@ -225,7 +233,7 @@ pub fn set<T: Ord>(
     }
 }
 
-/// A map with free keys.
+/// A map with arbitrary keys.
 pub fn map<T>(
     read: impl Fn(&mut Context<'_>, &Node, &str) -> Option<T>,
 ) -> impl Fn(&mut Context<'_>, &Node, &str) -> Option<BTreeMap<String, T>> {

@@ -45,51 +45,51 @@ struct Reader<'a> {
     warnings: Vec<String>,
 }
 
-/// Latest instant that a stream may name: the end of the year 9999.
+/// The maximum timestamp in a stream: the end of the year 9999.
 const INSTANT_SECS_MAX: u64 = 253_402_300_799;
 
-type Read<'n, T> = Result<T, Broken<'n>>;
+type Read<'n, T> = Result<T, FieldError<'n>>;
 
-struct Broken<'n> {
+struct FieldError<'n> {
     node: &'n Node,
     field: String,
     rule: String,
 }
 
-impl<'n> Broken<'n> {
+impl<'n> FieldError<'n> {
     fn new(node: &'n Node, field: impl Into<String>, rule: impl Into<String>) -> Self {
         Self { node, field: field.into(), rule: rule.into() }
     }
 }
 
 impl Reader<'_> {
-    fn refuse(&mut self, broken: &Broken<'_>) {
+    fn refuse(&mut self, error: &FieldError<'_>) {
         if self.errors.len() < limits::ERRORS_MAX {
-            self.errors.push(self.error(broken));
+            self.errors.push(self.error(error));
         }
     }
 
-    fn error(&self, broken: &Broken<'_>) -> ManifestError {
-        ManifestError::at(self.source_name, broken.node.mark, broken.node.refuse(&broken.field, broken.rule.as_str()))
+    fn error(&self, error: &FieldError<'_>) -> ManifestError {
+        ManifestError::at(self.source_name, error.node.mark, error.node.refuse(&error.field, error.rule.as_str()))
     }
 
-    fn warn(&mut self, broken: &Broken<'_>, consequence: &str) {
-        let ManifestError { line, field, value, rule, .. } = self.error(broken);
+    fn warn(&mut self, error: &FieldError<'_>, consequence: &str) {
+        let ManifestError { line, field, value, rule, .. } = self.error(error);
         self.warnings.push(format!("line {line}: {field}: {value:?} {rule}: {consequence}"));
     }
 
     /// Records why a release is skipped, and returns no entry for it.
-    fn skip(&mut self, broken: &Broken<'_>) -> Option<Entry> {
-        self.warn(broken, "the release is left out");
+    fn skip(&mut self, error: &FieldError<'_>) -> Option<Entry> {
+        self.warn(error, "the release is left out");
         if self.skipped.len() < limits::ERRORS_MAX {
-            self.skipped.push(self.error(broken));
+            self.skipped.push(self.error(error));
         }
         None
     }
 
     fn stream(&mut self, node: &Node) -> Option<Stream> {
         if !matches!(node.data, Data::Map(_)) {
-            self.refuse(&Broken::new(node, "", "must be a map"));
+            self.refuse(&FieldError::new(node, "", "must be a map"));
         }
         self.known_fields(node, "", &["stream", "metadata", "releases", "note"]);
         let written = node.get("metadata").and_then(|metadata| metadata.get("last-modified"));
@@ -97,17 +97,17 @@ impl Reader<'_> {
             let read = scalar::instant(written.quote());
             if read.is_none() {
                 let rule = "must be a timestamp such as 2026-01-01T00:00:00Z";
-                self.warn(&Broken::new(written, "metadata.last-modified", rule), "older ramps count as unfinished");
+                self.warn(&FieldError::new(written, "metadata.last-modified", rule), "older ramps count as unfinished");
             }
             read
         });
         let Some(Node { data: Data::List(items), .. }) = node.get("releases") else {
-            self.refuse(&Broken::new(node, "releases", "must be a list"));
+            self.refuse(&FieldError::new(node, "releases", "must be a list"));
             return None;
         };
         if items.len() > limits::STREAM_RELEASES_MAX {
             let rule = format!("must be at most {}", limits::STREAM_RELEASES_MAX);
-            self.refuse(&Broken::new(node, "releases", rule));
+            self.refuse(&FieldError::new(node, "releases", rule));
             return None;
         }
         let mut entries: BTreeMap<DottedVersion, Entry> = BTreeMap::new();
@@ -117,8 +117,8 @@ impl Reader<'_> {
             match entries.remove(&entry.version) {
                 None => drop(entries.insert(entry.version, entry)),
                 Some(earlier) => {
-                    let broken = Broken::new(item.get("version").unwrap_or(item), format!("{path}.version"), "occurs twice");
-                    self.warn(&broken, "the stricter entry applies");
+                    let error = FieldError::new(item.get("version").unwrap_or(item), format!("{path}.version"), "occurs twice");
+                    self.warn(&error, "the stricter entry applies");
                     entries.insert(earlier.version, stricter(earlier, entry));
                 }
             }
@@ -143,35 +143,35 @@ impl Reader<'_> {
         let (version, text) = match version(node, &format!("{path}.version")) {
             Ok(read) => read,
             // Skipping it would let devices bypass the barrier or dead end.
-            Err(broken) if is_guard => {
-                self.refuse(&broken);
+            Err(error) if is_guard => {
+                self.refuse(&error);
                 return None;
             }
-            Err(broken) => return self.skip(&broken),
+            Err(error) => return self.skip(&error),
         };
         if !matches!(metadata.data, Data::Map(_)) {
-            return self.skip(&Broken::new(metadata, at, "must be a map"));
+            return self.skip(&FieldError::new(metadata, at, "must be a map"));
         }
         self.known_fields(metadata, &at, &["barrier", "deadend", "rollout"]);
         let barrier = self.reason(metadata.get("barrier"), &format!("{at}.barrier"));
         let dead_end = self.reason(metadata.get("deadend"), &format!("{at}.deadend"));
         if barrier.is_some() && dead_end.is_some() {
             let rule = "must not be both barrier and deadend: no device could update past it";
-            self.refuse(&Broken::new(metadata, at.as_str(), rule));
+            self.refuse(&FieldError::new(metadata, at.as_str(), rule));
         }
         let rollout = match metadata.get("rollout").filter(|rollout| !rollout.is_null()) {
             None => None,
             Some(rollout) => match self.rollout(rollout, &format!("{at}.rollout")) {
                 Ok(rollout) => Some(rollout),
-                Err(broken) if barrier.is_some() => {
-                    self.warn(&broken, "nobody passes the barrier");
+                Err(error) if barrier.is_some() => {
+                    self.warn(&error, "nobody passes the barrier");
                     Some(closed())
                 }
-                Err(broken) if dead_end.is_some() => {
-                    self.warn(&broken, "it is not offered anyway");
+                Err(error) if dead_end.is_some() => {
+                    self.warn(&error, "it is not offered anyway");
                     None
                 }
-                Err(broken) => return self.skip(&broken),
+                Err(error) => return self.skip(&error),
             },
         };
         if dead_end.is_some() && rollout.is_some() {
@@ -190,8 +190,8 @@ impl Reader<'_> {
         };
         let Some(reason) = reason else { return Some(String::new()) };
         if !is_text(reason) || reason.quote().len() > tidegate_model::limits::TEXT_BYTES_MAX / 2 {
-            let broken = Broken::new(reason, format!("{path}.reason"), "must be text of at most 2048 bytes");
-            self.warn(&broken, "the reason is dropped");
+            let error = FieldError::new(reason, format!("{path}.reason"), "must be text of at most 2048 bytes");
+            self.warn(&error, "the reason is dropped");
             return Some(String::new());
         }
         Some(reason.quote().to_owned())
@@ -199,18 +199,18 @@ impl Reader<'_> {
 
     fn rollout<'n>(&mut self, node: &'n Node, path: &str) -> Read<'n, Rollout> {
         if !matches!(node.data, Data::Map(_)) {
-            return Err(Broken::new(node, path, "must be a map"));
+            return Err(FieldError::new(node, path, "must be a map"));
         }
         self.known_fields(node, path, &["start_epoch", "start_percentage", "duration_minutes"]);
         let number = |name: &str, max: u64| -> Read<'n, Option<u64>> {
             let Some(written) = node.get(name).filter(|value| !value.is_null()) else { return Ok(None) };
             let read = Some(written).filter(|node| is_number(node)).and_then(|node| number::integer(node.quote()));
             let rule = || format!("must be a whole number of at most {max}");
-            read.filter(|read| *read <= max).map(Some).ok_or_else(|| Broken::new(written, format!("{path}.{name}"), rule()))
+            read.filter(|read| *read <= max).map(Some).ok_or_else(|| FieldError::new(written, format!("{path}.{name}"), rule()))
         };
-        // What began before 1970 has begun.
-        let is_long_ago = node.get("start_epoch").is_some_and(|epoch| is_number(epoch) && number::is_negative(epoch.quote()));
-        let epoch = if is_long_ago { Some(0) } else { number("start_epoch", INSTANT_SECS_MAX)? };
+        // A negative start time is clamped to the Unix epoch.
+        let is_before_epoch = node.get("start_epoch").is_some_and(|epoch| is_number(epoch) && number::is_negative(epoch.quote()));
+        let epoch = if is_before_epoch { Some(0) } else { number("start_epoch", INSTANT_SECS_MAX)? };
         // The upstream service treats 0 minutes as 1.
         let minutes = number("duration_minutes", tidegate_model::limits::SPAN_MS_MAX / 60_000)?.map(|minutes| minutes.max(1));
         let from = match node.get("start_percentage").filter(|value| !value.is_null()) {
@@ -218,7 +218,7 @@ impl Reader<'_> {
             None => Ppm::NOBODY,
         };
         let origin = Timestamp::from_secs(i64::try_from(epoch.unwrap_or(0)).unwrap_or(i64::MAX));
-        // Without a beginning the ramp began in 1970: a duration has long passed.
+        // The start defaults to the Unix epoch, so any duration has elapsed.
         if epoch.is_none() && (from == Ppm::EVERYBODY || minutes.is_some()) {
             return Ok(Rollout::Full);
         }
@@ -236,7 +236,7 @@ impl Reader<'_> {
     fn share<'n>(&mut self, node: &'n Node, path: &str) -> Read<'n, Ppm> {
         let read = Some(node).filter(|node| is_number(node)).and_then(|node| number::share(node.quote()));
         let Some((share, is_rounded)) = read else {
-            return Err(Broken::new(node, path, "must be a share from 0 to 1 (0.5 is half), or 100 for everybody"));
+            return Err(FieldError::new(node, path, "must be a share from 0 to 1 (0.5 is half), or 100 for everybody"));
         };
         if is_rounded {
             self.warnings.push(format!("{path}: {} is rounded down to {share} %", node.quote()));
@@ -257,10 +257,10 @@ impl Reader<'_> {
 fn version<'n>(node: &'n Node, field: &str) -> Read<'n, (DottedVersion, VersionText)> {
     let written = node.get("version").unwrap_or(node);
     if !is_text(written) {
-        return Err(Broken::new(written, field, "must be text"));
+        return Err(FieldError::new(written, field, "must be text"));
     }
     let read = DottedVersion::parse(written.quote()).and_then(|version| Ok((version, VersionText::new(written.quote())?)));
-    read.map_err(|invalid| Broken::new(written, field, invalid.rule))
+    read.map_err(|invalid| FieldError::new(written, field, invalid.rule))
 }
 
 /// A rollout that never admits a device.

@@ -10,7 +10,7 @@ use crate::print::map::Map;
 use crate::print::value::Value;
 
 impl Manifest for Bundle {
-    /// It is Ready: there is no way to upload chunks through a manifest.
+    /// The state is never Uploading: a manifest cannot upload chunks.
     fn read(fields: &mut Fields<'_, '_, '_>) -> Option<Self> {
         let id = fields.required("id", checked(BundleId::new));
         let product = fields.required("product", checked(ProductId::new));

@@ -1,4 +1,4 @@
-//! Exposures: how much of a stage is admitted.
+//! Exposures: which of a stage's devices are admitted.
 
 use tidegate_model::{Basis, Exposure, Ppm, Proven, Ramp, RampStep};
 

@@ -28,7 +28,7 @@ trait Manifest: ObjectSpec + Sized {
     /// be reported as unknown.
     fn read(fields: &mut Fields<'_, '_, '_>) -> Option<Self>;
 
-    /// Adds the fields to the map of the manifest; those at their default are left out.
+    /// Adds the fields to the manifest's map, omitting defaults.
     fn print(&self, map: Map) -> Map;
 }
 

@@ -34,7 +34,7 @@ pub fn read(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Select
     Some(Selector { attributes, tags_any_of, tags_all_of, tags_none_of, devices }.tidied())
 }
 
-/// Empty for everybody.
+/// Empty if the selector matches all devices.
 pub fn print(selector: &Selector) -> Map {
     let tags = Map::default()
         .some_texts("any_of", &selector.tags_any_of)

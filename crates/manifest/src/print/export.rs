@@ -10,9 +10,8 @@ use tidegate_model::{Object, Product, Release, ReleaseId, ReleaseSpec, RolloutSt
 use super::value::Value;
 use crate::kinds;
 
-/// Manifests of all these objects, in an order in which one apply takes them: kind by kind, releases in the order of
-/// their creation. Linked releases are adopted with their edges; a latest that is ACTIVE or PAUSED is exported as the draft
-/// that `publish` puts in the same place, PAUSED as disabled.
+/// Manifests of these objects, ordered for a single apply: by kind, then by creation. Linked releases are adopted with their
+/// edges; an ACTIVE or PAUSED latest release is exported as a draft with the same placement, disabled if it is PAUSED.
 #[must_use]
 pub fn export(objects: &[Object]) -> Vec<Value> {
     let previous = previous(objects);
@@ -52,7 +51,7 @@ fn release(body: &Release, edges: BTreeSet<ReleaseId>) -> ReleaseSpec {
     }
     let is_open = body.rollout.state == RolloutState::Completed || body.rollout.state == RolloutState::Active;
     let is_withdrawn = body.rollout.state == RolloutState::RolledBack;
-    // A withdrawn release keeps its place, and counts as required only as it does here.
+    // A withdrawn release stays in the graph, and stays required only if decisions still treat it as required.
     let counts_as_required = !is_withdrawn || (body.rollout.was_completed && !body.rollout.open_barrier);
     let is_draft_again = body.next.is_none() && matches!(body.rollout.state, RolloutState::Active | RolloutState::Paused);
     ReleaseSpec {

@@ -1,11 +1,11 @@
-//! Builds the map of a manifest, leaving out what is at its default.
+//! Builds the map of a manifest, omitting defaults.
 
 use tidegate_model::Timestamp;
 
 use super::value::Value;
 use crate::scalar;
 
-/// A map that is being filled, in the order in which it will be printed.
+/// A map builder that preserves insertion order.
 #[derive(Default)]
 pub struct Map(Vec<(String, Value)>);
 

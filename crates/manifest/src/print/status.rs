@@ -20,7 +20,7 @@ pub fn status(object: &Object) -> Map {
         Object::Release(stored) => release(map, &stored.body),
         Object::Hold(stored) => map.text("author", &stored.body.author),
         Object::Attestation(stored) => map.optional_instant("at", Some(stored.body.at)),
-        _ => map, // To other kinds it adds nothing more.
+        _ => map, // Other kinds have no further status.
     }
 }
 

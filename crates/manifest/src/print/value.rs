@@ -2,14 +2,14 @@
 
 use tidegate_check::json_writer as json;
 
-/// What is printed; maps keep their order.
+/// An output value. Maps preserve insertion order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Value {
     /// Nothing.
     Null,
     /// A boolean.
     Bool(bool),
-    /// A number, as its digits: shares with decimals are exact.
+    /// A number in decimal notation, so that fractional shares are exact.
     Number(String),
     /// Text.
     Text(String),

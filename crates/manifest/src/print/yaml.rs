@@ -1,5 +1,5 @@
-//! Values as YAML: block style, lists of scalars in one line, text in quotes wherever any YAML reader could take it for
-//! something else.
+//! Writes YAML in block style, with lists of scalars in flow style. Strings are quoted if any YAML parser could read them as
+//! another type.
 
 use super::value::Value;
 use crate::tree::{Scalar, ScalarType};
@@ -15,7 +15,7 @@ impl Value {
     }
 }
 
-/// Writes `value` at the beginning of a line that is indented already.
+/// Writes `value` on a line whose indentation is already written.
 fn block(out: &mut String, value: &Value, indent: usize) {
     match value {
         Value::Map(fields) if !fields.is_empty() => {
@@ -83,11 +83,11 @@ fn inline(out: &mut String, value: &Value) {
     }
 }
 
-/// Words that YAML 1.1 takes for booleans.
-const OLD_BOOLEANS: [&str; 8] = ["y", "n", "yes", "no", "on", "off", "true", "false"];
+/// Words that YAML 1.1 parses as booleans.
+const YAML_1_1_BOOLEANS: [&str; 8] = ["y", "n", "yes", "no", "on", "off", "true", "false"];
 
-/// What YAML 1.1 takes for a number or a date although it is text here: `1_000`, `0b11`, `2026-01-01`.
-fn is_old_number(content: &str) -> bool {
+/// True for strings that YAML 1.1 parses as a number or a date: `1_000`, `0b11`, `2026-01-01`.
+fn is_yaml_1_1_number(content: &str) -> bool {
     let is_number = |text: String| Scalar { text, quoted: false }.scalar_type() == ScalarType::Number;
     let is_date = || {
         let parts: Vec<&str> = content.split('-').collect();
@@ -102,9 +102,9 @@ fn is_old_number(content: &str) -> bool {
 fn text(out: &mut String, content: &str) {
     let is_plain = content.as_bytes().first().is_some_and(u8::is_ascii_alphanumeric)
         && content.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._@+~/-".contains(&byte))
-        && !OLD_BOOLEANS.contains(&content.to_ascii_lowercase().as_str())
+        && !YAML_1_1_BOOLEANS.contains(&content.to_ascii_lowercase().as_str())
         && Scalar { text: content.to_owned(), quoted: false }.scalar_type() == ScalarType::Text
-        && !is_old_number(content);
+        && !is_yaml_1_1_number(content);
     if is_plain {
         out.push_str(content);
     } else {
@@ -112,7 +112,7 @@ fn text(out: &mut String, content: &str) {
     }
 }
 
-/// Double quotes with JSON's escapes, which YAML shares, and escapes for what YAML counts as unprintable.
+/// Double quotes with JSON's escapes, which YAML shares, plus escapes for YAML's non-printable characters.
 fn quoted(out: &mut String, content: &str) {
     let mut plain = String::new();
 

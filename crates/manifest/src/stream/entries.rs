@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{Command, Document, Object, Release, ReleaseId, ReleaseSpec, Spec, Transition};
 
-use super::graph::{NodeIndex, first_ahead};
+use super::graph::{NodeIndex, first_target};
 
 /// The limits of one log entry.
 pub struct Bounds<'a> {
@@ -34,28 +34,28 @@ pub fn entries(commands: Vec<Command>, objects: &[Object], bounds: &Bounds<'_>) 
     }
     let stored = objects.iter().filter_map(|object| match object {
         Object::Release(release) => Some((&release.body.id, &release.body)),
-        _ => None, // Nothing else has a place among others.
+        _ => None, // Only releases have graph edges.
     });
     let stored: BTreeMap<&ReleaseId, &Release> = stored.collect();
-    let parts = Parts::of(commands, &stored);
-    let mut edges = Edges::new(&stored, parts.first.iter().chain(&parts.others));
+    let phases = Phases::of(commands, &stored);
+    let mut edges = Edges::new(&stored, phases.first.iter().chain(&phases.others));
 
     let mut entries: Vec<Vec<Command>> = Vec::new();
     let mut apply = |documents: Vec<Document>| entries.push(vec![Command::Apply(documents)]);
-    bounds.pack(parts.before).into_iter().chain(bounds.pack(parts.narrowing)).for_each(&mut apply);
-    let first = bounds.pack(edges.linked(parts.first));
+    bounds.pack(phases.before).into_iter().chain(bounds.pack(phases.narrowing)).for_each(&mut apply);
+    let first = bounds.pack(edges.linked(phases.first));
     if first.len() > 1 {
         return Err("the barriers and dead ends of the document are too many to be imported at once".to_owned());
     }
-    let mut completions = parts.completions;
+    let mut completions = phases.completions;
     completions.extend(first.into_iter().map(Command::Apply));
     entries.push(completions);
-    for documents in bounds.pack(parts.others) {
+    for documents in bounds.pack(phases.others) {
         entries.push(vec![Command::Apply(edges.linked(documents))]);
     }
-    entries.extend(bounds.pack(parts.last).into_iter().map(|documents| vec![Command::Apply(documents)]));
+    entries.extend(bounds.pack(phases.last).into_iter().map(|documents| vec![Command::Apply(documents)]));
     if let Some(last) = entries.last_mut() {
-        last.extend(parts.publications);
+        last.extend(phases.publications);
     }
     entries.retain(|commands| !commands.is_empty());
     Ok(entries)
@@ -64,7 +64,7 @@ pub fn entries(commands: Vec<Command>, objects: &[Object], bounds: &Bounds<'_>) 
 fn documents_of(command: &Command) -> &[Document] {
     match command {
         Command::Apply(documents) => documents,
-        _ => &[], // A few bytes each, and few of them.
+        _ => &[], // Other commands are few and small.
     }
 }
 
@@ -91,7 +91,7 @@ impl Bounds<'_> {
 
 /// A plan, split into phases.
 #[derive(Default)]
-struct Parts {
+struct Phases {
     completions: Vec<Command>,
     before: Vec<Document>,
     narrowing: Vec<Document>,
@@ -101,29 +101,29 @@ struct Parts {
     publications: Vec<Command>,
 }
 
-impl Parts {
+impl Phases {
     fn of(commands: Vec<Command>, stored: &BTreeMap<&ReleaseId, &Release>) -> Self {
-        let mut parts = Self::default();
+        let mut phases = Self::default();
         let mut is_applied = false;
         let mut completed = BTreeSet::new();
         for command in commands {
             match command {
                 Command::Apply(documents) => {
                     is_applied = true;
-                    documents.into_iter().for_each(|document| parts.classify(document, stored, &completed));
+                    documents.into_iter().for_each(|document| phases.classify(document, stored, &completed));
                 }
-                other if is_applied => parts.publications.push(other),
+                other if is_applied => phases.publications.push(other),
                 other => {
                     if let Command::Transition(Transition { release, .. }) = &other {
                         completed.insert(release.clone());
                     }
-                    parts.completions.push(other);
+                    phases.completions.push(other);
                 }
             }
         }
         // Enable barriers before other releases.
-        parts.last.sort_by_key(|document| !matches!(&document.spec, Spec::Release(spec) if spec.required));
-        parts
+        phases.last.sort_by_key(|document| !matches!(&document.spec, Spec::Release(spec) if spec.required));
+        phases
     }
 
     fn classify(&mut self, document: Document, stored: &BTreeMap<&ReleaseId, &Release>, completed: &BTreeSet<ReleaseId>) {
@@ -145,7 +145,7 @@ impl Parts {
     }
 }
 
-/// True if a change lets no device go where it could not go before.
+/// True if the change makes no device eligible for anything new.
 fn only_narrows(release: &Release, spec: &ReleaseSpec) -> bool {
     let opens = release.disabled && spec.disabled == Some(false)
         || release.required && !spec.required
@@ -199,7 +199,7 @@ impl Edges {
             .filter(|index| !self.is_present[*index])
             .collect();
         new.iter().for_each(|index| self.is_present[*index] = true);
-        let ahead = first_ahead(&self.next, &self.is_present);
+        let ahead = first_target(&self.next, &self.is_present);
         let is_new: BTreeSet<NodeIndex> = new.into_iter().collect();
         let mut previous: BTreeMap<NodeIndex, BTreeSet<ReleaseId>> = BTreeMap::new();
         for index in (0..self.ids.len()).filter(|index| self.is_present[*index]) {
@@ -221,6 +221,6 @@ impl Edges {
 fn new_release(document: &Document) -> Option<&ReleaseSpec> {
     match &document.spec {
         Spec::Release(spec) if spec.adopt => Some(spec),
-        _ => None, // Only what is adopted is linked by its document.
+        _ => None, // Only adopted releases are linked by their document.
     }
 }

@@ -1,4 +1,4 @@
-//! A foreign stream as the planner sees it.
+//! The planner's format-independent input.
 
 use std::collections::BTreeMap;
 
@@ -39,9 +39,9 @@ pub struct Defaults {
     pub scheme: VersionScheme,
     /// Whether a new product accepts the groups that devices report.
     pub client_phased: bool,
-    /// What a new cohort follows.
+    /// The cohort that a new cohort follows.
     pub follows: Option<CohortId>,
-    /// Whether new rollouts complete by themselves.
+    /// Whether new rollouts complete automatically.
     pub auto_complete: bool,
     /// Whether interactive checks bypass the ramp of new rollouts.
     pub interactive_bypasses_phase: bool,
@@ -52,13 +52,13 @@ pub struct Defaults {
 pub struct Entry {
     /// The version as written.
     pub text: VersionText,
-    /// The version as it is ordered.
+    /// The version's sort key.
     pub version: DottedVersion,
-    /// Must be passed through; the reason.
+    /// If set, no device may skip it. The text is the reason.
     pub barrier: Option<String>,
-    /// Devices on it stay; the reason.
+    /// If set, its devices get no further updates. The text is the reason.
     pub dead_end: Option<String>,
-    /// Who gets it.
+    /// Its rollout.
     pub rollout: Option<Rollout>,
     /// Release details; `None` if the format has none, which leaves those fields unchanged.
     pub details: Option<Details>,
@@ -85,7 +85,7 @@ pub struct Details {
     pub version_requirement: Option<String>,
 }
 
-/// Who gets a version: everybody, or a share that may grow.
+/// The rollout of a version: all devices, or a ramp.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Rollout {
     /// All devices.
@@ -100,7 +100,7 @@ pub enum Rollout {
 }
 
 impl Stream {
-    /// The newest version that devices are sent to.
+    /// The newest offered version.
     pub fn newest_offered(&self) -> Option<DottedVersion> {
         self.entries.iter().rfind(|entry| entry.is_offered()).map(|entry| entry.version)
     }
@@ -123,7 +123,7 @@ impl Stream {
 
 impl Order {
     /// A version's sort key; `None` if it cannot be ordered.
-    pub fn place(&self, text: &VersionText) -> Option<DottedVersion> {
+    pub fn sort_key(&self, text: &VersionText) -> Option<DottedVersion> {
         match self {
             Self::Dotted => DottedVersion::parse(text.as_str()).ok(),
             Self::Ranked(ranks) => ranks.get(text).copied(),
@@ -137,7 +137,7 @@ impl Entry {
         self.dead_end.is_none() && (self.rollout.is_some() || self.barrier.is_some())
     }
 
-    /// The ramp that is still running when the document is written; a barrier without a rollout is for everybody.
+    /// The ramp and its origin, if the entry is throttled. A barrier without a rollout is offered to all devices.
     pub fn throttle(&self) -> Option<(Timestamp, &Ramp)> {
         match &self.rollout {
             Some(Rollout::Throttled { origin, ramp }) => Some((*origin, ramp)),
@@ -145,7 +145,7 @@ impl Entry {
         }
     }
 
-    /// True if at `now` the ramp, if there is one, has reached everybody.
+    /// True if there is no ramp, or it has reached 100% at `now`.
     pub fn is_full_at(&self, now: Timestamp) -> bool {
         self.throttle().is_none_or(|(origin, ramp)| ramp.ends_with_everybody() && origin.plus(ramp.length()) <= now)
     }
@@ -156,7 +156,7 @@ impl Entry {
         self.dead_end.as_deref().or(self.barrier.as_deref()).or(details).unwrap_or_default()
     }
 
-    /// True if no ramp limits it, or everybody is past the ramp because it is critical for all.
+    /// True if it has no ramp, or bypasses the ramp because it is critical for all devices.
     fn is_for_all_at_once(&self) -> bool {
         let is_critical = self.details.as_ref().is_some_and(|details| details.urgency == Urgency::Critical);
         self.throttle().is_none() || is_critical

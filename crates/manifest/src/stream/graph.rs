@@ -1,8 +1,8 @@
-//! Which releases must be linked, and where, so that every device meets the offered versions above its own in order.
+//! Determines which releases to link, and where, so that every device's path has the offered versions above its own in order.
 //!
 //! A node is a linked release; its version may have several (attempts), of which the last is the *representative*, the
-//! only one that may be offered. Edges of nodes that exist can only be changed by linking a new node: it takes over the
-//! edges that must lead to it. Nothing here knows states or flags.
+//! only one that may be offered. The edges of existing nodes only change when a new node is linked as their successor. This
+//! module knows nothing of states or flags.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,7 @@ pub struct Node {
 pub enum Role {
     /// A release of its version.
     Version,
-    /// Where devices enter that report nothing but the version of a dead end. Nothing leads to it.
+    /// The entry point for devices that report only a dead end's version. It has no predecessor.
     Stop,
 }
 
@@ -41,11 +41,11 @@ pub struct Wanted {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// Devices are sent to it.
+    /// It is offered to devices.
     Offered,
-    /// Devices are sent to it, but not all of them yet: it must be the latest. Only the greatest offered version can be.
+    /// It is offered to a share of devices, so it must be the latest. Only the highest offered version can be throttled.
     Throttled,
-    /// Devices on it stay; it needs a stop of this version beside it.
+    /// Its devices get no further updates. It needs a stop.
     DeadEnd {
         /// Version of the stop: above its own, below any other.
         stop: DottedVersion,
@@ -60,7 +60,7 @@ pub struct Graph {
 }
 
 impl Graph {
-    /// The node without a next one.
+    /// The node without a successor.
     pub fn latest(&self) -> Option<NodeIndex> {
         self.nodes.iter().position(|node| node.next.is_none() && node.role == Role::Version)
     }
@@ -87,9 +87,8 @@ impl Graph {
         }
     }
 
-    /// The first offered version that some device would miss, or meet too late: from every node, the first representative
-    /// of an offered version on the way must be the one of the smallest offered version above. (What follows it is
-    /// checked from there.)
+    /// The first offered version that some device would skip or reach out of order. On the path from every node, the first
+    /// offered representative must have the next higher offered version; the rest of the path follows by induction.
     fn first_misplaced(&self, wanted: &[Wanted]) -> Option<DottedVersion> {
         let representatives = self.representatives();
         let offered: BTreeMap<_, _> =
@@ -101,16 +100,16 @@ impl Graph {
         let mut is_offered = vec![false; self.nodes.len()];
         offered.values().for_each(|index| is_offered[*index] = true);
         let next: Vec<_> = self.nodes.iter().map(|node| node.next).collect();
-        let ahead = first_ahead(&next, &is_offered);
+        let ahead = first_target(&next, &is_offered);
         let misplaced = |start: NodeIndex| {
             let version = self.nodes[start].version;
             let expected = offered.range(version..).find(|(above, _)| **above > version)?;
-            // A device on a bundle is on every attempt with it that follows at once.
+            // A device on a bundle counts as being on all consecutive attempts with that bundle.
             let of_version = std::iter::successors(Some(start), |at| {
                 steps::count(1);
                 self.nodes[*at].next.filter(|next| self.nodes[*next].version == version)
             });
-            // A graph without cycles is left after as many steps as it has nodes.
+            // In an acyclic graph, no path is longer than the number of nodes.
             let last = of_version.take(self.nodes.len()).last()?;
             (ahead[last] != Some(*expected.1)).then_some(*expected.0)
         };
@@ -118,36 +117,36 @@ impl Graph {
     }
 }
 
-/// For each node, the first target on the way from it. `next`: where each node leads.
-pub fn first_ahead(next: &[Option<NodeIndex>], is_target: &[bool]) -> Vec<Option<NodeIndex>> {
+/// For each node, the first target on the path from it. `next` holds each node's successor.
+pub fn first_target(next: &[Option<NodeIndex>], is_target: &[bool]) -> Vec<Option<NodeIndex>> {
     let mut ahead = vec![None; next.len()];
     let mut is_walked = vec![false; next.len()];
     for start in 0..next.len() {
-        let (mut way, mut at) = (Vec::new(), start);
-        // None of those on the way is a target but perhaps the first, so that the same one lies ahead of all.
+        let (mut path, mut at) = (Vec::new(), start);
+        // Only the first node of the path can be a target, so all its nodes share one result.
         let found = loop {
             steps::count(1);
             if std::mem::replace(&mut is_walked[at], true) {
                 break ahead[at];
             }
-            way.push(at);
+            path.push(at);
             match next[at] {
                 Some(next) if !is_target[next] => at = next,
                 found => break found,
             }
         };
-        way.into_iter().for_each(|index| ahead[index] = found);
+        path.into_iter().for_each(|index| ahead[index] = found);
     }
     ahead
 }
 
-/// Links what is missing. Versions are linked in ascending order, so that one walk over the nodes by version finds those
-/// whose edges change: what led past a version leads to it from then on, and past none that comes later.
+/// Links the missing versions in ascending order, so that one pass over the nodes finds all edges that change. An edge that
+/// skipped a version is redirected to it, and so cannot skip a later one.
 struct Linker {
     graph: Graph,
     links: Vec<NodeIndex>,
     latest: Option<NodeIndex>,
-    // The nodes that were there, by version, and how many of them lie at or below what was linked last.
+    // The existing nodes by version, and how many of them are at or below the last linked version.
     by_version: Vec<(DottedVersion, NodeIndex)>,
     passed: usize,
 }
@@ -210,7 +209,7 @@ impl Linker {
         self.insert(version, Role::Version, next, previous)
     }
 
-    /// Dead ends and their stops, beside the chain: devices leave neither, and are sent to neither.
+    /// Links dead ends and their stops off the main chain. Neither is offered, and devices on them get no updates.
     fn side_links(
         &mut self,
         wanted: &[Wanted],

@@ -50,7 +50,7 @@ impl Known {
                 Object::Policy(stored) => {
                     known.policies.insert(stored.body.release.clone(), stored.body.clone());
                 }
-                _ => {} // Other products and cohorts, and kinds that no import is about.
+                _ => {} // Other products and cohorts, and kinds that imports do not touch.
             }
         }
         releases.sort_by_key(|(created, _)| *created);

@@ -33,7 +33,7 @@ pub fn plan(stream: &Stream, product: &ProductId, cohort: &CohortId, known: &Kno
     let graph = graph_of(&linked, &stream.order)?;
     let wanted = wanted(stream, &graph)?;
     let Some((extended, links)) = graph.extended(&wanted) else {
-        return Err(format!("the graph of cohort {cohort} cannot be brought into the order of the stream"));
+        return Err(format!("the graph of cohort {cohort} cannot be reordered to match the stream"));
     };
     let mut planner = Planner {
         stream,
@@ -62,7 +62,7 @@ fn graph_of(linked: &[&Release], order: &Order) -> Result<Graph, String> {
     let indices: BTreeMap<&ReleaseId, NodeIndex> =
         linked.iter().enumerate().map(|(index, release)| (&release.id, index)).collect();
     let node = |release: &&Release| {
-        let version = release.version.as_ref().and_then(|text| order.place(text));
+        let version = release.version.as_ref().and_then(|text| order.sort_key(text));
         let version = version
             .ok_or_else(|| format!("release {} has no version like the stream's: import into a cohort of its own", release.id))?;
         let is_stop = names::is_stop(release);
@@ -83,7 +83,7 @@ fn wanted(stream: &Stream, graph: &Graph) -> Result<Vec<Wanted>, String> {
     let stops = names::Stops::new(stream, graph);
     let purpose = |entry: &Entry| -> Result<Purpose, String> {
         if entry.dead_end.is_some() {
-            return Ok(Purpose::DeadEnd { stop: stops.beside(entry)? });
+            return Ok(Purpose::DeadEnd { stop: stops.version_for(entry)? });
         }
         let is_throttled = newest == Some(entry.version) && entry.throttle().is_some();
         Ok(if is_throttled { Purpose::Throttled } else { Purpose::Offered })
@@ -92,7 +92,7 @@ fn wanted(stream: &Stream, graph: &Graph) -> Result<Vec<Wanted>, String> {
     entries.map(|entry| Ok(Wanted { version: entry.version, purpose: purpose(entry)? })).collect()
 }
 
-/// Objects of the one apply, in the order in which people read them.
+/// The objects to apply, in display order.
 #[derive(Default)]
 struct Objects {
     containers: Vec<Spec>,
@@ -165,7 +165,7 @@ impl<'a> Planner<'a> {
             let is_throttled_latest =
                 is_representative && latest_stays && latest_before == Some(index) && self.is_newest_throttled(entry);
             let flags = match node.role {
-                Role::Stop => Flags::of_stop(self.is_dead_end_beside(node, &versions)),
+                Role::Stop => Flags::of_stop(self.is_stop_of_dead_end(node, &versions)),
                 Role::Version if is_representative => Flags::of_entry(self.stream, entry, is_throttled_latest),
                 Role::Version => Flags::of_earlier_attempt(entry),
             };
@@ -181,7 +181,7 @@ impl<'a> Planner<'a> {
     }
 
     /// True if the version that a stop belongs to, the greatest one below, is a dead end now.
-    fn is_dead_end_beside(&self, stop: &Node, versions: &BTreeMap<DottedVersion, NodeIndex>) -> bool {
+    fn is_stop_of_dead_end(&self, stop: &Node, versions: &BTreeMap<DottedVersion, NodeIndex>) -> bool {
         let own = versions.range(..stop.version).next_back().and_then(|(version, _)| self.stream.entry(*version));
         own.is_some_and(|entry| entry.dead_end.is_some())
     }
@@ -189,7 +189,7 @@ impl<'a> Planner<'a> {
     /// Completes an ACTIVE release that is fully rolled out or no longer the latest.
     fn reconcile_state(&mut self, release: &Release, index: NodeIndex, flags: &Flags, latest_stays: bool) -> Result<(), String> {
         let is_latest = self.latest_before == Some(index);
-        // As long as it is the latest, nobody gets it while it is disabled; its ramp may go on when its entry comes back.
+        // A disabled latest release stays ACTIVE, so that its ramp can continue if its entry returns.
         let reason = match (flags.is_full, is_latest && latest_stays) {
             (true, _) => Some("the stream offers it to everybody"),
             (false, true) => None,

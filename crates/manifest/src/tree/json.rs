@@ -1,4 +1,4 @@
-//! A JSON value, or one that is to be printed, as a tree: the same decoder reads it, without lines.
+//! Converts JSON and output values to trees without positions, so that the same decoder reads them.
 
 use serde_json::Value;
 
@@ -25,7 +25,7 @@ pub fn from_json(value: &Value) -> Node {
 }
 
 impl From<&print::Value> for Node {
-    /// What would be read if the value were printed.
+    /// The tree that parsing the printed value would give.
     fn from(value: &print::Value) -> Self {
         let scalar = |text: &str, quoted| Data::Scalar(Scalar { text: text.to_owned(), quoted });
         Self::unmarked(match value {

@@ -1,4 +1,4 @@
-//! Reads text into trees: a loop over the parser's events with its own stack, so that bounds hold at every step.
+//! Builds trees from the parser's events. It uses an explicit stack, and checks the limits at every event.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,17 +28,17 @@ impl Default for Budget {
 pub fn read(source_name: &str, text: &str, budget: &mut Budget) -> (Vec<Node>, Vec<ManifestError>) {
     let mut reader =
         Reader { source_name, budget, documents: Vec::new(), stack: Vec::new(), anchors: BTreeMap::new(), errors: Vec::new() };
-    // A byte order mark is no part of the text.
+    // Strip a BOM.
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let text = surrogates::join(text);
-    if let Err(Broken(mark, invalid)) = reader.run(Parser::new_from_str(&text)) {
+    if let Err(ParseError(mark, invalid)) = reader.run(Parser::new_from_str(&text)) {
         match typos::above(&text, mark.line).filter(|_| invalid.rule.starts_with(NOT_YAML)) {
             Some((mark, rule)) => {
                 // A map with a malformed first colon was parsed as a scalar document: drop it.
                 let _text = reader.documents.pop_if(|last| matches!(last.data, Data::Scalar(_)));
-                reader.report(Broken::new(mark, rule));
+                reader.report(ParseError::new(mark, rule));
             }
-            None => reader.report(Broken(mark, invalid)),
+            None => reader.report(ParseError(mark, invalid)),
         }
     }
     (reader.documents, reader.errors)
@@ -58,9 +58,9 @@ struct Reader<'a> {
 }
 
 /// A fatal error and its position.
-struct Broken(Mark, Invalid);
+struct ParseError(Mark, Invalid);
 
-impl Broken {
+impl ParseError {
     /// An error that concerns no field or value.
     fn new(mark: Mark, rule: impl Into<String>) -> Self {
         Self(mark, Invalid::new("", "", rule))
@@ -82,10 +82,10 @@ enum Content {
 }
 
 impl Reader<'_> {
-    fn run(&mut self, mut parser: Parser<'_, StrInput<'_>>) -> Result<(), Broken> {
+    fn run(&mut self, mut parser: Parser<'_, StrInput<'_>>) -> Result<(), ParseError> {
         while let Some(event) = parser.next_event() {
             let (event, span) =
-                event.map_err(|error| Broken::new(mark(*error.marker()), format!("{NOT_YAML}: {}", error.info())))?;
+                event.map_err(|error| ParseError::new(mark(*error.marker()), format!("{NOT_YAML}: {}", error.info())))?;
             let mark = mark(span.start);
             match event {
                 Event::Scalar(text, style, anchor, tag) => {
@@ -113,18 +113,18 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn open(&mut self, mark: Mark, anchor: usize, content: Content) -> Result<(), Broken> {
+    fn open(&mut self, mark: Mark, anchor: usize, content: Content) -> Result<(), ParseError> {
         if self.stack.len() >= limits::DEPTH_MAX {
-            return Err(Broken::new(mark, format!("is nested deeper than {} levels", limits::DEPTH_MAX)));
+            return Err(ParseError::new(mark, format!("is nested deeper than {} levels", limits::DEPTH_MAX)));
         }
         self.spend(mark, 1)?;
         self.stack.push(Open { mark, anchor, nodes: 1, content });
         Ok(())
     }
 
-    fn close(&mut self, mark: Mark) -> Result<(), Broken> {
+    fn close(&mut self, mark: Mark) -> Result<(), ParseError> {
         let Some(open) = self.stack.pop() else {
-            return Err(Broken::new(mark, "is not YAML or JSON: an end without a beginning"));
+            return Err(ParseError::new(mark, "is not YAML or JSON: unexpected end of a list or map"));
         };
         let data = match open.content {
             Content::List(items) => Data::List(items),
@@ -133,32 +133,32 @@ impl Reader<'_> {
         self.add(Node { mark: open.mark, data }, open.nodes, open.anchor)
     }
 
-    fn expand(&mut self, mark: Mark, anchor: usize) -> Result<(), Broken> {
+    fn expand(&mut self, mark: Mark, anchor: usize) -> Result<(), ParseError> {
         let Some((node, nodes)) = self.anchors.get(&anchor) else {
-            return Err(Broken::new(mark, "is a recursive alias"));
+            return Err(ParseError::new(mark, "is a recursive alias"));
         };
         let (node, nodes) = (node.clone(), *nodes);
         if self.stack.len() + depth(&node) > limits::DEPTH_MAX {
-            return Err(Broken::new(mark, format!("is nested deeper than {} levels", limits::DEPTH_MAX)));
+            return Err(ParseError::new(mark, format!("is nested deeper than {} levels", limits::DEPTH_MAX)));
         }
         self.spend(mark, nodes)?;
         self.add(Node { mark, ..node }, nodes, 0)
     }
 
-    /// Puts a complete node where it belongs: into the list or map that is open, or as a document.
-    fn add(&mut self, node: Node, nodes: usize, anchor: usize) -> Result<(), Broken> {
+    /// Appends a complete node to the open list or map, or else as a document.
+    fn add(&mut self, node: Node, nodes: usize, anchor: usize) -> Result<(), ParseError> {
         if anchor > 0 {
-            // The copy kept for aliases counts: many anchors cannot hold more than the budget allows.
+            // The copy for aliases counts against the budget, which bounds the memory of anchors.
             self.spend(node.mark, nodes)?;
             self.anchors.insert(anchor, (node.clone(), nodes));
         }
         let Some(open) = self.stack.last_mut() else {
             if self.budget.documents == 0 {
                 let rule = format!("exceeds the document limit: at most {} in one call", limits::DOCUMENTS_MAX);
-                return Err(Broken::new(node.mark, rule));
+                return Err(ParseError::new(node.mark, rule));
             }
             self.budget.documents -= 1;
-            // A document with nothing in it (a comment between two separators) is no document.
+            // Skip empty documents, such as a comment between two separators.
             if !node.is_null() {
                 self.documents.push(node);
             }
@@ -182,55 +182,55 @@ impl Reader<'_> {
                     };
                     let rule = format!("is in typographic quotes: write {inner}");
                     *key = Some((node.mark, inner));
-                    self.report(Broken(node.mark, Invalid::new("", &scalar.text, rule)));
+                    self.report(ParseError(node.mark, Invalid::new("", &scalar.text, rule)));
                 }
                 Data::List(_) | Data::Map(_) => {
-                    return Err(Broken(node.mark, Invalid::new("", node.quote(), "cannot be the name of a field")));
+                    return Err(ParseError(node.mark, Invalid::new("", node.quote(), "cannot be the name of a field")));
                 }
             },
             Some((mark, name)) => {
                 if names.insert(name.clone()) {
                     fields.push(Field { mark, name, value: node });
                 } else {
-                    // Two manifests without a line between them are one map to YAML.
+                    // YAML parses two manifests without a `---` separator as one map.
                     let hint = if name == "kind" { "; separate documents with a line ---" } else { "" };
-                    self.report(Broken(mark, Invalid::new("", &name, format!("occurs twice in one map{hint}"))));
+                    self.report(ParseError(mark, Invalid::new("", &name, format!("occurs twice in one map{hint}"))));
                 }
             }
         }
         Ok(())
     }
 
-    fn spend(&mut self, mark: Mark, nodes: usize) -> Result<(), Broken> {
+    fn spend(&mut self, mark: Mark, nodes: usize) -> Result<(), ParseError> {
         let rule = || format!("exceeds the size limit: at most {} values in one call, aliases expanded", limits::NODES_MAX);
-        self.budget.nodes = self.budget.nodes.checked_sub(nodes).ok_or_else(|| Broken::new(mark, rule()))?;
+        self.budget.nodes = self.budget.nodes.checked_sub(nodes).ok_or_else(|| ParseError::new(mark, rule()))?;
         Ok(())
     }
 
     /// Rejects tags outside YAML's core schema, which would otherwise be silently ignored.
-    fn check_tag(&self, mark: Mark, tag: Option<&Tag>) -> Result<(), Broken> {
+    fn check_tag(&self, mark: Mark, tag: Option<&Tag>) -> Result<(), ParseError> {
         match tag {
             Some(tag) if !tag.is_yaml_core_schema() => {
-                Err(Broken(mark, Invalid::new("", tag.to_string(), "is a YAML tag, which manifests do not support")))
+                Err(ParseError(mark, Invalid::new("", tag.to_string(), "is a YAML tag, which manifests do not support")))
             }
             _ => Ok(()),
         }
     }
 
-    fn report(&mut self, Broken(mark, invalid): Broken) {
+    fn report(&mut self, ParseError(mark, invalid): ParseError) {
         self.errors.push(ManifestError::at(self.source_name, mark, invalid));
     }
 }
 
 /// Trims a plain scalar. Rejects quotes after a non-ASCII space, which YAML treats as content.
-fn plain(mark: Mark, text: Cow<'_, str>) -> Result<String, Broken> {
+fn plain(mark: Mark, text: Cow<'_, str>) -> Result<String, ParseError> {
     let trimmed = typos::trimmed(&text);
     if trimmed.len() == text.len() {
         return Ok(text.into_owned());
     }
     if trimmed.starts_with(['"', '\'']) {
         let rule = "has a non-ASCII space before its quotes: write a plain one";
-        return Err(Broken(mark, Invalid::new("", &text, rule)));
+        return Err(ParseError(mark, Invalid::new("", &text, rule)));
     }
     Ok(trimmed.to_owned())
 }
@@ -243,7 +243,7 @@ fn mark(marker: Marker) -> Mark {
     Mark { line: marker.line(), column: marker.col() + 1 }
 }
 
-/// Levels of lists and maps; bounded, since every part of the node was read within the bound.
+/// The nesting depth. The recursion is bounded, because the node was parsed within the depth limit.
 fn depth(node: &Node) -> usize {
     match &node.data {
         Data::Scalar(_) => 0,

@@ -1,10 +1,10 @@
-//! JSON writes characters beyond the first plane as two escapes (`\ud83d\ude00`); YAML has one escape of its own for
-//! them (`\U0001f600`) and refuses the halves. Otherwise JSON is YAML.
+//! JSON escapes characters outside the BMP as surrogate pairs (`\ud83d\ude00`); YAML uses a single escape (`\U0001f600`) and
+//! rejects surrogates. Otherwise JSON is a subset of YAML.
 
 use std::borrow::Cow;
 
-/// Rewrites pairs of surrogate escapes as YAML's one escape. Only texts that begin like JSON are looked at: elsewhere
-/// such a sequence may be meant as it stands.
+/// Rewrites surrogate pairs as YAML escapes. It only applies to text that starts like JSON: in YAML, such a sequence may be
+/// literal.
 pub fn join(text: &str) -> Cow<'_, str> {
     if !text.trim_start().starts_with(['{', '[']) || !text.contains("\\u") {
         return Cow::Borrowed(text);
@@ -19,7 +19,7 @@ pub fn join(text: &str) -> Cow<'_, str> {
                 rest = &escape[12..];
             }
             None => {
-                // An escape of one character, whatever it is: `\\u` is a backslash and the letter u.
+                // Copy any other escape as a unit: `\\u` is a backslash and the letter u.
                 let length = 1 + escape[1..].chars().next().map_or(0, char::len_utf8);
                 out.push_str(&escape[..length]);
                 rest = &escape[length..];
@@ -30,7 +30,7 @@ pub fn join(text: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// The character that two escapes at the beginning of `text` mean together.
+/// Decodes the surrogate pair at the start of `text`.
 fn pair(text: &str) -> Option<char> {
     let unit = |from: usize| {
         let digits = text.get(from..from + 6)?.strip_prefix("\\u")?;

@@ -10,7 +10,7 @@ const QUOTES: [char; 8] = ['“', '”', '„', '‟', '‘', '’', '‚', '‛
 
 /// The nearest typo at or above `line`, with a fix.
 pub fn above(text: &str, line: usize) -> Option<(Mark, String)> {
-    // Between brackets a tab is as good as a space.
+    // Flow style allows tabs.
     let is_json = text.trim_start().starts_with(['{', '[']);
     let first = line.saturating_sub(LINES_ABOVE).max(1);
     let near: Vec<_> = (1..).zip(text.lines()).skip(first - 1).take(line + 1 - first).collect();

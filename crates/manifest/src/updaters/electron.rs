@@ -2,7 +2,7 @@
 
 use tidegate_model::{Digests, Invalid};
 
-use super::digits;
+use super::digest;
 use super::reader::{File, Reader, integer, list, missing_field, text};
 use crate::tree::Node;
 
@@ -27,7 +27,7 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> 
         }
         let is_arm = stem.ends_with("-arm64") || lower.contains("arm64");
         let processor = if is_arm { "aarch64" } else { "x86_64" };
-        let sha512 = text(file, "sha512").and_then(|digest| digits::hex(digest, 64));
+        let sha512 = text(file, "sha512").and_then(|hash| digest::hex(hash, 64));
         if sha512.is_none() {
             reader.warn(file, format_args!("{url}: sha512 must be a SHA-512 in base64: the file is left out"));
             continue;

@@ -13,7 +13,7 @@ pub struct FoundVersion {
     pub artifacts: Vec<Artifact>,
 }
 
-/// What another updater knows of a device. It is no [`Device`], so that it cannot be written over a record.
+/// A device from another updater. It is a separate type from [`Device`], so that it cannot overwrite a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FoundDevice {
     /// Its key.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use sha2::{Digest as _, Sha256};
 use tidegate_model::{DeviceKey, Digests, Invalid};
 
-use super::digits;
+use super::digest;
 use super::found::{FoundDevice, FoundVersion};
 use super::reader::{File, Reader, integer, list, missing_field, text};
 use crate::tree::{Data, Node};
@@ -51,7 +51,7 @@ fn device(reader: &mut Reader<'_>, item: &Node, id: &str) {
 }
 
 impl Parts {
-    /// Puts sets and their artifacts together.
+    /// Joins distribution sets with their artifacts.
     pub(super) fn join(self, reader: &mut Reader<'_>) {
         for set in &self.sets {
             let Some(version) = text(set, "version") else { continue };
@@ -60,7 +60,7 @@ impl Parts {
             let mut artifacts = Vec::new();
             for file in files {
                 let hash = |name: &str, bytes| {
-                    file.get("hashes").and_then(|all| text(all, name)).and_then(|hash| digits::hex(hash, bytes))
+                    file.get("hashes").and_then(|all| text(all, name)).and_then(|hash| digest::hex(hash, bytes))
                 };
                 let digests = Digests { md5: hash("md5", 16), sha1: hash("sha1", 20), sha512: None };
                 let (url, size) = (text(file, "providedFilename").unwrap_or_default(), integer(file, "size"));

@@ -2,7 +2,7 @@
 
 use tidegate_model::{Digests, Invalid};
 
-use super::digits;
+use super::digest;
 use super::reader::{File, Reader, integer, list, missing_field, text};
 use crate::tree::Node;
 
@@ -27,9 +27,9 @@ pub(super) fn read(reader: &mut Reader<'_>, node: &Node, wanted: &str) -> Result
         let folder = text(package, "url").unwrap_or_default();
         let file = text(package, "filename").unwrap_or_default();
         let url = if folder.is_empty() || folder.ends_with('/') { format!("{folder}{file}") } else { format!("{folder}/{file}") };
-        let digests = Digests { sha1: text(package, "hash").and_then(|hash| digits::hex(hash, 20)), ..Digests::default() };
+        let digests = Digests { sha1: text(package, "hash").and_then(|hash| digest::hex(hash, 20)), ..Digests::default() };
         let action = package.get("flatcar_action");
-        let sha256 = action.and_then(|action| text(action, "sha256")).and_then(|hash| digits::hex(hash, 32));
+        let sha256 = action.and_then(|action| text(action, "sha256")).and_then(|hash| digest::hex(hash, 32));
         let platform = match text(package, "arch") {
             Some("1" | "amd64") => Some("linux-x86_64".to_owned()),
             Some("2" | "aarch64") => Some("linux-aarch64".to_owned()),

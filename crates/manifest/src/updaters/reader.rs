@@ -71,6 +71,6 @@ pub(super) fn integer(node: &Node, field: &str) -> u64 {
     text(node, field).and_then(|text| text.parse().ok()).unwrap_or_default()
 }
 
-pub(super) fn missing_field(field: &str, whose: &str) -> Invalid {
-    Invalid::new(field, "", format!("is missing: expected {whose}"))
+pub(super) fn missing_field(field: &str, expected: &str) -> Invalid {
+    Invalid::new(field, "", format!("is missing: expected {expected}"))
 }

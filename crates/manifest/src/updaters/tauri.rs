@@ -7,10 +7,10 @@ use super::reader::{File, Reader, missing_field, text};
 use crate::tree::{Data, Node};
 
 pub(super) fn read(reader: &mut Reader<'_>, node: &Node) -> Result<(), Invalid> {
-    const WHOSE: &str = "a Tauri update file";
-    let version = text(node, "version").ok_or_else(|| missing_field("version", WHOSE))?;
+    const FORMAT: &str = "a Tauri update file";
+    let version = text(node, "version").ok_or_else(|| missing_field("version", FORMAT))?;
     let Some(Data::Map(platforms)) = node.get("platforms").map(|platforms| &platforms.data) else {
-        return Err(missing_field("platforms", WHOSE));
+        return Err(missing_field("platforms", FORMAT));
     };
     let mut artifacts = Vec::new();
     for platform in platforms {

@@ -1,4 +1,4 @@
-//! `object.proto`: objects of any kind, as stored and as wanted, their names, changes. Each kind has a file here.
+//! `object.proto`: objects, specs, references and changes. Each kind has a file here.
 
 mod attestation;
 mod bundle;

@@ -21,7 +21,7 @@ pub(super) fn act(context: &mut Context<'_>, node: &Node, path: &str) -> Option<
     let by = fields.optional("by", values::checked_verbatim(Principal::new));
     let request_id = fields.optional("request_id", values::checked(RequestId::new));
     let expected_version = fields.optional("expected_version", values::number);
-    let reason = fields.optional("reason", values::digits);
+    let reason = fields.optional("reason", values::verbatim);
     let mut malformed = None;
     let what = match verb {
         None => None,
@@ -51,7 +51,7 @@ fn options(fields: &mut Fields<'_, '_, '_>, verb: &str, by: Option<Principal>, m
             open_barrier: flag(fields, "open_barrier"),
         },
         "complete" => Verb::Complete,
-        "advance" => Verb::Advance { domain: fields.optional("domain", values::digits) },
+        "advance" => Verb::Advance { domain: fields.optional("domain", values::verbatim) },
         "approve" => Verb::Approve { by, device: value(fields, "device", malformed, values::checked_verbatim(DeviceKey::new)) },
         "discard" => Verb::Discard,
         "disable" => Verb::Disable,

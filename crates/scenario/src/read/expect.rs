@@ -35,7 +35,7 @@ fn response_field(fields: &mut Fields<'_, '_, '_>, clock: Clock, field: Response
         | ResponseField::InstallMode
         | ResponseField::Source
         | ResponseField::Node
-        | ResponseField::Nonce => fields.optional(name, values::digits).map(|text| Value::Text(text.into())),
+        | ResponseField::Nonce => fields.optional(name, values::verbatim).map(|text| Value::Text(text.into())),
         ResponseField::ConfigVersion | ResponseField::StalenessMs | ResponseField::RetryAfterS => {
             fields.optional(name, values::number).map(Value::Number)
         }
@@ -62,13 +62,13 @@ pub(super) fn code(context: &mut Context<'_>, node: &Node, path: &str) -> Option
 }
 
 fn known_code(context: &mut Context<'_>, node: &Node, path: &str, known: &[&'static str], what: &str) -> Option<String> {
-    let written = values::digits(context, node, path)?;
+    let written = values::verbatim(context, node, path)?;
     if known.contains(&written.as_str()) {
         return Some(written);
     }
-    let upper: Vec<String> = known.iter().map(|code| code.to_lowercase()).collect();
-    let upper: Vec<&str> = upper.iter().map(String::as_str).collect();
-    let rule = match suggestion(&written, &upper) {
+    let lowercase: Vec<String> = known.iter().map(|code| code.to_lowercase()).collect();
+    let lowercase: Vec<&str> = lowercase.iter().map(String::as_str).collect();
+    let rule = match suggestion(&written, &lowercase) {
         Some(nearest) => format!("is not a known {what}; did you mean {}?", nearest.to_uppercase()),
         None => format!("is not a known {what}"),
     };

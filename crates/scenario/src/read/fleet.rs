@@ -13,7 +13,7 @@ pub(super) fn fleet(context: &mut Context<'_>, node: &Node, path: &str) -> Optio
     let mut fields = Fields::open(context, node, path)?;
     let count = fields.required("count", values::number);
     let first = fields.optional("first", values::number).unwrap_or(0);
-    let remember = fields.optional("remember", values::digits);
+    let remember = fields.optional("remember", values::verbatim);
     let mut expected = FleetExpectation::default();
     sets(&mut fields, &mut expected);
     let request = request::request(&mut fields);
@@ -37,10 +37,10 @@ pub(super) fn with_expectation(fields: &mut Fields<'_, '_, '_>, clock: Clock, mu
         expected.offered = fields.optional("offered", values::number);
         expected.offered_min = fields.optional("offered_min", values::number);
         expected.offered_max = fields.optional("offered_max", values::number);
-        expected.target_release = fields.optional("target_release", values::digits);
+        expected.target_release = fields.optional("target_release", values::verbatim);
         expected.others = fields.optional("others", expect::response(clock));
         sets(&mut fields, expected);
-        once(&mut fields, "remember", values::digits, remember);
+        once(&mut fields, "remember", values::verbatim, remember);
         fields.finish();
         Some(())
     });
@@ -49,9 +49,9 @@ pub(super) fn with_expectation(fields: &mut Fields<'_, '_, '_>, clock: Clock, mu
 }
 
 fn sets(fields: &mut Fields<'_, '_, '_>, expected: &mut FleetExpectation) {
-    once(fields, "same_as", values::digits, &mut expected.same_as);
-    once(fields, "contains", values::digits, &mut expected.contains);
-    once(fields, "within", values::digits, &mut expected.within);
+    once(fields, "same_as", values::verbatim, &mut expected.same_as);
+    once(fields, "contains", values::verbatim, &mut expected.contains);
+    once(fields, "within", values::verbatim, &mut expected.within);
     once(fields, "overlap", overlap, &mut expected.overlap);
 }
 
@@ -68,7 +68,7 @@ fn once<T>(fields: &mut Fields<'_, '_, '_>, name: &'static str, read: impl Read<
 
 fn overlap(context: &mut Context<'_>, node: &Node, path: &str) -> Option<Overlap> {
     let mut fields = Fields::open(context, node, path)?;
-    let with = fields.required("with", values::digits);
+    let with = fields.required("with", values::verbatim);
     let min = fields.optional("min", values::number);
     let max = fields.optional("max", values::number);
     if min.is_none() && max.is_none() {

@@ -46,9 +46,9 @@ fn in_file(
     budget: &mut Budget,
 ) -> Option<Vec<(Option<String>, Node)>> {
     let source = files(name).map_err(|rule| context.refuse(item, path, rule)).ok()?;
-    let (documents, broken) = read(&source.name, &source.text, budget);
-    if !broken.is_empty() {
-        broken.into_iter().for_each(|error| context.push(error));
+    let (documents, parse_errors) = read(&source.name, &source.text, budget);
+    if !parse_errors.is_empty() {
+        parse_errors.into_iter().for_each(|error| context.push(error));
         return None;
     }
     let mut manifests = Vec::new();

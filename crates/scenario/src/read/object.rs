@@ -13,13 +13,13 @@ use crate::script::{ExpectedValue, ObjectExpectation, ObjectName, RolloutExpecta
 /// `release`, an attestation by `BUNDLE/TYPE/BY` or by these three fields.
 pub(super) fn name(fields: &mut Fields<'_, '_, '_>) -> Option<ObjectName> {
     let kind = fields.required("kind", values::word(ObjectKind::NAMES))?;
-    let mut id = fields.optional("id", values::digits);
+    let mut id = fields.optional("id", values::verbatim);
     let mut product = None;
     match kind {
-        ObjectKind::Policy => id = id.or(fields.optional("release", values::digits)),
-        ObjectKind::Cohort | ObjectKind::Device => product = fields.optional("product", values::digits),
+        ObjectKind::Policy => id = id.or(fields.optional("release", values::verbatim)),
+        ObjectKind::Cohort | ObjectKind::Device => product = fields.optional("product", values::verbatim),
         ObjectKind::Attestation => {
-            let mut part = |name| fields.optional(name, values::digits);
+            let mut part = |name| fields.optional(name, values::verbatim);
             let parts = (part("bundle"), part("type"), part("by"));
             if let (None, (Some(bundle), Some(kind), Some(by))) = (&id, parts) {
                 id = Some(format!("{bundle}/{kind}/{by}"));
@@ -58,7 +58,7 @@ pub(super) fn object(context: &mut Context<'_>, node: &Node, path: &str) -> Opti
     let version = fields.optional("version", values::number);
     let mut software_version = None;
     if matches!(object.kind, ObjectKind::Release | ObjectKind::Bundle) {
-        software_version = fields.optional("software_version", values::digits).map(Some);
+        software_version = fields.optional("software_version", values::verbatim).map(Some);
         if node.get("software_version").is_some_and(Node::is_null) {
             software_version = Some(None);
         }
@@ -93,7 +93,7 @@ pub(super) fn rollout(context: &mut Context<'_>, node: &Node, path: &str) -> Opt
             RolloutField::State => fields.optional(name, values::word(RolloutState::NAMES)).map(|state| text(state.as_str())),
             RolloutField::SubStatus => fields.optional(name, values::word(SubStatus::NAMES)).map(|status| text(status.as_str())),
             RolloutField::Stage | RolloutField::Reason | RolloutField::Flag => {
-                fields.optional(name, values::digits).map(ExpectedValue::Text)
+                fields.optional(name, values::verbatim).map(ExpectedValue::Text)
             }
             RolloutField::Admitted => fields.optional(name, values::number).map(ExpectedValue::Number),
             RolloutField::OpenDomains | RolloutField::PassedDomains => fields.optional(name, domains).map(ExpectedValue::Set),
@@ -109,5 +109,5 @@ pub(super) fn rollout(context: &mut Context<'_>, node: &Node, path: &str) -> Opt
 
 /// A list of domain values; their order does not matter.
 fn domains(context: &mut Context<'_>, node: &Node, path: &str) -> Option<BTreeSet<String>> {
-    values::list(values::digits)(context, node, path).map(BTreeSet::from_iter)
+    values::list(values::verbatim)(context, node, path).map(BTreeSet::from_iter)
 }

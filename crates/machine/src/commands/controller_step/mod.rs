@@ -87,7 +87,7 @@ impl StepContext {
         if self.rollout().stage_state == StageState::Passed { Err(self.illegal("its last stage has passed")) } else { Ok(()) }
     }
 
-    /// Nothing advances by itself while a freeze lasts.
+    /// Nothing advances automatically during a freeze.
     fn require_unfrozen(&self) -> Result<(), Cause> {
         if self.rollout().frozen_since.is_some() { Err(self.illegal("a freeze holds it")) } else { Ok(()) }
     }

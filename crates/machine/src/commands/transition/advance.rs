@@ -1,4 +1,4 @@
-//! Passing the current stage by hand, or one cell of it. It skips the gate; nothing else does.
+//! Manually passes the current stage, or one of its cells. It skips the gate; nothing else does.
 
 use tidegate_model::{CellState, Policy};
 

@@ -17,7 +17,7 @@ pub(super) fn pause(edit: &mut Edit, request: &TransitionRequest) -> Result<(), 
     Ok(())
 }
 
-/// PAUSED -> ACTIVE with the same salt, stage and exposure. Ramps and bakes go on where they stopped.
+/// PAUSED -> ACTIVE with the same salt, stage and exposure. Ramps and bakes resume where they stopped.
 pub(super) fn resume(edit: &mut Edit, request: &TransitionRequest, acknowledge: bool) -> Result<(), Cause> {
     let mut release = request.moved(request.allow(Action::Resume)?);
     if release.rollout.gate_failed && !acknowledge {

@@ -108,7 +108,7 @@ fn open_first_stage(edit: &Edit, release: &mut Release, policy: &Policy) {
     let now = edit.now;
     let opens_at = match policy.trigger {
         Trigger::At(at) => now.max(at),
-        // One that is published by hand before its After trigger counts as fired.
+        // Publishing manually fires an After trigger.
         Trigger::Now | Trigger::After(_) => now,
     };
     release.rollout.activated_at = Some(now);

@@ -73,7 +73,7 @@ fn withdraw_copy(edit: &mut Edit, mut copy: Release, options: &Options, is_first
     edit.put(copy, BumpRevision::Yes);
 }
 
-/// Ends a rollout for good.
+/// Ends a rollout permanently.
 pub(crate) fn roll_back(edit: &Edit, release: &mut Release, reason: String) {
     progress::end_pause(edit, release);
     release.rollout.frozen_since = None;

@@ -10,12 +10,12 @@ use super::super::notes::{Notes, Part};
 /// # Errors
 /// The condition that it cannot state.
 pub fn check(release: &Release, bundle: &Bundle, version: &VersionText) -> Result<(), String> {
-    let is_read_only = match &release.install_mode {
+    let is_informational = match &release.install_mode {
         InstallMode::Info { versions, below } => versions.is_empty() && below.is_none(),
         InstallMode::Auto | InstallMode::Ask { .. } => false,
     };
     let full = bundle.artifacts.iter().find(|artifact| artifact.base_sha256.is_none());
-    if full.is_none_or(|artifact| artifact.url.is_none()) && !is_read_only {
+    if full.is_none_or(|artifact| artifact.url.is_none()) && !is_informational {
         return Err("its bundle has no file with a URL".to_owned());
     }
     let has_link = || Notes::read(&release.notes).first(Part::Link).is_some_and(|link| address::resolve(link, None).is_ok());

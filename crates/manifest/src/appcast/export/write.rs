@@ -1,4 +1,4 @@
-//! The document, element by element, in the order in which Sparkle's own tool writes them.
+//! Writes the appcast XML, in the element order of Sparkle's `generate_appcast`.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -25,105 +25,105 @@ pub(super) struct Item<'s> {
     pub(super) bases: BTreeMap<&'s str, &'s VersionText>,
 }
 
-/// Characters of an Ed25519 signature.
+/// Length of a base64-encoded Ed25519 signature.
 const ED25519_BASE64: usize = 88;
 
 /// Writes a feed.
 pub(super) fn feed(product: &ProductId, items: &[Item<'_>]) -> String {
-    let mut page = XmlWriter::default();
-    page.text += "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n";
-    page.open("rss", &[("version", "2.0"), ("xmlns:sparkle", SPARKLE), ("xmlns:tidegate", TIDEGATE)]);
-    page.open("channel", &[]);
-    page.leaf("title", product.as_str());
+    let mut xml = XmlWriter::default();
+    xml.text += "<?xml version=\"1.0\" encoding=\"utf-8\"?>\n";
+    xml.open("rss", &[("version", "2.0"), ("xmlns:sparkle", SPARKLE), ("xmlns:tidegate", TIDEGATE)]);
+    xml.open("channel", &[]);
+    xml.leaf("title", product.as_str());
     for item in items {
-        page.open("item", &[]);
-        self::item(&mut page, item);
-        page.close("item");
+        xml.open("item", &[]);
+        self::item(&mut xml, item);
+        xml.close("item");
     }
-    page.close("channel");
-    page.close("rss");
-    page.text
+    xml.close("channel");
+    xml.close("rss");
+    xml.text
 }
 
-fn item(page: &mut XmlWriter, item: &Item<'_>) {
+fn item(xml: &mut XmlWriter, item: &Item<'_>) {
     let notes = Notes::read(&item.release.notes);
     if notes.first(Part::Title).is_none() {
-        page.leaf("title", item.version.as_str());
+        xml.leaf("title", item.version.as_str());
     }
-    page.lines(&notes, Part::Title, "title");
+    xml.lines(&notes, Part::Title, "title");
     let date = item.phasing.map(|phasing| phasing.start).or(item.release.published_at).and_then(date::print);
-    page.some("pubDate", date.as_deref());
-    page.lines(&notes, Part::Link, "link");
-    page.leaf("sparkle:version", item.version.as_str());
-    page.lines(&notes, Part::ShortVersion, "sparkle:shortVersionString");
+    xml.some("pubDate", date.as_deref());
+    xml.lines(&notes, Part::Link, "link");
+    xml.leaf("sparkle:version", item.version.as_str());
+    xml.lines(&notes, Part::ShortVersion, "sparkle:shortVersionString");
     let is_for_others = item.artifacts.iter().any(|artifact| artifact.platform.is_some());
     if is_for_others && notes.first(Part::ShortVersion).is_none() {
         // Clients on non-Apple systems read only this element.
-        page.leaf("sparkle:shortVersionString", item.version.as_str());
+        xml.leaf("sparkle:shortVersionString", item.version.as_str());
     }
-    page.some("sparkle:channel", item.channel.map(CohortId::as_str));
+    xml.some("sparkle:channel", item.channel.map(CohortId::as_str));
     let (requirement, is_arm) = expressible::requirement(item.release, item.bundle);
-    page.some("sparkle:minimumSystemVersion", requirement.os_min.map(|os| os.to_string()).as_deref());
-    page.some("sparkle:maximumSystemVersion", requirement.os_max.map(|os| os.to_string()).as_deref());
-    page.some("sparkle:hardwareRequirements", is_arm.then_some("arm64"));
-    page.some("sparkle:minimumUpdateVersion", expressible::from(item.release, item.version));
-    page.some(
+    xml.some("sparkle:minimumSystemVersion", requirement.os_min.map(|os| os.to_string()).as_deref());
+    xml.some("sparkle:maximumSystemVersion", requirement.os_max.map(|os| os.to_string()).as_deref());
+    xml.some("sparkle:hardwareRequirements", is_arm.then_some("arm64"));
+    xml.some("sparkle:minimumUpdateVersion", expressible::from(item.release, item.version));
+    xml.some(
         "sparkle:phasedRolloutInterval",
         item.phasing.map(|phasing| (phasing.interval.as_millis() / 1_000).to_string()).as_deref(),
     );
     match &item.release.urgency {
         Urgency::Normal => {}
-        Urgency::Critical => page.empty("sparkle:criticalUpdate", &[]),
-        Urgency::CriticalBelow(version) => page.empty("sparkle:criticalUpdate", &[("sparkle:version", version.as_str())]),
+        Urgency::Critical => xml.empty("sparkle:criticalUpdate", &[]),
+        Urgency::CriticalBelow(version) => xml.empty("sparkle:criticalUpdate", &[("sparkle:version", version.as_str())]),
     }
     let full = item.artifacts.iter().find(|artifact| artifact.base_sha256.is_none());
-    install_mode(page, &item.release.install_mode, full.is_some());
-    page.lines(&notes, Part::ReleaseNotes, "sparkle:releaseNotesLink");
-    page.lines(&notes, Part::FullReleaseNotes, "sparkle:fullReleaseNotesLink");
-    descriptions(page, &notes);
+    install_mode(xml, &item.release.install_mode, full.is_some());
+    xml.lines(&notes, Part::ReleaseNotes, "sparkle:releaseNotesLink");
+    xml.lines(&notes, Part::FullReleaseNotes, "sparkle:fullReleaseNotesLink");
+    descriptions(xml, &notes);
     if let Some(full) = full {
-        enclosure(page, item, full, notes.first(Part::InstallationType));
+        enclosure(xml, item, full, notes.first(Part::InstallationType));
     }
     let deltas: Vec<&Artifact> =
         item.artifacts.iter().filter(|artifact| item.bases.contains_key(artifact.name.as_str())).collect();
     if !deltas.is_empty() {
-        page.open("sparkle:deltas", &[]);
-        deltas.into_iter().for_each(|delta| enclosure(page, item, delta, None));
-        page.close("sparkle:deltas");
+        xml.open("sparkle:deltas", &[]);
+        deltas.into_iter().for_each(|delta| enclosure(xml, item, delta, None));
+        xml.close("sparkle:deltas");
     }
 }
 
-fn descriptions(page: &mut XmlWriter, notes: &Notes) {
+fn descriptions(xml: &mut XmlWriter, notes: &Notes) {
     let format = notes.first(Part::DescriptionFormat);
     let own = notes.description.as_deref().map(|text| (notes.first(Part::DescriptionLanguage), text.to_owned()));
     let others = notes.all(Part::Description).map(|line| (line.language.as_deref(), notes::unescape(&line.value)));
     for (language, text) in own.into_iter().chain(others) {
         let language = language.map(|language| ("xml:lang", language));
         let attributes: Vec<_> = language.into_iter().chain(format.map(|format| ("sparkle:format", format))).collect();
-        page.element("description", &attributes, &text);
+        xml.element("description", &attributes, &text);
     }
 }
 
 /// An item without a file is implicitly informational.
-fn install_mode(page: &mut XmlWriter, mode: &InstallMode, has_file: bool) {
+fn install_mode(xml: &mut XmlWriter, mode: &InstallMode, has_file: bool) {
     match mode {
         InstallMode::Auto | InstallMode::Ask { auto_from: None } => {}
-        InstallMode::Ask { auto_from: Some(version) } => page.leaf("sparkle:minimumAutoupdateVersion", version.as_str()),
+        InstallMode::Ask { auto_from: Some(version) } => xml.leaf("sparkle:minimumAutoupdateVersion", version.as_str()),
         InstallMode::Info { versions, below } if versions.is_empty() && below.is_none() => {
             if has_file {
-                page.empty("sparkle:informationalUpdate", &[]);
+                xml.empty("sparkle:informationalUpdate", &[]);
             }
         }
         InstallMode::Info { versions, below } => {
-            page.open("sparkle:informationalUpdate", &[]);
-            versions.iter().for_each(|version| page.leaf("sparkle:version", version.as_str()));
-            page.some("sparkle:belowVersion", below.as_ref().map(VersionText::as_str));
-            page.close("sparkle:informationalUpdate");
+            xml.open("sparkle:informationalUpdate", &[]);
+            versions.iter().for_each(|version| xml.leaf("sparkle:version", version.as_str()));
+            xml.some("sparkle:belowVersion", below.as_ref().map(VersionText::as_str));
+            xml.close("sparkle:informationalUpdate");
         }
     }
 }
 
-fn enclosure(page: &mut XmlWriter, item: &Item<'_>, artifact: &Artifact, installation_type: Option<&str>) {
+fn enclosure(xml: &mut XmlWriter, item: &Item<'_>, artifact: &Artifact, installation_type: Option<&str>) {
     let Some(url) = &artifact.url else { return };
     let key = format!("{SIGNATURE_KEY}{}", artifact.name);
     let signature = item.bundle.signatures.iter().find(|by| by.key == key).and_then(|by| by.signature.as_deref());
@@ -139,7 +139,7 @@ fn enclosure(page: &mut XmlWriter, item: &Item<'_>, artifact: &Artifact, install
     if artifact.sha256 != placeholder_sha256(url, artifact.size, signature) {
         attributes.push(("tidegate:sha256", &artifact.sha256));
     }
-    page.empty("enclosure", &attributes);
+    xml.empty("enclosure", &attributes);
 }
 
 #[derive(Default)]

@@ -70,7 +70,7 @@ fn file_name(url: &str, others: &[File]) -> String {
     let last =
         path.rsplit('/').next().filter(|name| (1..=limits::APPCAST_NAME_BYTES_MAX).contains(&name.len())).unwrap_or("update");
     let is_free = |name: &str| others.iter().all(|other| other.name != name);
-    // There are fewer files than numbers.
+    // The number of files is bounded, so an unused suffix exists.
     let numbered = || (2..).map(|number| format!("{last}~{number}")).find(|name| is_free(name)).unwrap_or_default();
     if is_free(last) { last.to_owned() } else { numbered() }
 }

@@ -9,9 +9,9 @@ use super::super::address::{self, UrlError};
 use super::super::xml::{self, SPARKLE};
 use super::super::{date, interval};
 use super::reader::{Reader, shorten};
-use super::{Item, words};
+use super::{Item, texts};
 
-/// Elements of Sparkle's that are understood, or mean nothing to a server.
+/// Sparkle elements that are supported, or irrelevant to a server.
 const KNOWN: [&str; 17] = [
     "version",
     "shortVersionString",
@@ -33,11 +33,11 @@ const KNOWN: [&str; 17] = [
 ];
 
 impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
-    /// The item; `None` if something is wrong with it, or if it is not for this kind of device.
+    /// Parses the item; `None` if it is invalid or for another platform.
     pub fn item(mut self) -> Option<Item> {
         let enclosure = self.plain("enclosure");
-        let item = self.for_macs(enclosure).then(|| self.read(enclosure)).flatten();
-        let Some((at, first)) = self.broken.first().cloned() else { return item };
+        let item = self.is_for_macos(enclosure).then(|| self.read(enclosure)).flatten();
+        let Some((at, first)) = self.errors.first().cloned() else { return item };
         self.report.skip(at, &self.name, first);
         None
     }
@@ -55,7 +55,7 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
         let link = self.link(enclosure);
         let install_mode = self.install_mode(enclosure, link.is_some());
         Some(Item {
-            place: xml::place(self.node),
+            offset: xml::offset(self.node),
             channel: self.channel(),
             date,
             interval,
@@ -64,13 +64,13 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
             requirement: self.requirement(),
             from: self.version_of("minimumUpdateVersion"),
             files: self.files(enclosure),
-            notes: words::notes(self, &version, enclosure, link.as_deref()),
+            notes: texts::notes(self, &version, enclosure, link.as_deref()),
             version,
         })
     }
 
     /// Sparkle accepts only items for `macos` or without an OS, and no delta without a full file.
-    fn for_macs(&mut self, enclosure: Option<Node<'n, 'n>>) -> bool {
+    fn is_for_macos(&mut self, enclosure: Option<Node<'n, 'n>>) -> bool {
         let Some(enclosure) = enclosure else { return true };
         let name = enclosure.attribute((SPARKLE, "version")).map(str::to_owned).or(self.sparkle("version").map(xml::text));
         let name = name.map_or_else(|| self.name.clone(), |version| format!("item {version}"));
@@ -81,11 +81,11 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
             None if enclosure.has_attribute((SPARKLE, "deltaFrom")) => "is a delta alone: the item is left out".to_owned(),
             None => return true,
         };
-        self.report.warn(xml::place(self.node), &format!("{name}: {why}"));
+        self.report.warn(xml::offset(self.node), &format!("{name}: {why}"));
         false
     }
 
-    /// The version on the enclosure counts before that of the item; without either, Sparkle reads the end of the file's name.
+    /// The enclosure's version takes precedence over the item's. Without either, Sparkle uses the suffix of the file name.
     fn own_version(&mut self, enclosure: Option<Node<'n, 'n>>) -> Option<VersionText> {
         let of_item = self.sparkle("version").map(|node| (node, xml::text(node)));
         let of_enclosure = enclosure.and_then(|node| Some((node, node.attribute((SPARKLE, "version"))?.trim().to_owned())));
@@ -94,7 +94,7 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
         {
             self.warn(
                 *node,
-                &format!("sparkle:version is {item:?} in the item and {enclosure:?} on its enclosure, which counts"),
+                &format!("sparkle:version is {item:?} in the item and {enclosure:?} on its enclosure, which takes precedence"),
             );
         }
         if let Some((node, text)) = of_enclosure.or(of_item) {
@@ -118,7 +118,7 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
         self.version(node, &format!("sparkle:{name}"), &text)
     }
 
-    /// An element of Sparkle's and its text, unless that is empty.
+    /// A Sparkle element and its text, unless the text is empty.
     fn non_empty(&self, name: &str) -> Option<(Node<'n, 'n>, String)> {
         let node = self.sparkle(name)?;
         Some((node, xml::text(node))).filter(|(_, text)| !text.is_empty())

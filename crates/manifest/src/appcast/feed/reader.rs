@@ -12,12 +12,12 @@ pub struct Reader<'r, 'a, 'n> {
     // Its name in warnings: the index until the version is known.
     pub(super) name: String,
     // Errors that cause the item to be skipped.
-    pub(super) broken: Vec<(usize, Invalid)>,
+    pub(super) errors: Vec<(usize, Invalid)>,
 }
 
 impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
     pub fn new(report: &'r mut Report<'a>, node: Node<'n, 'n>, feed_url: Option<&'r str>, index: usize) -> Self {
-        Self { report, node, feed_url, name: format!("item[{index}]"), broken: Vec::new() }
+        Self { report, node, feed_url, name: format!("item[{index}]"), errors: Vec::new() }
     }
 
     pub(super) fn plain(&self, name: &str) -> Option<Node<'n, 'n>> {
@@ -30,12 +30,12 @@ impl<'r, 'a, 'n> Reader<'r, 'a, 'n> {
 
     /// Records an error; the item will be skipped.
     pub(super) fn refuse(&mut self, node: Node<'_, '_>, field: &str, value: &str, rule: impl Into<String>) {
-        self.broken.push((xml::place(node), Invalid::new(field, value, rule)));
+        self.errors.push((xml::offset(node), Invalid::new(field, value, rule)));
     }
 
     pub(super) fn warn(&mut self, node: Node<'_, '_>, text: &str) {
         let text = format!("{}: {text}", self.name);
-        self.report.warn(xml::place(node), &text);
+        self.report.warn(xml::offset(node), &text);
     }
 
     pub(super) fn version(&mut self, node: Node<'_, '_>, field: &str, text: &str) -> Option<VersionText> {

@@ -10,7 +10,7 @@ pub struct Feed {
 
 pub struct Item {
     /// Byte offset in the feed.
-    pub place: usize,
+    pub offset: usize,
     pub version: VersionText,
     /// Its channel; absent for the default one.
     pub channel: Option<String>,
@@ -39,6 +39,6 @@ pub struct File {
     pub signature: Option<String>,
     /// SHA-256, if the feed has one.
     pub sha256: Option<String>,
-    /// The version that it is a delta against.
+    /// The base version, if it is a delta.
     pub delta_from: Option<VersionText>,
 }

@@ -64,7 +64,7 @@ fn of_two_items_with_one_version_the_first_counts() {
     let os = "<sparkle:minimumSystemVersion>13</sparkle:minimumSystemVersion>";
     assert_eq!(
         warnings(&[item("2.0", ""), item("2.0", os)]),
-        "line 5: item 2.0 is left out: sparkle:version: \"2.0\" must occur only once in a channel: the first item counts"
+        "line 5: item 2.0 is left out: sparkle:version: \"2.0\" must occur only once in a channel: the first item is used"
     );
     assert_eq!(
         warnings(&[item("2.0", ""), item("2", os)]),

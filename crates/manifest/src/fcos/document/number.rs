@@ -42,7 +42,7 @@ fn parts(text: &str) -> Option<(bool, String, String)> {
     if digits.is_empty() || !digits.bytes().all(|digit| digit.is_ascii_digit()) {
         return None;
     }
-    // Where the point stands, counted from the first digit.
+    // Index of the decimal point, relative to the first digit.
     let point = i32::try_from(whole.len()).ok()? + exponent;
     let before = usize::try_from(-point).unwrap_or(0);
     let digits = format!("{}{digits}", "0".repeat(before));

@@ -14,24 +14,24 @@ const SUPERSEDED: &str = "another attempt follows";
 /// Wanted fields of a release.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Flags {
-    /// Must be passed through.
+    /// No device may skip it.
     pub required: bool,
-    /// Devices on it stay.
+    /// Its devices get no further updates.
     pub dead_end: bool,
-    /// Not a target for now.
+    /// Currently not offered.
     pub is_disabled: bool,
     /// The stream's reason, or why it is disabled.
     pub notes: String,
     /// True if it is offered to at least some devices.
     pub is_offered: bool,
-    /// True if the stream sends all devices to it.
+    /// True if the stream offers it to all devices.
     pub is_full: bool,
     /// Set if the entry cannot be represented.
     pub warning: Option<String>,
 }
 
 impl Flags {
-    /// Of the representative of a version. `is_limited`: its own ramp limits it, as it is the latest.
+    /// For a version's representative. `is_limited` is true if it is the latest release and its ramp applies.
     pub fn of_entry(stream: &Stream, entry: Option<&Entry>, is_limited: bool) -> Self {
         let Some(entry) = entry else { return Self::disabled("", None) };
         if let Some(reason) = &entry.dead_end {
@@ -57,7 +57,7 @@ impl Flags {
         Self { dead_end, ..Self::disabled(SUPERSEDED, None) }
     }
 
-    /// Of the stop beside a dead end, or beside what was one.
+    /// For the stop of a current or former dead end.
     pub fn of_stop(is_dead_end: bool) -> Self {
         let flags = Self::disabled("keeps devices on the dead end that report nothing but their version", None);
         Self { required: is_dead_end, ..flags }
@@ -73,7 +73,7 @@ impl Flags {
         if !stream.has_barriers {
             (self.required, self.dead_end) = (release.required, release.dead_end);
         }
-        // The reason for a barrier or dead end goes with it.
+        // Lifting a barrier or dead end also removes its reason.
         let is_lifted = release.required && !self.required || release.dead_end && !self.dead_end;
         let stored = unmarked(&release.notes);
         if matches!(unmarked(&self.notes), "" | SUPERSEDED) && !matches!(stored, "" | SUPERSEDED) {

@@ -14,7 +14,7 @@ use super::{Planner, policy};
 use crate::limits;
 
 /// A new release before its edges are known.
-struct Named<'a> {
+struct NewRelease<'a> {
     index: NodeIndex,
     entry: &'a Entry,
     id: ReleaseId,
@@ -22,20 +22,20 @@ struct Named<'a> {
 }
 
 /// What the edges of new releases depend on.
-struct Place {
+struct LinkContext {
     // The one that is published, not adopted.
     draft: Option<NodeIndex>,
-    // The latest release as long as the draft is not published.
-    latest_meanwhile: Option<NodeIndex>,
+    // The latest release until the draft is published.
+    interim_latest: Option<NodeIndex>,
     // The predecessors of each node.
-    leading: Vec<Vec<NodeIndex>>,
+    predecessors: Vec<Vec<NodeIndex>>,
 }
 
 impl<'a> Planner<'a> {
     /// Bundles and releases for the nodes that are to be linked.
     pub(super) fn new_releases(&mut self, links: &[NodeIndex]) -> Result<(), String> {
         let attempts = self.attempts();
-        let mut named: Vec<Named<'a>> = Vec::new();
+        let mut named: Vec<NewRelease<'a>> = Vec::new();
         // By version, the new releases of dead ends.
         let mut dead_ends: BTreeMap<DottedVersion, ReleaseId> = BTreeMap::new();
         for index in links {
@@ -66,21 +66,21 @@ impl<'a> Planner<'a> {
                 dead_ends.insert(entry.version, id.clone());
             }
             self.graph.nodes[*index].id = Some(id.clone());
-            named.push(Named { index: *index, entry, id, bundle });
+            named.push(NewRelease { index: *index, entry, id, bundle });
         }
         let draft = named.iter().find(|new| self.is_to_be_published(new.index, new.entry)).map(|new| new.index);
-        let place = Place { draft, latest_meanwhile: self.latest_without(draft, links), leading: self.leading() };
+        let context = LinkContext { draft, interim_latest: self.latest_without(draft, links), predecessors: self.predecessors() };
         for new in named {
-            self.new_release(new, &place);
+            self.new_release(new, &context);
         }
         Ok(())
     }
 
-    /// The latest release as long as the draft is not published.
+    /// The latest release until the draft is published.
     fn latest_without(&self, draft: Option<NodeIndex>, links: &[NodeIndex]) -> Option<NodeIndex> {
         let next = |index: NodeIndex| self.graph.nodes[index].next.filter(|next| Some(*next) != draft);
         if let Some(before) = self.latest_before {
-            // What follows the former latest is new.
+            // All successors of the former latest release are new.
             return std::iter::successors(Some(before), |index| next(*index)).last();
         }
         let mut adopted = links.iter().copied().filter(|index| Some(*index) != draft);
@@ -88,14 +88,14 @@ impl<'a> Planner<'a> {
     }
 
     /// The predecessors of each node.
-    fn leading(&self) -> Vec<Vec<NodeIndex>> {
-        let mut leading = vec![Vec::new(); self.graph.nodes.len()];
+    fn predecessors(&self) -> Vec<Vec<NodeIndex>> {
+        let mut predecessors = vec![Vec::new(); self.graph.nodes.len()];
         for (from, node) in self.graph.nodes.iter().enumerate() {
             if let Some(next) = node.next {
-                leading[next].push(from);
+                predecessors[next].push(from);
             }
         }
-        leading
+        predecessors
     }
 
     /// The releases that a version has, earliest first.
@@ -128,9 +128,9 @@ impl<'a> Planner<'a> {
         self.graph.nodes[index].role == Role::Version && self.is_newest_throttled(Some(entry))
     }
 
-    fn new_release(&mut self, new: Named<'_>, place: &Place) {
-        let Named { index, entry, id, bundle } = new;
-        let is_draft = place.draft == Some(index);
+    fn new_release(&mut self, new: NewRelease<'_>, context: &LinkContext) {
+        let NewRelease { index, entry, id, bundle } = new;
+        let is_draft = context.draft == Some(index);
         let (flags, version, version_requirement) = match self.graph.nodes[index].role {
             Role::Stop => {
                 let version = VersionText::new(&self.graph.nodes[index].version.to_string()).expect("digits and dots");
@@ -147,9 +147,9 @@ impl<'a> Planner<'a> {
         let known_bundle = self.known.bundles.get(&bundle);
         let requirement = match (details, known_bundle) {
             (Some(details), Some(known)) if known.requires != details.requirement => details.requirement.clone(),
-            _ => Requirement::default(), // The bundle asks for it.
+            _ => Requirement::default(), // The bundle has the requirement.
         };
-        let (previous, next) = self.edges(index, place);
+        let (previous, next) = self.edges(index, context);
         let spec = ReleaseSpec {
             id: id.clone(),
             product: self.product.clone(),
@@ -180,18 +180,18 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// The edges that a new release must write: each new one its own next, and those of the old ones that change. The
-    /// draft becomes the latest when it is published; until then what is to lead to it leads to the latest meanwhile.
-    fn edges(&self, index: NodeIndex, place: &Place) -> (BTreeSet<ReleaseId>, Option<ReleaseId>) {
+    /// The edges in a new release's spec: its successor, and the existing predecessors whose edges change. Until the draft is
+    /// published, edges that will lead to it lead to the interim latest release.
+    fn edges(&self, index: NodeIndex, context: &LinkContext) -> (BTreeSet<ReleaseId>, Option<ReleaseId>) {
         let id_of = |index: NodeIndex| self.graph.nodes[index].id.clone();
-        let is_draft = place.draft == Some(index);
+        let is_draft = context.draft == Some(index);
         let changes = |from: &NodeIndex| match self.before.nodes.get(*from) {
             Some(old) => old.next != Some(index),
             None => is_draft,
         };
-        let previous = place.leading[index].iter().copied().filter(changes).filter_map(id_of).collect();
+        let previous = context.predecessors[index].iter().copied().filter(changes).filter_map(id_of).collect();
         let next = match self.graph.nodes[index].next {
-            next if next == place.draft => place.latest_meanwhile.filter(|latest| *latest != index),
+            next if next == context.draft => context.interim_latest.filter(|latest| *latest != index),
             next => next,
         };
         (previous, next.filter(|_| !is_draft).and_then(id_of))

@@ -7,7 +7,7 @@ use super::super::entry::Details;
 /// The only hardware condition of a feed.
 const FEED_HARDWARE: (&str, &str) = ("arch", "arm64");
 
-/// The details to write. Their requirement is the release's own: empty as far as the bundle already asks for it.
+/// The details to write. Their requirement is the release's own: empty if the bundle already has it.
 pub fn details(item: &Details, release: &Release, bundle: Option<&Bundle>) -> Details {
     let mut merged = item.clone();
     if bundle.is_some_and(|bundle| bundle.requires == item.requirement) {

@@ -74,15 +74,15 @@ impl<'a> Names<'a> {
     }
 }
 
-/// True for a release that an import has put beside a dead end.
+/// True for the stop of a dead end.
 pub fn is_stop(release: &Release) -> bool {
-    let asks_for_one = release.version_requirement.as_ref().is_some_and(|requirement| requirement.starts_with('='));
-    asks_for_one && release.id.as_str().ends_with(STOP)
+    let requires_exact_version = release.version_requirement.as_ref().is_some_and(|requirement| requirement.starts_with('='));
+    requires_exact_version && release.id.as_str().ends_with(STOP)
 }
 
 /// Chooses a stop's version: its dead end's, with enough extra components that no other version falls between them.
 pub struct Stops {
-    // Most parts that a version of the stream or the cohort has.
+    // The maximum number of components of any version in the stream or the cohort.
     widest: usize,
     // All versions, and whether only a stop uses each.
     versions: BTreeMap<DottedVersion, bool>,
@@ -97,8 +97,8 @@ impl Stops {
         Self { widest: widest.unwrap_or(1), versions }
     }
 
-    /// The version of the stop beside a dead end; that of the stop which is there already, if there is one.
-    pub fn beside(&self, dead_end: &Entry) -> Result<DottedVersion, String> {
+    /// The version of a dead end's stop. An existing stop keeps its version.
+    pub fn version_for(&self, dead_end: &Entry) -> Result<DottedVersion, String> {
         let above = (Bound::Excluded(dead_end.version), Bound::Unbounded);
         if let Some((stop, true)) = self.versions.range(above).next() {
             return Ok(*stop);

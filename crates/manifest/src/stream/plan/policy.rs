@@ -1,4 +1,4 @@
-//! The policy of a throttled release: one stage, everybody in the end.
+//! The policy of a throttled release: one stage with a ramp.
 
 use tidegate_model::{Exposure, Policy, Ramp, ReleaseId};
 
@@ -20,7 +20,7 @@ pub fn of_ramp(release: &ReleaseId, ramp: &Ramp, defaults: &Defaults) -> Policy 
 /// The stored policy with another ramp; `None` if it is the same.
 ///
 /// # Errors
-/// A warning, if the policy was given more stages by hand: it is left as it is.
+/// A warning, if an operator added stages to the policy. It stays unchanged.
 pub fn with_ramp(stored: Option<&Policy>, release: &ReleaseId, ramp: &Ramp) -> Result<Option<Policy>, String> {
     let mut policy = stored.cloned().unwrap_or_else(|| Policy::implicit(release.clone()));
     let exposure = Exposure::Ramp(ramp.clone());

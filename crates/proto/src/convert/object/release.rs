@@ -1,4 +1,4 @@
-//! Releases as stored and as wanted.
+//! Releases and their specs.
 
 use tidegate_model::{GraphPlacement, InstallMode, Urgency};
 

@@ -63,7 +63,7 @@ fn descriptions(reader: &mut Reader<'_, '_, '_>, notes: &mut Notes) {
         let format = node.attribute((SPARKLE, "format")).unwrap_or_default();
         if notes.description.is_some() {
             if notes.first(Part::DescriptionFormat).unwrap_or_default() != format {
-                reader.warn(node, "sparkle:format must be the same for each language: that of the first description counts");
+                reader.warn(node, "sparkle:format must be the same for each language: that of the first description is used");
             }
             notes.add(Part::Description, xml::language(node), &text);
             continue;

@@ -60,7 +60,7 @@ impl DataDir {
 
     fn lock(files: &Files, path: &Path) -> Result<Arc<dyn VfsFile>, Fault> {
         let mode = if files.exists(path)? { OpenMode::Write } else { OpenMode::CreateNew };
-        let file = files.open(path, mode)?;
+        let file = files.open(path, mode)?.handle;
         match file.try_lock().map_err(|e| Fault::io("locking", path, e))? {
             true => Ok(file),
             false => Err(Fault::Locked { path: path.to_owned() }),

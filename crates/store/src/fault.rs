@@ -187,6 +187,24 @@ impl Fault {
         Self::Damaged { path: path.to_owned(), offset, damage }
     }
 
+    /// Fails with `TooLarge` if `bytes` exceeds `max`.
+    pub(crate) fn check_size(what: &'static str, bytes: u64, max: u64) -> Result<(), Self> {
+        if bytes > max { Err(Self::TooLarge { what, bytes, max }) } else { Ok(()) }
+    }
+
+    /// Fails with `Foreign` unless a part of a file's identity has the expected value.
+    pub(crate) fn check_owner<T: PartialEq + ToString>(
+        path: &Path,
+        field: &'static str,
+        found: T,
+        expected: T,
+    ) -> Result<(), Self> {
+        if found == expected {
+            return Ok(());
+        }
+        Err(Self::Foreign { path: path.to_owned(), field, found: found.to_string(), expected: expected.to_string() })
+    }
+
     /// Whether stored data is corrupt.
     #[must_use]
     pub fn is_damage(&self) -> bool {

@@ -47,15 +47,9 @@ pub struct Identity {
 impl Identity {
     /// Fails with `Foreign`, naming the first field that differs from `expected`.
     pub fn check(&self, path: &Path, expected: &Self) -> Result<(), Fault> {
-        let fields = [
-            ("cluster", self.cluster.to_string(), expected.cluster.to_string()),
-            ("node", self.node.to_string(), expected.node.to_string()),
-            ("store", self.store.to_string(), expected.store.to_string()),
-        ];
-        match fields.into_iter().find(|(_, found, expected)| found != expected) {
-            None => Ok(()),
-            Some((field, found, expected)) => Err(Fault::Foreign { path: path.to_owned(), field, found, expected }),
-        }
+        Fault::check_owner(path, "cluster", self.cluster, expected.cluster)?;
+        Fault::check_owner(path, "node", self.node, expected.node)?;
+        Fault::check_owner(path, "store", self.store, expected.store)
     }
 
     pub(crate) fn encode(&self, epoch: u64) -> Vec<u8> {

@@ -42,6 +42,7 @@ pub use journal::{Journal, JournalBounds, JournalError};
 
 pub use log::{Done, Log, LogId, LogOptions, LogRecord, LogState, LogStore, LogWriter, Op, OpError, Space};
 pub use pieces::{ContentId, PieceList, PieceStore};
+pub use records::RecordReader;
 #[cfg(any(test, feature = "testing"))]
 pub use sabotage::Sabotage;
 pub use snapshot::{SnapshotHeader, SnapshotMeta, Snapshots};

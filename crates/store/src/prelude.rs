@@ -35,6 +35,13 @@ pub(crate) fn take(
     Ok(found)
 }
 
+/// Checks the prelude, then the trailing checksum, and returns a reader of the fields between them.
+pub(crate) fn fields<'b>(path: &Path, bytes: &'b [u8], magic: &[u8; 8], format: u32) -> Result<BodyReader<'b>, Fault> {
+    take(path, &mut BodyReader(bytes), magic, format..=format)?;
+    let fields = verified(bytes).and_then(|body| body.get(PRELUDE_BYTES..));
+    fields.map(BodyReader).ok_or_else(|| Fault::damaged(path, 0, Damage::Header))
+}
+
 /// Appends the CRC32C of `bytes`.
 pub(crate) fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());

@@ -1,20 +1,18 @@
 //! Reads and verifies the body of snapshots and backups: length-delimited records, and a trailer with their count and hash.
 
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::Path;
 
 use sha2::{Digest, Sha256};
-use tidegate_platform::VfsFile;
 
 use crate::fault::{Damage, Fault};
+use crate::files::OpenFile;
 use crate::limits::{SNAPSHOT_BUFFER_BYTES, SNAPSHOT_RECORD_BYTES_MAX};
 use crate::snapshot::format;
 
 /// Buffered reading from an offset on.
 #[derive(Debug)]
 pub(crate) struct Source {
-    path: PathBuf,
-    file: Arc<dyn VfsFile>,
+    file: OpenFile,
     len: u64,
     /// Offset in the file of the first byte of `buffer[at..]`.
     offset: u64,
@@ -23,18 +21,13 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    pub(crate) fn open(path: &Path, file: Arc<dyn VfsFile>) -> Result<Self, Fault> {
-        let len = file.len().map_err(|e| Fault::io("reading the size of", path, e))?;
-        Ok(Self { path: path.to_owned(), file, len, offset: 0, buffer: Vec::new(), at: 0 })
-    }
-
     /// Reads from `offset` up to `len`.
-    pub(crate) fn part(path: &Path, file: Arc<dyn VfsFile>, offset: u64, len: u64) -> Self {
-        Self { path: path.to_owned(), file, len, offset, buffer: Vec::new(), at: 0 }
+    pub(crate) fn new(file: OpenFile, offset: u64, len: u64) -> Self {
+        Self { file, len, offset, buffer: Vec::new(), at: 0 }
     }
 
     fn damaged(&self, damage: Damage) -> Fault {
-        Fault::damaged(&self.path, self.offset, damage)
+        Fault::damaged(&self.file.path, self.offset, damage)
     }
 
     /// The next `len` bytes.
@@ -56,32 +49,54 @@ impl Source {
         let want = left.min(len.max(SNAPSHOT_BUFFER_BYTES) as u64);
         self.buffer.resize(usize::try_from(want).expect("bounded by a record and the buffer"), 0);
         self.at = 0;
-        self.file.read_at(self.offset, &mut self.buffer).map_err(|e| Fault::io("reading", &self.path, e))
+        self.file.read_at(self.offset, &mut self.buffer)
     }
 }
 
-/// The records after a header. The last item is an error if the count or the file hash does not match.
+/// Iterates over the records of a snapshot or backup with the header `H`. Count and hash are verified last, so use the records
+/// only after iteration ends without an error.
 #[derive(Debug)]
-pub(crate) struct Records {
+pub struct RecordReader<H> {
+    header: H,
     source: Source,
     hash: Sha256,
     count: u64,
     is_ended: bool,
 }
 
-impl Records {
-    /// The records that follow `header`, which was just taken from `source`.
-    pub(crate) fn after(header: &[u8], source: Source) -> Self {
-        Self { source, hash: Sha256::new_with_prefix(header), count: 0, is_ended: false }
+impl<H> RecordReader<H> {
+    /// Reads a header: `fixed` bytes, and as many more as `rest` computes from those.
+    pub(crate) fn after_header(
+        file: OpenFile,
+        fixed: usize,
+        rest: fn(&Path, &[u8]) -> Result<usize, Fault>,
+        decode: impl FnOnce(&Path, &[u8]) -> Result<H, Fault>,
+    ) -> Result<Self, Fault> {
+        let len = file.len()?;
+        let mut source = Source::new(file, 0, len);
+        let mut bytes = source.take(fixed)?.to_vec();
+        let rest = rest(&source.file.path, &bytes)?;
+        bytes.extend_from_slice(source.take(rest)?);
+        let header = decode(&source.file.path, &bytes)?;
+        Ok(Self { header, source, hash: Sha256::new_with_prefix(&bytes), count: 0, is_ended: false })
+    }
+
+    /// The file's metadata.
+    #[must_use]
+    pub fn header(&self) -> &H {
+        &self.header
     }
 
     /// Records read so far.
-    pub(crate) fn read_count(&self) -> u64 {
+    #[must_use]
+    pub fn read_count(&self) -> u64 {
         self.count
     }
 
-    pub(crate) fn verify(&mut self) -> Result<(), Fault> {
-        self.try_for_each(|record| record.map(drop))
+    /// Verifies the remaining records and the trailer.
+    pub fn verify(mut self) -> Result<H, Fault> {
+        self.try_for_each(|record| record.map(drop))?;
+        Ok(self.header)
     }
 
     fn read(&mut self) -> Result<Option<Vec<u8>>, Fault> {
@@ -98,7 +113,7 @@ impl Records {
         let payload = self.source.take(len as usize)?.to_vec();
         if format::record_crc(len, &payload) != u32::from_le_bytes(crc) {
             let offset = self.source.offset - payload.len() as u64 - format::RECORD_HEAD as u64;
-            return Err(Fault::damaged(&self.source.path, offset, Damage::Record { record }));
+            return Err(Fault::damaged(&self.source.file.path, offset, Damage::Record { record }));
         }
         self.hash.update(mark);
         self.hash.update(crc);
@@ -122,7 +137,7 @@ impl Records {
     }
 }
 
-impl Iterator for Records {
+impl<H> Iterator for RecordReader<H> {
     type Item = Result<Vec<u8>, Fault>;
 
     fn next(&mut self) -> Option<Self::Item> {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use tidegate_platform::OpenMode;
 
-use super::format::{BLOCK_HEAD, Block, HEADER, Head, Name, check_header};
+use super::format::{BLOCK_HEAD, Block, HEADER, Name, check_header, crc_of, parse_head};
 use super::index::{Cursor, FileInfo, Index};
 use crate::fault::{Damage, Fault};
 use crate::files::Files;
@@ -54,7 +54,7 @@ impl Directory {
     /// Recovers one file; `None` if it has no records.
     fn file_info(&self, name: Name) -> Result<Option<FileInfo>, Fault> {
         let path = self.file(name);
-        let len = self.files.vfs.len(&path).map_err(|e| Fault::io("reading the size of", &path, e))?;
+        let len = self.files.len(&path)?;
         let mut cursor = match name {
             Name::Sealed { first, end, at_ms } => {
                 self.source(&path, 0, first, len)?;
@@ -65,8 +65,8 @@ impl Directory {
             Name::Open { first } => Cursor { name, first, end: u64::MAX, len, at: first, offset: HEADER as u64 },
         };
         let mut at_ms = 0;
-        match self.each_block(&mut cursor, |head, _| {
-            at_ms = head.at_ms;
+        match self.each_block(&mut cursor, |block| {
+            at_ms = block.at_ms;
             true
         }) {
             Err(fault) if !fault.is_damage() => return Err(fault),
@@ -77,8 +77,8 @@ impl Directory {
             return Ok(None);
         }
         let file = self.files.open(&path, OpenMode::Write)?;
-        file.set_len(cursor.offset).map_err(|e| Fault::io("truncating", &path, e))?;
-        file.sync_data().map_err(|e| Fault::io("syncing", &path, e))?;
+        file.handle.set_len(cursor.offset).map_err(|e| Fault::io("truncating", &path, e))?;
+        file.sync()?;
         let sealed = Name::Sealed { first: cursor.first, end: cursor.at, at_ms };
         self.files.rename(&path, &self.file(sealed))?;
         self.files.sync_dir(&self.path)?;
@@ -87,8 +87,7 @@ impl Directory {
 
     /// A reader at `offset`. At 0 it verifies and skips the header.
     fn source(&self, path: &Path, offset: u64, first: u64, len: u64) -> Result<Source, Fault> {
-        let file = self.files.open(path, OpenMode::Read)?;
-        let mut source = Source::part(path, file, offset, len);
+        let mut source = Source::new(self.files.open(path, OpenMode::Read)?, offset, len);
         if offset == 0 {
             check_header(path, source.take(HEADER)?, &self.cluster, first)?;
         }
@@ -96,23 +95,23 @@ impl Directory {
     }
 
     /// Visits blocks and advances `cursor` until `take` returns false.
-    fn each_block(&self, cursor: &mut Cursor, mut take: impl FnMut(&Head, &[u8]) -> bool) -> Result<(), Fault> {
+    fn each_block(&self, cursor: &mut Cursor, mut take: impl FnMut(&Block<&[u8]>) -> bool) -> Result<(), Fault> {
         let path = self.file(cursor.name);
         let is_begun = cursor.offset > HEADER as u64;
         let mut source = self.source(&path, if is_begun { cursor.offset } else { 0 }, cursor.first, cursor.len)?;
         while cursor.at < cursor.end && cursor.offset < cursor.len {
             let damaged = Fault::damaged(&path, cursor.offset, Damage::Content { record: cursor.at });
-            let Some(head) = Head::parse(source.take(BLOCK_HEAD)?) else { return Err(damaged) };
+            let Some((head, crc)) = parse_head(source.take(BLOCK_HEAD)?) else { return Err(damaged) };
             if head.first != cursor.at || head.body > ARCHIVE_BLOCK_BYTES_MAX {
                 return Err(damaged);
             }
-            let body = source.take(head.body)?;
-            if !head.fits(body) {
+            let block = head.with_body(source.take(head.body)?);
+            if block.count == 0 || crc_of(&block) != crc {
                 return Err(damaged);
             }
             cursor.at = head.end();
             cursor.offset += (BLOCK_HEAD + head.body) as u64;
-            if !take(&head, body) {
+            if !take(&block) {
                 break;
             }
         }
@@ -121,11 +120,10 @@ impl Directory {
 
     pub(super) fn read(&self, cursor: &mut Cursor, from: u64, bytes_max: usize, blocks: &mut Vec<Block>) -> Result<(), Fault> {
         let mut bytes = 0;
-        self.each_block(cursor, |head, body| {
-            if head.end() > from {
-                bytes += body.len();
-                let body = Bytes::copy_from_slice(body);
-                blocks.push(Block { first: head.first, count: head.count, at_ms: head.at_ms, body });
+        self.each_block(cursor, |block| {
+            if block.end() > from {
+                bytes += block.body.len();
+                blocks.push(block.with_body(Bytes::copy_from_slice(block.body)));
             }
             bytes < bytes_max
         })

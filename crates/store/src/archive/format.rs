@@ -32,6 +32,9 @@ pub struct Block<B = Bytes> {
 }
 
 impl<B> Block<B> {
+    pub(super) fn with_body<T>(&self, body: T) -> Block<T> {
+        Block { first: self.first, count: self.count, at_ms: self.at_ms, body }
+    }
     /// Number after the last record.
     pub fn end(&self) -> u64 {
         self.first.saturating_add(self.count.into())
@@ -55,51 +58,24 @@ pub(super) fn encode_header(cluster: &ClusterId, first: u64) -> Vec<u8> {
 }
 
 pub(super) fn check_header(path: &Path, bytes: &[u8], cluster: &ClusterId, first: u64) -> Result<(), Fault> {
-    let damaged = || Fault::damaged(path, 0, Damage::Header);
-    prelude::take(path, &mut BodyReader(bytes), &MAGIC, FORMAT..=FORMAT)?;
-    let body = prelude::verified(bytes).ok_or_else(damaged)?;
-    let mut reader = BodyReader(body.get(PRELUDE_BYTES..).ok_or_else(damaged)?);
-    let (found, found_first) = (reader.bytes(16).ok_or_else(damaged)?, reader.u64().ok_or_else(damaged)?);
-    if found_first != first {
-        return Err(damaged());
-    }
-    if found != cluster.0 {
-        let found = ClusterId(found.try_into().expect("sixteen bytes were requested")).to_string();
-        return Err(Fault::Foreign { path: path.to_owned(), field: "cluster", found, expected: cluster.to_string() });
-    }
-    Ok(())
-}
-
-/// A block header.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Head {
-    pub(super) body: usize,
-    crc: u32,
-    pub(super) first: u64,
-    pub(super) count: u32,
-    pub(super) at_ms: i64,
-}
-
-impl Head {
-    pub(super) fn parse(bytes: &[u8]) -> Option<Self> {
-        let mut reader = BodyReader(bytes);
-        let (body, crc) = (usize::try_from(reader.u32()?).ok()?, reader.u32()?);
-        let (first, count, at_ms) = (reader.u64()?, reader.u32()?, reader.u64()?.cast_signed());
-        Some(Self { body, crc, first, count, at_ms })
-    }
-
-    /// Number after the last record.
-    pub(super) fn end(&self) -> u64 {
-        self.first.saturating_add(self.count.into())
-    }
-
-    /// Verifies the checksum over header and body.
-    pub(super) fn fits(&self, body: &[u8]) -> bool {
-        self.count > 0 && self.crc == crc_of(&Block { first: self.first, count: self.count, at_ms: self.at_ms, body })
+    let mut reader = prelude::fields(path, bytes, &MAGIC, FORMAT)?;
+    match (reader.array(), reader.u64()) {
+        (Some(found), Some(found_first)) if found_first == first => {
+            Fault::check_owner(path, "cluster", ClusterId(found), *cluster)
+        }
+        _ => Err(Fault::damaged(path, 0, Damage::Header)),
     }
 }
 
-fn crc_of(block: &Block<&[u8]>) -> u32 {
+/// Parses a block header: the block with the length of its body in place of the body, and its checksum.
+pub(super) fn parse_head(bytes: &[u8]) -> Option<(Block<usize>, u32)> {
+    let mut reader = BodyReader(bytes);
+    let (body, crc) = (usize::try_from(reader.u32()?).ok()?, reader.u32()?);
+    Some((Block { first: reader.u64()?, count: reader.u32()?, at_ms: reader.u64()?.cast_signed(), body }, crc))
+}
+
+/// The checksum over header and body.
+pub(super) fn crc_of(block: &Block<&[u8]>) -> u32 {
     let len = u32::try_from(block.body.len()).unwrap_or(u32::MAX);
     let mut crc = crc32c::crc32c(&len.to_le_bytes());
     for part in [&block.first.to_le_bytes()[..], &block.count.to_le_bytes(), &block.at_ms.to_le_bytes(), block.body] {

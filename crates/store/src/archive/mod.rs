@@ -81,16 +81,12 @@ impl Archive {
     /// # Errors
     /// `Full` leaves the archive unchanged. After other faults, unsynced records may be missing.
     pub fn append(&self, block: &Block) -> Result<(), Fault> {
-        if block.body.len() > ARCHIVE_BLOCK_BYTES_MAX {
-            let (bytes, max) = (block.body.len() as u64, ARCHIVE_BLOCK_BYTES_MAX as u64);
-            return Err(Fault::TooLarge { what: "block", bytes, max });
-        }
+        Fault::check_size("block", block.body.len() as u64, ARCHIVE_BLOCK_BYTES_MAX as u64)?;
         let mut writers = self.writers();
         if block.count == 0 || self.index().first_missing(block.first..block.end()).is_none() {
             return Ok(());
         }
-        let block = Block { first: block.first, count: block.count, at_ms: block.at_ms, body: &block.body[..] };
-        writers.append(&self.directory, &self.index, &block, self.bounds.file_bytes())?;
+        writers.append(&self.directory, &self.index, &block.with_body(&block.body[..]), self.bounds.file_bytes())?;
         while self.index().bytes() > self.bounds.bytes_max && self.remove_oldest(&mut writers) {}
         Ok(())
     }

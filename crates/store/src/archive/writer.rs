@@ -1,13 +1,12 @@
 //! The open files of an archive: one for live records, one for backfill.
 
-use std::sync::{Arc, Mutex};
-
-use tidegate_platform::VfsFile;
+use std::sync::Mutex;
 
 use super::directory::Directory;
 use super::format::{Block, HEADER, Name, encode_block, encode_header};
 use super::index::{FileInfo, Index};
 use crate::fault::Fault;
+use crate::files::OpenFile;
 use crate::limits::{ARCHIVE_FILE_SPAN_MS, ARCHIVE_WRITERS_MAX};
 
 pub(super) const UNPOISONED: &str = "no panic happens under this lock";
@@ -24,18 +23,14 @@ struct Writer {
     len: u64,
     began_ms: i64,
     at_ms: i64,
-    file: Arc<dyn VfsFile>,
+    file: OpenFile,
     /// Durable end record and offset; `None` before the first sync.
     synced: Option<(u64, u64)>,
 }
 
 impl Writer {
-    fn name(&self) -> Name {
-        Name::Open { first: self.first }
-    }
-
     fn file_info(&self) -> FileInfo {
-        FileInfo { name: self.name(), end: self.end, at_ms: self.at_ms, len: self.len }
+        FileInfo { name: Name::Open { first: self.first }, end: self.end, at_ms: self.at_ms, len: self.len }
     }
 
     fn has_capacity(&self, block: &Block<&[u8]>, file_bytes: u64) -> bool {
@@ -44,7 +39,7 @@ impl Writer {
 
     fn sync(&mut self, directory: &Directory) -> Result<(), Fault> {
         if self.synced != Some((self.end, self.len)) {
-            self.file.sync_data().map_err(|e| Fault::io("syncing", &directory.file(self.name()), e))?;
+            self.file.sync()?;
             if self.synced.is_none() {
                 directory.files.sync_dir(&directory.path)?;
             }
@@ -72,25 +67,20 @@ impl Writers {
             None => begin(directory, block)?,
         };
         let bytes = encode_block(block);
-        match writer.file.write_at(writer.len, &bytes) {
-            Ok(()) => {
-                (writer.end, writer.at_ms) = (block.end(), block.at_ms);
-                writer.len += bytes.len() as u64;
-                let replaced = index.lock().expect(UNPOISONED).insert(writer.first, writer.file_info());
-                if let Some(name) = replaced {
-                    directory.files.remove(&directory.file(name))?;
-                }
-            }
-            Err(error) => {
-                let fault = Fault::io("writing", &directory.file(writer.name()), error);
-                if !fault.is_full() {
-                    discard_unsynced(index, &writer);
-                    return Err(fault);
-                }
+        if let Err(fault) = writer.file.write_at(writer.len, &bytes) {
+            if fault.is_full() {
                 // The retry overwrites the partial block.
                 self.0.push(writer);
-                return Err(fault);
+            } else {
+                discard_unsynced(index, &writer);
             }
+            return Err(fault);
+        }
+        (writer.end, writer.at_ms) = (block.end(), block.at_ms);
+        writer.len += bytes.len() as u64;
+        let replaced = index.lock().expect(UNPOISONED).insert(writer.first, writer.file_info());
+        if let Some(name) = replaced {
+            directory.files.remove(&directory.file(name))?;
         }
         self.0.push(writer);
         if self.0.len() > ARCHIVE_WRITERS_MAX {
@@ -122,9 +112,8 @@ impl Writers {
 fn begin(directory: &Directory, block: &Block<&[u8]>) -> Result<Writer, Fault> {
     // The disk may have been too full to create it at startup.
     directory.files.ensure_dir(&directory.path)?;
-    let path = directory.file(Name::Open { first: block.first });
-    let file = directory.files.recreate(&path)?;
-    file.write_at(0, &encode_header(&directory.cluster, block.first)).map_err(|e| Fault::io("writing", &path, e))?;
+    let file = directory.files.recreate(&directory.file(Name::Open { first: block.first }))?;
+    file.write_at(0, &encode_header(&directory.cluster, block.first))?;
     let (first, at_ms) = (block.first, block.at_ms);
     Ok(Writer { first, end: first, len: HEADER as u64, began_ms: at_ms, at_ms, file, synced: None })
 }
@@ -132,12 +121,11 @@ fn begin(directory: &Directory, block: &Block<&[u8]>) -> Result<Writer, Fault> {
 /// Syncs a file and gives it its sealed name.
 fn seal(directory: &Directory, index: &Mutex<Index>, mut writer: Writer) -> Result<(), Fault> {
     if writer.end == writer.first {
-        return directory.files.remove(&directory.file(writer.name()));
+        return directory.files.remove(&writer.file.path);
     }
     let Writer { first, end, at_ms, .. } = writer;
     let name = Name::Sealed { first, end, at_ms };
-    let sealed =
-        writer.sync(directory).and_then(|()| directory.files.rename(&directory.file(writer.name()), &directory.file(name)));
+    let sealed = writer.sync(directory).and_then(|()| directory.files.rename(&writer.file.path, &directory.file(name)));
     if let Err(fault) = sealed {
         discard_unsynced(index, &writer);
         return Err(fault);

@@ -25,7 +25,7 @@ impl BackupFile {
         refuse_existing(&files, path)?;
         let mut name = path.as_os_str().to_owned();
         name.push(".part");
-        Ok(Self { path: path.to_owned(), temporary: Temporary::create(files, name.into())?, written: 0 })
+        Ok(Self { path: path.to_owned(), temporary: Temporary::create(files, Path::new(&name))?, written: 0 })
     }
 
     /// Bytes written so far.
@@ -37,22 +37,22 @@ impl BackupFile {
     /// The temporary path used until [`BackupFile::finish`].
     #[must_use]
     pub fn partial_path(&self) -> &Path {
-        &self.temporary.path
+        &self.temporary.file.path
     }
 
     /// Adds the next bytes. `Full` if the disk is.
     pub fn write(&mut self, bytes: &[u8]) -> Result<(), Fault> {
-        self.temporary.write_at(self.written, bytes)?;
+        self.temporary.file.write_at(self.written, bytes)?;
         self.written += bytes.len() as u64;
         Ok(())
     }
 
     /// Syncs and verifies the file, then renames it durably.
     pub fn finish(mut self) -> Result<BackupHeader, Fault> {
-        self.temporary.sync()?;
-        let header = BackupReader::open(&*self.temporary.files.vfs, &self.temporary.path)?.verify()?;
+        self.temporary.file.sync()?;
+        let header = BackupReader::open(&*self.temporary.files.vfs, &self.temporary.file.path)?.verify()?;
         refuse_existing(&self.temporary.files, &self.path)?;
-        self.temporary.files.rename(&self.temporary.path, &self.path)?;
+        self.temporary.files.rename(&self.temporary.file.path, &self.path)?;
         self.temporary.is_kept = true;
         let directory = self.path.parent().filter(|directory| !directory.as_os_str().is_empty());
         self.temporary.files.sync_dir(directory.unwrap_or(Path::new(".")))?;

@@ -45,10 +45,7 @@ pub struct BackupHeader {
 }
 
 pub(super) fn encode(header: &BackupHeader) -> Result<Vec<u8>, Fault> {
-    let (build, max) = (header.build.len() as u64, BACKUP_BUILD_BYTES_MAX as u64);
-    if build > max {
-        return Err(Fault::TooLarge { what: "name of the build", bytes: build, max });
-    }
+    Fault::check_size("name of the build", header.build.len() as u64, BACKUP_BUILD_BYTES_MAX as u64)?;
     let mut bytes = Vec::with_capacity(FIXED + FIELDS + header.build.len() + 4);
     prelude::put(&mut bytes, &MAGIC, FORMAT);
     bytes.extend_from_slice(&u32::try_from(FIELDS + header.build.len()).expect("bounded above").to_le_bytes());

@@ -12,7 +12,8 @@ use sha2::{Digest, Sha256};
 use tidegate_platform::{OpenMode, Vfs};
 
 use crate::fault::Fault;
-use crate::records::{Records, Source};
+use crate::files::OpenFile;
+use crate::records::RecordReader;
 use crate::snapshot::format as records;
 
 pub use file::BackupFile;
@@ -61,48 +62,12 @@ impl BackupEncoder {
     }
 }
 
-/// Iterates over a backup's records. Count and hash are verified last, so use them only after iteration ends without an error.
-#[derive(Debug)]
-pub struct BackupReader {
-    header: BackupHeader,
-    records: Records,
-}
+/// Reads a backup.
+pub type BackupReader = RecordReader<BackupHeader>;
 
 impl BackupReader {
     /// Opens a backup. Fails with `Io`, with `Damaged` for a bad header, or with `Format` if a newer build wrote it.
     pub fn open(vfs: &dyn Vfs, path: &Path) -> Result<Self, Fault> {
-        let file = vfs.open(path, OpenMode::Read).map_err(|e| Fault::io("opening", path, e))?;
-        let mut source = Source::open(path, file)?;
-        let mut bytes = source.take(format::FIXED)?.to_vec();
-        let rest = format::rest(path, &bytes)?;
-        bytes.extend_from_slice(source.take(rest)?);
-        let header = format::decode(path, &bytes)?;
-        Ok(Self { header, records: Records::after(&bytes, source) })
-    }
-
-    /// The backup's metadata.
-    #[must_use]
-    pub fn header(&self) -> &BackupHeader {
-        &self.header
-    }
-
-    /// Records read so far.
-    #[must_use]
-    pub fn read_count(&self) -> u64 {
-        self.records.read_count()
-    }
-
-    /// Verifies the remaining records and the trailer.
-    pub fn verify(mut self) -> Result<BackupHeader, Fault> {
-        self.records.verify()?;
-        Ok(self.header)
-    }
-}
-
-impl Iterator for BackupReader {
-    type Item = Result<Vec<u8>, Fault>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        self.records.next()
+        Self::after_header(OpenFile::open(vfs, path, OpenMode::Read)?, format::FIXED, format::rest, format::decode)
     }
 }

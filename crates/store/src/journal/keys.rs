@@ -71,11 +71,11 @@ impl RowKey {
         }
     }
 
-    /// Longest text in it, in bytes.
-    pub(crate) fn text_bytes(&self) -> usize {
+    /// Kind and id of the object; `None` for an audit record.
+    pub(crate) fn object(&self) -> Option<(&str, &str)> {
         match self {
-            Self::History { kind, id, .. } => kind.len().max(id.len()),
-            Self::Audit { .. } => 0,
+            Self::History { kind, id, .. } => Some((kind, id)),
+            Self::Audit { .. } => None,
         }
     }
 
@@ -189,13 +189,9 @@ pub(super) fn count_key(kind: &str, id: &str) -> Vec<u8> {
     KeyWriter::new(Space::HistoryCount).text(kind).text(id).bytes()
 }
 
-pub(super) fn history_prefix(kind: &str, id: &str) -> Vec<u8> {
-    KeyWriter::new(Space::History).text(kind).text(id).bytes()
-}
-
 /// The keys of all versions of an object.
 pub(super) fn history_range(kind: &str, id: &str) -> (Vec<u8>, Vec<u8>) {
-    prefix_range(history_prefix(kind, id))
+    prefix_range(KeyWriter::new(Space::History).text(kind).text(id).bytes())
 }
 
 pub(super) fn prefix_range(prefix: Vec<u8>) -> (Vec<u8>, Vec<u8>) {

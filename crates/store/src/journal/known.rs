@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use super::codec::{self, NumberV1};
 use super::keys::{count_key, history_range};
 use super::pack::Stored;
-use super::table::{Changes, Order, Table, TableError, damaged};
+use super::table::{Changes, Table, TableError, damaged};
 use crate::limits::{OBJECTS_CACHED_MAX, OLDEST_CACHED_MAX, PURGE_SLICE_MAX};
 
 /// Kind and id of an object.
@@ -101,12 +101,8 @@ impl CachedObject {
             start = [last, &[0]].concat();
         }
         let mut rows = 0;
-        let mut bad = None;
-        table.scan(&(start, end), Order::Ascending, &mut |(key, value)| {
-            let Some(begun) = Stored::read(&key, &value).map(|stored| stored.rows()) else {
-                bad = Some(key);
-                return false;
-            };
+        Stored::scan(table, &(start, end), |key, stored| {
+            let begun = stored.rows();
             // All parts of the last row, and none of the next.
             if begun > 0 && rows >= OLDEST_CACHED_MAX {
                 return false;
@@ -115,7 +111,7 @@ impl CachedObject {
             self.oldest.push_back(Expiring { key, rows: begun });
             true
         })?;
-        bad.map_or(Ok(!self.oldest.is_empty()), |key| Err(damaged(&key)))
+        Ok(!self.oldest.is_empty())
     }
 }
 

@@ -361,7 +361,7 @@ fn check_rows(rows: &[Row]) -> Result<(), JournalError> {
     check("rows of one entry", rows.len(), ROWS_PER_APPEND_MAX)?;
     for row in rows {
         check("row", row.body.len(), ROW_BYTES_MAX)?;
-        check("text of a row key", row.key.text_bytes(), ROW_TEXT_BYTES_MAX)?;
+        check("text of a row key", row.key.object().map_or(0, |(kind, id)| kind.len().max(id.len())), ROW_TEXT_BYTES_MAX)?;
     }
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::codec::{self, NumberV1};
-use super::keys::{KeyWriter, RowKey, Space, after_prefix};
+use super::keys::{KeyWriter, RowKey, Space, prefix_range};
 use super::known::HistoryCache;
 use super::pack::Stored;
 use super::query::Row;
@@ -29,9 +29,7 @@ fn number(name: &str, number: u64) -> (Vec<u8>, Option<Vec<u8>>) {
 }
 
 fn full_range(space: Space) -> KeyRange {
-    let start = vec![space as u8];
-    let end = after_prefix(&start);
-    (start, end)
+    prefix_range(vec![space as u8])
 }
 
 /// The check of an opened table failed.
@@ -98,7 +96,7 @@ impl Opened {
                 rows::read(table.as_ref(), &full_range(space), order, CHECK_ROWS_MAX, |_| true)?;
             }
             if check == Check::Full {
-                read_all(table.as_ref(), space)?;
+                Stored::scan(table.as_ref(), &full_range(space), |_, _| true)?;
             }
         }
         let applied_to = number(META_APPLIED_TO)?;
@@ -191,16 +189,4 @@ impl Opened {
 
 fn format_mark() -> (Vec<u8>, Option<Vec<u8>>) {
     number(META_FORMAT, u64::from(codec::FORMAT))
-}
-
-/// Verifies every value.
-fn read_all(table: &dyn Table, space: Space) -> Result<(), TableError> {
-    let mut bad = None;
-    table.scan(&full_range(space), Order::Ascending, &mut |(key, value)| {
-        if Stored::read(&key, &value).is_none() {
-            bad = Some(key);
-        }
-        bad.is_none()
-    })?;
-    bad.map_or(Ok(()), |key| Err(super::table::damaged(&key)))
 }

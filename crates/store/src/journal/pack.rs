@@ -9,7 +9,7 @@ use serde_bytes::Bytes as BodyBytes;
 use super::codec::{self, PackV2, PackedV2, PartV1};
 use super::keys::RowKey;
 use super::query::Row;
-use super::table::Changes;
+use super::table::{Changes, KeyRange, Order, Table, TableError, damaged};
 use crate::limits::{PACK_BYTES_MAX, PACKED_ROW_BYTES_MAX, ROW_PART_BYTES};
 
 /// Overhead per packed row: two numbers and a length.
@@ -34,6 +34,23 @@ impl<'v> Stored<'v> {
         let is_sorted = rows.is_sorted_by(|a, b| a.numbers < b.numbers);
         let is_complete = is_sorted && crc == crc_of(&rows) && rows.last()?.numbers == key.numbers();
         is_complete.then_some(Self::Pack(Pack { key, rows }))
+    }
+
+    /// Visits the values of a range, with their keys, until `visit` returns `false`. A damaged value is an error.
+    pub(super) fn scan(
+        table: &dyn Table,
+        range: &KeyRange,
+        mut visit: impl FnMut(Vec<u8>, Stored<'_>) -> bool,
+    ) -> Result<(), TableError> {
+        let mut result = Ok(());
+        table.scan(range, Order::Ascending, &mut |(key, value)| match Stored::read(&key, &value) {
+            Some(stored) => visit(key, stored),
+            None => {
+                result = Err(damaged(&key));
+                false
+            }
+        })?;
+        result
     }
 
     /// How many rows begin here.
@@ -95,11 +112,7 @@ struct Open<'r> {
 impl<'r> Packer<'r> {
     /// Adds a row. A small one joins its object's open pack if it sorts after the last row.
     pub(super) fn take(&mut self, row: &'r Row, changes: &mut Changes) {
-        let object = match &row.key {
-            RowKey::History { kind, id, .. } => Some((kind.as_str(), id.as_str())),
-            RowKey::Audit { .. } => None,
-        };
-        let open = self.open.entry(object).or_default();
+        let open = self.open.entry(row.key.object()).or_default();
         let is_small = row.body.len() <= PACKED_ROW_BYTES_MAX;
         let bytes = row.body.len() + PACKED_ROW_HEAD_BYTES;
         let is_next = open.rows.last().is_none_or(|last| last.key < row.key) && open.bytes + bytes <= PACK_BYTES_MAX;

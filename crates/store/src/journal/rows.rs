@@ -18,12 +18,8 @@ pub(super) fn batch_len(entries: &[(u64, Vec<Row>)], versions_max: u64) -> usize
     let mut count = 0;
     for (at, (_, rows)) in entries.iter().enumerate() {
         count += rows.len();
-        let added = rows.iter().filter_map(|row| match &row.key {
-            RowKey::History { kind, id, .. } => Some((kind.as_str(), id.as_str())),
-            RowKey::Audit { .. } => None,
-        });
         let mut is_full = count > ROWS_PER_BATCH_MAX;
-        for object in added {
+        for object in rows.iter().filter_map(|row| row.key.object()) {
             let versions = objects.entry(object).or_default();
             *versions += 1;
             is_full |= *versions > versions_max;
@@ -47,8 +43,8 @@ pub(super) fn additions<'r>(
     let mut packer = Packer::default();
     for row in rows {
         packer.take(row, &mut changes);
-        if let RowKey::History { kind, id, .. } = &row.key {
-            *objects.entry((kind, id)).or_default() += 1;
+        if let Some(object) = row.key.object() {
+            *objects.entry(object).or_default() += 1;
         }
     }
     packer.finish(&mut changes);
@@ -62,27 +58,23 @@ pub(super) fn additions<'r>(
 pub(super) fn oldest_audit(table: &dyn Table, index: u64, limit: usize) -> Result<(Changes, u64), TableError> {
     let mut changes = Changes::new();
     let (mut removed, limit) = (0, limit as u64);
-    let mut bad = None;
-    table.scan(&audit_range(table, 0, index)?, Order::Ascending, &mut |(key, value)| {
-        match Stored::read(&key, &value) {
-            None => bad = Some(key),
-            Some(Stored::Part { key, part, .. }) if key.index() > index || part == 0 && removed == limit => return false,
-            Some(stored @ Stored::Part { .. }) => {
-                removed += stored.rows();
-                changes.insert(key, None);
-            }
-            Some(Stored::Pack(pack)) => {
-                let going = pack.keys().take_while(|key| key.index() <= index).count().min((limit - removed) as usize);
-                removed += going as u64;
-                let left = pack.without_first(going);
-                let is_empty = left.is_none();
-                changes.insert(key, left);
-                return is_empty && removed < limit;
-            }
+    Stored::scan(table, &audit_range(table, 0, index)?, |key, stored| match stored {
+        Stored::Part { key, part, .. } if key.index() > index || part == 0 && removed == limit => false,
+        stored @ Stored::Part { .. } => {
+            removed += stored.rows();
+            changes.insert(key, None);
+            true
         }
-        bad.is_none()
+        Stored::Pack(pack) => {
+            let expired = pack.keys().take_while(|key| key.index() <= index).count().min((limit - removed) as usize);
+            removed += expired as u64;
+            let left = pack.without_first(expired);
+            let is_empty = left.is_none();
+            changes.insert(key, left);
+            is_empty && removed < limit
+        }
     })?;
-    bad.map_or(Ok((changes, removed)), |key| Err(damaged(&key)))
+    Ok((changes, removed))
 }
 
 /// The keys of all values that may hold audit records of these entries: the last of them may lie in a pack with later ones.

@@ -6,7 +6,8 @@ use std::fmt;
 use std::io;
 use std::sync::{Arc, RwLock};
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{0}")]
 pub(crate) enum TableError {
     /// Reserving space failed before any write. The table is still usable.
     NoSpace(Arc<io::Error>),
@@ -14,15 +15,6 @@ pub(crate) enum TableError {
     Disk(Arc<io::Error>),
     /// The data is corrupt, or the database panicked.
     Broken(Arc<dyn Error + Send + Sync>),
-}
-
-impl fmt::Display for TableError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoSpace(source) | Self::Disk(source) => write!(f, "{source}"),
-            Self::Broken(source) => write!(f, "{source}"),
-        }
-    }
 }
 
 /// Which end a scan begins at.

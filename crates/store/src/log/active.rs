@@ -2,13 +2,10 @@
 //! retried.
 
 use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 
-use tidegate_platform::VfsFile;
-
 use super::frame::{self, Kind};
-use super::segment::RECORDS_START;
+use super::segment::{Header, RECORDS_START, Segment};
 use crate::fault::Fault;
 use crate::limits::SEGMENT_TAIL_RESERVE;
 
@@ -16,12 +13,9 @@ use crate::limits::SEGMENT_TAIL_RESERVE;
 /// to be durable.
 #[derive(Debug)]
 pub(crate) struct Active {
-    pub(crate) sequence: u64,
-    pub(crate) path: PathBuf,
-    pub(crate) file: Arc<dyn VfsFile>,
-    pub(crate) segment_bytes: u32,
-    pub(crate) seed: u32,
-    pub(crate) max_index: Option<u64>,
+    pub(crate) segment: Segment,
+    segment_bytes: u32,
+    seed: u32,
     chain: u32,
     tail: u32,
     kept: u32,
@@ -54,23 +48,13 @@ pub(crate) fn entry_bytes_max(segment_bytes: u32) -> usize {
 
 impl Active {
     /// Resumes at the tail; nothing counts as synced until [`Active::sync`].
-    pub(crate) fn resume(
-        sequence: u64,
-        path: PathBuf,
-        file: Arc<dyn VfsFile>,
-        segment_bytes: u32,
-        seed: u32,
-        resumed: Resumed,
-    ) -> Self {
+    pub(crate) fn resume(segment: Segment, header: &Header, resumed: Resumed) -> Self {
         let Resumed { tail, chain, unproven } = resumed;
         let kept = tail - u32::try_from(unproven.len()).expect("a part of the segment");
         Self {
-            sequence,
-            path,
-            file,
-            segment_bytes,
-            seed,
-            max_index: None,
+            segment,
+            segment_bytes: header.segment_bytes,
+            seed: header.seed(),
             chain,
             tail,
             kept,
@@ -126,7 +110,7 @@ impl Active {
         if new.is_empty() {
             return Ok(());
         }
-        self.file.write_at(u64::from(self.flushed), new).map_err(|error| self.failed("writing", error))?;
+        self.segment.file.handle.write_at(u64::from(self.flushed), new).map_err(|error| self.failed("writing", error))?;
         self.flushed = self.tail;
         Ok(())
     }
@@ -134,7 +118,7 @@ impl Active {
     /// Flushes and syncs. Retryable on a full disk.
     pub(crate) fn sync(&mut self) -> Result<(), Fault> {
         self.flush()?;
-        if let Err(error) = self.file.sync_data() {
+        if let Err(error) = self.segment.file.handle.sync_data() {
             // A failed fsync marks the pages clean, so they must all be rewritten.
             self.flushed = self.kept;
             return Err(self.failed("syncing", error));
@@ -148,8 +132,8 @@ impl Active {
     /// A file-size limit is fatal here: the segment is preallocated, and waiting does not lift the limit.
     fn failed(&self, operation: &'static str, error: io::Error) -> Fault {
         if error.kind() == io::ErrorKind::FileTooLarge {
-            return Fault::Io { operation, path: self.path.clone(), source: Arc::new(error) };
+            return Fault::Io { operation, path: self.segment.file.path.clone(), source: Arc::new(error) };
         }
-        Fault::io(operation, &self.path, error)
+        Fault::io(operation, &self.segment.file.path, error)
     }
 }

@@ -13,7 +13,6 @@ use crate::limits::QUEUE_OPS_MAX;
 const ENTRY_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// An in-memory log for tests.
-#[derive(Debug)]
 pub struct MemLog {
     inner: Mutex<Inner>,
 }
@@ -21,12 +20,6 @@ pub struct MemLog {
 struct Inner {
     view: View,
     waiting: VecDeque<Done>,
-}
-
-impl std::fmt::Debug for Inner {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Inner").field("view", &self.view).field("waiting", &self.waiting.len()).finish()
-    }
 }
 
 impl Default for MemLog {

@@ -11,6 +11,7 @@ mod active;
 #[cfg(any(test, feature = "testing"))]
 pub(crate) mod forge;
 pub(crate) mod frame;
+#[cfg(any(test, feature = "testing"))]
 mod memory;
 mod op;
 mod pool;
@@ -20,7 +21,6 @@ mod shared;
 mod view;
 mod writer;
 
-use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
@@ -28,14 +28,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tidegate_platform::Vfs;
 
-use self::active::{Active, Resumed};
 use self::frame::{Head, Kind};
 use self::pool::Pool;
 use self::recovery::Recovered;
 use self::segment::{Header, StateRecord};
-use self::shared::{OpenSegment, Shared};
+use self::shared::Shared;
 use self::view::{Hit, RecordLocation};
-use self::writer::{Full, Written, fill_segment};
 use crate::fault::{Damage, Fault};
 use crate::files::Files;
 use crate::identity::Identity;
@@ -43,6 +41,7 @@ use crate::limits;
 #[cfg(any(test, feature = "testing"))]
 use crate::sabotage::Sabotage;
 
+#[cfg(any(test, feature = "testing"))]
 pub use memory::MemLog;
 pub use op::{Done, LogId, LogRecord, LogState, LogStore, Op, OpError, Space};
 pub use writer::LogWriter;
@@ -127,7 +126,7 @@ pub fn create(vfs: Arc<dyn Vfs>, dir: &Path, identity: &Identity, group: u64, op
     let mut pool = Pool::open(files.clone(), dir, &[], segment_bytes, 1)?;
     let header = Header { identity: *identity, group, segment_bytes, sequence: 1 };
     let spare = pool.take()?;
-    fill_segment(&spare, &segment::begin(&header, &StateRecord::default()).0)?;
+    spare.write_and_sync(&segment::begin(&header, &StateRecord::default()).0)?;
     files.rename(&spare.path, &segment::path_of(dir, header.sequence))?;
     files.sync_dir(dir)
 }
@@ -160,49 +159,30 @@ pub fn open(
 }
 
 fn assemble(files: Files, dir: &Path, header: Header, recovered: Recovered, pool: Pool, options: &LogOptions) -> LogWriter {
-    let Recovered { view, mut segments, leftovers, tail, opens } = recovered;
-    let open: BTreeMap<u64, OpenSegment> = segments
-        .iter()
-        .map(|segment| (segment.sequence, OpenSegment { path: segment.path.clone(), file: Arc::clone(&segment.file) }))
-        .collect();
-    let newest = segments.pop().expect("recovery fails if there is no segment");
-    let newest_header = Header { sequence: newest.sequence, ..header };
-    let mut active = Active::resume(
-        newest.sequence,
-        newest.path,
-        newest.file,
-        newest.segment_bytes,
-        newest_header.seed(),
-        Resumed { tail: tail.offset, chain: tail.chain, unproven: tail.unproven },
-    );
-    active.max_index = newest.max_index;
+    let Recovered { view, sealed, active, leftovers, opens } = recovered;
+    let open = sealed.iter().chain([&active.segment]).map(|segment| (segment.sequence, segment.file.clone())).collect();
     let state = view.state();
-    let written = Written {
+    let written = StateRecord {
         purged: state.purged,
         last_index: (!view.is_empty()).then_some(state.last).flatten().map(|last| last.index),
         vote: state.vote.map(|vote| vote.to_vec()),
         committed: state.committed,
+        opens,
+        ..StateRecord::default()
     };
-    let full = segments.into_iter().map(|segment| Full {
-        sequence: segment.sequence,
-        spare: pool::Spare { path: segment.path, file: segment.file },
-        max_index: segment.max_index,
-    });
     let entry_bytes_max = active::entry_bytes_max(header.segment_bytes);
-    let space = Space { free_segments: 0, below_low_mark: false, is_waiting: false };
-    let shared = Arc::new(Shared::new(view, open, header.identity.store.0, space, entry_bytes_max));
+    let shared = Arc::new(Shared::new(view, open, header.identity.store.0, entry_bytes_max));
     LogWriter {
         shared,
         files,
         dir: dir.to_owned(),
         header,
         active,
-        full: full.collect(),
-        leaving: VecDeque::from(leftovers),
+        sealed,
+        leaving: leftovers,
         pool,
         low_mark: options.low_mark_segments,
         written,
-        opens,
         locations: Vec::new(),
         when_full: writer::WhenFull::Fail,
     }
@@ -214,8 +194,8 @@ impl LogWriter {
     /// Recovered data may exist only in the page cache. After a failed fsync those pages are marked clean, so they are rewritten.
     fn record_open(&mut self) -> Result<(), Fault> {
         self.sync()?;
-        self.opens += 1;
-        self.put(Kind::Opened, &[&self.opens.to_le_bytes()])?;
+        self.written.opens += 1;
+        self.put(Kind::Opened, &[&self.written.opens.to_le_bytes()])?;
         self.sync()
     }
 }
@@ -257,14 +237,14 @@ impl Log {
             return Ok(None);
         };
         let mut bytes = vec![0; frame::HEADER + segment::ENTRY_HEAD + location.payload_len as usize];
-        let read = segment.file.read_at(u64::from(location.offset), &mut bytes);
+        let read = segment.read_at(u64::from(location.offset), &mut bytes);
         if let Some(record) = read.is_ok().then(|| Self::decode(&shared.store, location.segment, id, &bytes)).flatten() {
             return Ok(Some(record));
         }
         if !shared.lock().view.is_at(id, location) {
             return Ok(None);
         }
-        read.map_err(|e| Fault::io("reading", &segment.path, e))?;
+        read?;
         Err(Fault::damaged(&segment.path, u64::from(location.offset), Damage::Entry { index: id.index }))
     }
 
@@ -277,17 +257,11 @@ impl Log {
 
     /// All of `hits`; `None` if one of them was purged meanwhile.
     fn resolve(&self, hits: Vec<Hit>) -> Result<Option<Vec<LogRecord>>, Fault> {
-        let mut records = Vec::with_capacity(hits.len());
-        for hit in hits {
-            match hit {
-                Hit::Memory(record) => records.push(record),
-                Hit::Disk(id, location) => match self.read(id, location)? {
-                    Some(record) => records.push(record),
-                    None => return Ok(None),
-                },
-            }
-        }
-        Ok(Some(records))
+        let record = |hit| match hit {
+            Hit::Memory(record) => Ok(Some(record)),
+            Hit::Disk(id, location) => self.read(id, location),
+        };
+        hits.into_iter().map(record).collect()
     }
 }
 

@@ -6,22 +6,15 @@ use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use tidegate_platform::{OpenMode, VfsFile};
+use tidegate_platform::OpenMode;
 
 use crate::fault::Fault;
-use crate::files::Files;
+use crate::files::{Files, OpenFile};
 use crate::limits::{ZERO_STEP_BYTES, ZERO_WRITE_BYTES};
-
-/// A file ready to become a segment.
-#[derive(Debug)]
-pub(crate) struct Spare {
-    pub(crate) path: PathBuf,
-    pub(crate) file: Arc<dyn VfsFile>,
-}
 
 #[derive(Debug)]
 struct PartialSpare {
-    spare: Spare,
+    spare: OpenFile,
     zeroed: u32,
 }
 
@@ -41,10 +34,10 @@ pub(crate) struct Pool {
     dir: PathBuf,
     segment_bytes: u32,
     target: usize,
-    ready: VecDeque<Spare>,
+    ready: VecDeque<OpenFile>,
     making: Option<PartialSpare>,
     /// Recycled and renamed; ready once the directory is synced.
-    returned: Vec<Spare>,
+    returned: Vec<OpenFile>,
     next_number: u64,
     is_starved: bool,
 }
@@ -79,10 +72,8 @@ impl Pool {
     }
 
     fn keep_or_remove(&mut self, path: PathBuf) -> Result<(), Fault> {
-        let len = self.files.vfs.len(&path).map_err(|e| Fault::io("reading the size of", &path, e))?;
-        if len == u64::from(self.segment_bytes) && self.ready.len() < self.target {
-            let file = self.files.open(&path, OpenMode::Write)?;
-            self.ready.push_back(Spare { path, file });
+        if self.files.len(&path)? == u64::from(self.segment_bytes) && self.ready.len() < self.target {
+            self.ready.push_back(self.files.open(&path, OpenMode::Write)?);
             return Ok(());
         }
         self.files.remove(&path)
@@ -103,7 +94,7 @@ impl Pool {
     }
 
     /// Takes a spare, creating one if necessary; `Full` if that fails.
-    pub(crate) fn take(&mut self) -> Result<Spare, Fault> {
+    pub(crate) fn take(&mut self) -> Result<OpenFile, Fault> {
         self.is_starved = false;
         while self.ready.is_empty() && !self.is_starved {
             self.step_towards(1, Pace::AtOnce)?;
@@ -134,31 +125,27 @@ impl Pool {
         if self.ready.len() >= target || self.is_starved {
             return Ok(false);
         }
-        let making = match self.making.take() {
-            Some(making) => making,
-            None => match self.begin() {
-                Ok(making) => making,
-                Err(fault) => return self.starve_or_fail(fault),
-            },
-        };
-        match self.zero_some(making, pace) {
+        let making = self.making.take().map_or_else(|| self.begin(), Ok);
+        match making.and_then(|making| self.zero_some(making, pace)) {
             Ok(()) => Ok(self.ready.len() < target),
-            Err(fault) => self.starve_or_fail(fault),
+            Err(fault) if fault.is_full() => {
+                self.is_starved = true;
+                Ok(false)
+            }
+            Err(fault) => Err(fault),
         }
     }
 
     fn begin(&mut self) -> Result<PartialSpare, Fault> {
         let path = self.dir.join(format!("{:020}{UNFINISHED}", self.next_number));
         self.next_number += 1;
-        let file = self.files.recreate(&path)?;
-        let reserved = file.allocate(u64::from(self.segment_bytes)).map_err(|e| Fault::io("allocating", &path, e));
-        let making = PartialSpare { spare: Spare { path, file }, zeroed: 0 };
-        if let Err(fault) = reserved {
+        let spare = self.files.recreate(&path)?;
+        if let Err(error) = spare.handle.allocate(u64::from(self.segment_bytes)) {
             // Frees whatever part of it the file system did reserve.
-            self.files.remove(&making.spare.path)?;
-            return Err(fault);
+            self.files.remove(&path)?;
+            return Err(Fault::io("allocating", &path, error));
         }
-        Ok(making)
+        Ok(PartialSpare { spare, zeroed: 0 })
     }
 
     fn zero_some(&mut self, mut making: PartialSpare, pace: Pace) -> Result<(), Fault> {
@@ -167,11 +154,9 @@ impl Pool {
             Pace::Gentle => left.min(ZERO_STEP_BYTES),
             Pace::AtOnce => left,
         };
-        let Spare { path, file } = &making.spare;
-        let written = write_zeros(file.as_ref(), making.zeroed, step).map_err(|e| Fault::io("writing", path, e));
-        written
-            .and_then(|()| file.sync_data().map_err(|e| Fault::io("syncing", path, e)))
-            .or_else(|f| self.discard_if_full(path, f))?;
+        let spare = &making.spare;
+        let written = write_zeros(spare, making.zeroed, step).and_then(|()| spare.sync());
+        written.or_else(|fault| self.discard_if_full(&spare.path, fault))?;
         making.zeroed += step;
         if making.zeroed < self.segment_bytes {
             self.making = Some(making);
@@ -180,7 +165,7 @@ impl Pool {
         let ready = making.spare.path.with_extension(&READY[1..]);
         self.files.rename(&making.spare.path, &ready).or_else(|fault| self.discard_if_full(&making.spare.path, fault))?;
         self.files.sync_dir(&self.dir).or_else(|fault| self.discard_if_full(&ready, fault))?;
-        self.ready.push_back(Spare { path: ready, file: making.spare.file });
+        self.ready.push_back(OpenFile { path: ready, ..making.spare });
         Ok(())
     }
 
@@ -191,26 +176,18 @@ impl Pool {
         Err(fault)
     }
 
-    fn starve_or_fail(&mut self, fault: Fault) -> Result<bool, Fault> {
-        if !fault.is_full() {
-            return Err(fault);
-        }
-        self.is_starved = true;
-        Ok(false)
-    }
-
     /// Reuses purged segments as spares, or deletes them. Proceeds oldest first, so that a crash leaves no gap. Retryable.
-    pub(crate) fn recycle(&mut self, segments: &mut VecDeque<Spare>) -> Result<(), Fault> {
+    pub(crate) fn recycle(&mut self, segments: &mut VecDeque<OpenFile>) -> Result<(), Fault> {
         if segments.is_empty() && self.returned.is_empty() {
             return Ok(());
         }
         while let Some(segment) = segments.front() {
-            let fits = segment.file.len().is_ok_and(|len| len == u64::from(self.segment_bytes));
+            let fits = segment.len().is_ok_and(|len| len == u64::from(self.segment_bytes));
             if fits && self.ready.len() + self.returned.len() < self.target {
                 let path = self.dir.join(format!("{:020}{READY}", self.next_number));
                 self.next_number += 1;
                 self.files.rename(&segment.path, &path)?;
-                self.returned.push(Spare { path, file: Arc::clone(&segment.file) });
+                self.returned.push(OpenFile { path, handle: Arc::clone(&segment.handle) });
             } else {
                 self.files.remove(&segment.path)?;
             }
@@ -225,7 +202,7 @@ impl Pool {
 }
 
 /// Writes single pages: the page cache keeps the folio size of the first write, and each later write walks the entire folio.
-fn write_zeros(file: &dyn VfsFile, from: u32, count: u32) -> std::io::Result<()> {
+fn write_zeros(file: &OpenFile, from: u32, count: u32) -> Result<(), Fault> {
     let zeros = [0; ZERO_WRITE_BYTES as usize];
     let mut written = 0;
     while written < count {

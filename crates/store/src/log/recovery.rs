@@ -3,58 +3,35 @@
 //! A sealed segment must be intact up to the end recorded by its successor. The newest may have a torn tail, unless a later
 //! record proves that it was synced. Segments before a gap are leftovers of a purge, provided the later ones are complete.
 
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::collections::VecDeque;
+use std::path::Path;
 
 use bytes::Bytes;
-use tidegate_platform::{OpenMode, VfsFile};
+use tidegate_platform::OpenMode;
 
+use super::active::{Active, Resumed};
 use super::frame::{self, BodyReader, Found, Kind, Walk};
 use super::op::Op;
-use super::pool::Spare;
-use super::segment::{self, Header, StateRecord};
+use super::segment::{self, Header, Segment, StateRecord};
 use super::view::{RecordLocation, View};
 use crate::fault::{Damage, Fault};
-use crate::files::Files;
+use crate::files::{Files, OpenFile};
 use crate::limits::SEGMENT_BYTES_MAX;
-
-/// A segment that is part of the log.
-#[derive(Debug)]
-pub(crate) struct Segment {
-    pub(crate) sequence: u64,
-    pub(crate) path: PathBuf,
-    pub(crate) file: Arc<dyn VfsFile>,
-    pub(crate) segment_bytes: u32,
-    /// Highest index of an entry in it, whether or not that entry was truncated later.
-    pub(crate) max_index: Option<u64>,
-}
 
 #[derive(Debug)]
 pub(crate) struct Recovered {
     pub(crate) view: View,
-    /// Oldest first; the last becomes the active one.
-    pub(crate) segments: Vec<Segment>,
+    /// Oldest first.
+    pub(crate) sealed: VecDeque<Segment>,
+    pub(crate) active: Active,
     /// Segments left by an interrupted purge, oldest first.
-    pub(crate) leftovers: Vec<Spare>,
-    pub(crate) tail: Tail,
+    pub(crate) leftovers: VecDeque<OpenFile>,
     /// How often the log was opened before.
     pub(crate) opens: u64,
 }
 
-/// The end of the newest segment.
-#[derive(Debug)]
-pub(crate) struct Tail {
-    /// Where the next record goes.
-    pub(crate) offset: u32,
-    /// Its chain value.
-    pub(crate) chain: u32,
-    /// The bytes before `offset` that no record proves to have been synced.
-    pub(crate) unproven: Vec<u8>,
-}
-
 struct Loaded {
-    path: PathBuf,
-    file: Arc<dyn VfsFile>,
+    file: OpenFile,
     bytes: Vec<u8>,
     header: Header,
     /// Chain value for the first record.
@@ -88,11 +65,11 @@ pub(crate) fn recover(
 
     let mut loaded = load(files, dir, *first, expected)?;
     let mut replay = Replay::begin(&loaded.state, cache_bytes);
-    let mut segments = Vec::new();
+    let mut sealed = VecDeque::new();
     for sequence in first + 1..=*last {
         let next = load(files, dir, sequence, expected)?;
         replay.sealed(&loaded, &next.state)?;
-        segments.push(replay.finish_segment(loaded));
+        sealed.push_back(replay.finish_segment(loaded));
         loaded = next;
     }
     let tail = replay.newest(&loaded)?;
@@ -103,13 +80,11 @@ pub(crate) fn recover(
         };
         return Err(Fault::damaged(dir, 0, damage));
     }
-    segments.push(replay.finish_segment(loaded));
-    let leftovers = before_hole.iter().map(|sequence| {
-        let path = segment::path_of(dir, *sequence);
-        Ok(Spare { file: files.open(&path, OpenMode::Write)?, path })
-    });
+    let header = loaded.header;
+    let active = Active::resume(replay.finish_segment(loaded), &header, tail);
+    let leftovers = before_hole.iter().map(|sequence| files.open(&segment::path_of(dir, *sequence), OpenMode::Write));
     let leftovers = leftovers.collect::<Result<_, Fault>>()?;
-    Ok(Recovered { view: replay.view, segments, leftovers, tail, opens: replay.opens })
+    Ok(Recovered { view: replay.view, sealed, active, leftovers, opens: replay.opens })
 }
 
 fn load(files: &Files, dir: &Path, sequence: u64, expected: &Header) -> Result<Loaded, Fault> {
@@ -126,7 +101,7 @@ fn load(files: &Files, dir: &Path, sequence: u64, expected: &Header) -> Result<L
     let state = (frame::known(first.kind, 0) == Ok(Kind::State)).then(|| StateRecord::decode(first.body)).flatten();
     let state = state.ok_or_else(|| Fault::damaged(&path, offset, Damage::Content { record: 0 }))?;
     let file = files.open(&path, OpenMode::Write)?;
-    Ok(Loaded { path, file, bytes, header, chain, state })
+    Ok(Loaded { file, bytes, header, chain, state })
 }
 
 fn walk<'b>(bytes: &'b [u8], header: &Header, chain: u32) -> Walk<'b> {
@@ -160,18 +135,18 @@ impl Replay {
         let mut record = 0;
         while walk.offset < end {
             let offset = walk.offset as u64;
-            let found = walk.next().ok_or_else(|| Fault::damaged(&loaded.path, offset, Damage::Record { record }))?;
+            let found = walk.next().ok_or_else(|| Fault::damaged(&loaded.file.path, offset, Damage::Record { record }))?;
             self.apply(loaded, &found, record)?;
             record += 1;
         }
         if walk.offset != end || walk.chain != successor.previous_chain {
-            return Err(Fault::damaged(&loaded.path, walk.offset as u64, Damage::Content { record }));
+            return Err(Fault::damaged(&loaded.file.path, walk.offset as u64, Damage::Content { record }));
         }
         Ok(())
     }
 
     /// Replays the newest segment up to its end or torn tail.
-    fn newest(&mut self, loaded: &Loaded) -> Result<Tail, Fault> {
+    fn newest(&mut self, loaded: &Loaded) -> Result<Resumed, Fault> {
         let mut walk = walk(&loaded.bytes, &loaded.header, loaded.chain);
         let mut record = 0;
         let mut is_sealed = false;
@@ -184,27 +159,21 @@ impl Replay {
         }
         if is_sealed {
             let segment = loaded.header.sequence + 1;
-            return Err(Fault::damaged(&loaded.path, walk.offset as u64, Damage::MissingSegment { segment }));
+            return Err(Fault::damaged(&loaded.file.path, walk.offset as u64, Damage::MissingSegment { segment }));
         }
         if frame::was_durable(&loaded.bytes, walk.seed, walk.offset) {
-            return Err(Fault::damaged(&loaded.path, walk.offset as u64, Damage::Record { record }));
+            return Err(Fault::damaged(&loaded.file.path, walk.offset as u64, Damage::Record { record }));
         }
         let unproven = loaded.bytes[walk.offset.min(proven as usize)..walk.offset].to_vec();
-        Ok(Tail { offset: offset_u32(walk.offset), chain: walk.chain, unproven })
+        Ok(Resumed { tail: offset_u32(walk.offset), chain: walk.chain, unproven })
     }
 
     fn finish_segment(&mut self, loaded: Loaded) -> Segment {
-        Segment {
-            sequence: loaded.header.sequence,
-            path: loaded.path,
-            file: loaded.file,
-            segment_bytes: loaded.header.segment_bytes,
-            max_index: self.max_index.take(),
-        }
+        Segment { sequence: loaded.header.sequence, file: loaded.file, max_index: self.max_index.take() }
     }
 
     fn apply(&mut self, loaded: &Loaded, found: &Found<'_>, record: u64) -> Result<(), Fault> {
-        let damaged = |damage| Fault::damaged(&loaded.path, found.offset as u64, damage);
+        let damaged = |damage| Fault::damaged(&loaded.file.path, found.offset as u64, damage);
         let kind = frame::known(found.kind, record).map_err(damaged)?;
         let content = || damaged(Damage::Content { record });
         let mut reader = BodyReader(found.body);
@@ -255,7 +224,7 @@ impl Replay {
     }
 
     fn entry(&mut self, loaded: &Loaded, found: &Found<'_>, record: u64) -> Result<(), Fault> {
-        let damaged = |damage| Fault::damaged(&loaded.path, found.offset as u64, damage);
+        let damaged = |damage| Fault::damaged(&loaded.file.path, found.offset as u64, damage);
         let (id, payload) = segment::entry_parts(found.body).ok_or_else(|| damaged(Damage::Content { record }))?;
         let expected = match self.absent {
             Some((_, last)) if self.view.is_empty() => Some(last.saturating_add(1)),

@@ -19,6 +19,7 @@ use std::path::{Path, PathBuf};
 use super::frame::{self, BodyReader, Kind};
 use super::op::LogId;
 use crate::fault::{Damage, Fault};
+use crate::files::OpenFile;
 use crate::identity::{ClusterId, Identity, StoreUuid};
 use crate::limits::{SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN, VOTE_BYTES_MAX};
 use crate::prelude;
@@ -29,6 +30,15 @@ pub(crate) const FORMAT: u32 = 1;
 /// Where records begin.
 pub(crate) const RECORDS_START: u32 = 128;
 const CRC_AT: usize = 72;
+
+/// An open segment of the log.
+#[derive(Debug)]
+pub(crate) struct Segment {
+    pub(crate) sequence: u64,
+    pub(crate) file: OpenFile,
+    /// Highest index of an entry in it, whether or not that entry was truncated later.
+    pub(crate) max_index: Option<u64>,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Header {
@@ -58,11 +68,7 @@ impl Header {
     /// Reads the header at the start of `bytes`, the content of `path`, and the chain value for the first record.
     pub(crate) fn decode(path: &Path, bytes: &[u8]) -> Result<(Self, u32), Fault> {
         let damaged = || Fault::damaged(path, 0, Damage::Header);
-        let head = bytes.get(..CRC_AT).ok_or_else(damaged)?;
-        let crc = bytes.get(CRC_AT..).and_then(|rest| rest.first_chunk::<4>()).map(|crc| u32::from_le_bytes(*crc));
-        if crc != Some(crc32c::crc32c(head)) {
-            return Err(damaged());
-        }
+        let head = bytes.get(..CRC_AT + 4).and_then(prelude::verified).ok_or_else(damaged)?;
         let mut reader = BodyReader(head);
         prelude::take(path, &mut reader, &MAGIC, FORMAT..=FORMAT)?;
         let header = Self::decode_fields(reader).ok_or_else(damaged)?;
@@ -86,14 +92,7 @@ impl Header {
     /// Verifies identity, group and sequence number.
     pub(crate) fn check(&self, path: &Path, expected: &Self) -> Result<(), Fault> {
         self.identity.check(path, &expected.identity)?;
-        if self.group != expected.group {
-            return Err(Fault::Foreign {
-                path: path.to_owned(),
-                field: "group",
-                found: self.group.to_string(),
-                expected: expected.group.to_string(),
-            });
-        }
+        Fault::check_owner(path, "group", self.group, expected.group)?;
         if self.sequence != expected.sequence {
             return Err(Fault::damaged(path, 0, Damage::Header));
         }
@@ -160,16 +159,13 @@ impl StateRecord {
 /// Writes a log id that may be absent: a flag, then 24 bytes either way.
 pub(crate) fn put_id(out: &mut Vec<u8>, id: Option<LogId>) {
     out.push(u8::from(id.is_some()));
-    let id = id.unwrap_or(LogId { term: 0, node: 0, index: 0 });
-    for number in [id.term, id.node, id.index] {
-        out.extend_from_slice(&number.to_le_bytes());
-    }
+    out.extend_from_slice(&id.map_or([0; ENTRY_HEAD], entry_head));
 }
 
 /// Reads what [`put_id`] wrote; `None` if it is not that.
 pub(crate) fn get_id(reader: &mut BodyReader<'_>) -> Option<Option<LogId>> {
     let is_set = reader.is_set()?;
-    let id = LogId { term: reader.u64()?, node: reader.u64()?, index: reader.u64()? };
+    let (id, _) = entry_parts(reader.bytes(ENTRY_HEAD)?)?;
     Some(Some(id).filter(|_| is_set))
 }
 

@@ -2,15 +2,14 @@
 //! other. The lock is never held across a file operation or a callback.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::path::PathBuf;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
-use tidegate_platform::VfsFile;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use super::op::{Done, LogId, Op, OpError, Space};
 use super::view::{RecordLocation, View};
 use crate::fault::Fault;
+use crate::files::OpenFile;
 use crate::limits::{
     COMMITTED_QUEUED_MAX, DRIVE_BYTES_MAX, DRIVE_OPS_MAX, QUEUE_BYTES_UNIT, QUEUE_BYTES_UNITS_MAX, QUEUE_OPS_MAX,
     SPACE_POLL_INTERVAL,
@@ -21,18 +20,6 @@ use crate::limits::{
 pub(crate) struct QueuePermit {
     _op: OwnedSemaphorePermit,
     _bytes: OwnedSemaphorePermit,
-}
-
-pub(crate) struct Queued {
-    pub(crate) op: Op,
-    pub(crate) done: Done,
-    permit: QueuePermit,
-}
-
-impl Queued {
-    pub(crate) fn split(self) -> (Op, Waiter) {
-        (self.op, Waiter { done: self.done, permit: self.permit })
-    }
 }
 
 /// An operation's completion callback.
@@ -48,17 +35,11 @@ impl Waiter {
     }
 }
 
-#[derive(Clone, Debug)]
-pub(crate) struct OpenSegment {
-    pub(crate) path: PathBuf,
-    pub(crate) file: Arc<dyn VfsFile>,
-}
-
 pub(crate) struct Inner {
     pub(crate) view: View,
-    pub(crate) segments: BTreeMap<u64, OpenSegment>,
+    pub(crate) segments: BTreeMap<u64, OpenFile>,
     pub(crate) space: Space,
-    queue: VecDeque<Queued>,
+    queue: VecDeque<(Op, Waiter)>,
     /// Whether the driver thread is parked. Otherwise the wake-up system call is skipped.
     is_awaited: bool,
     needs_space_check: bool,
@@ -96,18 +77,12 @@ pub(crate) enum Wake {
 }
 
 impl Shared {
-    pub(crate) fn new(
-        view: View,
-        segments: BTreeMap<u64, OpenSegment>,
-        store: [u8; 16],
-        space: Space,
-        entry_bytes_max: usize,
-    ) -> Self {
+    pub(crate) fn new(view: View, segments: BTreeMap<u64, OpenFile>, store: [u8; 16], entry_bytes_max: usize) -> Self {
         Self {
             inner: Mutex::new(Inner {
                 view,
                 segments,
-                space,
+                space: Space { free_segments: 0, below_low_mark: false, is_waiting: false },
                 queue: VecDeque::new(),
                 is_awaited: false,
                 needs_space_check: false,
@@ -155,7 +130,7 @@ impl Shared {
         inner.view.check(&op, self.entry_bytes_max)?;
         inner.view.take(&op);
         let can_wait = matches!(op, Op::SaveCommitted(_)) && inner.queue.len() < COMMITTED_QUEUED_MAX;
-        inner.queue.push_back(Queued { op, done, permit });
+        inner.queue.push_back((op, Waiter { done, permit }));
         let is_awaited = inner.is_awaited;
         drop(inner);
         if can_wait {
@@ -174,16 +149,16 @@ impl Shared {
     }
 
     /// The oldest operations of the queue, as many as one sync may cover.
-    pub(crate) fn take_batch(&self) -> Vec<Queued> {
+    pub(crate) fn take_batch(&self) -> Vec<(Op, Waiter)> {
         let mut inner = self.lock();
         let mut bytes = 0;
         let mut batch = Vec::new();
         while batch.len() < DRIVE_OPS_MAX
             && bytes < DRIVE_BYTES_MAX
-            && let Some(queued) = inner.queue.pop_front()
+            && let Some((op, waiter)) = inner.queue.pop_front()
         {
-            bytes += queued.op.bytes();
-            batch.push(queued);
+            bytes += op.bytes();
+            batch.push((op, waiter));
         }
         batch
     }
@@ -266,8 +241,8 @@ impl Shared {
             inner.fault = Some(fault.clone());
             std::mem::take(&mut inner.queue)
         };
-        for queued in queued {
-            queued.split().1.complete(Err(fault.clone()));
+        for (_, waiter) in queued {
+            waiter.complete(Err(fault.clone()));
         }
     }
 

@@ -11,29 +11,12 @@ use tidegate_platform::Spawner;
 use super::active::{Active, Resumed};
 use super::frame::Kind;
 use super::op::{LogId, LogRecord, Op, Space};
-use super::pool::{Pool, Spare};
-use super::segment::{self, Header, StateRecord};
-use super::shared::{OpenSegment, Shared, Wake};
+use super::pool::Pool;
+use super::segment::{self, Header, Segment, StateRecord};
+use super::shared::{Shared, Wake};
 use super::view::RecordLocation;
 use crate::fault::Fault;
-use crate::files::Files;
-
-/// A full segment, not yet purged.
-#[derive(Debug)]
-pub(crate) struct Full {
-    pub(crate) sequence: u64,
-    pub(crate) spare: Spare,
-    pub(crate) max_index: Option<u64>,
-}
-
-/// The log as far as it is written, which may be behind what readers see.
-#[derive(Debug, Default)]
-pub(crate) struct Written {
-    pub(crate) purged: Option<LogId>,
-    pub(crate) last_index: Option<u64>,
-    pub(crate) vote: Option<Vec<u8>>,
-    pub(crate) committed: Option<LogId>,
-}
+use crate::files::{Files, OpenFile};
 
 /// Writes one log. Owned by whatever drives it.
 #[derive(Debug)]
@@ -43,13 +26,14 @@ pub struct LogWriter {
     pub(crate) dir: PathBuf,
     pub(crate) header: Header,
     pub(crate) active: Active,
-    pub(crate) full: VecDeque<Full>,
+    /// Full segments that are not purged yet, oldest first.
+    pub(crate) sealed: VecDeque<Segment>,
     /// Purged segments waiting to be recycled, oldest first.
-    pub(crate) leaving: VecDeque<Spare>,
+    pub(crate) leaving: VecDeque<OpenFile>,
     pub(crate) pool: Pool,
     pub(crate) low_mark: u32,
-    pub(crate) written: Written,
-    pub(crate) opens: u64,
+    /// The log as far as it is written, which may be behind what readers see. The next segment starts with it.
+    pub(crate) written: StateRecord,
     /// Record locations not yet published to readers.
     pub(crate) locations: Vec<(LogId, RecordLocation)>,
     pub(crate) when_full: WhenFull,
@@ -71,7 +55,7 @@ impl LogWriter {
         if let Some(fault) = self.shared.fault() {
             return Err(fault);
         }
-        let (ops, mut waiters): (Vec<_>, Vec<_>) = self.shared.take_batch().into_iter().map(|queued| queued.split()).unzip();
+        let (ops, mut waiters): (Vec<_>, Vec<_>) = self.shared.take_batch().into_iter().unzip();
         let count = ops.len();
         let mut result = Ok(());
         if self.files.build.acks_before_sync() {
@@ -144,8 +128,8 @@ impl LogWriter {
     fn write_entry(&mut self, record: &LogRecord) -> Result<(), Fault> {
         let offset = self.put(Kind::Entry, &[&segment::entry_head(record.id), &record.payload])?;
         let payload_len = u32::try_from(record.payload.len()).expect("bounded by the segment");
-        self.locations.push((record.id, RecordLocation { segment: self.active.sequence, offset, payload_len }));
-        self.active.max_index = self.active.max_index.max(Some(record.id.index));
+        self.locations.push((record.id, RecordLocation { segment: self.active.segment.sequence, offset, payload_len }));
+        self.active.segment.max_index = self.active.segment.max_index.max(Some(record.id.index));
         self.written.last_index = Some(record.id.index);
         Ok(())
     }
@@ -185,33 +169,23 @@ impl LogWriter {
         let is_careless = self.files.build.leaves_rotation_unsynced();
         let finish = |this: &mut Self| if is_careless { this.active.flush() } else { this.active.sync() };
         self.retry_when_full(finish)?;
-        let header = Header { sequence: self.active.sequence + 1, ..self.header };
-        let Spare { path, file } = self.retry_when_full(|this| this.pool.take())?;
-        let state = StateRecord {
-            purged: self.written.purged,
-            last_index: self.written.last_index,
-            vote: self.written.vote.clone(),
-            committed: self.written.committed,
-            opens: self.opens,
-            previous_end: self.active.tail(),
-            previous_chain: self.active.chain(),
-        };
+        let header = Header { sequence: self.active.segment.sequence + 1, ..self.header };
+        let spare = self.retry_when_full(|this| this.pool.take())?;
+        let state = StateRecord { previous_end: self.active.tail(), previous_chain: self.active.chain(), ..self.written.clone() };
         let (bytes, chain) = segment::begin(&header, &state);
-        let spare = Spare { path, file: Arc::clone(&file) };
-        self.retry_when_full(|_| fill_segment(&spare, &bytes))?;
+        self.retry_when_full(|_| spare.write_and_sync(&bytes))?;
         let path = segment::path_of(&self.dir, header.sequence);
         self.retry_when_full(|this| this.files.rename(&spare.path, &path))?;
         self.retry_when_full(|this| this.files.sync_dir(&this.dir))?;
         self.active.put(Kind::Seal, &[]);
         self.retry_when_full(finish)?;
 
-        self.shared.lock().segments.insert(header.sequence, OpenSegment { path: path.clone(), file: Arc::clone(&file) });
+        let file = OpenFile { path, ..spare };
+        self.shared.lock().segments.insert(header.sequence, file.clone());
         let tail = u32::try_from(bytes.len()).expect("a header and a state record are small");
         let resumed = Resumed { tail, chain, unproven: Vec::new() };
-        let next = Active::resume(header.sequence, path, file, header.segment_bytes, header.seed(), resumed);
-        let full = std::mem::replace(&mut self.active, next);
-        let spare = Spare { path: full.path, file: full.file };
-        self.full.push_back(Full { sequence: full.sequence, spare, max_index: full.max_index });
+        let next = Active::resume(Segment { sequence: header.sequence, file, max_index: None }, &header, resumed);
+        self.sealed.push_back(std::mem::replace(&mut self.active, next).segment);
         Ok(())
     }
 
@@ -271,9 +245,9 @@ impl LogWriter {
     /// Recycles the oldest fully purged segments.
     pub(crate) fn recycle(&mut self) -> Result<(), Fault> {
         let purged = self.written.purged.map(|purged| purged.index);
-        while let Some(full) = self.full.pop_front_if(|full| full.max_index <= purged) {
-            drop(self.shared.lock().segments.remove(&full.sequence));
-            self.leaving.push_back(full.spare);
+        while let Some(segment) = self.sealed.pop_front_if(|segment| segment.max_index <= purged) {
+            drop(self.shared.lock().segments.remove(&segment.sequence));
+            self.leaving.push_back(segment.file);
         }
         self.retry_when_full(|this| this.pool.recycle(&mut this.leaving))
     }
@@ -340,11 +314,4 @@ impl Drop for LogWriter {
             self.shared.stop(&Fault::Closed);
         }
     }
-}
-
-/// Durably writes a segment's header into a spare. Idempotent.
-pub(crate) fn fill_segment(spare: &Spare, beginning: &[u8]) -> Result<(), Fault> {
-    let Spare { path, file } = spare;
-    file.write_at(0, beginning).map_err(|e| Fault::io("writing", path, e))?;
-    file.sync_data().map_err(|e| Fault::io("syncing", path, e))
 }

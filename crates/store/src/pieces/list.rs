@@ -11,7 +11,6 @@ use std::path::Path;
 
 use super::ContentId;
 use crate::fault::{Damage, Fault};
-use crate::log::frame::BodyReader;
 use crate::prelude::{self, PRELUDE_BYTES};
 
 const MAGIC: [u8; 8] = *b"TGPIECES";
@@ -105,14 +104,8 @@ impl PieceList {
     /// # Errors
     /// The format is newer, or the data is corrupt.
     pub fn decode(path: &Path, bytes: &[u8]) -> Result<Self, Fault> {
-        let damaged = || Fault::damaged(path, 0, Damage::Header);
-        prelude::take(path, &mut BodyReader(bytes), &MAGIC, FORMAT..=FORMAT)?;
-        let body = prelude::verified(bytes).ok_or_else(damaged)?;
-        let mut reader = BodyReader(body.get(PRELUDE_BYTES..).ok_or_else(damaged)?);
-        let file = reader.bytes(32).ok_or_else(damaged)?;
-        let (size, piece_bytes) = (reader.u64().ok_or_else(damaged)?, reader.u32().ok_or_else(damaged)?);
-        let ids = body.get(HEAD_BYTES..).ok_or_else(damaged)?;
-        let file = ContentId(file.try_into().expect("32 bytes were requested"));
-        Self::from_ids(file, size, piece_bytes, ids).ok_or_else(damaged)
+        let mut reader = prelude::fields(path, bytes, &MAGIC, FORMAT)?;
+        let mut list = || Self::from_ids(ContentId(reader.array()?), reader.u64()?, reader.u32()?, reader.0);
+        list().ok_or_else(|| Fault::damaged(path, 0, Damage::Header))
     }
 }

@@ -123,46 +123,29 @@ impl PieceStore {
             return Ok(());
         }
         self.recreate_directories()?;
-        let directory = path.parent().expect("a piece lies in a folder");
+        let directory = path.parent().expect("a piece path has a parent");
         if !self.files.exists(directory)? {
             self.files.ensure_dir(directory)?;
         }
         let incoming = self.directory.join("incoming").join(self.next.fetch_add(1, Ordering::Relaxed).to_string());
-        let written = self.write(&incoming, bytes).and_then(|()| self.files.rename(&incoming, &path));
+        let written = self.files.open(&incoming, OpenMode::CreateNew).and_then(|file| file.write_and_sync(bytes));
+        let written = written.and_then(|()| self.files.rename(&incoming, &path));
         if written.is_err() {
             // Free the space. If this fails, the next `open` removes the file.
             let _is_removed = self.files.remove(&incoming).is_ok();
         }
-        written?;
-        Ok(())
-    }
-
-    fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), Fault> {
-        let file = self.files.open(path, OpenMode::CreateNew)?;
-        file.write_at(0, bytes).map_err(|error| Fault::io("writing", path, error))?;
-        file.sync_data().map_err(|error| Fault::io("syncing", path, error))
+        written
     }
 
     /// Fills `out` from a piece; false if it is missing. Reading past its end is an error.
     pub fn read(&self, piece: ContentId, offset: u64, out: &mut [u8]) -> Result<bool, Fault> {
-        let path = self.piece_path(piece);
-        let file = match self.files.vfs.open(&path, OpenMode::Read) {
-            Ok(file) => file,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(false),
-            Err(error) => return Err(Fault::io("opening", &path, error)),
-        };
-        file.read_at(offset, out).map_err(|error| Fault::io("reading", &path, error))?;
-        Ok(true)
+        let Some(file) = if_exists(self.files.open(&self.piece_path(piece), OpenMode::Read))? else { return Ok(false) };
+        file.read_at(offset, out).map(|()| true)
     }
 
     /// A piece's size; `None` if it is missing.
     pub fn len(&self, piece: ContentId) -> Result<Option<u64>, Fault> {
-        let path = self.piece_path(piece);
-        match self.files.vfs.len(&path) {
-            Ok(len) => Ok(Some(len)),
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(Fault::io("reading the size of", &path, error)),
-        }
+        if_exists(self.files.len(&self.piece_path(piece)))
     }
 
     /// Verifies a piece's hash; removes it and returns false on a mismatch. An I/O error may be transient and leaves it in place.
@@ -178,8 +161,7 @@ impl PieceStore {
 
     /// Removes a piece if it exists.
     pub fn remove(&self, piece: ContentId) -> Result<(), Fault> {
-        let path = self.piece_path(piece);
-        if self.files.exists(&path)? { self.files.remove(&path) } else { Ok(()) }
+        self.files.remove_if_exists(&self.piece_path(piece))
     }
 
     /// Lists all pieces.
@@ -224,13 +206,20 @@ impl PieceStore {
 
     /// Removes a file's list if it exists, but not its pieces.
     pub fn remove_list(&self, file: ContentId) -> Result<(), Fault> {
-        let path = self.list_path(file);
-        if self.files.exists(&path)? { self.files.remove(&path) } else { Ok(()) }
+        self.files.remove_if_exists(&self.list_path(file))
     }
 
     /// All files that have a list.
     pub fn lists(&self) -> Result<Vec<ContentId>, Fault> {
         Ok(self.files.read_dir(&self.directory.join("lists"))?.iter().filter_map(|name| ContentId::parse(name)).collect())
+    }
+}
+
+/// Maps a missing file to `None`.
+fn if_exists<T>(result: Result<T, Fault>) -> Result<Option<T>, Fault> {
+    match result {
+        Err(Fault::Io { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
     }
 }
 

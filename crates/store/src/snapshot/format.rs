@@ -46,12 +46,9 @@ pub struct SnapshotHeader {
 }
 
 pub(crate) fn encode_header(cluster: &ClusterId, group: u64, header: &SnapshotHeader) -> Result<Vec<u8>, Fault> {
-    let len = u32::try_from(header.membership.len()).ok().filter(|len| *len <= SNAPSHOT_MEMBERSHIP_BYTES_MAX);
-    let len = len.ok_or(Fault::TooLarge {
-        what: "snapshot membership",
-        bytes: header.membership.len() as u64,
-        max: u64::from(SNAPSHOT_MEMBERSHIP_BYTES_MAX),
-    })?;
+    let len = header.membership.len() as u64;
+    Fault::check_size("snapshot membership", len, SNAPSHOT_MEMBERSHIP_BYTES_MAX.into())?;
+    let len = u32::try_from(len).expect("bounded above");
     let mut bytes = Vec::with_capacity(FIXED + header.membership.len() + 4);
     prelude::put(&mut bytes, &MAGIC, FORMAT);
     bytes.extend_from_slice(&group.to_le_bytes());
@@ -77,8 +74,7 @@ pub(crate) fn header_rest(path: &Path, fixed: &[u8]) -> Result<usize, Fault> {
 /// Decodes a complete header; [`header_rest`] gives its length.
 pub(crate) fn decode_header(path: &Path, bytes: &[u8], cluster: &ClusterId, group: u64) -> Result<SnapshotHeader, Fault> {
     let damaged = || Fault::damaged(path, 0, Damage::Header);
-    let body = prelude::verified(bytes).ok_or_else(damaged)?;
-    let mut reader = BodyReader(body.get(PRELUDE_BYTES..).ok_or_else(damaged)?);
+    let mut reader = prelude::fields(path, bytes, &MAGIC, FORMAT)?;
     let mut fields = || {
         let group = reader.u64()?;
         let cluster = ClusterId(reader.array()?);
@@ -90,13 +86,8 @@ pub(crate) fn decode_header(path: &Path, bytes: &[u8], cluster: &ClusterId, grou
         reader.0.is_empty().then_some((group, cluster, header))
     };
     let (found_group, found_cluster, header) = fields().ok_or_else(damaged)?;
-    let foreign = |field, found: String, expected: String| Fault::Foreign { path: path.to_owned(), field, found, expected };
-    if found_cluster != *cluster {
-        return Err(foreign("cluster", found_cluster.to_string(), cluster.to_string()));
-    }
-    if found_group != group {
-        return Err(foreign("group", found_group.to_string(), group.to_string()));
-    }
+    Fault::check_owner(path, "cluster", found_cluster, *cluster)?;
+    Fault::check_owner(path, "group", found_group, group)?;
     Ok(header)
 }
 

@@ -5,7 +5,6 @@
 
 pub(crate) mod format;
 mod meta;
-mod reader;
 mod transfer;
 mod writer;
 
@@ -17,19 +16,22 @@ use tidegate_platform::{OpenMode, Vfs};
 
 use self::meta::name_of;
 use crate::fault::Fault;
-use crate::files::{Files, Temporary};
+use crate::files::{Files, OpenFile, Temporary};
 use crate::identity::ClusterId;
 use crate::limits::SNAPSHOTS_RETAINED;
+use crate::records::RecordReader;
 use crate::sabotage::Build;
 
 pub use format::SnapshotHeader;
 pub use meta::SnapshotMeta;
-pub use reader::SnapshotReader;
 pub use transfer::{Incoming, SnapshotBytes};
 pub use writer::SnapshotWriter;
 
 const SUFFIX: &str = ".snapshot";
 const TEMPORARY: &str = ".tmp";
+
+/// Reads a snapshot.
+pub type SnapshotReader = RecordReader<SnapshotHeader>;
 
 /// The snapshots of one group. Cheap to clone.
 #[derive(Clone, Debug)]
@@ -142,13 +144,11 @@ impl Snapshots {
 
     /// The bytes of a snapshot, to be sent to another node.
     pub fn bytes(&self, meta: &SnapshotMeta) -> Result<SnapshotBytes, Fault> {
-        let file = self.inner.files.open(&meta.path, OpenMode::Read)?;
-        Ok(SnapshotBytes { path: meta.path.clone(), file, len: meta.bytes })
+        Ok(SnapshotBytes { file: self.inner.files.open(&meta.path, OpenMode::Read)?, len: meta.bytes })
     }
 
     fn reader(&self, path: &Path) -> Result<SnapshotReader, Fault> {
-        let file = self.inner.files.open(path, OpenMode::Read)?;
-        SnapshotReader::open(path, file, &self.inner.cluster, self.inner.group)
+        read_header(self.inner.files.open(path, OpenMode::Read)?, &self.inner.cluster, self.inner.group)
     }
 
     fn locked(&self) -> std::sync::MutexGuard<'_, Vec<SnapshotMeta>> {
@@ -158,22 +158,22 @@ impl Snapshots {
     fn temporary(&self, purpose: &str) -> Result<Temporary, Fault> {
         let attempt = self.inner.attempts.fetch_add(1, Ordering::Relaxed);
         let path = self.inner.dir.join(format!("{purpose}-{attempt}{TEMPORARY}"));
-        Temporary::create(self.inner.files.clone(), path)
+        Temporary::create(self.inner.files.clone(), &path)
     }
 
     /// Makes a complete temporary file a snapshot: each step is durable before the one that relies on it.
     fn publish(&self, mut temporary: Temporary) -> Result<SnapshotMeta, Fault> {
         let files = &self.inner.files;
         if !files.build.renames_before_sync() {
-            temporary.sync()?;
+            temporary.file.sync()?;
         }
-        let header = self.reader(&temporary.path)?.verify()?;
+        let header = self.reader(&temporary.file.path)?.verify()?;
         let path = self.inner.dir.join(format!("{}{SUFFIX}", name_of(header.last)));
-        files.rename(&temporary.path, &path)?;
+        files.rename(&temporary.file.path, &path)?;
         temporary.is_kept = true;
         files.sync_dir(&self.inner.dir)?;
         if files.build.renames_before_sync() {
-            temporary.sync()?;
+            temporary.file.sync()?;
         }
         let meta = describe(files, &path, &self.inner.cluster, self.inner.group)?;
         let mut list = self.locked();
@@ -199,9 +199,14 @@ impl Snapshots {
     }
 }
 
+fn read_header(file: OpenFile, cluster: &ClusterId, group: u64) -> Result<SnapshotReader, Fault> {
+    let decode = |path: &Path, bytes: &[u8]| format::decode_header(path, bytes, cluster, group);
+    SnapshotReader::after_header(file, format::FIXED, format::header_rest, decode)
+}
+
 fn describe(files: &Files, path: &Path, cluster: &ClusterId, group: u64) -> Result<SnapshotMeta, Fault> {
     let file = files.open(path, OpenMode::Read)?;
-    let bytes = file.len().map_err(|e| Fault::io("reading the size of", path, e))?;
-    let header = SnapshotReader::open(path, file, cluster, group)?.header().clone();
+    let bytes = file.len()?;
+    let header = read_header(file, cluster, group)?.header().clone();
     Ok(SnapshotMeta { epoch: header.epoch, last: header.last, membership: header.membership, bytes, path: path.to_owned() })
 }

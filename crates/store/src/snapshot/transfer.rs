@@ -1,19 +1,13 @@
 //! Sends snapshot files verbatim, and receives them atomically.
 
-use std::path::PathBuf;
-use std::sync::Arc;
-
-use tidegate_platform::VfsFile;
-
 use crate::fault::Fault;
-use crate::files::Temporary;
+use crate::files::{OpenFile, Temporary};
 use crate::limits::SNAPSHOT_INCOMING_BYTES_MAX;
 
 /// The bytes of a snapshot, to be sent. They stay readable while this lives, even if the snapshot is removed.
 #[derive(Clone, Debug)]
 pub struct SnapshotBytes {
-    pub(crate) path: PathBuf,
-    pub(crate) file: Arc<dyn VfsFile>,
+    pub(crate) file: OpenFile,
     pub(crate) len: u64,
 }
 
@@ -34,7 +28,7 @@ impl SnapshotBytes {
     pub fn chunk(&self, offset: u64, len_max: usize) -> Result<Vec<u8>, Fault> {
         let len = self.len.saturating_sub(offset).min(len_max as u64);
         let mut bytes = vec![0; usize::try_from(len).expect("no more than was asked for")];
-        self.file.read_at(offset, &mut bytes).map_err(|e| Fault::io("reading", &self.path, e))?;
+        self.file.read_at(offset, &mut bytes)?;
         Ok(bytes)
     }
 }
@@ -64,17 +58,15 @@ impl Incoming {
             return Err(Fault::ChunkOrder { expected: self.received, found: offset });
         }
         let end = offset.saturating_add(bytes.len() as u64);
-        if end > SNAPSHOT_INCOMING_BYTES_MAX {
-            return Err(Fault::TooLarge { what: "snapshot", bytes: end, max: SNAPSHOT_INCOMING_BYTES_MAX });
-        }
-        self.temporary.write_at(offset, bytes)?;
+        Fault::check_size("snapshot", end, SNAPSHOT_INCOMING_BYTES_MAX)?;
+        self.temporary.file.write_at(offset, bytes)?;
         self.received = end;
         Ok(())
     }
 
     /// Syncs the received bytes, to detect a full disk before the snapshot is relied on.
     pub fn sync(&self) -> Result<(), Fault> {
-        self.temporary.sync()
+        self.temporary.file.sync()
     }
 
     pub(crate) fn end(self) -> Temporary {

@@ -35,7 +35,7 @@ impl SnapshotWriter {
     }
 
     fn write_buffer(&mut self) -> Result<(), Fault> {
-        self.temporary.write_at(self.flushed, &self.buffer)?;
+        self.temporary.file.write_at(self.flushed, &self.buffer)?;
         self.flushed += self.buffer.len() as u64;
         self.buffer.clear();
         Ok(())

@@ -223,10 +223,7 @@ impl Agent {
     async fn run_payloads(&mut self, now: i64, is_saved: bool) {
         let wanted = self.machine.wanted();
         let is_wanted = |sha256: &str| wanted.iter().any(|wanted| wanted.sha256 == sha256);
-        let mut surplus = Vec::new();
-        for (sha256, running) in std::mem::take(&mut self.payloads) {
-            if is_wanted(&sha256) { &mut self.payloads } else { &mut surplus }.push((sha256, running));
-        }
+        let surplus: Vec<_> = self.payloads.extract_if(.., |(sha256, _)| !is_wanted(sha256)).collect();
         for (sha256, running) in surplus {
             tracing::info!(sha256, "stopping");
             running.stop(self.settings.grace).await;
@@ -405,17 +402,17 @@ impl Agent {
                 let now = self.now();
                 self.exited(&sha256, &exit, now);
             }
-            exit = exit_of(&mut self.hook) => {
+            exit = or_pending(self.hook.as_mut().map(Running::exited)) => {
                 self.hook = None;
                 let now = self.now();
                 self.machine.hook_exited(&exit, now);
             }
-            exchange = outcome(&mut self.exchange) => {
+            exchange = or_pending(self.exchange.as_mut()) => {
                 self.exchange = None;
                 let now = self.now();
                 self.handle_response(exchange, now, random);
             }
-            fetched = outcome_of(&mut self.download) => {
+            fetched = or_pending(self.download.as_mut().map(|(_, work)| work)) => {
                 let sha256 = self.download.take().map(|(sha256, _)| sha256).unwrap_or_default();
                 let now = self.now();
                 match fetched {
@@ -426,7 +423,7 @@ impl Agent {
                     }
                 }
             }
-            () = outcome_of(&mut self.probe) => {
+            () = or_pending(self.probe.as_mut().map(|(_, work)| work)) => {
                 let probe = self.probe.take();
                 let now = self.now();
                 if let Some((probe, _)) = probe {
@@ -498,23 +495,10 @@ async fn first_exit(payloads: &mut [(String, Running)]) -> (usize, Exit) {
     (number, exit)
 }
 
-async fn exit_of(running: &mut Option<Running>) -> Exit {
-    match running {
-        Some(running) => running.exited().await,
-        None => pending().await,
-    }
-}
-
-async fn outcome<T>(work: &mut Option<Work<T>>) -> T {
+/// Waits for `work`, or forever if there is none.
+async fn or_pending<T>(work: Option<impl Future<Output = T>>) -> T {
     match work {
-        Some(work) => work.as_mut().await,
-        None => pending().await,
-    }
-}
-
-async fn outcome_of<N, T>(work: &mut Option<(N, Work<T>)>) -> T {
-    match work {
-        Some((_, work)) => work.as_mut().await,
+        Some(work) => work.await,
         None => pending().await,
     }
 }

@@ -126,8 +126,8 @@ impl Downloads {
         }
         let (into, sha256, size) = (self.dir.file(&artifact.sha256), artifact.sha256.clone(), artifact.size);
         let delta = file.clone();
-        let result = self.blocking("patch", move || patch::apply(&old, &delta, &into, &sha256, size)).await;
-        let result = result.unwrap_or_else(|| Err(io::Error::other("patching panicked").into()));
+        let result = self.spawner.run_blocking("patch", move || patch::apply(&old, &delta, &into, &sha256, size)).await;
+        let result = result.unwrap_or_else(|_| Err(io::Error::other("patching panicked").into()));
         drop(vfs.remove_file(&file));
         if let Err(error) = &result {
             tracing::info!(error = causes(error), "cannot apply the delta: downloading the full file");
@@ -143,27 +143,20 @@ impl Downloads {
             Payload::Executable => unpack::make_executable(&file).map_err(unpack::Error::from),
             Payload::Archive(entry) => unpack::unpack(&file, &app, &entry),
         };
-        match self.blocking("unpack", work).await {
-            Some(Ok(())) => {}
-            Some(Err(unpack::Error::Io(error))) => return Err(disk_failure(&error)),
-            Some(Err(error)) => {
+        match self.spawner.run_blocking("unpack", work).await {
+            Ok(Ok(())) => {}
+            Ok(Err(unpack::Error::Io(error))) => return Err(disk_failure(&error)),
+            Ok(Err(error)) => {
                 drop(self.dir.vfs().remove_file(&self.dir.file(sha256)));
                 return Err(failure("BAD_ARCHIVE", FailureKind::Permanent, causes(&error)));
             }
-            None => return Err(failure("BAD_ARCHIVE", FailureKind::Permanent, "unpacking panicked")),
+            Err(_) => return Err(failure("BAD_ARCHIVE", FailureKind::Permanent, "unpacking panicked")),
         }
         if matches!(self.payload, Payload::Archive(_)) && !self.keeps_archive {
             // Free the disk space.
             drop(self.dir.vfs().remove_file(&self.dir.file(sha256)));
         }
         Ok(())
-    }
-
-    /// Runs `work` on its own thread; `None` if it panics.
-    async fn blocking<T: Send + 'static>(&self, name: &'static str, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
-        let (sender, result) = tokio::sync::oneshot::channel();
-        self.spawner.spawn_blocking(name, Box::new(move || drop(sender.send(work()))));
-        result.await.ok()
     }
 
     async fn download(&self, artifact: &Artifact, upstream: &Url) -> Result<(), FetchFailure> {

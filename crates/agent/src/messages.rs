@@ -78,25 +78,20 @@ pub struct CheckResponse {
     /// A stable code.
     pub reason: String,
     /// See [`Target::release`].
-    #[serde(default)]
     pub target_release: Option<String>,
     /// See [`Target::bundle`].
-    #[serde(default)]
     pub target_bundle: Option<String>,
     /// See [`Target::version`].
-    #[serde(default)]
     pub version: Option<String>,
     /// Files of the target.
     #[serde(default)]
     pub artifacts: Vec<Artifact>,
     /// `auto`, `ask` or `info`.
-    #[serde(default)]
     pub install_mode: Option<String>,
     /// Seconds until the next check, with jitter.
     #[serde(default)]
     pub retry_after_s: u64,
     /// Earliest time at which the device may become eligible without a configuration change.
-    #[serde(default)]
     pub next_eligible_at: Option<String>,
 }
 

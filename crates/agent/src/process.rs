@@ -123,17 +123,12 @@ impl Running {
 
     /// Sends SIGKILL to its process group.
     pub fn kill_group(&self) {
-        if let Some(group) = self.group {
-            // The group is usually empty by now.
-            let _was_there = kill_process_group(group, Signal::KILL).is_ok();
-        }
+        signal_groups(self.group, Signal::KILL);
     }
 
     /// Sends SIGTERM to its process group, and SIGKILL after at most `grace`.
     pub async fn stop(mut self, grace: Duration) -> Exit {
-        if let Some(group) = self.group {
-            let _was_there = kill_process_group(group, Signal::TERM).is_ok();
-        }
+        signal_groups(self.group, Signal::TERM);
         let exit = match tokio::time::timeout(grace, self.exited()).await {
             Ok(exit) => exit,
             Err(_) => {
@@ -143,6 +138,13 @@ impl Running {
         };
         self.kill_group();
         exit
+    }
+}
+
+fn signal_groups(groups: impl IntoIterator<Item = Pid>, signal: Signal) {
+    for group in groups {
+        // The group may be empty by now.
+        let _was_there = kill_process_group(group, signal).is_ok();
     }
 }
 
@@ -177,18 +179,14 @@ fn check_executable(path: &Path) -> Result<(), String> {
 pub async fn stop_orphans(marker: &str, only_leaders: bool, grace: Duration) -> usize {
     let marker = format!("{MARKER}={marker}");
     let found = orphans(&marker, only_leaders);
-    for group in &found {
-        let _was_there = kill_process_group(*group, Signal::TERM).is_ok();
-    }
+    signal_groups(found.iter().copied(), Signal::TERM);
     let waiting = async {
         while !orphans(&marker, only_leaders).is_empty() {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
     if !found.is_empty() && tokio::time::timeout(grace, waiting).await.is_err() {
-        for group in orphans(&marker, only_leaders) {
-            let _was_there = kill_process_group(group, Signal::KILL).is_ok();
-        }
+        signal_groups(orphans(&marker, only_leaders), Signal::KILL);
     }
     found.len()
 }

@@ -25,10 +25,7 @@ pub fn for_event(text: &str) -> String {
         return text;
     }
     let dots = "...";
-    let mut start = text.len() - (EVENT_TEXT_BYTES_MAX - dots.len());
-    while !text.is_char_boundary(start) {
-        start += 1;
-    }
+    let start = text.ceil_char_boundary(text.len() - (EVENT_TEXT_BYTES_MAX - dots.len()));
     format!("{dots}{}", &text[start..])
 }
 

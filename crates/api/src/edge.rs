@@ -99,11 +99,11 @@ impl Origin for EdgeOrigin {
         let mut tokens: Vec<DeviceToken> = authorizations.iter().map(|authorization| DeviceToken::new(authorization)).collect();
         // Older edges forward no tokens.
         tokens.resize(events.len(), DeviceToken::default());
-        Ok(self.events.record_device_events(events, |index| &tokens[index]).await.map_err(to_status)?.into())
+        self.events.record_device_events(events, |index| &tokens[index]).await.map_err(to_status)
     }
 
     async fn relay(&self, request: RelayRequest) -> Result<RelayResponse, Status> {
-        Ok(self.gateway.handle_relayed(request.into()).await.into())
+        Ok(self.gateway.handle_relayed(request).await)
     }
 
     async fn piece_list(&self, request: FetchPieceListRequest) -> Result<FetchPieceListResponse, Status> {

@@ -19,6 +19,12 @@ pub fn field(out: &mut String, name: &'static str) {
     out.push_str("\":");
 }
 
+/// Writes a further key with a string.
+pub fn text_field(out: &mut String, name: &'static str, value: &str) {
+    field(out, name);
+    text(out, value);
+}
+
 /// Whether a byte needs no escaping.
 fn is_plain(byte: u8) -> bool {
     (byte >= 0x20) & (byte != b'"') & (byte != b'\\')

@@ -37,23 +37,19 @@ impl Problem<'_> {
         let mut out = String::with_capacity(192);
         json::open(&mut out, "type");
         json::text(&mut out, "about:blank");
-        json::field(&mut out, "title");
-        json::text(&mut out, self.title);
+        json::text_field(&mut out, "title", self.title);
         json::field(&mut out, "status");
         json::number(&mut out, u64::from(self.status));
-        json::field(&mut out, "code");
-        json::text(&mut out, self.code);
+        json::text_field(&mut out, "code", self.code);
         if !self.detail.is_empty() {
-            json::field(&mut out, "detail");
-            json::text(&mut out, self.detail);
+            json::text_field(&mut out, "detail", self.detail);
         }
         if !self.fields.is_empty() {
             json::field(&mut out, "errors");
             json::list(&mut out, self.fields, |out, field| {
                 json::open(out, "field");
                 json::text(out, field.field);
-                json::field(out, "rule");
-                json::text(out, field.rule);
+                json::text_field(out, "rule", field.rule);
                 out.push('}');
             });
         }

@@ -58,8 +58,7 @@ impl CheckResponse<'_> {
         self.write_decision(out);
         json::field(out, "staleness_ms");
         json::optional(out, self.staleness_ms, json::number);
-        json::field(out, "node");
-        json::text(out, self.node);
+        json::text_field(out, "node", self.node);
         json::field(out, "retry_after_s");
         json::number(out, self.retry_after_s);
         json::field(out, "nonce");
@@ -74,10 +73,8 @@ impl CheckResponse<'_> {
             json::text(out, line.step);
             json::field(out, "release");
             json::optional(out, line.release.as_deref(), json::text);
-            json::field(out, "code");
-            json::text(out, line.code);
-            json::field(out, "detail");
-            json::text(out, &line.detail);
+            json::text_field(out, "code", line.code);
+            json::text_field(out, "detail", &line.detail);
             out.push('}');
         });
         out.push('}');
@@ -89,8 +86,7 @@ impl CheckResponse<'_> {
     pub fn write_decision(&self, out: &mut String) {
         json::open(out, "eligible");
         out.push_str(if self.eligible { "true" } else { "false" });
-        json::field(out, "reason");
-        json::text(out, self.reason.as_str());
+        json::text_field(out, "reason", self.reason.as_str());
         let texts = [
             ("target_release", self.target_release),
             ("target_bundle", self.target_bundle),
@@ -121,11 +117,9 @@ fn artifact(out: &mut String, artifact: &Artifact) {
     json::text(out, &artifact.name);
     json::field(out, "size");
     json::number(out, artifact.size);
-    json::field(out, "sha256");
-    json::text(out, &artifact.sha256);
+    json::text_field(out, "sha256", &artifact.sha256);
     if let Some(base) = &artifact.base_sha256 {
-        json::field(out, "base_sha256");
-        json::text(out, base);
+        json::text_field(out, "base_sha256", base);
     }
     json::field(out, "url");
     json::optional(out, artifact.url.as_deref(), json::text);

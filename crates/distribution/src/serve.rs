@@ -29,12 +29,6 @@ use crate::stops::{self, Stop};
 /// `tidegate.edge.v1.SnapshotService` over an origin.
 pub struct Snapshots<O>(pub Arc<O>);
 
-impl<O> Clone for Snapshots<O> {
-    fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
-    }
-}
-
 #[tonic::async_trait]
 impl<O: Origin> SnapshotService for Snapshots<O> {
     type FetchSnapshotStream = StatusStream<edge::FetchSnapshotResponse>;

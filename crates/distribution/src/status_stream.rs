@@ -13,22 +13,25 @@ use crate::limits::STALL_TIMEOUT;
 /// The response stream.
 pub struct StatusStream<T> {
     receiver: mpsc::Receiver<T>,
-    final_status: Arc<OnceLock<Status>>,
-    is_over: bool,
+    /// `None` once the stream has ended.
+    final_status: Option<Arc<OnceLock<Status>>>,
 }
 
-/// The sending side of a [`StatusStream`] stream.
+/// The sending side of a [`StatusStream`].
 pub struct StatusSender<T> {
     sender: mpsc::Sender<T>,
     final_status: Arc<OnceLock<Status>>,
 }
 
-/// A bounded channel whose receiving side is a [`StatusStream`] stream.
+/// A bounded channel whose receiving side is a [`StatusStream`].
 #[must_use]
 pub fn status_stream<T>(buffer: usize) -> (StatusSender<T>, StatusStream<T>) {
     let (sender, receiver) = mpsc::channel(buffer);
     let final_status = Arc::new(OnceLock::new());
-    (StatusSender { sender, final_status: Arc::clone(&final_status) }, StatusStream { receiver, final_status, is_over: false })
+    (
+        StatusSender { sender, final_status: Arc::clone(&final_status) },
+        StatusStream { receiver, final_status: Some(final_status) },
+    )
 }
 
 impl<T> StatusSender<T> {
@@ -52,14 +55,7 @@ impl<T> Stream for StatusStream<T> {
     type Item = Result<T, Status>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut TaskContext<'_>) -> Poll<Option<Self::Item>> {
-        match self.receiver.poll_recv(context) {
-            Poll::Ready(Some(message)) => Poll::Ready(Some(Ok(message))),
-            Poll::Ready(None) if self.is_over => Poll::Ready(None),
-            Poll::Ready(None) => {
-                self.is_over = true;
-                Poll::Ready(self.final_status.get().cloned().map(Err))
-            }
-            Poll::Pending => Poll::Pending,
-        }
+        let message = std::task::ready!(self.receiver.poll_recv(context));
+        Poll::Ready(message.map(Ok).or_else(|| self.final_status.take()?.get().cloned().map(Err)))
     }
 }

@@ -5,8 +5,8 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::task::{Context as TaskContext, Poll};
 
+use futures_util::FutureExt as _;
 use http::{Request, Response};
 use subtle::ConstantTimeEq as _;
 use tidegate_distribution::incoming::{AdminCalls, Protocols};
@@ -16,9 +16,10 @@ use tidegate_proto::edge::v1::snapshot_service_server::SnapshotServiceServer;
 use tokio::sync::watch;
 use tonic::Status;
 use tonic::body::Body;
-use tonic::server::NamedService;
 use tonic::service::Routes;
-use tower::{Layer, Service};
+use tonic_health::pb::health_server::HealthServer;
+use tonic_health::server::{HealthReporter, HealthService};
+use tower::{Layer as _, ServiceExt as _};
 
 use crate::limits::ADMIN_CONNECTIONS_MAX;
 use crate::origin::EdgeOrigin;
@@ -34,72 +35,37 @@ const ENDLESS: &[&str] = &["/grpc.health.v1.Health/Watch"];
 ///
 /// # Errors
 /// The listener failed permanently.
-pub(crate) async fn serve<H>(
+pub(crate) async fn serve(
     listener: Box<dyn Listener>,
     shared: Arc<Shared>,
-    health: H,
+    health: HealthReporter,
     stop: watch::Receiver<bool>,
-) -> std::io::Result<()>
-where
-    H: Service<Request<Body>, Response = Response<Body>, Error = Infallible> + NamedService + Clone + Send + Sync + 'static,
-    H::Future: Send + 'static,
-{
+) -> std::io::Result<()> {
     let spawner = Arc::clone(&shared.platform.spawner);
     let expected = shared.authorization.clone();
     let ending =
         ShutdownLayer { endless: ENDLESS, closing: stop.clone(), status: || Status::unavailable("this edge is shutting down") };
     let origin = EdgeOrigin { shared, closing: stop.clone() };
+    let health = HealthServer::new(HealthService::from_health_reporter(health));
     let routes = Routes::new(SnapshotServiceServer::new(Snapshots(Arc::new(origin)))).add_service(health).prepare();
-    let calls = AuthService { expected, inner: ending.layer(routes) };
+    let inner = AdminCalls::new(ending.layer(routes));
+    let calls = tower::service_fn(move |request| authorize(expected.clone(), inner.clone(), request));
     incoming::serve(listener, AdminCalls::new(calls), Protocols::Grpc, ADMIN_CONNECTIONS_MAX, spawner, stop).await
 }
 
-/// Requires the edge's token.
-#[derive(Clone)]
-struct AuthService<S> {
-    /// The expected `authorization` header; if unset, every caller is admitted.
-    expected: Authorization,
-    inner: S,
-}
-
-impl<S> AuthService<S> {
-    fn admits<B>(&self, request: &Request<B>) -> bool {
-        let Some(expected) = self.expected.get() else { return true };
-        let presented = request.headers().get(http::header::AUTHORIZATION).map(http::HeaderValue::as_bytes).unwrap_or_default();
-        bool::from(presented.ct_eq(expected.as_encoded_bytes()))
+/// Calls `inner` if the request has the `expected` header. If that is unset, every caller is admitted.
+async fn authorize(expected: Authorization, inner: AdminCalls, request: Request<Body>) -> Result<Response<Body>, Infallible> {
+    if request.uri().path().starts_with(HEALTH) {
+        return inner.oneshot(request).await;
     }
-}
-
-impl<S, B> Service<Request<B>> for AuthService<S>
-where
-    S: Service<Request<B>, Response = Response<Body>> + Send,
-    S::Future: Send + 'static,
-{
-    type Response = S::Response;
-    type Error = S::Error;
-    type Future = std::pin::Pin<Box<dyn Future<Output = Result<S::Response, S::Error>> + Send>>;
-
-    fn poll_ready(&mut self, context: &mut TaskContext<'_>) -> Poll<Result<(), S::Error>> {
-        self.inner.poll_ready(context)
+    let refusal = || Status::unauthenticated("this edge requires the same token that it sends upstream");
+    // Subscribed before the check, so that no replacement is missed.
+    let replaced = expected.replaced();
+    let presented = request.headers().get(http::header::AUTHORIZATION).map(http::HeaderValue::as_bytes).unwrap_or_default();
+    if expected.get().is_some_and(|expected| !bool::from(presented.ct_eq(expected.as_encoded_bytes()))) {
+        return Ok(refusal().into_http());
     }
-
-    fn call(&mut self, request: Request<B>) -> Self::Future {
-        if request.uri().path().starts_with(HEALTH) {
-            return Box::pin(self.inner.call(request));
-        }
-        let refusal = || Status::unauthenticated("this edge requires the same token that it sends upstream");
-        // Subscribed before the check, so that no replacement is missed.
-        let replaced = self.expected.replaced();
-        if !self.admits(&request) {
-            return Box::pin(async move { Ok(refusal().into_http()) });
-        }
-        let response = self.inner.call(request);
-        let end = async move {
-            replaced.await;
-            refusal()
-        };
-        Box::pin(async move { Ok(end_stream_when(response.await?, end)) })
-    }
+    Ok(end_stream_when(inner.oneshot(request).await?, replaced.map(move |()| refusal())))
 }
 
 #[cfg(test)]
@@ -109,16 +75,16 @@ mod tests {
 
     /// Whether a call with the `presented` header is admitted.
     async fn is_admitted(expected: Option<&str>, path: &str, presented: Option<&str>) -> bool {
-        let inner = tower::service_fn(|_: Request<()>| async { Ok::<_, Infallible>(Response::new(Body::empty())) });
+        let inner = tower::service_fn(|_: Request<Body>| async { Ok::<_, Infallible>(Response::new(Body::empty())) });
         let authorization = Authorization::default();
-        let mut service = AuthService { expected: authorization.clone(), inner };
+        let at_startup = authorization.clone();
         // The current token applies, not the one at startup.
         authorization.set(expected.map(|text| text.parse().unwrap()));
         let mut request = Request::builder().uri(path);
         if let Some(presented) = presented {
             request = request.header("authorization", presented);
         }
-        let response = service.call(request.body(()).unwrap()).await.unwrap();
+        let response = authorize(at_startup, AdminCalls::new(inner), request.body(Body::empty()).unwrap()).await.unwrap();
         response.headers().get("grpc-status").is_none()
     }
 

@@ -97,29 +97,24 @@ impl DiskCopy {
     fn read(&self, path: &Path, scope: &Scope) -> Result<Replica, CopyError> {
         let failed = |source| CopyError::Io { path: path.to_owned(), source };
         let damaged = |what: String| CopyError::Damaged { path: path.to_owned(), what };
-        let unread = |unread: ReadError| match unread {
-            ReadError::Disk(source) => failed(source),
-            ReadError::Damaged(what) => damaged(what),
-        };
         let file = self.vfs.open(path, OpenMode::Read).map_err(failed)?;
         let len = file.len().map_err(failed)?;
         if len > COPY_BYTES_MAX {
             return Err(damaged(format!("{len} bytes must be <= {COPY_BYTES_MAX}")));
         }
-        let mut reader = Reader { file: file.as_ref(), offset: 0, hash: Sha256::new() };
-        let magic = reader.take(MAGIC.len()).map_err(|error| unread(ReadError::of("its header", error)))?;
-        if magic != MAGIC {
+        let mut reader = Reader { path, file: file.as_ref(), offset: 0, hash: Sha256::new() };
+        if reader.take("its header", MAGIC.len())? != MAGIC {
             return Err(damaged("it lacks the header of format version 1".to_owned()));
         }
         let mut replica = Replica::new(scope.clone(), None);
         let mut is_complete = false;
-        while let Some(record) = reader.record().map_err(&unread)? {
+        while let Some(record) = reader.record()? {
             let message = edge::FollowResponse::decode(&record[..]).map_err(|error| damaged(error.to_string()))?;
             let message = message.message.ok_or_else(|| damaged("a record has an unknown type".to_owned()))?;
             let step = replica.apply(message).map_err(|source| CopyError::ReplicaError { path: path.to_owned(), source })?;
             is_complete |= matches!(step, Step::Replaced);
         }
-        reader.end().map_err(&unread)?;
+        reader.end(len)?;
         if is_complete { Ok(replica) } else { Err(damaged("it ends before the trailer".to_owned())) }
     }
 
@@ -187,60 +182,49 @@ impl Writer<'_> {
     }
 }
 
-enum ReadError {
-    Disk(io::Error),
-    Damaged(String),
-}
-
-impl ReadError {
-    /// Truncation counts as corruption, anything else as an I/O error.
-    fn of(what: &str, error: io::Error) -> Self {
-        match error.kind() {
-            io::ErrorKind::UnexpectedEof => Self::Damaged(format!("{what} cannot be read: {error}")),
-            _ => Self::Disk(error),
-        }
-    }
-}
-
 struct Reader<'f> {
+    path: &'f Path,
     file: &'f dyn VfsFile,
     offset: u64,
     hash: Sha256,
 }
 
 impl Reader<'_> {
-    fn take(&mut self, len: usize) -> io::Result<Vec<u8>> {
+    fn damaged(&self, what: String) -> CopyError {
+        CopyError::Damaged { path: self.path.to_owned(), what }
+    }
+
+    /// The next `len` bytes, which errors call `what`. Truncation counts as corruption, anything else as an I/O error.
+    fn take(&mut self, what: &str, len: usize) -> Result<Vec<u8>, CopyError> {
         let mut bytes = vec![0; len];
-        self.file.read_at(self.offset, &mut bytes)?;
+        self.file.read_at(self.offset, &mut bytes).map_err(|source| match source.kind() {
+            io::ErrorKind::UnexpectedEof => self.damaged(format!("{what} cannot be read: {source}")),
+            _ => CopyError::Io { path: self.path.to_owned(), source },
+        })?;
         self.offset += len as u64;
         self.hash.update(&bytes);
         Ok(bytes)
     }
 
     /// The next record; `None` at the end marker.
-    fn record(&mut self) -> Result<Option<Vec<u8>>, ReadError> {
-        let at = self.offset;
-        let broken = |error: io::Error| ReadError::of(&format!("the record at byte {at}"), error);
-        let length = self.take(4).map_err(broken)?;
+    fn record(&mut self) -> Result<Option<Vec<u8>>, CopyError> {
+        let what = format!("the record at byte {}", self.offset);
+        let length = self.take(&what, 4)?;
         let length = u32::from_le_bytes([length[0], length[1], length[2], length[3]]) as usize;
         if length > COPY_RECORD_BYTES_MAX {
-            let what = format!("the record at byte {at} says {length} bytes, must be <= {COPY_RECORD_BYTES_MAX}");
-            return Err(ReadError::Damaged(what));
+            return Err(self.damaged(format!("{what} says {length} bytes, must be <= {COPY_RECORD_BYTES_MAX}")));
         }
-        if length == 0 { Ok(None) } else { self.take(length).map(Some).map_err(broken) }
+        if length == 0 { Ok(None) } else { self.take(&what, length).map(Some) }
     }
 
-    /// Verifies the checksum, which must end the file.
-    fn end(self) -> Result<(), ReadError> {
-        let mut written = [0; 32];
-        self.file.read_at(self.offset, &mut written).map_err(|error| ReadError::of("its hash", error))?;
-        let len = self.file.len().map_err(ReadError::Disk)?;
-        if len != self.offset + 32 {
-            return Err(ReadError::Damaged(format!("it has {len} bytes, must have {}", self.offset + 32)));
+    /// Verifies the checksum, which must end the file of `len` bytes.
+    fn end(mut self, len: u64) -> Result<(), CopyError> {
+        let hash = std::mem::take(&mut self.hash).finalize();
+        let written = self.take("its hash", hash.len())?;
+        if len != self.offset {
+            return Err(self.damaged(format!("it has {len} bytes, must have {}", self.offset)));
         }
-        let hash: [u8; 32] = self.hash.finalize().into();
-        let damaged = || ReadError::Damaged("its SHA-256 checksum does not match".to_owned());
-        (hash == written).then_some(()).ok_or_else(damaged)
+        if hash[..] == written[..] { Ok(()) } else { Err(self.damaged("its SHA-256 checksum does not match".to_owned())) }
     }
 }
 

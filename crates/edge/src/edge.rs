@@ -23,14 +23,13 @@ use crate::metrics::Metrics;
 use crate::shared::Shared;
 use crate::sink::CatalogSink;
 use crate::source::Source;
-use crate::{admin, blocking, networks};
+use crate::{admin, networks};
 
 /// A running edge.
 pub struct Edge {
     shared: Arc<Shared>,
     device_addr: SocketAddr,
     admin_addr: SocketAddr,
-    status_addr: Option<SocketAddr>,
     networks: Arc<Networks>,
     shell: Supervisor,
     _lock: Arc<dyn VfsFile>,
@@ -70,8 +69,8 @@ impl Edge {
             return Err(StartFailure::Config(problems));
         }
         let copy = DiskCopy::open(Arc::clone(&platform.vfs), &config.data_dir)?;
-        let lock = lock(&config, &platform)?;
-        let networks = Arc::new(networks::networks(&config, &platform)?);
+        let lock = lock_dir(&*platform.vfs, &config.data_dir, "edge.lock")?;
+        let networks = Arc::new(Networks::new(&platform, networks::tls_listeners(&config))?);
         let keys = config.cup_keys.as_ref().map(|directory| read_cup_keys(&*platform.vfs, directory));
         let cup_keys = keys.transpose()?.unwrap_or_default();
         let listeners = Listeners::bind(&networks, config.listen_device, config.listen_admin, config.listen_status).await?;
@@ -91,7 +90,7 @@ impl Edge {
             shared.snapshots.replace(verified.clone(), Snapshot::of(&verified.catalog, verified.stamp));
         }
         let shell = Supervisor::new(Arc::clone(&shared.platform.spawner));
-        let edge = Self { shared, device_addr, admin_addr, status_addr, networks, shell, _lock: lock };
+        let edge = Self { shared, device_addr, admin_addr, networks, shell, _lock: lock };
         edge.serve(listeners, registry, cup_keys);
         edge.follow(alter(replica), copy, upstream);
         let status = status_addr.map(tracing::field::display);
@@ -113,10 +112,10 @@ impl Edge {
         let gateway = Gateway::new(source, &shared.platform, gateway_metrics, Arc::new(registry), bounds).with_cup_keys(cup_keys);
         self.shell.serve_devices(gateway, listeners.device, listeners.status);
 
-        let (reporter, health) = tonic_health::server::health_reporter();
-        let serving = admin::serve(listeners.admin.listener, Arc::clone(shared), health, self.shell.stopping());
+        let health = tonic_health::server::HealthReporter::new();
+        let serving = admin::serve(listeners.admin.listener, Arc::clone(shared), health.clone(), self.shell.stopping());
         self.shell.serve("admin", serving);
-        self.shell.spawn_refresh(shared, reporter, |shared| {
+        self.shell.spawn_refresh(shared, health, |shared| {
             shared.refresh_metrics();
             shared.is_ready()
         });
@@ -137,13 +136,10 @@ impl Edge {
             sink: CatalogSink(Arc::clone(shared)),
             probe_interval: shared.config.probe_interval,
         };
-        shared.platform.spawner.spawn("follow", Box::pin(following.run(self.shell.stopping())));
-        let stop = self.shell.stopping();
-        shared
-            .platform
-            .spawner
-            .spawn("disk copy", Box::pin(write_disk_copies(Arc::clone(shared), copy, (versions, written), stop)));
         let (reports, spawner) = (&shared.reports, &shared.platform.spawner);
+        spawner.spawn("follow", Box::pin(following.run(self.shell.stopping())));
+        let copies = write_disk_copies(Arc::clone(shared), copy, (versions, written), self.shell.stopping());
+        spawner.spawn("disk copy", Box::pin(copies));
         spawner.spawn("event delivery", Box::pin(Arc::clone(reports).deliver(self.shell.stopping())));
         spawner.spawn("sightings", Box::pin(Arc::clone(reports).forward_sightings(self.shell.stopping())));
     }
@@ -160,15 +156,9 @@ impl Edge {
         self.admin_addr
     }
 
-    /// Where the dashboard and the metrics are served, if not to devices.
-    #[must_use]
-    pub fn status_addr(&self) -> Option<SocketAddr> {
-        self.status_addr
-    }
-
     /// Reloads the listeners' certificates for new connections. An unusable one is logged, and the old one stays.
     pub fn reload_certificates(&self) {
-        self.networks.reload(|_| (None, None));
+        self.networks.reload(&[]);
     }
 
     /// Reconnects upstream with a new `authorization`, and requires it from followers. Ignores an invalid header value.
@@ -224,7 +214,7 @@ async fn write_disk_copies(
             && let Some(compiled) = shared.snapshots.load()
         {
             let (copy, scope) = (copy.clone(), shared.scope.clone());
-            match blocking::spawn(&shared.platform, "disk copy", move || copy.write(&compiled.verified, &scope)).await {
+            match shared.platform.spawner.run_blocking("disk copy", move || copy.write(&compiled.verified, &scope)).await {
                 Ok(Ok(())) => {
                     shared.metrics.copies.inc();
                     written = current;
@@ -245,12 +235,4 @@ async fn write_disk_copies(
             () = tokio::time::sleep(COPY_INTERVAL) => {}
         }
     }
-}
-
-/// Locks the data directory.
-fn lock(config: &Config, platform: &Platform) -> Result<Arc<dyn VfsFile>, StartFailure> {
-    let directory = config.data_dir.display().to_string();
-    let failed = |source| StartFailure::Lock { directory: directory.clone(), source };
-    let taken = lock_dir(&*platform.vfs, &config.data_dir, "edge.lock").map_err(failed)?;
-    taken.ok_or(StartFailure::InUse { directory })
 }

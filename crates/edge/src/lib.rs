@@ -14,7 +14,6 @@ mod failure;
 pub mod limits;
 
 mod admin;
-mod blocking;
 mod metrics;
 mod networks;
 mod origin;

@@ -1,24 +1,22 @@
-//! The networks of an edge's listeners: plain, or with TLS from the files that are configured.
+//! The TLS configuration of each listener.
 
-use tidegate_platform::{ClientCertificates, KeyPair, ListenTls, Platform};
-use tidegate_process::Networks;
+use tidegate_platform::{ClientCertificates, KeyPair, ListenTls};
+use tidegate_process::ListenerTls;
 
 use crate::config::{Config, TlsFiles};
-use crate::failure::StartFailure;
 
-/// Loads the certificates of all listeners.
-pub(crate) fn networks(config: &Config, platform: &Platform) -> Result<Networks, StartFailure> {
-    let mut networks = Networks::plain(platform);
-    for (listener, files, protocols) in [
+/// The settings of the listeners that have TLS.
+pub(crate) fn tls_listeners(config: &Config) -> Vec<ListenerTls> {
+    let all = [
         ("device", &config.tls_device, &["h2", "http/1.1"][..]),
         ("admin", &config.tls_admin, &["h2"]),
         ("status", &config.tls_status, &["h2", "http/1.1"]),
-    ] {
-        let Some(files) = files else { continue };
-        let added = networks.add_tls(platform, listener, settings(files, protocols), None);
-        added.map_err(|error| StartFailure::Tls { listener, source: Box::new(error) })?;
-    }
-    Ok(networks)
+    ];
+    all.into_iter()
+        .filter_map(|(name, files, protocols)| {
+            Some(ListenerTls { name, listen: settings(files.as_ref()?, protocols), connect: None })
+        })
+        .collect()
 }
 
 fn settings(files: &TlsFiles, protocols: &[&str]) -> ListenTls {

@@ -73,12 +73,11 @@ impl Origin for EdgeOrigin {
         if report.events.is_empty() {
             return Ok(ReportResponse::default());
         }
-        let counts = self.shared.record(report).await.map_err(|refused| match refused {
+        self.shared.record(report).await.map_err(|refused| match refused {
             EventLogError::Invalid { field, rule } => Status::invalid_argument(format!("{field}: {rule}")),
             EventLogError::Busy => Status::resource_exhausted("too many events are in flight"),
             EventLogError::Unavailable | EventLogError::Unsupported => Status::unavailable("cannot ingest events now"),
-        })?;
-        Ok(counts.into())
+        })
     }
 
     async fn relay(&self, request: RelayRequest) -> Result<RelayResponse, Status> {

@@ -11,11 +11,10 @@ use tidegate_distribution::{ReportError, Reporter, Upstreams};
 use tidegate_gateway::limits::{EVENTS_MAX, SIGHTING_WINDOW_TICKS, SIGHTINGS_INTERVAL, SIGHTINGS_PER_BATCH_MAX};
 use tidegate_gateway::{EventLogError, IngestCounts, Sightings};
 use tidegate_platform::Platform;
-use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportRequest, ReportResponse};
+use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportRequest};
 use tokio::sync::{OnceCell, watch};
 use tokio::time::MissedTickBehavior;
 
-use crate::blocking;
 use crate::event_queue::{EventQueue, QueueError};
 use crate::limits::DELIVERY_INTERVAL;
 
@@ -47,9 +46,7 @@ impl Reports {
     pub(crate) async fn record(&self, report: ReportRequest) -> Result<IngestCounts, EventLogError> {
         if !self.is_offline.load(Ordering::Relaxed) {
             match self.reporter.report(&report).await {
-                Ok(ReportResponse { accepted, duplicates, queued, discarded }) => {
-                    return Ok(IngestCounts { accepted, duplicates, queued, discarded });
-                }
+                Ok(counts) => return Ok(counts),
                 Err(ReportError::Invalid { reason }) => {
                     return Err(EventLogError::Invalid { field: "events".to_owned(), rule: reason });
                 }
@@ -87,7 +84,7 @@ impl Reports {
     async fn queue(&self) -> Result<&Arc<EventQueue>, QueueError> {
         let open = async || {
             let (directory, platform) = (self.directory.clone(), self.platform.clone());
-            let opened = blocking::spawn(&self.platform, "open event queue", move || EventQueue::open(&directory, &platform));
+            let opened = self.platform.spawner.run_blocking("open event queue", move || EventQueue::open(&directory, &platform));
             opened.await.map_err(QueueError::disk)?.map(Arc::new).map_err(QueueError::disk)
         };
         self.queue.get_or_try_init(open).await

@@ -62,7 +62,7 @@ impl Shared {
             reports,
             payloads,
             scope,
-            snapshots: SnapshotStore::new(),
+            snapshots: SnapshotStore::default(),
             freshness: Freshness::new(Arc::clone(&platform.clock), config.max_staleness),
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
             metrics,
@@ -132,9 +132,8 @@ impl Shared {
         if age.is_some_and(|age| age <= self.config.max_staleness) {
             return None;
         }
-        let refusals = self.refusals.lock().expect("no panic happens under this lock");
-        if let Some((upstream, (_, why))) = refusals.first_key_value() {
-            return Some(format!("{upstream} was rejected: {why}"));
+        if let Some(rejection) = self.rejections().into_iter().next() {
+            return Some(rejection);
         }
         let cause = if self.is_connected() { "the upstream is stale" } else { "not connected to an upstream" };
         Some(match age {
@@ -143,16 +142,18 @@ impl Shared {
         })
     }
 
+    /// One line for each rejected upstream.
+    fn rejections(&self) -> Vec<String> {
+        let refusals = self.refusals.lock().expect("no panic happens under this lock");
+        refusals.iter().map(|(upstream, (_, why))| format!("{upstream} was rejected: {why}")).collect()
+    }
+
     /// Active alarms, one line each.
     pub(crate) fn alarms(&self) -> Vec<String> {
-        let refusals = self.refusals.lock().expect("no panic happens under this lock");
-        let refused = refusals.iter().map(|(upstream, (_, why))| format!("{upstream} was rejected: {why}"));
-        let refused: Vec<String> = refused.collect();
-        drop(refusals);
         let clock =
             self.freshness.clock_alarm_ms().map(|ahead_ms| format!("the wall clock is {ahead_ms} ms ahead of the upstream's"));
         let disconnected = (!self.is_connected()).then(|| "not connected to an upstream".to_owned());
-        refused.into_iter().chain(clock).chain(disconnected).collect()
+        self.rejections().into_iter().chain(clock).chain(disconnected).collect()
     }
 
     pub(crate) fn refresh_metrics(&self) {

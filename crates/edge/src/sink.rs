@@ -5,7 +5,6 @@ use std::sync::Arc;
 use tidegate_distribution::{Batch, Event, Sink, Stop, StreamError, VerifiedCatalog};
 use tidegate_eligibility::Snapshot;
 
-use crate::blocking;
 use crate::shared::Shared;
 
 pub(crate) struct CatalogSink(pub(crate) Arc<Shared>);
@@ -15,7 +14,7 @@ impl Sink for CatalogSink {
         self.0.metrics.replaced.inc();
         let (catalog, stamp) = (verified.catalog.clone(), verified.stamp);
         // Compiling a large catalog takes seconds of one core, which checks must not wait for.
-        if let Ok(snapshot) = blocking::spawn(&self.0.platform, "edge compile", move || Snapshot::of(&catalog, stamp)).await {
+        if let Ok(snapshot) = self.0.platform.spawner.run_blocking("edge compile", move || Snapshot::of(&catalog, stamp)).await {
             tracing::info!(
                 config_version = verified.stamp.config_version,
                 objects = verified.catalog.len(),

@@ -19,6 +19,7 @@ pub(crate) struct CompiledCatalog {
 type StopMap = BTreeMap<Subject, Stop>;
 
 /// Holds the newest [`CompiledCatalog`]. The follower is the only writer, and reads are lock-free.
+#[derive(Default)]
 pub(crate) struct SnapshotStore {
     compiled: ArcSwapOption<CompiledCatalog>,
     recent: Mutex<RecentBatches>,
@@ -30,16 +31,6 @@ pub(crate) struct SnapshotStore {
 }
 
 impl SnapshotStore {
-    pub(crate) fn new() -> Self {
-        Self {
-            compiled: ArcSwapOption::empty(),
-            recent: Mutex::new(RecentBatches::default()),
-            version: watch::Sender::new((0, 0)),
-            stops: ArcSwap::from_pointee(StopMap::new()),
-            downstream_stops: watch::Sender::new(Arc::new([])),
-        }
-    }
-
     /// The newest catalog, if there is one.
     pub(crate) fn load(&self) -> Option<Arc<CompiledCatalog>> {
         self.compiled.load_full()
@@ -155,7 +146,7 @@ mod tests {
     }
 
     fn snapshots(config_version: u64) -> SnapshotStore {
-        let snapshots = SnapshotStore::new();
+        let snapshots = SnapshotStore::default();
         snapshots.replace(verified(1, config_version), Snapshot::empty());
         snapshots
     }

@@ -8,13 +8,12 @@ use tidegate_check::{SnapshotGuard, Stop};
 use tidegate_distribution::StopCode;
 use tidegate_eligibility::{Request, Snapshot};
 use tidegate_gateway::{
-    DeviceToken, EventLogError, IngestCounts, Payload, PayloadUnavailable, PinnedSnapshot, Relayed, SnapshotSource, Status,
+    DeviceToken, EventLogError, IngestCounts, Payload, PayloadUnavailable, PinnedSnapshot, SnapshotSource, Status,
 };
 use tidegate_model::Timestamp;
 use tidegate_platform::freshness::Proof;
 use tidegate_proto::device::v1::InstallEvent;
-use tidegate_proto::edge::v1::ReportRequest;
-use tidegate_store::ContentId;
+use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportRequest};
 
 use crate::shared::Shared;
 use crate::snapshot_store::CompiledCatalog;
@@ -84,16 +83,12 @@ impl SnapshotSource for Source {
         Box::pin(self.0.record(ReportRequest { events, authorizations, sightings: Vec::new() }))
     }
 
-    fn relay(&self, request: Relayed) -> Option<BoxFuture<'_, Result<Relayed, EventLogError>>> {
-        Some(Box::pin(async move { self.0.reports.relay(&request.into()).await.map(Relayed::from) }))
+    fn relay(&self, request: RelayRequest) -> Option<BoxFuture<'_, Result<RelayResponse, EventLogError>>> {
+        Some(Box::pin(async move { self.0.reports.relay(&request).await }))
     }
 
     fn payload(&self, sha256: &str) -> BoxFuture<'_, Result<Option<Arc<dyn Payload>>, PayloadUnavailable>> {
-        let file = ContentId::parse(sha256);
-        Box::pin(async move {
-            let Some(file) = file else { return Ok(None) };
-            tidegate_process::open_payload(&self.0.payloads, file).await
-        })
+        tidegate_process::open_payload(&self.0.payloads, sha256)
     }
 
     fn node(&self) -> &str {

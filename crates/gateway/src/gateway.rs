@@ -18,6 +18,7 @@ use tidegate_dialects::{Endpoint, Route};
 use tidegate_platform::limits::WARNING_INTERVAL;
 use tidegate_platform::{Clock, Platform, RateLimit};
 use tidegate_proto::device::v1::device_service_server::DeviceServiceServer;
+use tidegate_proto::edge::v1::{RelayRequest, RelayResponse};
 use tower::Service;
 
 use crate::admission::DeviceToken;
@@ -25,7 +26,6 @@ use crate::body::{Body, RequestBody};
 use crate::check_counters::Transport;
 use crate::check_service::CheckService;
 use crate::coding::Coding;
-use crate::device_state::Relayed;
 use crate::downloads::Downloads;
 use crate::event_service::EventService;
 use crate::grpc::DeviceApi;
@@ -170,7 +170,7 @@ impl Gateway {
     }
 
     /// Handles a request that an edge relayed. Only stateful routes are served.
-    pub async fn handle_relayed(&self, relayed: Relayed) -> Relayed {
+    pub async fn handle_relayed(&self, relayed: RelayRequest) -> RelayResponse {
         let mut request = Request::builder().method(relayed.method.as_str()).uri(&relayed.path);
         for (name, value) in &relayed.headers {
             request = request.header(name, value);
@@ -183,11 +183,10 @@ impl Gateway {
         };
         let (head, body) = response.into_parts();
         let text = |(name, value): (&HeaderName, &HeaderValue)| Some((name.to_string(), value.to_str().ok()?.to_owned()));
-        Relayed {
-            status: head.status.as_u16(),
+        RelayResponse {
+            status: head.status.as_u16().into(),
             headers: head.headers.iter().filter_map(text).collect(),
             body: body.collect().await.map(|body| body.to_bytes()).unwrap_or_default(),
-            ..Relayed::default()
         }
     }
 

@@ -92,22 +92,22 @@ impl Fields {
 
     /// Reads `at` (RFC 3339) or, as in gRPC, `at_ms` (Unix milliseconds).
     fn timestamp(&mut self) -> Result<Option<i64>, Refusal> {
-        let rule = "must be a timestamp such as 2026-01-31T12:00:00Z";
-        let raw = match self.take("at") {
-            Value::Null => match self.take("at_ms") {
-                Value::Null => return Ok(None),
-                Value::Number(ms) => return ms.as_i64().map(Some).ok_or_else(|| self.invalid("at_ms", "must be a whole number")),
-                // Protobuf JSON quotes 64-bit integers.
-                Value::String(ms) => return ms.parse().map(Some).map_err(|_| self.invalid("at_ms", "must be a whole number")),
-                Value::Bool(_) | Value::Array(_) | Value::Object(_) => {
-                    return Err(self.invalid("at_ms", "must be a whole number"));
-                }
-            },
-            Value::String(text) => text,
-            Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => return Err(self.invalid("at", rule)),
+        let at = match self.take("at") {
+            Value::Null => return self.timestamp_ms(),
+            at => at.as_str().and_then(|text| trimmed(text).parse::<jiff::Timestamp>().ok()),
         };
-        let timestamp = trimmed(&raw).parse::<jiff::Timestamp>().map_err(|_| self.invalid("at", rule))?;
-        Ok(Some(timestamp.as_millisecond()))
+        let at = at.ok_or_else(|| self.invalid("at", "must be a timestamp such as 2026-01-31T12:00:00Z"))?;
+        Ok(Some(at.as_millisecond()))
+    }
+
+    fn timestamp_ms(&mut self) -> Result<Option<i64>, Refusal> {
+        let ms = match self.take("at_ms") {
+            Value::Null => return Ok(None),
+            // Protobuf JSON quotes 64-bit integers.
+            Value::String(ms) => ms.parse().ok(),
+            ms => ms.as_i64(),
+        };
+        ms.map(Some).ok_or_else(|| self.invalid("at_ms", "must be a whole number"))
     }
 }
 

@@ -42,7 +42,7 @@ mod snapshot_view;
 
 pub use admission::DeviceToken;
 pub use body::Body;
-pub use device_state::{DeviceStateView, ReadConsistency, RegisterWrite, Relayed};
+pub use device_state::{DeviceStateView, ReadConsistency, RegisterWrite};
 pub use gateway::Gateway;
 pub use metrics::Metrics;
 pub use payload::{Payload, PayloadUnavailable};

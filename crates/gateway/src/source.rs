@@ -9,34 +9,19 @@ use tidegate_check::SnapshotGuard;
 use tidegate_eligibility::Request;
 use tidegate_model::{Invalid, Outcomes, ReleaseId, Timestamp};
 use tidegate_proto::device::v1::InstallEvent;
-use tidegate_proto::edge::v1::ReportResponse;
+use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportResponse};
 
 use crate::admission::DeviceToken;
-use crate::device_state::{DeviceStateView, ReadConsistency, RegisterWrite, Relayed};
+use crate::device_state::{DeviceStateView, ReadConsistency, RegisterWrite};
 use crate::payload::{Payload, PayloadUnavailable};
 use crate::status::Status;
 
 /// A snapshot pinned for one decision, with its proof of freshness.
 pub type PinnedSnapshot<'a> = Box<dyn SnapshotGuard + Send + Sync + 'a>;
 
-/// The result of ingesting install events.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct IngestCounts {
-    /// Events that were new.
-    pub accepted: u32,
-    /// Events that were already ingested.
-    pub duplicates: u32,
-    /// Events that an edge has stored durably and will forward.
-    pub queued: u32,
-    /// Events that [`admit`](crate::admission::admit) rejected.
-    pub discarded: u32,
-}
-
-impl From<IngestCounts> for ReportResponse {
-    fn from(IngestCounts { accepted, duplicates, queued, discarded }: IngestCounts) -> Self {
-        Self { accepted, duplicates, queued, discarded }
-    }
-}
+/// The result of ingesting install events: how many were new, duplicates, queued by an edge, or discarded by
+/// [`admit`](crate::admission::admit).
+pub type IngestCounts = ReportResponse;
 
 /// Why install events were not ingested. Retries are deduplicated.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,7 +80,7 @@ pub trait SnapshotSource: Send + Sync + 'static {
     }
 
     /// Reads per-device state; `None` if it is unavailable, as on edges.
-    fn device_state(&self, _recall: ReadConsistency) -> BoxFuture<'_, Option<Box<dyn DeviceStateView>>> {
+    fn device_state(&self, _consistency: ReadConsistency) -> BoxFuture<'_, Option<Box<dyn DeviceStateView>>> {
         Box::pin(std::future::ready(None))
     }
 
@@ -105,7 +90,7 @@ pub trait SnapshotSource: Send + Sync + 'static {
     }
 
     /// Relays a stateful request to a node; `None` if this process is one.
-    fn relay(&self, _request: Relayed) -> Option<BoxFuture<'_, Result<Relayed, EventLogError>>> {
+    fn relay(&self, _request: RelayRequest) -> Option<BoxFuture<'_, Result<RelayResponse, EventLogError>>> {
         None
     }
 

@@ -3,9 +3,10 @@
 use http::Method;
 use serde_json::{Value, json};
 
-use tidegate_gateway::{Gateway, Relayed};
+use tidegate_gateway::Gateway;
 use tidegate_model::RolloutState;
 use tidegate_proto::device::v1::InstallEventKind::{Deferred, Failed, Installing, Succeeded};
+use tidegate_proto::edge::v1::RelayRequest;
 
 use crate::support::{Fake, TestResponse, plain, send, send_with, snapshot_of, with_all_protocols};
 
@@ -262,7 +263,7 @@ async fn only_stateful_routes_are_relayed() {
         let headers =
             [("host", "edge.example"), ("x-forwarded-proto", "https")].map(|(name, value)| (name.to_owned(), value.to_owned()));
         let request =
-            Relayed { method: "GET".to_owned(), path: path.to_owned(), headers: headers.to_vec(), ..Relayed::default() };
+            RelayRequest { method: "GET".to_owned(), path: path.to_owned(), headers: headers.into(), ..RelayRequest::default() };
         gateway.handle_relayed(request).await
     };
     let poll = round_trip(DEVICE).await;

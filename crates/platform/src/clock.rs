@@ -26,20 +26,14 @@ pub trait Clock: Send + Sync + 'static {
     /// Both clocks at the same instant. Retries if the thread was preempted between the readings, which would look like a clock
     /// step.
     fn both(&self) -> (BootTime, i64) {
-        let read = || {
-            let before = self.boot();
-            let wall_ms = self.wall_ms();
-            let after = self.boot();
-            (after.since(before) <= BOTH_CLOCKS_MAX, (after, wall_ms))
-        };
-        let (mut is_one_moment, mut both) = read();
-        for _ in 1..BOTH_CLOCKS_TRIES {
-            if is_one_moment {
-                break;
+        let mut tries_left = BOTH_CLOCKS_TRIES;
+        loop {
+            let (before, wall_ms, after) = (self.boot(), self.wall_ms(), self.boot());
+            tries_left -= 1;
+            if after.since(before) <= BOTH_CLOCKS_MAX || tries_left == 0 {
+                return (after, wall_ms);
             }
-            (is_one_moment, both) = read();
         }
-        both
     }
 }
 

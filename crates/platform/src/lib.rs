@@ -10,6 +10,7 @@ pub mod clock;
 pub mod connection_workers;
 pub mod escape;
 pub mod freshness;
+mod handshake;
 pub mod limits;
 pub mod net;
 pub mod random;

@@ -16,6 +16,40 @@ pub type NetFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 
 pub trait Io: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Io for T {}
 
+/// Implements `AsyncWrite`, including vectored writes, for a wrapper of a stream by forwarding to its field `io`.
+#[macro_export]
+macro_rules! forward_async_write {
+    ($wrapper:ty) => {
+        const _: () = {
+            use std::io::{IoSlice, Result};
+            use std::pin::Pin;
+            use std::task::{Context, Poll};
+
+            impl tokio::io::AsyncWrite for $wrapper {
+                fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<Result<usize>> {
+                    Pin::new(&mut self.io).poll_write(cx, bytes)
+                }
+
+                fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
+                    Pin::new(&mut self.io).poll_flush(cx)
+                }
+
+                fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Result<()>> {
+                    Pin::new(&mut self.io).poll_shutdown(cx)
+                }
+
+                fn is_write_vectored(&self) -> bool {
+                    self.io.is_write_vectored()
+                }
+
+                fn poll_write_vectored(mut self: Pin<&mut Self>, cx: &mut Context, bufs: &[IoSlice]) -> Poll<Result<usize>> {
+                    Pin::new(&mut self.io).poll_write_vectored(cx, bufs)
+                }
+            }
+        };
+    };
+}
+
 /// The identity in a verified client certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PeerIdentity {
@@ -50,7 +84,7 @@ pub trait Network: Send + Sync + 'static {
     fn connect<'a>(&'a self, authority: &'a str) -> NetFuture<'a, Box<dyn Io>>;
     /// Binds `addr`.
     fn listen(&self, addr: SocketAddr) -> NetFuture<'_, Box<dyn Listener>>;
-    /// Binds `addr` and, if supported, pins all but the first `few` concurrent connections to worker threads.
+    /// Binds `addr` and, if supported, pins all but the first `unpinned` concurrent connections to worker threads.
     fn listen_with_workers(&self, addr: SocketAddr, unpinned: usize) -> NetFuture<'_, Box<dyn Listener>> {
         let _ = unpinned;
         self.listen(addr)

@@ -6,12 +6,10 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
-use futures_util::StreamExt as _;
-use futures_util::future::BoxFuture;
-use futures_util::stream::FuturesUnordered;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::mpsc;
 
+use crate::handshake::with_handshake;
 use crate::limits::{MARKED_CONNECTIONS_MAX, MARKER_TIMEOUT};
 use crate::net::{Accepted, Io, Listener, NetFuture, Network};
 use crate::rewind::Rewind;
@@ -46,7 +44,7 @@ impl Network for First {
             let (sender, accepted) = mpsc::channel(MARKED_CONNECTIONS_MAX);
             let second = MarkedListener { accepted, local_addr: listener.local_addr()? };
             *self.marked.lock().expect("no panic happens under this lock") = Some(second);
-            Ok(Box::new(Demultiplexer { listener, pending: FuturesUnordered::new(), marked: sender }) as Box<dyn Listener>)
+            Ok(with_handshake(listener, MARKED_CONNECTIONS_MAX, move |accepted| demultiplex(accepted, sender.clone())))
         })
     }
 }
@@ -75,55 +73,16 @@ impl Network for Second {
     }
 }
 
-/// The classification of a new connection.
-enum Classified {
-    Marked(Accepted),
-    Unmarked(Accepted),
-    Closed,
-}
-
-/// The listener of the first service.
-struct Demultiplexer {
-    listener: Box<dyn Listener>,
-    pending: FuturesUnordered<BoxFuture<'static, Classified>>,
-    marked: mpsc::Sender<Accepted>,
-}
-
-async fn classify(mut accepted: Accepted) -> Classified {
+/// Returns a connection to the first service, and passes one to the second service on to `marked`.
+async fn demultiplex(mut accepted: Accepted, marked: mpsc::Sender<Accepted>) -> Option<Accepted> {
     let mut prefix = [0; MARK.len()];
-    match tokio::time::timeout(MARKER_TIMEOUT, accepted.io.read_exact(&mut prefix)).await {
-        Ok(Ok(_)) if prefix == MARK => Classified::Marked(accepted),
-        Ok(Ok(_)) => {
-            let io = Box::new(Rewind { prefix: prefix.to_vec(), io: accepted.io });
-            Classified::Unmarked(Accepted { io, ..accepted })
-        }
-        Ok(Err(_)) | Err(_) => Classified::Closed,
+    tokio::time::timeout(MARKER_TIMEOUT, accepted.io.read_exact(&mut prefix)).await.ok()?.ok()?;
+    if prefix == MARK {
+        // Dropped if the queue is full; the peer reconnects.
+        drop(marked.try_send(accepted));
+        return None;
     }
-}
-
-impl Listener for Demultiplexer {
-    fn accept(&mut self) -> NetFuture<'_, Accepted> {
-        Box::pin(async move {
-            loop {
-                tokio::select! {
-                    biased;
-                    Some(classified) = self.pending.next() => match classified {
-                        Classified::Unmarked(accepted) => return Ok(accepted),
-                        // Dropped if the queue is full; the peer reconnects.
-                        Classified::Marked(accepted) => drop(self.marked.try_send(accepted)),
-                        Classified::Closed => {}
-                    },
-                    accepted = self.listener.accept(), if self.pending.len() < MARKED_CONNECTIONS_MAX => {
-                        self.pending.push(Box::pin(classify(accepted?)));
-                    }
-                }
-            }
-        })
-    }
-
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.listener.local_addr()
-    }
+    Some(Accepted { io: Box::new(Rewind { prefix: prefix.to_vec(), io: accepted.io }), ..accepted })
 }
 
 /// The listener of the second service. It accepts while the first one does.

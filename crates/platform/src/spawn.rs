@@ -7,6 +7,7 @@ use std::pin::Pin;
 
 use futures_util::FutureExt as _;
 use tokio::runtime::Handle;
+use tokio::sync::oneshot;
 
 /// A boxed task.
 pub type Task = Pin<Box<dyn Future<Output = ()> + Send + 'static>>;
@@ -23,6 +24,19 @@ pub trait Spawner: Send + Sync + 'static {
     /// Runs short, frequent blocking work on a thread pool: a new thread costs more than a disk read.
     fn spawn_short(&self, name: &'static str, work: Box<dyn FnOnce() + Send + 'static>) {
         self.spawn_blocking(name, work);
+    }
+}
+
+impl dyn Spawner {
+    /// Starts `work` on a blocking thread. The receiver fails if the work panics or the runtime stops.
+    pub fn run_blocking<T: Send + 'static>(
+        &self,
+        name: &'static str,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> oneshot::Receiver<T> {
+        let (sender, result) = oneshot::channel();
+        self.spawn_blocking(name, Box::new(move || drop(sender.send(work()))));
+        result
     }
 }
 

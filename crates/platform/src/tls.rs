@@ -15,22 +15,20 @@ mod plaintext;
 mod validity;
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 pub use check::{Defect, Part};
 pub use client::ClientTls;
 pub use error::TlsError;
-use futures_util::stream::FuturesUnordered;
-use futures_util::{StreamExt, future::BoxFuture};
 use rustls_pki_types::{CertificateDer, ServerName};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 pub use validity::ValidityError;
 
 use self::certificate::Certificate;
-use self::config::{ClientSide, Reloaded, ServerSide};
-use crate::causes::causes;
+use self::config::Reloaded;
 use crate::clock::Clock;
+use crate::handshake::with_handshake;
 use crate::limits::{TLS_HANDSHAKE_TIMEOUT, TLS_HANDSHAKES_PENDING_MAX, WARNING_INTERVAL};
 use crate::net::{Accepted, Io, Listener, NetFuture, Network, PeerIdentity};
 use crate::rate_limit::RateLimit;
@@ -60,6 +58,15 @@ pub enum ClientCertificates {
         /// PEM file of CAs.
         authority: PathBuf,
     },
+}
+
+impl ClientCertificates {
+    fn ca_file(&self) -> Option<&Path> {
+        match self {
+            Self::Ignored => None,
+            Self::Optional { authority } | Self::Required { authority } => Some(authority),
+        }
+    }
 }
 
 /// Server-side TLS settings.
@@ -95,8 +102,8 @@ pub struct ConnectTls {
 /// TLS over another network. A direction without settings stays plaintext.
 pub struct TlsNetwork {
     inner: Arc<dyn Network>,
-    listen: Option<Arc<Reloaded<ServerSide>>>,
-    connect: Option<Arc<Reloaded<ClientSide>>>,
+    listen: Option<Arc<Reloaded<ListenTls>>>,
+    connect: Option<Arc<Reloaded<ConnectTls>>>,
     clock: Arc<dyn Clock>,
 }
 
@@ -112,8 +119,8 @@ impl TlsNetwork {
         listen: Option<ListenTls>,
         connect: Option<ConnectTls>,
     ) -> Result<Self, TlsError> {
-        let listen = listen.map(|settings| Reloaded::open(ServerSide(settings), Arc::clone(&vfs), Arc::clone(&clock)));
-        let connect = connect.map(|settings| Reloaded::open(ClientSide(settings), vfs, Arc::clone(&clock)));
+        let listen = listen.map(|settings| Reloaded::open(settings, Arc::clone(&vfs), Arc::clone(&clock)));
+        let connect = connect.map(|settings| Reloaded::open(settings, vfs, Arc::clone(&clock)));
         Ok(Self { inner, listen: listen.transpose()?.map(Arc::new), connect: connect.transpose()?.map(Arc::new), clock })
     }
 
@@ -122,20 +129,9 @@ impl TlsNetwork {
     /// # Errors
     /// [`TlsError`] names the invalid file; that direction keeps its certificates.
     pub fn reload(&self, listen: Option<ListenTls>, connect: Option<ConnectTls>) -> Result<(), TlsError> {
-        let listened = self.listen.as_ref().map_or(Ok(()), |side| side.reload(listen.map(ServerSide)));
-        let connected = self.connect.as_ref().map_or(Ok(()), |side| side.reload(connect.map(ClientSide)));
+        let listened = self.listen.as_ref().map_or(Ok(()), |side| side.reload(listen));
+        let connected = self.connect.as_ref().map_or(Ok(()), |side| side.reload(connect));
         listened.and(connected)
-    }
-
-    /// [Reloads](Self::reload) and logs the result.
-    pub fn reload_logged(&self, listener: &'static str, listen: Option<ListenTls>, connect: Option<ConnectTls>) {
-        match self.reload(listen, connect) {
-            Ok(()) => tracing::info!(listener, "certificates reloaded"),
-            Err(error) => {
-                let error = causes(&error);
-                tracing::error!(listener, error, "cannot reload the certificates, keeping the previous ones");
-            }
-        }
     }
 
     /// The certificates in use that are expired or not yet valid.
@@ -156,14 +152,11 @@ impl TlsNetwork {
     }
 
     fn decorate(&self, inner: Box<dyn Listener>) -> Box<dyn Listener> {
-        match &self.listen {
-            None => inner,
-            Some(config) => {
-                let (config, clock) = (Arc::clone(config), Arc::clone(&self.clock));
-                let warnings = Arc::new(RateLimit::new(WARNING_INTERVAL));
-                Box::new(TlsListener { inner, config, clock, warnings, handshakes: FuturesUnordered::new() })
-            }
-        }
+        let Some(config) = self.listen.clone() else { return inner };
+        let (clock, warnings) = (Arc::clone(&self.clock), Arc::new(RateLimit::new(WARNING_INTERVAL)));
+        with_handshake(inner, TLS_HANDSHAKES_PENDING_MAX, move |accepted| {
+            handshake(accepted, TlsAcceptor::from(config.current()), Arc::clone(&clock), Arc::clone(&warnings))
+        })
     }
 }
 
@@ -196,70 +189,35 @@ pub fn host_of(authority: &str) -> &str {
     host.trim_start_matches('[').trim_end_matches(']')
 }
 
-struct TlsListener {
-    inner: Box<dyn Listener>,
-    config: Arc<Reloaded<ServerSide>>,
+/// The server side of a TLS handshake. `warnings` limits the warnings about plaintext clients.
+async fn handshake(
+    accepted: Accepted,
+    acceptor: TlsAcceptor,
     clock: Arc<dyn Clock>,
-    /// Limits warnings about plaintext clients.
     warnings: Arc<RateLimit>,
-    handshakes: FuturesUnordered<BoxFuture<'static, Option<Accepted>>>,
-}
-
-impl TlsListener {
-    fn handshake(&self, accepted: Accepted) -> BoxFuture<'static, Option<Accepted>> {
-        let acceptor = TlsAcceptor::from(self.config.current());
-        let Accepted { io, peer, worker, .. } = accepted;
-        let (clock, warnings) = (Arc::clone(&self.clock), Arc::clone(&self.warnings));
-        Box::pin(async move {
-            let warn = || {
-                if let Some(left_out) = warnings.admit(clock.boot()) {
-                    tracing::warn!(%peer, left_out, "plain HTTP request on a TLS listener: use https://");
-                }
-            };
-            let handshake = async { acceptor.accept(plaintext::reject(io, warn).await?).await };
-            match tokio::time::timeout(TLS_HANDSHAKE_TIMEOUT, handshake).await {
-                Ok(Ok(stream)) => {
-                    let leaf = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
-                    let names = |leaf: &CertificateDer<'_>| Certificate::read(leaf).map(|read| read.names()).unwrap_or_default();
-                    let identity = leaf.map(|leaf| PeerIdentity { names: names(leaf) });
-                    Some(Accepted { io: Box::new(stream), peer, identity, worker })
-                }
-                Ok(Err(error)) => {
-                    tracing::debug!(%peer, %error, "TLS handshake failed");
-                    None
-                }
-                Err(_) => {
-                    tracing::debug!(%peer, limit = ?TLS_HANDSHAKE_TIMEOUT, "TLS handshake timed out");
-                    None
-                }
-            }
-        })
-    }
-}
-
-impl Listener for TlsListener {
-    fn accept(&mut self) -> NetFuture<'_, Accepted> {
-        Box::pin(async move {
-            loop {
-                let has_capacity = self.handshakes.len() < TLS_HANDSHAKES_PENDING_MAX;
-                tokio::select! {
-                    biased;
-                    Some(finished) = self.handshakes.next() => {
-                        if let Some(accepted) = finished {
-                            return Ok(accepted);
-                        }
-                    }
-                    accepted = self.inner.accept(), if has_capacity => {
-                        let handshake = self.handshake(accepted?);
-                        self.handshakes.push(handshake);
-                    }
-                }
-            }
-        })
-    }
-
-    fn local_addr(&self) -> std::io::Result<SocketAddr> {
-        self.inner.local_addr()
+) -> Option<Accepted> {
+    let Accepted { io, peer, worker, .. } = accepted;
+    let warn = || {
+        if let Some(left_out) = warnings.admit(clock.boot()) {
+            tracing::warn!(%peer, left_out, "plain HTTP request on a TLS listener: use https://");
+        }
+    };
+    let handshake = async { acceptor.accept(plaintext::reject(io, warn).await?).await };
+    match tokio::time::timeout(TLS_HANDSHAKE_TIMEOUT, handshake).await {
+        Ok(Ok(stream)) => {
+            let leaf = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
+            let names = |leaf: &CertificateDer<'_>| Certificate::read(leaf).map(|read| read.names()).unwrap_or_default();
+            let identity = leaf.map(|leaf| PeerIdentity { names: names(leaf) });
+            Some(Accepted { io: Box::new(stream), peer, identity, worker })
+        }
+        Ok(Err(error)) => {
+            tracing::debug!(%peer, %error, "TLS handshake failed");
+            None
+        }
+        Err(_) => {
+            tracing::debug!(%peer, limit = ?TLS_HANDSHAKE_TIMEOUT, "TLS handshake timed out");
+            None
+        }
     }
 }
 

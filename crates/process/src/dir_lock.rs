@@ -1,20 +1,23 @@
 //! One process per data directory.
 
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use tidegate_platform::{OpenMode, Vfs, VfsFile};
 
-/// Locks the file `name` in an existing directory until the result is dropped. `None` if another process holds the lock.
+use crate::error::SetupError;
+
+/// Creates `dir` if necessary, and locks the file `name` in it until the result is dropped.
 ///
 /// # Errors
-/// An I/O error.
-pub fn lock_dir(vfs: &dyn Vfs, dir: &Path, name: &str) -> io::Result<Option<Arc<dyn VfsFile>>> {
+/// Another process holds the lock, or I/O failed.
+pub fn lock_dir(vfs: &dyn Vfs, dir: &Path, name: &str) -> Result<Arc<dyn VfsFile>, SetupError> {
+    let failed = |source| SetupError::DataDir(dir.to_owned(), source);
+    vfs.create_dir_all(dir).map_err(failed)?;
     let path = dir.join(name);
-    let mode = if vfs.exists(&path)? { OpenMode::Write } else { OpenMode::CreateNew };
-    let file = vfs.open(&path, mode)?;
-    Ok(file.try_lock()?.then_some(file))
+    let mode = if vfs.exists(&path).map_err(failed)? { OpenMode::Write } else { OpenMode::CreateNew };
+    let file = vfs.open(&path, mode).map_err(failed)?;
+    if file.try_lock().map_err(failed)? { Ok(file) } else { Err(SetupError::InUse(dir.to_owned())) }
 }
 
 #[cfg(test)]
@@ -25,12 +28,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_folder_has_one_process() {
+    fn only_one_process_locks_a_directory() {
         let dir = tempfile::tempdir().unwrap();
         let taken = lock_dir(&StdVfs, dir.path(), "x.lock").unwrap();
-        assert!(taken.is_some());
-        assert!(lock_dir(&StdVfs, dir.path(), "x.lock").unwrap().is_none());
+        assert!(matches!(lock_dir(&StdVfs, dir.path(), "x.lock"), Err(SetupError::InUse(_))));
         drop(taken);
-        assert!(lock_dir(&StdVfs, dir.path(), "x.lock").unwrap().is_some());
+        assert!(lock_dir(&StdVfs, dir.path(), "x.lock").is_ok());
     }
 }

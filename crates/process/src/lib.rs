@@ -5,6 +5,7 @@
 mod certificate_metrics;
 mod cup_keys;
 mod dir_lock;
+mod error;
 pub mod limits;
 mod listeners;
 pub mod logging;
@@ -16,7 +17,8 @@ mod signals;
 pub use certificate_metrics::register_certificates;
 pub use cup_keys::{CupKeyError, read_cup_keys};
 pub use dir_lock::lock_dir;
-pub use listeners::{BindError, Bound, Listeners, Networks};
+pub use error::SetupError;
+pub use listeners::{Bound, ListenerTls, Listeners, Networks};
 pub use logging::LogFormat;
 pub use payload::open_payload;
 pub use run::{Process, run};

@@ -1,24 +1,22 @@
 //! Listeners and their TLS settings.
 
-use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use tidegate_platform::limits::CONNECTIONS_BEFORE_WORKERS;
 use tidegate_platform::net::NetFuture;
-use tidegate_platform::{ConnectTls, ListenTls, Listener, Network, Platform, TlsError, TlsNetwork};
+use tidegate_platform::{ConnectTls, ListenTls, Listener, Network, Platform, TlsNetwork, causes};
 
-/// An address that cannot be bound.
-#[derive(Debug, thiserror::Error)]
-#[error("cannot listen at {address} for {listener}")]
-pub struct BindError {
+use crate::error::SetupError;
+
+/// The TLS settings of one listener.
+pub struct ListenerTls {
     /// Which listener.
-    pub listener: &'static str,
-    /// The address.
-    pub address: SocketAddr,
-    /// The cause.
-    #[source]
-    pub source: io::Error,
+    pub name: &'static str,
+    /// For incoming connections.
+    pub listen: ListenTls,
+    /// For outgoing connections of its network.
+    pub connect: Option<ConnectTls>,
 }
 
 /// A bound listener.
@@ -49,7 +47,7 @@ impl Listeners {
         device: SocketAddr,
         admin: SocketAddr,
         status: Option<SocketAddr>,
-    ) -> Result<Self, BindError> {
+    ) -> Result<Self, SetupError> {
         let (for_devices, for_admin, for_status) = (networks.of("device"), networks.of("admin"), networks.of("status"));
         Ok(Self {
             device: bind("device", device, for_devices.listen_with_workers(device, CONNECTIONS_BEFORE_WORKERS)).await?,
@@ -62,8 +60,8 @@ impl Listeners {
     }
 }
 
-async fn bind(listener: &'static str, address: SocketAddr, bound: NetFuture<'_, Box<dyn Listener>>) -> Result<Bound, BindError> {
-    let failed = |source| BindError { listener, address, source };
+async fn bind(listener: &'static str, address: SocketAddr, bound: NetFuture<'_, Box<dyn Listener>>) -> Result<Bound, SetupError> {
+    let failed = |source| SetupError::Bind(listener, address, source);
     let bound = bound.await.map_err(failed)?;
     Ok(Bound { address: bound.local_addr().map_err(failed)?, listener: bound })
 }
@@ -75,27 +73,18 @@ pub struct Networks {
 }
 
 impl Networks {
-    /// Without TLS.
-    #[must_use]
-    pub fn plain(platform: &Platform) -> Self {
-        Self { plain: Arc::clone(&platform.network), tls: Vec::new() }
-    }
-
-    /// Enables TLS for a listener and, with `connect`, for outgoing connections of its network.
+    /// Loads the certificates of the listeners in `settings`. All others are plaintext.
     ///
     /// # Errors
-    /// Its certificates cannot be used.
-    pub fn add_tls(
-        &mut self,
-        platform: &Platform,
-        listener: &'static str,
-        listen: ListenTls,
-        connect: Option<ConnectTls>,
-    ) -> Result<(), TlsError> {
-        let (vfs, clock) = (Arc::clone(&platform.vfs), Arc::clone(&platform.clock));
-        let network = TlsNetwork::new(Arc::clone(&self.plain), vfs, clock, Some(listen), connect)?;
-        self.tls.push((listener, Arc::new(network)));
-        Ok(())
+    /// A certificate cannot be used.
+    pub fn new(platform: &Platform, settings: Vec<ListenerTls>) -> Result<Self, SetupError> {
+        let Platform { network: plain, vfs, clock, .. } = platform;
+        let mut tls = Vec::new();
+        for ListenerTls { name, listen, connect } in settings {
+            let network = TlsNetwork::new(Arc::clone(plain), Arc::clone(vfs), Arc::clone(clock), Some(listen), connect);
+            tls.push((name, Arc::new(network.map_err(|error| SetupError::Tls(name, Box::new(error)))?)));
+        }
+        Ok(Self { plain: Arc::clone(plain), tls })
     }
 
     /// The network of a listener.
@@ -111,12 +100,17 @@ impl Networks {
         self.tls.iter().filter_map(|(listener, network)| Some((*listener, network.expires_at_ms()?))).collect()
     }
 
-    /// Reloads all certificates, from the paths that `files` returns or else the current ones. Invalid files are logged and
-    /// ignored. Enabling or disabling TLS needs a restart.
-    pub fn reload(&self, files: impl Fn(&str) -> (Option<ListenTls>, Option<ConnectTls>)) {
+    /// Reloads all certificates, from the paths in `settings` or else the current ones. Invalid files are logged and ignored.
+    /// Enabling or disabling TLS needs a restart.
+    pub fn reload(&self, settings: &[ListenerTls]) {
         for (listener, network) in &self.tls {
-            let (listen, connect) = files(listener);
-            network.reload_logged(listener, listen, connect);
+            let new = settings.iter().find(|tls| tls.name == *listener);
+            match network.reload(new.map(|tls| tls.listen.clone()), new.and_then(|tls| tls.connect.clone())) {
+                Ok(()) => tracing::info!(listener, "certificates reloaded"),
+                Err(error) => {
+                    tracing::error!(listener, error = causes(&error), "cannot reload the certificates, keeping the previous ones")
+                }
+            }
         }
     }
 }

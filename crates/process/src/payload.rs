@@ -36,7 +36,14 @@ impl Payload for Hosted {
 ///
 /// # Errors
 /// Its source is unavailable.
-pub async fn open_payload(payloads: &Arc<PieceCache>, file: ContentId) -> Result<Option<Arc<dyn Payload>>, PayloadUnavailable> {
-    let payload = payloads.open(file).await.map_err(|error| PayloadUnavailable(error.to_string()))?;
-    Ok(payload.map(|payload| Arc::new(Hosted(payload)) as Arc<dyn Payload>))
+pub fn open_payload<'a>(
+    cache: &'a Arc<PieceCache>,
+    sha256: &str,
+) -> BoxFuture<'a, Result<Option<Arc<dyn Payload>>, PayloadUnavailable>> {
+    let file = ContentId::parse(sha256);
+    Box::pin(async move {
+        let Some(file) = file else { return Ok(None) };
+        let payload = cache.open(file).await.map_err(|error| PayloadUnavailable(error.to_string()))?;
+        Ok(payload.map(|payload| Arc::new(Hosted(payload)) as Arc<dyn Payload>))
+    })
 }

@@ -11,26 +11,6 @@ use tokio::time::Instant;
 use crate::config::Config;
 use crate::limits::{BOOTSTRAP_LOG_INTERVAL, BOOTSTRAP_RETRY_DELAY};
 
-/// What a node outside any cluster waits for.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Waiting {
-    Operator,
-    OtherNodes,
-    FirstNode,
-    Join,
-}
-
-impl Waiting {
-    fn describe(self) -> &'static str {
-        match self {
-            Self::Operator => "`cluster init` or `cluster join`",
-            Self::OtherNodes => "the other nodes of cluster.bootstrap",
-            Self::FirstNode => "the first node of cluster.bootstrap, or `cluster join` if the cluster exists",
-            Self::Join => "`cluster join`",
-        }
-    }
-}
-
 /// Runs until this node is a member, and logs what it waits for.
 pub(crate) async fn run(config: Config, consensus: Handle, membership: Arc<Membership>) {
     let (mut notice_at, mut cluster_exists) = (Instant::now(), false);
@@ -39,13 +19,9 @@ pub(crate) async fn run(config: Config, consensus: Handle, membership: Arc<Membe
             return;
         }
         let peers = &config.bootstrap;
-        let waiting = match peers.iter().position(|peer| *peer == config.peer_addr()) {
-            None if peers.is_empty() => Waiting::Operator,
-            Some(0) if !cluster_exists => Waiting::OtherNodes,
-            Some(0) | None => Waiting::Join,
-            Some(_) => Waiting::FirstNode,
-        };
-        if waiting == Waiting::OtherNodes
+        let position = peers.iter().position(|peer| *peer == config.peer_addr());
+        if position == Some(0)
+            && !cluster_exists
             && let Some(members) = discover_all(&consensus, peers).await
         {
             match membership.initialize_with(members).await {
@@ -59,7 +35,13 @@ pub(crate) async fn run(config: Config, consensus: Handle, membership: Arc<Membe
         }
         if Instant::now() >= notice_at {
             notice_at = Instant::now() + BOOTSTRAP_LOG_INTERVAL;
-            tracing::info!(waits_for = waiting.describe(), "this node is in no cluster yet");
+            let waits_for = match position {
+                None if peers.is_empty() => "`cluster init` or `cluster join`",
+                Some(0) if !cluster_exists => "the other nodes of cluster.bootstrap",
+                Some(0) | None => "`cluster join`",
+                Some(_) => "the first node of cluster.bootstrap, or `cluster join` if the cluster exists",
+            };
+            tracing::info!(waits_for, "this node is in no cluster yet");
         }
         tokio::time::sleep(BOOTSTRAP_RETRY_DELAY).await;
     }

@@ -1,49 +1,22 @@
 //! Why a node fails to start, or stops.
 
-use std::path::PathBuf;
-
 use tidegate_consensus::{Fault, StartError};
-use tidegate_platform::TlsError;
-use tidegate_process::{BindError, CupKeyError, ListenerFailure};
+use tidegate_process::{CupKeyError, ListenerFailure, SetupError};
 use tidegate_store::journal::JournalError;
 use tidegate_webhooks::FileError;
 
 /// Why a node did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartFailure {
-    /// A certificate cannot be used.
-    #[error("cannot use the certificates of the {listener} listener")]
-    Tls {
-        /// Which listener.
-        listener: &'static str,
-        /// The cause.
-        #[source]
-        source: Box<TlsError>,
-    },
-    /// An address cannot be bound.
+    /// The data directory or a listener cannot be set up.
     #[error(transparent)]
-    Listen(#[from] BindError),
-    /// The data directory cannot be used.
-    #[error("cannot use the data directory {}", dir.display())]
-    DataDir {
-        /// The directory.
-        dir: PathBuf,
-        /// The cause.
-        #[source]
-        source: std::io::Error,
-    },
+    Setup(#[from] SetupError),
     /// The file with the receivers of webhooks cannot be used.
     #[error("cannot use webhooks.file")]
     Webhooks(#[from] FileError),
     /// A key for signing Omaha responses cannot be used.
     #[error("cannot use protocols.cup_keys")]
     CupKey(#[from] CupKeyError),
-    /// Another process has locked the data directory.
-    #[error("the data directory {} is in use by another process", dir.display())]
-    InUse {
-        /// The directory.
-        dir: PathBuf,
-    },
     /// A Raft thread cannot be spawned.
     #[error("cannot start a Raft thread")]
     Thread(#[source] std::io::Error),

@@ -3,94 +3,33 @@
 use tidegate_platform::access::check_writable;
 use tidegate_platform::tls::Part;
 use tidegate_platform::{ClientCertificates, ConnectTls, KeyPair, ListenTls, Platform};
-use tidegate_process::Networks;
+use tidegate_process::ListenerTls;
 use tidegate_webhooks::Webhooks;
 
 use crate::config::{Config, Fragment, Problem, Tls, TlsFiles};
-use crate::failure::StartFailure;
 
-/// A listener.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum ListenerKind {
-    /// Devices.
-    Device,
-    /// Operators and edges.
-    Admin,
-    /// Other nodes. Its certificate is also used for outgoing connections.
-    Peer,
-    /// Dashboard and metrics.
-    Status,
+/// The settings of the listeners that have TLS.
+pub(crate) fn tls_listeners(tls: &Tls) -> Vec<ListenerTls> {
+    let all = [("device", &tls.device), ("admin", &tls.admin), ("peer", &tls.peer), ("status", &tls.status)];
+    all.into_iter().filter_map(|(name, files)| Some(listener_tls(name, files.as_ref()?))).collect()
 }
 
-impl ListenerKind {
-    const ALL: [Self; 4] = [Self::Device, Self::Admin, Self::Peer, Self::Status];
-
-    /// Its name in settings and logs.
-    fn name(self) -> &'static str {
-        match self {
-            Self::Device => "device",
-            Self::Admin => "admin",
-            Self::Peer => "peer",
-            Self::Status => "status",
-        }
-    }
-
-    fn files(self, tls: &Tls) -> Option<&TlsFiles> {
-        match self {
-            Self::Device => tls.device.as_ref(),
-            Self::Admin => tls.admin.as_ref(),
-            Self::Peer => tls.peer.as_ref(),
-            Self::Status => tls.status.as_ref(),
-        }
-    }
-
-    fn protocols(self) -> &'static [&'static str] {
-        match self {
-            Self::Device | Self::Status | Self::Admin => &["h2", "http/1.1"],
-            Self::Peer => &["h2"],
-        }
-    }
-
-    /// The server-side TLS settings, and for peers also the client-side ones.
-    fn settings(self, files: &TlsFiles) -> (ListenTls, Option<ConnectTls>) {
-        let identity = KeyPair { certificate: files.cert.clone(), key: files.key.clone() };
-        let connect = files.ca.clone().filter(|_| self == Self::Peer).map(|authority| ConnectTls {
-            authority,
-            identity: Some(identity.clone()),
-            protocols: vec!["h2".to_owned()],
-        });
-        let clients = match (&files.ca, files.is_client_required) {
-            (None, _) => ClientCertificates::Ignored,
-            (Some(ca), false) => ClientCertificates::Optional { authority: ca.clone() },
-            (Some(ca), true) => ClientCertificates::Required { authority: ca.clone() },
-        };
-        let protocols = self.protocols().iter().map(|&name| name.to_owned()).collect();
-        (ListenTls { identity, clients, protocols }, connect)
-    }
-}
-
-/// The networks of all listeners, with their certificates.
-pub(crate) fn networks(config: &Config, platform: &Platform) -> Result<Networks, StartFailure> {
-    let mut networks = Networks::plain(platform);
-    for kind in ListenerKind::ALL {
-        let Some(files) = kind.files(&config.tls) else { continue };
-        let (listen, connect) = kind.settings(files);
-        let listener = kind.name();
-        let added = networks.add_tls(platform, listener, listen, connect);
-        added.map_err(|error| StartFailure::Tls { listener, source: Box::new(error) })?;
-    }
-    Ok(networks)
-}
-
-/// Reloads all certificates from the files in `tls`.
-pub(crate) fn reload(networks: &Networks, tls: &Tls) {
-    networks.reload(|listener| {
-        let kind = ListenerKind::ALL.into_iter().find(|kind| kind.name() == listener);
-        match kind.and_then(|kind| Some(kind.settings(kind.files(tls)?))) {
-            Some((listen, connect)) => (Some(listen), connect),
-            None => (None, None), // Disabling TLS needs a restart.
-        }
+fn listener_tls(name: &'static str, files: &TlsFiles) -> ListenerTls {
+    let is_peer = name == "peer";
+    let protocols = if is_peer { vec!["h2".to_owned()] } else { vec!["h2".to_owned(), "http/1.1".to_owned()] };
+    let identity = KeyPair { certificate: files.cert.clone(), key: files.key.clone() };
+    // The peer certificate is also used for outgoing connections.
+    let connect = files.ca.clone().filter(|_| is_peer).map(|authority| ConnectTls {
+        authority,
+        identity: Some(identity.clone()),
+        protocols: protocols.clone(),
     });
+    let clients = match (&files.ca, files.is_client_required) {
+        (None, _) => ClientCertificates::Ignored,
+        (Some(ca), false) => ClientCertificates::Optional { authority: ca.clone() },
+        (Some(ca), true) => ClientCertificates::Required { authority: ca.clone() },
+    };
+    ListenerTls { name, listen: ListenTls { identity, clients, protocols }, connect }
 }
 
 /// Checks the files and directories that `config` refers to, without creating anything or binding an address.
@@ -103,17 +42,15 @@ pub fn check_files(config: &Config, merged: &Fragment, platform: &Platform) -> V
         .collect();
     let webhooks = config.webhooks_file.as_ref().and_then(|file| Webhooks::read(&*platform.vfs, file).err());
     problems.extend(webhooks.map(|error| merged.problem("webhooks.file", error.to_string())));
-    for kind in ListenerKind::ALL {
-        let Some(files) = kind.files(&config.tls) else { continue };
-        let (listen, connect) = kind.settings(files);
+    for ListenerTls { name: listener, listen, connect } in tls_listeners(&config.tls) {
         for defect in listen.defects(connect.as_ref(), &platform.vfs, &platform.clock) {
             let name = match defect.part {
                 Part::Certificate => "cert",
                 Part::Key => "key",
-                Part::Ca if kind == ListenerKind::Admin => "client_ca",
+                Part::Ca if listener == "admin" => "client_ca",
                 Part::Ca => "ca",
             };
-            problems.push(merged.problem(&format!("tls.{}.{name}", kind.name()), defect.rule));
+            problems.push(merged.problem(&format!("tls.{listener}.{name}"), defect.rule));
         }
     }
     problems

@@ -45,15 +45,6 @@ pub struct Node {
     _lock: Arc<dyn VfsFile>,
 }
 
-/// Creates and locks the data directory.
-fn lock(config: &Config, platform: &Platform) -> Result<Arc<dyn VfsFile>, StartFailure> {
-    let dir = &config.data_dir;
-    let failed = |source| StartFailure::DataDir { dir: dir.clone(), source };
-    platform.vfs.create_dir_all(dir).map_err(failed)?;
-    let lock = lock_dir(&*platform.vfs, dir, "server.lock").map_err(failed)?;
-    lock.ok_or_else(|| StartFailure::InUse { dir: dir.clone() })
-}
-
 impl Node {
     /// Starts a node. After an error nothing keeps running.
     pub fn start(config: Config, platform: Platform) -> NodeStarting {
@@ -67,11 +58,11 @@ impl Node {
     }
 
     async fn start_with(config: Config, platform: Platform, overrides: TestOverrides) -> Result<Self, StartFailure> {
-        let lock = lock(&config, &platform)?;
+        let lock = lock_dir(&*platform.vfs, &config.data_dir, "server.lock")?;
         let journal = Journal::open(&config.data_dir.join("journal"), JournalBounds::initial())?;
         let threads = Arc::new(TrackingSpawner::new(Arc::clone(&platform.spawner)));
         let platform = Platform { spawner: Arc::clone(&threads) as Arc<dyn Spawner>, ..platform };
-        let networks = Arc::new(networks::networks(&config, &platform)?);
+        let networks = Arc::new(Networks::new(&platform, networks::tls_listeners(&config.tls))?);
         let keys = config.cup_keys.as_ref().map(|dir| read_cup_keys(&*platform.vfs, dir));
         let cup_keys = keys.transpose()?.unwrap_or_default();
         let at = &config.listen;
@@ -174,7 +165,7 @@ impl Node {
 
     /// Reloads all certificates for new connections. An invalid one is logged, and its predecessor stays in use.
     pub fn reload_certificates(&self, tls: &Tls) {
-        networks::reload(&self.networks, tls);
+        self.networks.reload(&networks::tls_listeners(tls));
     }
 
     /// Reloads the webhook receivers. An invalid file is logged, and the previous receivers stay in use.

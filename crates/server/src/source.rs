@@ -20,7 +20,6 @@ use tidegate_platform::freshness::Proof;
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::storage::v1 as storage;
 use tidegate_replica::{Published, Replica, RequestError};
-use tidegate_store::ContentId;
 
 /// This node as the gateway sees it.
 pub struct Source {
@@ -118,17 +117,11 @@ impl SnapshotSource for Source {
     }
 
     fn write_register(&self, write: RegisterWrite) -> BoxFuture<'_, Result<bool, EventLogError>> {
-        let RegisterWrite { key, expected_revision, value } = write;
-        let write = storage::RegisterWrite { key, expected_revision, value };
         Box::pin(async move { self.events.write_register(write).await.map_err(ingest_error) })
     }
 
     fn payload(&self, sha256: &str) -> BoxFuture<'_, Result<Option<Arc<dyn Payload>>, PayloadUnavailable>> {
-        let file = ContentId::parse(sha256);
-        Box::pin(async move {
-            let Some(file) = file else { return Ok(None) };
-            tidegate_process::open_payload(&self.pieces, file).await
-        })
+        tidegate_process::open_payload(&self.pieces, sha256)
     }
 
     fn node(&self) -> &str {

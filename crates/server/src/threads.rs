@@ -10,18 +10,19 @@ use tokio::sync::watch;
 /// Counts the blocking work that runs through it.
 pub struct TrackingSpawner {
     inner: Arc<dyn Spawner>,
-    running: Arc<watch::Sender<usize>>,
+    /// Each running job holds a receiver, and drops it when it ends or panics.
+    running: watch::Sender<()>,
 }
 
 impl TrackingSpawner {
     /// Runs everything on `inner`.
     #[must_use]
     pub fn new(inner: Arc<dyn Spawner>) -> Self {
-        Self { inner, running: Arc::new(watch::Sender::new(0)) }
+        Self { inner, running: watch::Sender::new(()) }
     }
 
     fn counted(&self, work: Box<dyn FnOnce() + Send + 'static>) -> Box<dyn FnOnce() + Send + 'static> {
-        let running = Running::begin(&self.running);
+        let running = self.running.subscribe();
         Box::new(move || {
             let _running = running;
             work();
@@ -30,24 +31,7 @@ impl TrackingSpawner {
 
     /// Waits until all blocking work has ended; false if some is left after `timeout`.
     pub async fn wait_idle(&self, timeout: Duration) -> bool {
-        let mut running = self.running.subscribe();
-        tokio::time::timeout(timeout, running.wait_for(|count| *count == 0)).await.is_ok()
-    }
-}
-
-/// Decrements the count when the work ends or panics.
-struct Running(Arc<watch::Sender<usize>>);
-
-impl Running {
-    fn begin(running: &Arc<watch::Sender<usize>>) -> Self {
-        running.send_modify(|count| *count += 1);
-        Self(Arc::clone(running))
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        self.0.send_modify(|count| *count -= 1);
+        tokio::time::timeout(timeout, self.running.closed()).await.is_ok()
     }
 }
 

@@ -3,6 +3,7 @@
 use tidegate_check::json_writer as json;
 use tidegate_model::{Release, Timestamp};
 use tidegate_platform::escape;
+use tidegate_proto::device::v1::InstallEvent;
 
 use crate::event::RolloutEvent;
 use crate::file::{DEVICE_EVENTS, Format, Webhook};
@@ -14,14 +15,6 @@ pub struct Source {
     pub cluster: String,
     /// Its epoch. Config versions and positions can repeat after a restore.
     pub epoch: u64,
-}
-
-/// A device's failure report.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct LastFailure {
-    pub device: String,
-    pub code: String,
-    pub message: String,
 }
 
 /// A message, ready to be signed.
@@ -47,7 +40,7 @@ impl Message {
         event: RolloutEvent,
         (release, stage): (&Release, &str),
         (config_version, at): (u64, Timestamp),
-        last_failure: Option<&LastFailure>,
+        last_failure: Option<&InstallEvent>,
     ) -> Self {
         let id = format!("{}-{config_version}-{}", source.epoch, release.id);
         let summary = escape::chat_line(&summary(event, release, stage, last_failure));
@@ -55,8 +48,7 @@ impl Message {
             Format::Text => text(&summary),
             Format::CloudEvent => cloud_event(source, &id, event.as_str(), release.id.as_str(), at, |out| {
                 rollout(out, release, stage, config_version, last_failure);
-                json::field(out, "text");
-                json::text(out, &summary);
+                json::text_field(out, "text", &summary);
             }),
         };
         Self { id, kind: event.as_str(), subject: release.id.to_string(), at, body }
@@ -92,20 +84,18 @@ fn cloud_event(source: &Source, id: &str, kind: &str, subject: &str, at: Timesta
     json::text(&mut out, "1.0");
     let fields = [("id", id), ("source", &format!("tidegate/{}", source.cluster)), ("type", kind), ("subject", subject)];
     for (name, value) in fields {
-        json::field(&mut out, name);
-        json::text(&mut out, value);
+        json::text_field(&mut out, name, value);
     }
     json::field(&mut out, "time");
     json::instant(&mut out, at);
-    json::field(&mut out, "datacontenttype");
-    json::text(&mut out, "application/json");
+    json::text_field(&mut out, "datacontenttype", "application/json");
     json::field(&mut out, "data");
     data(&mut out);
     out.push_str("}}");
     out
 }
 
-fn rollout(out: &mut String, release: &Release, stage: &str, config_version: u64, last_failure: Option<&LastFailure>) {
+fn rollout(out: &mut String, release: &Release, stage: &str, config_version: u64, last_failure: Option<&InstallEvent>) {
     json::open(out, "product");
     json::text(out, release.product.as_str());
     let fields = [
@@ -116,8 +106,7 @@ fn rollout(out: &mut String, release: &Release, stage: &str, config_version: u64
         ("reason", release.rollout.reason.as_str()),
     ];
     for (name, value) in fields.into_iter().filter(|(_, value)| !value.is_empty()) {
-        json::field(out, name);
-        json::text(out, value);
+        json::text_field(out, name, value);
     }
     let counted = release.rollout.evidence.stage;
     let numbers = [
@@ -131,20 +120,18 @@ fn rollout(out: &mut String, release: &Release, stage: &str, config_version: u64
         json::field(out, name);
         json::number(out, value);
     }
-    if let Some(LastFailure { device, code, message }) = last_failure {
+    if let Some(InstallEvent { device, code, message, .. }) = last_failure {
         json::field(out, "last_failure");
         json::open(out, "device");
         json::text(out, device);
-        json::field(out, "code");
-        json::text(out, code);
-        json::field(out, "message");
-        json::text(out, message);
+        json::text_field(out, "code", code);
+        json::text_field(out, "message", message);
         out.push('}');
     }
 }
 
 /// One human-readable line.
-fn summary(event: RolloutEvent, release: &Release, stage: &str, last_failure: Option<&LastFailure>) -> String {
+fn summary(event: RolloutEvent, release: &Release, stage: &str, last_failure: Option<&InstallEvent>) -> String {
     let mut summary = format!("{} {}: {} {}", release.product, release.cohort, release.id, event.summary());
     if !stage.is_empty() && event != RolloutEvent::Completed {
         summary.push_str(&format!(", stage {stage}"));
@@ -153,7 +140,7 @@ fn summary(event: RolloutEvent, release: &Release, stage: &str, last_failure: Op
     if !reason.is_empty() {
         summary.push_str(&format!(" ({reason})"));
     }
-    if let Some(LastFailure { device, code, message }) = last_failure {
+    if let Some(InstallEvent { device, code, message, .. }) = last_failure {
         let details: Vec<&str> = [code, message].into_iter().map(String::as_str).filter(|text| !text.is_empty()).collect();
         summary.push_str(&format!(
             "; {device} said last: {}",

@@ -4,13 +4,13 @@ use tidegate_events::limits::{PAGE_SCAN_MAX, PAGE_SIZE_DEFAULT};
 use tidegate_events::{Page, write_event_json};
 use tidegate_model::{CatalogChange, Object, ObjectRef, Release, Rollout, Timestamp};
 use tidegate_proto::admin::v1::{EventFilter, RecordedEvent};
-use tidegate_proto::device::v1::InstallEventKind;
+use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::storage::v1::WebhookState;
 use tidegate_proto::types::v1::change;
 use tidegate_replica::limits::HISTORY_SCAN_MAX;
 use tidegate_replica::{RequestError, Result};
 
-use crate::body::{LastFailure, Message, Source};
+use crate::body::{Message, Source};
 use crate::dispatcher::Dispatcher;
 use crate::event::{RolloutEvent, changes};
 use crate::file::Webhook;
@@ -124,7 +124,7 @@ impl Dispatcher {
     }
 
     /// The latest failure report among recent events.
-    async fn last_failure(&self, release: &Release) -> Option<LastFailure> {
+    async fn last_failure(&self, release: &Release) -> Option<InstallEvent> {
         let filter = EventFilter {
             product: Some(release.product.to_string()),
             release: Some(release.id.to_string()),
@@ -138,8 +138,7 @@ impl Dispatcher {
             }
             page => page.ok()?,
         };
-        let event = page.events.into_iter().next_back()?.event?;
-        Some(LastFailure { device: event.device, code: event.code, message: event.message })
+        page.events.into_iter().next_back()?.event
     }
 
     async fn device_events(&self, webhook: &Webhook, source: &Source, due: &mut Due) -> Result<()> {

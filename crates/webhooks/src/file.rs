@@ -1,6 +1,5 @@
 //! The webhook configuration file: TOML, the same on every node. It holds secrets, so it is stored like the node's keys.
 
-use std::fmt;
 use std::path::{Path, PathBuf};
 
 use http::Uri;
@@ -175,12 +174,6 @@ fn subscriptions(names: Option<&[String]>) -> Result<(Vec<RolloutEvent>, bool), 
         return Err("events: must name at least one".to_owned());
     }
     Ok((events, has_device_events))
-}
-
-impl fmt::Display for Webhook {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.id)
-    }
 }
 
 #[cfg(test)]

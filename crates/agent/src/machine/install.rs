@@ -130,19 +130,13 @@ impl Machine {
         }
     }
 
-    fn run_of(&mut self, sha256: &str) -> Option<&mut Run> {
+    pub(super) fn run_of(&mut self, sha256: &str) -> Option<&mut Run> {
         let trial = self.state.update.as_mut().filter(|update| update.artifact.sha256 == sha256);
         if let Some(Phase::Trying { run, .. }) = trial.map(|update| &mut update.phase) {
             return Some(run);
         }
         let installed = self.state.installed.as_mut().filter(|installed| installed.sha256.as_deref() == Some(sha256));
         installed.map(|installed| &mut installed.run)
-    }
-
-    /// Whether a payload runs, as far as is known.
-    #[cfg(test)]
-    pub(super) fn run_of_is_up(&mut self, sha256: &str) -> bool {
-        self.run_of(sha256).is_some_and(|run| run.is_up)
     }
 
     fn is_trial(&self, sha256: &str) -> bool {
@@ -375,9 +369,7 @@ impl Machine {
             if is_new && was_up {
                 self.exited(&wanted.sha256, &exit, now);
             }
-            if let Some(run) = self.run_of(&wanted.sha256) {
-                *run = Run { is_up: false, due_ms: now, ..*run };
-            }
+            self.stopped(&wanted.sha256, now);
         }
         // An interrupted trial gets its full time again.
         if let Some(Phase::Trying { until_ms, .. }) = self.state.update.as_mut().map(|update| &mut update.phase) {

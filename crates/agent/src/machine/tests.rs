@@ -567,7 +567,7 @@ impl FaultyDevice {
         self.now = self.machine.due_ms(self.now).min(self.now + 1_000);
         self.machine.tick(self.now);
         for wanted in self.machine.wanted() {
-            if wanted.due_ms <= self.now && !self.machine.run_of_is_up(&wanted.sha256) {
+            if wanted.due_ms <= self.now && !self.machine.run_of(&wanted.sha256).is_some_and(|run| run.is_up) {
                 self.machine.starting(&wanted.sha256, self.now);
             }
         }

@@ -1,11 +1,13 @@
 //! Relays stateful requests from an edge to a node.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Response, StatusCode};
+use tidegate_proto::edge::v1::{RelayRequest, RelayResponse};
 
 use super::{ProtocolHandler, ProtocolRequest};
 use crate::body::Body;
-use crate::device_state::Relayed;
 use crate::response::header;
 
 /// Forwarded request headers.
@@ -15,17 +17,14 @@ const HEADERS: [&str; 6] =
 /// The node's response; `Err` if none is reachable, and `None` if this process is a node.
 pub(super) async fn relayed(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>) -> Option<Result<Response<Body>, ()>> {
     let given = HEADERS.iter().filter_map(|name| Some(((*name).to_owned(), header(http.headers, name)?.to_owned())));
-    let mut headers: Vec<(String, String)> = given.collect();
+    let mut headers: BTreeMap<String, String> = given.collect();
     let host = http.authority.or_else(|| header(http.headers, "host")).unwrap_or("localhost");
-    headers.push(("host".to_owned(), host.to_owned()));
-    if headers.iter().all(|(name, _)| name != "x-forwarded-proto") {
-        headers.push(("x-forwarded-proto".to_owned(), if handler.has_tls { "https" } else { "http" }.to_owned()));
-    }
+    headers.insert("host".to_owned(), host.to_owned());
+    headers.entry("x-forwarded-proto".to_owned()).or_insert_with(|| if handler.has_tls { "https" } else { "http" }.to_owned());
     let query = if http.query.is_empty() { String::new() } else { format!("?{}", http.query) };
-    let request = Relayed {
+    let request = RelayRequest {
         method: http.method.to_string(),
         path: format!("{}{query}", http.path),
-        status: 0,
         headers,
         body: Bytes::copy_from_slice(http.body),
     };
@@ -33,9 +32,10 @@ pub(super) async fn relayed(handler: &ProtocolHandler<'_>, http: &ProtocolReques
     Some(relayed.map_err(|refused| tracing::debug!(?refused, "cannot relay a device request")).map(to_http))
 }
 
-fn to_http(relayed: Relayed) -> Response<Body> {
+fn to_http(relayed: RelayResponse) -> Response<Body> {
     let mut response = Response::new(Body::full(relayed.body));
-    *response.status_mut() = StatusCode::from_u16(relayed.status).unwrap_or(StatusCode::BAD_GATEWAY);
+    let status = u16::try_from(relayed.status).unwrap_or_default();
+    *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY);
     for (name, value) in relayed.headers {
         if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
             response.headers_mut().insert(name, value);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::config::read;
 use super::error::TlsError;
-use super::{ClientCertificates, ConnectTls, ListenTls, TlsNetwork, files};
+use super::{ConnectTls, ListenTls, TlsNetwork, ValidityError, files};
 use crate::causes::causes;
 use crate::clock::Clock;
 use crate::net::TcpNetwork;
@@ -36,10 +36,7 @@ impl ListenTls {
     #[must_use]
     pub fn defects(&self, connect: Option<&ConnectTls>, vfs: &Arc<dyn Vfs>, clock: &Arc<dyn Clock>) -> Vec<Defect> {
         let defect = |part: Part, error: &TlsError| Defect { part, rule: causes(error) };
-        let authority = match &self.clients {
-            ClientCertificates::Ignored => None,
-            ClientCertificates::Optional { authority } | ClientCertificates::Required { authority } => Some(authority.as_path()),
-        };
+        let authority = self.clients.ca_file();
         let certificates = |path: &Path| files::certificates(path, &read(&**vfs, path)?).map(drop);
         let key = |path: &Path| files::private_key(path, &read(&**vfs, path)?).map(drop);
         let results = [
@@ -55,11 +52,8 @@ impl ListenTls {
         match TlsNetwork::new(inner, Arc::clone(vfs), Arc::clone(clock), listen, connect.cloned()) {
             Ok(network) => {
                 let part = |path: &Path| if Some(path) == authority { Part::Ca } else { Part::Certificate };
-                let validity_errors = network.validity_errors();
-                validity_errors
-                    .iter()
-                    .map(|validity_errors| Defect { part: part(&validity_errors.path), rule: validity_errors.to_string() })
-                    .collect()
+                let defect = |error: &ValidityError| Defect { part: part(&error.path), rule: error.to_string() };
+                network.validity_errors().iter().map(defect).collect()
             }
             Err(error) => {
                 let is_ca = error.path().is_some_and(|path| Some(path) == authority);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rustls::{ClientConfig, RootCertStore};
 
 use super::ConnectTls;
-use super::config::{ClientSide, Reloaded, provider};
+use super::config::{Reloaded, provider};
 use super::error::TlsError;
 use crate::clock::Clock;
 use crate::vfs::Vfs;
@@ -17,7 +17,7 @@ pub struct ClientTls(Source);
 
 #[derive(Clone)]
 enum Source {
-    Files(Arc<Reloaded<ClientSide>>),
+    Files(Arc<Reloaded<ConnectTls>>),
     NoCas(Arc<ClientConfig>),
 }
 
@@ -27,7 +27,7 @@ impl ClientTls {
     /// # Errors
     /// A file is unreadable or invalid.
     pub fn load(settings: ConnectTls, vfs: Arc<dyn Vfs>, clock: Arc<dyn Clock>) -> Result<Self, TlsError> {
-        Ok(Self(Source::Files(Arc::new(Reloaded::open(ClientSide(settings), vfs, clock)?))))
+        Ok(Self(Source::Files(Arc::new(Reloaded::open(settings, vfs, clock)?))))
     }
 
     /// A configuration that trusts no server.

@@ -4,11 +4,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use arc_swap::ArcSwap;
-use rustls::client::WantsClientCert;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::server::WebPkiClientVerifier;
 use rustls::sign::CertifiedKey;
-use rustls::{ClientConfig, ConfigBuilder, Error, InconsistentKeys, RootCertStore, ServerConfig};
+use rustls::{ClientConfig, Error, InconsistentKeys, RootCertStore, ServerConfig};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::error::TlsError;
@@ -113,8 +112,8 @@ impl<S: FromFiles> Reloaded<S> {
 
     /// Only logs: validity is judged by the peer's clock.
     fn log_invalid(&self, loaded: &Loaded<S>) {
-        for validity_errors in invalid_certificates(loaded, self.clock.wall_ms()) {
-            tracing::error!(file = %validity_errors.path.display(), line = validity_errors.line, "certificate {}", validity_errors.rule);
+        for error in invalid_certificates(loaded, self.clock.wall_ms()) {
+            tracing::error!(file = %error.path.display(), line = error.line, "certificate {}", error.rule);
         }
     }
 }
@@ -127,12 +126,6 @@ fn invalid_certificates<S: FromFiles>(loaded: &Loaded<S>, now_ms: i64) -> Vec<Va
     validity_errors
 }
 
-#[derive(Clone)]
-pub(super) struct ServerSide(pub(super) ListenTls);
-
-#[derive(Clone)]
-pub(super) struct ClientSide(pub(super) ConnectTls);
-
 pub(super) fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
@@ -141,68 +134,55 @@ fn protocols(names: &[String]) -> Vec<Vec<u8>> {
     names.iter().map(|name| name.clone().into_bytes()).collect()
 }
 
-impl FromFiles for ServerSide {
+impl FromFiles for ListenTls {
     type Config = ServerConfig;
 
     fn files(&self) -> Vec<&Path> {
-        let KeyPair { certificate, key } = &self.0.identity;
-        let authority = match &self.0.clients {
-            ClientCertificates::Ignored => None,
-            ClientCertificates::Optional { authority } | ClientCertificates::Required { authority } => Some(authority),
-        };
-        [Some(certificate), Some(key), authority].into_iter().flatten().map(PathBuf::as_path).collect()
+        let KeyPair { certificate, key } = &self.identity;
+        [certificate.as_path(), key].into_iter().chain(self.clients.ca_file()).collect()
     }
 
     fn build(&self, contents: &Contents) -> Result<ServerConfig, TlsError> {
         let builder = ServerConfig::builder_with_provider(provider());
         let builder = builder.with_safe_default_protocol_versions().map_err(TlsError::Versions)?;
-        let verifier = |path: &Path| -> Result<_, TlsError> {
-            let roots = Arc::new(root_store(path, &contents[2])?);
-            Ok(WebPkiClientVerifier::builder_with_provider(roots, provider()))
-        };
-        let unusable = |path: &Path| {
-            let path = path.to_owned();
-            move |source| TlsError::Verifier { path, source }
-        };
-        let builder = match &self.0.clients {
-            ClientCertificates::Ignored => builder.with_no_client_auth(),
-            ClientCertificates::Optional { authority } => {
-                let verifier = verifier(authority)?.allow_unauthenticated().build();
-                builder.with_client_cert_verifier(verifier.map_err(unusable(authority))?)
-            }
-            ClientCertificates::Required { authority } => {
-                builder.with_client_cert_verifier(verifier(authority)?.build().map_err(unusable(authority))?)
+        let builder = match self.clients.ca_file() {
+            None => builder.with_no_client_auth(),
+            Some(path) => {
+                let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(root_store(path, &contents[2])?), provider());
+                let is_optional = matches!(self.clients, ClientCertificates::Optional { .. });
+                let verifier = if is_optional { verifier.allow_unauthenticated() } else { verifier }.build();
+                builder
+                    .with_client_cert_verifier(verifier.map_err(|source| TlsError::Verifier { path: path.to_owned(), source })?)
             }
         };
-        let pair = &self.0.identity;
+        let pair = &self.identity;
         let (chain, key) = key_pair(pair, &contents[0], &contents[1])?;
         let mut config = builder.with_single_cert(chain, key).map_err(|error| unusable_pair(pair, &error))?;
-        config.alpn_protocols = protocols(&self.0.protocols);
+        config.alpn_protocols = protocols(&self.protocols);
         Ok(config)
     }
 }
 
-impl FromFiles for ClientSide {
+impl FromFiles for ConnectTls {
     type Config = ClientConfig;
 
     fn files(&self) -> Vec<&Path> {
-        let identity = self.0.identity.iter().flat_map(|pair| [&pair.certificate, &pair.key]);
-        std::iter::once(&self.0.authority).chain(identity).map(PathBuf::as_path).collect()
+        let identity = self.identity.iter().flat_map(|pair| [&pair.certificate, &pair.key]);
+        std::iter::once(&self.authority).chain(identity).map(PathBuf::as_path).collect()
     }
 
     fn build(&self, contents: &Contents) -> Result<ClientConfig, TlsError> {
         let builder = ClientConfig::builder_with_provider(provider());
         let builder = builder.with_safe_default_protocol_versions().map_err(TlsError::Versions)?;
-        let builder: ConfigBuilder<ClientConfig, WantsClientCert> =
-            builder.with_root_certificates(root_store(&self.0.authority, &contents[0])?);
-        let mut config = match &self.0.identity {
+        let builder = builder.with_root_certificates(root_store(&self.authority, &contents[0])?);
+        let mut config = match &self.identity {
             None => builder.with_no_client_auth(),
             Some(pair) => {
                 let (chain, key) = key_pair(pair, &contents[1], &contents[2])?;
                 builder.with_client_auth_cert(chain, key).map_err(|error| unusable_pair(pair, &error))?
             }
         };
-        config.alpn_protocols = protocols(&self.0.protocols);
+        config.alpn_protocols = protocols(&self.protocols);
         Ok(config)
     }
 }
@@ -217,7 +197,7 @@ pub(super) fn read(vfs: &dyn Vfs, path: &Path) -> Result<Vec<u8>, TlsError> {
 
 fn root_store(path: &Path, content: &[u8]) -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
-    for Certificate { der, line } in files::certificates(path, content)? {
+    for Certificate { der, line, .. } in files::certificates(path, content)? {
         roots.add(der).map_err(|source| TlsError::Authority { path: path.to_owned(), line, source })?;
     }
     Ok(roots)

@@ -12,6 +12,7 @@ use super::pem::{self, Section, SyntaxError};
 pub(super) struct Certificate {
     pub(super) der: CertificateDer<'static>,
     pub(super) line: usize,
+    pub(super) fields: certificate::Certificate,
 }
 
 /// All certificates of a file, at least one.
@@ -32,10 +33,8 @@ pub(super) fn certificates(path: &Path, content: &[u8]) -> Result<Vec<Certificat
             }
             _ => continue, // Keys and parameters may stand in the same file.
         };
-        if certificate::Certificate::read(&der).is_none() {
-            return Err(refused(path, line, "not a valid X.509 certificate"));
-        }
-        certificates.push(Certificate { der: der.into(), line });
+        let fields = certificate::Certificate::read(&der).ok_or_else(|| refused(path, line, "not a valid X.509 certificate"))?;
+        certificates.push(Certificate { der: der.into(), line, fields });
     }
     if certificates.is_empty() { Err(missing_section(path, "certificate", content, &sections)) } else { Ok(certificates) }
 }

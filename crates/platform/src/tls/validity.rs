@@ -1,13 +1,13 @@
 //! Finds certificates outside their validity period.
 
-use std::fmt;
 use std::path::{Path, PathBuf};
 
 use super::certificate::Certificate;
 use super::files;
 
 /// A certificate that is expired or not yet valid.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}, line {line}: the certificate {rule}", path.display())]
 pub struct ValidityError {
     /// Its file.
     pub path: PathBuf,
@@ -17,35 +17,29 @@ pub struct ValidityError {
     pub rule: String,
 }
 
-impl fmt::Display for ValidityError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}, line {}: the certificate {}", self.path.display(), self.line, self.rule)
-    }
-}
-
 /// Every certificate of a chain counts. A CA bundle may contain expired ones, so it is reported only if none is valid.
 pub(super) fn of(path: &Path, content: &[u8], now_ms: i64) -> Vec<ValidityError> {
     let Ok(certificates) = files::certificates(path, content) else { return Vec::new() };
     let validity_errors: Vec<ValidityError> = certificates
         .iter()
         .filter_map(|certificate| {
-            let rule = rule(&certificate.der, now_ms.div_euclid(1_000))?;
+            let rule = rule(&certificate.fields, now_ms.div_euclid(1_000))?;
             Some(ValidityError { path: path.to_owned(), line: certificate.line, rule })
         })
         .collect();
-    let is_bundle = certificates.iter().all(|certificate| is_ca(&certificate.der));
+    let is_bundle = certificates.iter().all(|certificate| certificate.fields.is_ca());
     if is_bundle && validity_errors.len() < certificates.len() { Vec::new() } else { validity_errors }
 }
 
 /// The earliest expiry in a chain, in Unix milliseconds.
 pub(super) fn expiry(path: &Path, content: &[u8]) -> Option<i64> {
     let certificates = files::certificates(path, content).ok()?;
-    let ends = certificates.iter().filter_map(|certificate| Certificate::read(&certificate.der)).map(|found| found.validity().1);
+    let ends = certificates.iter().map(|certificate| certificate.fields.validity().1);
     ends.map(|end| i64::try_from(end.unix_duration().as_millis()).unwrap_or(i64::MAX)).min()
 }
 
-fn rule(der: &[u8], now_s: i64) -> Option<String> {
-    let (from, to) = Certificate::read(der)?.validity();
+fn rule(certificate: &Certificate, now_s: i64) -> Option<String> {
+    let (from, to) = certificate.validity();
     let now_s = u64::try_from(now_s).unwrap_or(0);
     if now_s > to.unix_duration().as_secs() {
         Some(format!("expired on {to}"))
@@ -54,8 +48,4 @@ fn rule(der: &[u8], now_s: i64) -> Option<String> {
     } else {
         None
     }
-}
-
-fn is_ca(der: &[u8]) -> bool {
-    Certificate::read(der).is_some_and(|certificate| certificate.is_ca())
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::fragment::Fragment;
+use super::fragment::{Fragment, Raw};
 use super::settings::{Kind, SETTINGS};
 use super::value;
 
@@ -15,24 +15,7 @@ pub fn print_merged(merged: &Fragment) -> String {
             let _ = writeln!(out, "# {} is not set: {}", setting.key, setting.help);
             continue;
         };
-        let text = sourced.raw.to_string();
-        let shown = match setting.kind {
-            Kind::Number if value::number(&sourced.raw, 0, u64::MAX).is_ok() => text.replace('_', ""),
-            Kind::Switch if value::switch(&sourced.raw).is_ok() => text,
-            Kind::HostPorts => {
-                let items: Vec<String> = text.split(',').map(|item| toml_text(item.trim())).collect();
-                format!("[{}]", items.join(", "))
-            }
-            Kind::Text
-            | Kind::Path
-            | Kind::SocketAddress
-            | Kind::HostPort
-            | Kind::Number
-            | Kind::Duration
-            | Kind::Switch
-            | Kind::Word(_) => toml_text(&text),
-        };
-        let _ = writeln!(out, "{} = {shown}  # {}", setting.key, sourced.origin);
+        let _ = writeln!(out, "{} = {}  # {}", setting.key, toml_value(setting.kind, &sourced.raw), sourced.origin);
     }
     out
 }
@@ -47,7 +30,7 @@ pub fn example(set: &[(&str, &str)]) -> String {
         let value = set.iter().find(|(key, _)| *key == setting.key).map(|(_, value)| *value);
         let (mark, value) = match (value, setting.default) {
             (Some(value), _) => ("", value.to_owned()),
-            (None, Some(default)) => ("# ", toml_default(&setting.kind, default)),
+            (None, Some(default)) => ("# ", toml_value(setting.kind, &Raw::One(default.to_owned()))),
             (None, None) => ("# ", String::new()),
         };
         let _ = write!(out, "\n# {}\n{mark}{} = {value}", setting.help, setting.key);
@@ -57,13 +40,17 @@ pub fn example(set: &[(&str, &str)]) -> String {
     out
 }
 
-/// Formats a default as a TOML value.
-fn toml_default(kind: &Kind, text: &str) -> String {
+/// Formats a value as TOML. An invalid number or switch becomes a string.
+fn toml_value(kind: Kind, raw: &Raw) -> String {
+    let text = raw.to_string();
     match kind {
-        Kind::Number | Kind::Switch => text.to_owned(),
-        Kind::HostPorts | Kind::Text | Kind::Path | Kind::SocketAddress | Kind::HostPort | Kind::Duration | Kind::Word(_) => {
-            toml_text(text)
+        Kind::Number if value::number(raw, 0, u64::MAX).is_ok() => text.replace('_', ""),
+        Kind::Switch if value::switch(raw).is_ok() => text,
+        Kind::HostPorts => {
+            let items: Vec<String> = text.split(',').map(|item| toml_text(item.trim())).collect();
+            format!("[{}]", items.join(", "))
         }
+        _ => toml_text(&text), // All other kinds are strings.
     }
 }
 

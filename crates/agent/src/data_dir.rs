@@ -255,7 +255,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_broken_state_is_put_aside_and_a_later_one_refused() {
+    fn a_corrupt_state_is_quarantined_and_a_newer_format_rejected() {
         let temp = tempfile::tempdir().unwrap();
         let dir = DataDir::new(Arc::new(StdVfs), temp.path().to_owned());
         let random = SeededRandom::new(1);
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_needed_is_kept() {
+    fn cleanup_removes_unused_files() {
         let temp = tempfile::tempdir().unwrap();
         let dir = DataDir::new(Arc::new(StdVfs), temp.path().to_owned());
         let _lock = dir.lock().unwrap();

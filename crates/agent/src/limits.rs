@@ -1,4 +1,4 @@
-//! Every bound of this crate, with what happens at it.
+//! Every limit of this crate, with what happens when it is reached.
 
 use std::time::Duration;
 
@@ -59,7 +59,7 @@ pub const PEER_PIECE_BYTES_MAX: u64 = 8 * 1024 * 1024;
 /// Redirects that a request follows. The next one is an error.
 pub const REDIRECTS_MAX: usize = 5;
 
-/// Bytes of a download after which they are made durable. A power loss costs no more.
+/// Bytes of a download between syncs: the most that a power loss can lose.
 pub const DOWNLOAD_SYNC_BYTES: u64 = 4 * 1024 * 1024;
 
 /// Entries of an archive. One with more is refused.

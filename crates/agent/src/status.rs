@@ -134,7 +134,7 @@ fn relative_time(ms: i64) -> String {
         0..120 => (secs, "s"),
         120..7_200 => (secs / 60, "min"),
         7_200..172_800 => (secs / 3_600, "h"),
-        _ => (secs / 86_400, "days"), // Weeks without a network are ordinary.
+        _ => (secs / 86_400, "days"), // Devices can be offline for weeks.
     };
     if ms < 0 { format!("{count} {unit} ago") } else { format!("in {count} {unit}") }
 }

@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_reaches_the_terminal_but_text() {
+    fn control_characters_are_replaced() {
         assert_eq!(sanitize("a\u{1b}[31mb\r\n\n  c\td \u{202e}e"), "a\u{fffd}[31mb | c\u{fffd}d \u{fffd}e");
         assert_eq!(sanitize(""), "");
     }

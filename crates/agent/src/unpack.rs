@@ -107,7 +107,7 @@ fn extract(archive: &Path, root: &Path) -> Result<(), Error> {
         [0x28, 0xb5, 0x2f, 0xfd, ..] => formats::tar(Decoder::with_buffer(file)?, &mut unpacker)?,
         [b'P', b'K', 3, 4, ..] => formats::zip(file, &mut unpacker)?,
         tar if tar.get(257..262) == Some(b"ustar") => formats::tar(file, &mut unpacker)?,
-        _ => return Err(Error::UnknownFormat), // A payload of another kind, or nonsense.
+        _ => return Err(Error::UnknownFormat), // Another file type, or garbage.
     }
     unpacker.finish()
 }
@@ -281,7 +281,7 @@ mod tests {
     const APP: (EntryType, &str, &str) = (EntryType::Regular, "bin/app", "#!/bin/sh");
 
     #[test]
-    fn what_stays_inside_is_unpacked() {
+    fn entries_within_the_root_are_unpacked() {
         let entries = [APP, (EntryType::Symlink, "bin/same", "../bin/app"), (EntryType::Link, "./bin/twin", "bin/app")];
         assert_eq!(check(&entries).unwrap(), ["app", "same", "twin"]);
     }

@@ -130,7 +130,7 @@ impl Device {
 }
 
 #[tokio::test]
-async fn an_update_takes_the_place_of_the_old_version() {
+async fn an_update_replaces_the_old_version() {
     let mut device = Device::service().await;
     let payload = device.payload();
     device.upstream.offers("1", payload.as_bytes());
@@ -155,7 +155,7 @@ async fn an_update_takes_the_place_of_the_old_version() {
 
     device.stop().await;
     assert_eq!(device.log().last().unwrap(), "end 2");
-    // What ran before runs again, with and without an upstream.
+    // The installed version restarts, with and without an upstream.
     device.settings.upstreams.truncate(1);
     device.start();
     device.until("v2 runs again", |device| device.log().len() == 5).await;
@@ -256,7 +256,7 @@ async fn deadlines_between_two_clock_readings_are_not_missed() {
 }
 
 #[tokio::test]
-async fn a_version_that_crashes_gives_way_to_the_last_good_one() {
+async fn a_crashing_version_is_rolled_back() {
     let mut device = Device::service().await;
     device.upstream.offers("1", device.payload().as_bytes());
     device.start();
@@ -274,7 +274,7 @@ async fn a_version_that_crashes_gives_way_to_the_last_good_one() {
 }
 
 #[tokio::test]
-async fn what_is_paused_right_before_it_is_installed_is_not_installed() {
+async fn a_release_paused_just_before_installation_is_not_installed() {
     let mut device = Device::service().await;
     let offer = device.upstream.offer("1", device.payload().as_bytes());
     device.upstream.responds(move |check| if check["pending"] == Value::Null { offer.clone() } else { nothing("PAUSED") });
@@ -298,7 +298,7 @@ async fn an_interrupted_download_resumes() {
 }
 
 #[tokio::test]
-async fn a_file_that_is_not_what_was_offered_is_refused() {
+async fn a_file_that_differs_from_the_offer_is_rejected() {
     let mut device = Device::service().await;
     let payload = device.payload();
     device.upstream.offers("1", payload.as_bytes());
@@ -340,7 +340,7 @@ async fn an_archive_is_unpacked_where_it_belongs() {
 }
 
 #[tokio::test]
-async fn a_command_installs_and_somebody_confirms() {
+async fn a_hook_installs_and_the_user_confirms() {
     let mut device = Device::new(Job::Hook { command: String::new() }).await;
     let copy = device.temp.path().join("installed");
     let command = format!("cat $TIDEGATE_FILE >{}; echo done; exit $(cat $TIDEGATE_FILE)", copy.display());
@@ -362,7 +362,7 @@ async fn a_command_installs_and_somebody_confirms() {
 }
 
 #[tokio::test]
-async fn what_a_killed_agent_leaves_behind_does_not_run_twice() {
+async fn orphans_of_a_killed_agent_are_stopped() {
     let device = Device::service().await;
     device.upstream.offers("1", device.payload().as_bytes());
     let start = || {
@@ -409,7 +409,7 @@ async fn upstreams_are_trusted_by_their_certificates() {
 }
 
 #[tokio::test]
-async fn a_full_disk_is_named() {
+async fn a_full_disk_is_reported() {
     /// Enough for the state, but not for the release.
     const CAPACITY: u64 = 50_000;
     let device = Device::service().await;
@@ -427,7 +427,7 @@ async fn a_full_disk_is_named() {
 
 #[tokio::test]
 async fn a_power_loss_costs_only_what_was_not_durable() {
-    /// More than is made durable at once.
+    /// More than one sync interval.
     const BYTES: usize = 5 * 1024 * 1024;
     let upstream = Upstream::start().await;
     let url = format!("http://{}", upstream.address).parse().unwrap();

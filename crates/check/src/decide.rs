@@ -164,7 +164,7 @@ impl<'s> Decided<'s> {
         nonce: Option<&'a str>,
         retry_after_s: impl FnOnce(Span) -> u64,
     ) -> Result<CheckResponse<'a>, NoDecision> {
-        // The trace of a decision that is withheld would only mislead.
+        // Omit the trace of a withheld decision, which would mislead.
         let (decision, trace) = self.stale_refusal().map_or((self.decision, self.trace.as_slice()), |refusal| (refusal, &[]));
         let decision = public_decision(decision)?;
         let target = decision.target.as_ref();
@@ -205,7 +205,7 @@ pub fn public_decision(decision: Decision<'_>) -> Result<Decision<'_>, NoDecisio
     }
 }
 
-/// The same decision turned into a refusal: nothing of the offer remains.
+/// Turns a decision into a denial, and removes the offer.
 fn denied(decision: Decision<'_>, reason: Reason) -> Decision<'_> {
     Decision {
         reason,

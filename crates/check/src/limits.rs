@@ -1,4 +1,4 @@
-//! Every bound of a check, and what happens at it.
+//! Every limit of a check, with what happens when it is reached.
 
 /// Maximum size of a request body or query; a larger one is rejected. Twice 64 KiB, so that a 64 KiB string gets an error that
 /// names its field.

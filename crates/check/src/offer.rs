@@ -27,7 +27,7 @@ pub struct Offer<'s> {
 }
 
 impl<'s> Offer<'s> {
-    /// The offer in a final decision. An informational release is nothing to install.
+    /// The offer in a final decision. An informational release is not an offer.
     pub(crate) fn of(decision: &Decision<'s>, catalog: &'s Catalog) -> Option<Self> {
         let target = decision.target.filter(|_| decision.is_offer() && decision.install_mode != InstallMode::Info)?;
         let release = target.release.and_then(|id| catalog.releases().get(id)).map(|stored| &stored.body);

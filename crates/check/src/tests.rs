@@ -107,7 +107,7 @@ fn wrong_types_name_their_field() {
     );
 }
 
-/// The same request as programs and people write it.
+/// The same request in several spellings.
 #[test]
 fn unambiguous_variants_are_accepted() {
     let clean = br#"{"product":"os","device":" d1 ","release":"r0","version":"7","attributes":{"model":"wrack","sdk":"34"},
@@ -325,7 +325,7 @@ fn refusals_are_problem_documents() {
 
 proptest! {
     #[test]
-    fn no_bytes_make_the_reader_panic(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
+    fn arbitrary_bytes_never_panic_the_parser(bytes in proptest::collection::vec(any::<u8>(), 0..300)) {
         let _ = request_from_json(&bytes);
         if let Ok(text) = std::str::from_utf8(&bytes) {
             let _ = request_from_query(text);
@@ -338,7 +338,7 @@ proptest! {
         let _ = (request_from_json(text.as_bytes()), request_from_query(&text));
     }
 
-    /// Whatever is accepted is within all bounds, and the same again through a query.
+    /// An accepted request is within all limits, and round-trips through a query.
     #[test]
     fn accepted_requests_are_within_bounds(device in "\\PC{0,300}", version in "\\PC{0,140}", tags in proptest::collection::vec("\\PC{0,4}", 0..4)) {
         let body = json!({"product": "os", "device": device, "version": version, "tags": tags}).to_string();

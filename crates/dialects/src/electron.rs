@@ -79,7 +79,7 @@ mod tests {
     use crate::segments;
 
     #[test]
-    fn the_name_of_the_file_says_the_platform() {
+    fn the_file_name_selects_the_platform() {
         for (file, platform, arch) in [
             ("latest.yml", "windows", None),
             ("beta-linux.yml", "linux", None),

@@ -172,12 +172,12 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_config_version_keeps_its_roots_and_of_the_others_one_now_and_then() {
+    fn only_the_newest_and_periodic_batches_retain_their_roots() {
         let every = ROOTS_EVERY as u64;
         assert_eq!(with_roots(&recent(1, |_| false)), [1]);
         assert_eq!(with_roots(&recent(every, |_| false)), [every]);
         assert_eq!(with_roots(&recent(3 * every + 1, |_| false)), [every, 2 * every, 3 * every, 3 * every + 1]);
-        // Within one publication only the last one has any: the next that has them keeps them.
+        // Only the last batch of a publication has roots, so the next batch with roots retains them.
         assert_eq!(with_roots(&recent(every + 5, |version| version == every)), [every + 1, every + 5]);
     }
 }

@@ -107,7 +107,7 @@ struct Session {
 }
 
 impl<S: Sink> Following<S> {
-    /// Follows until `stop` turns true or its sender is gone.
+    /// Follows until `stop` turns true or its sender is dropped.
     pub async fn run(mut self, mut stop: watch::Receiver<bool>) {
         self.freshness.unreachable();
         // Followers that start together spread over the upstreams.

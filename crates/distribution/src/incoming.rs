@@ -87,7 +87,7 @@ pub async fn serve(
     let router = server.layer(ReplaceRoutes(calls)).add_routes(Routes::default());
     let slots = Arc::new(Semaphore::new(connections_max));
     // Each connection holds a receiver, so `closed` resolves after the last one.
-    let (all_gone, present) = watch::channel(());
+    let (all_closed, present) = watch::channel(());
     loop {
         let accepting = async {
             let slot = Arc::clone(&slots).acquire_owned().await.expect("this semaphore is never closed");
@@ -116,6 +116,6 @@ pub async fn serve(
         worker.spawn(&*spawner, "admin connection", Box::pin(task));
     }
     drop((listener, present));
-    all_gone.closed().await;
+    all_closed.closed().await;
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Every bound of this crate, with what happens at it.
+//! Every limit of this crate, with what happens when it is reached.
 
 use std::time::Duration;
 
@@ -11,8 +11,8 @@ pub const RECENT_CHANGES_MAX: usize = 50_000;
 pub const ROOTS_EVERY: usize = 64;
 /// Objects in one message of a snapshot.
 pub const STREAM_OBJECTS_MAX: usize = 500;
-/// Bytes of objects in one message of a snapshot, unless one object alone has more. Small, so that a stop that happens
-/// while a snapshot is under way overtakes what is left of it.
+/// Bytes of objects in one message of a snapshot, unless one object alone has more. Small, so that a stop issued during a
+/// snapshot transfer overtakes the remaining messages.
 pub const STREAM_BYTES_MAX: usize = 256 * 1024;
 /// Messages buffered for one follower. Beyond it the sender waits, for [`STALL_TIMEOUT`] at most.
 pub const FOLLOW_BUFFER_MAX: usize = 4;

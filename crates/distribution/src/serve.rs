@@ -146,7 +146,7 @@ impl<O: Origin> Follower<O> {
                 () = self.sender.closed() => return Ok(()),
                 () = is_true(&mut closing) => return Err(FollowError::NotReady),
                 changed = versions.changed() => changed.map_err(|_| FollowError::NotReady)?,
-                // The sender goes with its origin, and then the versions end as well.
+                // The sender is dropped with its origin, which closes `versions` too.
                 changed = self.upstream_stops.changed() => if changed.is_ok() { self.forward_stops().await? },
                 message = requests.message() => match message.ok().flatten().and_then(|request| request.message) {
                     Some(edge::follow_request::Message::Probe(probe)) => self.respond_to_probe(probe).await?,
@@ -284,7 +284,7 @@ impl<O: Origin> Follower<O> {
 
     /// Sends all known changes, then the probe response.
     async fn respond_to_probe(&mut self, probe: edge::FollowProbe) -> Result<(), FollowError> {
-        // The proof of age before the catalog that it is about.
+        // Read the staleness first, so that it covers the catalog.
         let staleness = self.origin.staleness();
         let known = self.origin.current_catalog()?.stamp;
         self.send_changes(known.config_version).await?;

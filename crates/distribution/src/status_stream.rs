@@ -40,7 +40,7 @@ impl<T> StatusSender<T> {
         self.sender.send_timeout(message, STALL_TIMEOUT).await.is_ok()
     }
 
-    /// Resolves when the other side is gone.
+    /// Resolves when the receiver is dropped.
     pub async fn closed(&self) {
         self.sender.closed().await;
     }

@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_port_where_nothing_can_be_followed_is_named() {
+    fn a_wrong_port_is_explained() {
         let message = StreamError::from(Status::unimplemented("")).to_string();
         assert!(message.ends_with("use the admin port (`listen.admin`)"), "{message}");
         assert_eq!(StreamError::from(Status::unavailable("")).to_string(), "The service is currently unavailable");

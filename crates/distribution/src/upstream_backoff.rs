@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn an_election_as_they_are_moves_only_the_followers_of_the_node_that_was_cut_off() {
+    fn a_typical_election_moves_only_the_followers_of_the_isolated_node() {
         for seed in 0..SEEDS {
             let mut rng = Rng(seed);
             let start = usize::try_from(seed % 3).expect("below three");

@@ -96,7 +96,7 @@ impl FakeOrigin {
         config_version
     }
 
-    /// Forgets what led here, as a node does that has just been started.
+    /// Drops the recent batches, like a node that has just restarted.
     fn forget(&self) {
         *self.recent.lock().unwrap() = RecentBatches::from(self.present.lock().unwrap().stamp.config_version);
     }
@@ -272,7 +272,7 @@ fn follow_upstreams(upstreams: Upstreams, cluster_id: Option<u128>, products: &[
 }
 
 impl Follower {
-    /// Waits until a note comes, counted from the first one.
+    /// Waits for a sink call, counting from the first one.
     async fn wait_for(&mut self, what: &str, is_it: impl Fn(&SinkCall) -> bool) {
         let is_received = tokio::time::timeout(TIMEOUT, self.notes.wait_for(|notes| notes.iter().any(&is_it))).await.is_ok();
         assert!(is_received, "expected {what}; received {:?}", self.notes.borrow());
@@ -290,7 +290,7 @@ impl Follower {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_gets_everything_once_and_then_what_changes() {
+async fn a_follower_gets_a_full_snapshot_and_then_deltas() {
     let origin = FakeOrigin::new(7, 1);
     origin.commit((0..2_000).map(|number| hold(&format!("h{number}"), &"x".repeat(500))).collect());
     let served = serve(&origin).await;
@@ -304,7 +304,7 @@ async fn a_follower_gets_everything_once_and_then_what_changes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn age_is_the_sum_of_both_ways_and_unknown_where_the_origin_does_not_know() {
+async fn staleness_adds_up_and_is_unknown_if_the_origins_is() {
     let origin = FakeOrigin::new(7, 1);
     *origin.staleness.lock().unwrap() = Some(Duration::from_millis(1_500));
     let served = serve(&origin).await;
@@ -323,7 +323,7 @@ async fn age_is_the_sum_of_both_ways_and_unknown_where_the_origin_does_not_know(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upstream_that_stops_is_left_for_one_that_runs() {
+async fn a_follower_fails_over_from_a_stopped_upstream() {
     let (origin, stopping) = (FakeOrigin::new(7, 1), FakeOrigin::new(7, 1));
     let (second, first) = (serve(&origin).await, serve(&stopping).await);
     let mut follower = follow(&["127.0.0.1:1".parse().unwrap(), first.address, second.address], None, &[]);
@@ -334,7 +334,7 @@ async fn an_upstream_that_stops_is_left_for_one_that_runs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_upstream_that_is_too_old_is_left_for_one_that_is_not() {
+async fn a_follower_fails_over_from_a_stale_upstream() {
     let (fresh, old) = (FakeOrigin::new(7, 1), FakeOrigin::new(7, 1));
     for age in [None, Some(Duration::from_secs(4))] {
         *old.staleness.lock().unwrap() = age;
@@ -348,7 +348,7 @@ async fn an_upstream_that_is_too_old_is_left_for_one_that_is_not() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_whose_upstreams_are_all_too_old_goes_round_and_takes_the_first_that_is_not() {
+async fn a_follower_rotates_through_stale_upstreams_until_one_is_fresh() {
     let origins = [FakeOrigin::new(7, 1), FakeOrigin::new(7, 1)];
     origins.iter().for_each(|origin| *origin.staleness.lock().unwrap() = None);
     let served = [serve(&origins[0]).await, serve(&origins[1]).await];
@@ -362,13 +362,13 @@ async fn a_follower_whose_upstreams_are_all_too_old_goes_round_and_takes_the_fir
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restarted_origin_that_forgot_what_led_here_gives_everything_again() {
+async fn a_restarted_origin_without_history_sends_a_full_snapshot() {
     let origin = FakeOrigin::new(7, 1);
     origin.commit(vec![hold("a", "first")]);
     let served = serve(&origin).await;
     let mut follower = follow(&[served.address], None, &[]);
     follower.reaches(2).await;
-    // The stream that is open finds a hole and is ended; the next one begins from nothing.
+    // The open stream hits a gap and ends; the next one starts with a full snapshot.
     {
         let mut present = origin.present.lock().unwrap();
         let mut catalog = present.catalog.clone();
@@ -396,7 +396,7 @@ async fn an_upstream_of_another_cluster_is_refused_and_the_right_one_found() {
     assert!(follower.catalog().is_empty());
 }
 
-/// An upstream that is up to date and has less than the follower is of a cluster that never had more; one that may lag is not accused.
+/// A fresh upstream that is behind the follower has diverged; one that may be lagging is not reported as diverged.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_diverged_cluster_is_distinguished_from_a_lagging_node() {
     for (age, never_had_it) in [(Some(Duration::ZERO), true), (Some(Duration::from_secs(600)), false), (None, false)] {
@@ -483,7 +483,7 @@ async fn reports_fail_over_between_upstreams() {
     };
     assert_eq!(answers(Code::Ok).await.unwrap().accepted, 2);
     for gone in [&first, &second] {
-        // One of them is asked first: it does not matter which.
+        // The follower may try either one first.
         answers(Code::Ok).await.unwrap();
         *gone.reports.lock().unwrap() = Code::Unimplemented;
         assert_eq!(reporter.report(&report).await.unwrap().accepted, 2, "an older build takes none");

@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn each_broken_rule_is_named() {
+    fn each_invalid_setting_is_reported() {
         assert!(invalid_settings(|_| ()).is_empty());
         assert_eq!(invalid_settings(|c| c.name = "a b".to_owned()), ["name"]);
         assert_eq!(invalid_settings(|c| c.upstreams.clear()), ["upstream"]);

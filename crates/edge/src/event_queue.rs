@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn requests_wait_in_order_and_outlive_the_process() {
+    async fn queued_requests_keep_their_order_and_survive_a_crash() {
         let directory = tempfile::tempdir().unwrap();
         let platform = Platform::system();
         let queue = EventQueue::open(directory.path(), &platform).unwrap();

@@ -1,4 +1,4 @@
-//! Every bound of this crate, with what happens at it.
+//! Every limit of this crate, with what happens when it is reached.
 
 use std::time::Duration;
 
@@ -8,15 +8,15 @@ pub const UPSTREAMS_MAX: usize = 64;
 pub const PRODUCTS_MAX: usize = 64;
 /// Longest name of an edge. A longer one is a configuration error.
 pub const NAME_BYTES_MAX: usize = 64;
-/// Edges and programs that follow one edge at once. One more is refused as `BUSY`.
+/// Concurrent followers (edges and SDK clients) of one edge. More are rejected with `BUSY`.
 pub const FOLLOWERS_MAX: usize = 2_048;
-/// Admin connections at once. More wait to be accepted.
+/// Concurrent admin connections. More wait to be accepted.
 pub const ADMIN_CONNECTIONS_MAX: usize = 4_096;
 /// Minimum interval between writes of the disk copy. Shutdown writes any remaining changes.
 pub const COPY_INTERVAL: Duration = Duration::from_secs(2);
 /// Largest disk copy. A larger one is not read, and the catalog is pulled in full.
 pub const COPY_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
-/// Largest record of a disk copy. A larger one means damage.
+/// Largest record of a disk copy. A larger one counts as corruption.
 pub const COPY_RECORD_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Bytes written to a disk copy at a time.
 pub const COPY_WRITE_BYTES: usize = 1024 * 1024;

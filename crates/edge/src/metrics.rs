@@ -1,4 +1,4 @@
-//! The closed list of this crate's metrics. No label ever holds what a client chooses.
+//! All metrics of this crate. No label value is client-controlled.
 
 use std::sync::atomic::AtomicU64;
 

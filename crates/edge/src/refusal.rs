@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_clusters_and_the_way_out_are_named() {
+    fn the_message_names_both_clusters_and_the_fix() {
         let directory = Path::new("data");
         let text = explain(&ReplicaError::OtherCluster { ours: 0xa, theirs: 0xb }, Some(0xa), directory);
         for part in ["0000000000000a,", "0000000000000b.", "--upstream", "remove data/catalog.copy"] {

@@ -55,7 +55,7 @@ impl SnapshotStore {
         let stamp = verified.stamp;
         self.compiled.store(Some(Arc::new(CompiledCatalog { verified, snapshot })));
         self.version.send_replace((stamp.epoch, stamp.config_version));
-        // After the snapshot: a check that finds the entry gone finds the snapshot that made it superfluous.
+        // Prune after publishing: a check that no longer finds a stop entry sees the snapshot that includes the stop.
         self.update_stops(|_| ());
     }
 
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_that_the_snapshot_holds_already_is_not_kept_and_a_later_one_holds_longer() {
+    fn an_included_stop_is_dropped_and_a_later_one_expires_later() {
         let snapshots = snapshots(5);
         snapshots.stop(vec![stop("r1", 1, 5)]);
         assert_eq!(snapshots.stops_count(), 0);

@@ -53,7 +53,7 @@ impl SnapshotGuard for CatalogGuard<'_> {
 impl SnapshotSource for Source {
     fn current(&self) -> Option<PinnedSnapshot<'_>> {
         let shared = &*self.0;
-        // The proof first: a snapshot that is loaded after it covers it.
+        // Take the proof first, so that it is valid for the snapshot loaded after it.
         let proof = shared.freshness.proof();
         let compiled = shared.snapshots.load()?;
         Some(Box::new(CatalogGuard { shared, proof, compiled }))

@@ -27,7 +27,7 @@ impl Transport {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(crate) struct CheckLabels {
     pub(crate) transport: Transport,
-    /// A reason code, or the code of an error: both closed lists.
+    /// A reason code, or the code of an error: both are fixed sets.
     pub(crate) reason: &'static str,
 }
 

@@ -227,7 +227,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_are_read_as_rfc_9110_has_them() {
+    fn ranges_follow_rfc_9110() {
         let part = |range| ByteRange::Part(range);
         for (range, expected) in [
             ("bytes=0-", part(0..100)),

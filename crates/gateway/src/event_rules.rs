@@ -21,7 +21,7 @@ pub fn check(events: &[InstallEvent]) -> Result<(), Invalid> {
     events.iter().enumerate().try_for_each(|(number, event)| at_index(number, check_one(event)))
 }
 
-/// Checks that each event names a product, and a device that it serves. Tokens are a matter of [`admit`](crate::admission::admit).
+/// Checks that each event names a product, and a device that it serves. [`admit`](crate::admission::admit) checks the tokens.
 ///
 /// # Errors
 /// The first event with an unknown product or device.

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_format_is_the_one_that_is_named() {
+    fn the_accept_header_selects_the_format() {
         let is_open = |accept: &[&str]| {
             let mut headers = HeaderMap::new();
             for value in accept {

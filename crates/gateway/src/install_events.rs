@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn events_are_read_as_people_and_programs_write_them() {
+    fn events_are_parsed_leniently() {
         let body = "\u{feff}{\"events\":[
             {\"event_id\":\"e1\",\"product\":\"os\",\"device\":\"d1\",\"release\":\"r1\",\"kind\":\"rolled_back_locally\",
              \"at\":\"2026-01-01T01:00:00+01:00\",\"code\":\"wifi\",\"battery\":[1]},

@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn never_asks_to_come_back_at_once_and_never_overflows() {
+    fn the_delay_is_never_zero_and_never_overflows() {
         let jitter = Jitter::new(&SeededRandom::new(1));
         assert!((0..100).all(|_| jitter.retry_after_s(0) == 1));
         assert!(jitter.retry_after_s(u64::MAX) >= 1);

@@ -25,7 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_duration_is_counted_where_its_bound_says() {
+    fn a_latency_falls_into_the_bucket_of_its_bound() {
         let mut bound = FIRST_NANOS;
         for at in 0..BOUNDED {
             assert_eq!((bucket(bound), bucket(bound + 1)), (at, at + 1), "{bound}");

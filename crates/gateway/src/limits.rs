@@ -1,10 +1,10 @@
-//! Every bound of this crate, and what happens at it.
+//! Every limit of this crate, with what happens when it is reached.
 
 use std::time::Duration;
 
 /// Maximum body of a check, before and after decompression. A larger one gets 413 without being parsed.
 pub const BODY_BYTES_MAX: usize = tidegate_check::limits::CHECK_BYTES_MAX;
-/// Largest body of install events in bytes, also once it is decompressed; a longer one is refused with 413.
+/// Maximum body of install events in bytes, before and after decompression; a longer one is refused with 413.
 pub const EVENTS_BODY_BYTES_MAX: usize = 1024 * 1024;
 /// Concurrent requests with install events; more get 429 and `Retry-After`. Checks are counted separately.
 pub const EVENTS_IN_FLIGHT_MAX: usize = 1_024;
@@ -24,7 +24,8 @@ pub const STATUS_CONNECTIONS_MAX: usize = 256;
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often connections are checked for timeouts, and so how late one may fire.
 pub const SWEEP_INTERVAL: Duration = Duration::from_millis(500);
-/// Read buffer of an HTTP/1.1 connection and so its longest head, in bytes; a longer one is refused with 431.
+/// Read buffer of an HTTP/1.1 connection and therefore the maximum size of a request head, in bytes; a longer one is refused with
+/// 431.
 pub const HTTP1_HEAD_BYTES_MAX: usize = 16 * 1024;
 /// Headers of one request; more are refused with 431.
 pub const HTTP1_HEADERS_MAX: usize = 64;

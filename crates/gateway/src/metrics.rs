@@ -1,4 +1,4 @@
-//! The closed list of this crate's metrics. No label ever holds a device, a product or anything else that clients choose.
+//! All metrics of this crate. No label contains a device, a product or any other client-controlled value.
 
 use std::fmt;
 use std::time::Duration;

@@ -83,7 +83,7 @@ pub(crate) fn dashboard() -> Response<Body> {
     response
 }
 
-/// A JSON document of this moment.
+/// An uncacheable JSON response.
 pub(crate) fn json(body: Bytes) -> Response<Body> {
     respond(StatusCode::OK, JSON, body)
 }

@@ -46,7 +46,7 @@ pub async fn serve(
     let slots = Arc::new(Semaphore::new(gateway.connections_max()));
     let tracker = Arc::new(ConnectionTracker::default());
     // Each connection holds a receiver, so `closed` resolves after the last one.
-    let (all_gone, present) = watch::channel(());
+    let (all_closed, present) = watch::channel(());
     let builder = Arc::new(connection_builder(Executor(Arc::clone(&spawner))));
     spawner.spawn("gateway connections", Box::pin(enforce_timeouts(Arc::downgrade(&tracker))));
     let ended = loop {
@@ -75,10 +75,10 @@ pub async fn serve(
     };
     drop((listener, present));
     tracker.signal(Directive::Drain);
-    if tokio::time::timeout(limits::DRAIN_MAX, all_gone.closed()).await.is_err() {
+    if tokio::time::timeout(limits::DRAIN_MAX, all_closed.closed()).await.is_err() {
         tracker.signal(Directive::Close);
     }
-    if tokio::time::timeout(Duration::from_secs(1), all_gone.closed()).await.is_err() {
+    if tokio::time::timeout(Duration::from_secs(1), all_closed.closed()).await.is_err() {
         tracing::warn!(wait_s = limits::DRAIN_MAX.as_secs(), "device connections outlived the drain");
     }
     ended

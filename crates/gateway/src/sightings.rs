@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn beyond_the_bound_sightings_are_lost_and_noted_later() {
+    fn a_full_queue_drops_sightings_until_a_later_check() {
         let sightings = Sightings::default();
         let keys: Vec<String> = (0..SIGHTINGS_QUEUE_MAX + 1).map(|number| format!("d{number}")).collect();
         keys.iter().for_each(|key| sightings.record(&check(key, &[]), None, &DeviceToken::default()));

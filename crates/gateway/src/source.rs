@@ -62,8 +62,8 @@ pub trait SnapshotSource: Send + Sync + 'static {
     /// The process's staleness bound, which a product may tighten.
     fn max_staleness(&self) -> Duration;
 
-    /// Tries to make the current snapshot at most `bound` old, by a probe that all callers share. Returns after 200 ms
-    /// at the latest, whether or not it worked; at once when it is known not to work.
+    /// Tries to make the current snapshot at most `bound` old, by a probe that all callers share. Returns within 200 ms whether
+    /// or not the probe succeeds, and immediately if it is known to fail.
     fn ensure_fresh(&self, bound: Duration) -> BoxFuture<'_, ()>;
 
     /// Records a sighting, once per check and after the decision. Must not block; may drop it.

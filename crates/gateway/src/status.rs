@@ -28,10 +28,10 @@ pub struct Member {
     pub matched_index: Option<u64>,
     /// Its liveness, according to the leader.
     pub state: MemberState,
-    /// Since when it has been away, RFC 3339; absent unless it is.
+    /// Since when it has been unreachable, in RFC 3339; absent if it is reachable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub away_since: Option<String>,
-    /// Why it is away, or up but not ready.
+    /// Why it is unreachable, or up but not ready.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
 }

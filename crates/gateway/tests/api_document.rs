@@ -87,8 +87,8 @@ fn assert_listed(document: &Value, path: &str, method: &str, response: &TestResp
     }
 }
 
-/// Texts of the greatest length that a schema allows, and one that is too long. The pattern says how many characters surely fit,
-/// whatever they are; this checks that it says so in the one form that is used.
+/// Strings of the maximum length that a schema allows, and one that is too long. The pattern gives the number of arbitrary
+/// characters that always fit; this asserts that it has the expected form.
 fn texts(schema: &Value) -> (Vec<String>, String) {
     let max = usize::try_from(schema["maxLength"].as_u64().unwrap()).unwrap();
     let pattern = schema["pattern"].as_str().unwrap();
@@ -96,7 +96,7 @@ fn texts(schema: &Value) -> (Vec<String>, String) {
     (vec!["x".repeat(max), "\u{1f30a}".repeat(max / 4), "~".to_owned()], "x".repeat(max + 1))
 }
 
-/// Values at the edges of what a schema allows, and some beyond, which no leniency can mean to take.
+/// Boundary values of a schema, and some invalid ones that even a lenient parser must reject.
 fn samples(schema: &Value) -> (Vec<Value>, Vec<Value>) {
     let types = types(schema);
     let (mut good, mut bad) = (Vec::new(), vec![json!([[0]])]);
@@ -134,7 +134,7 @@ fn samples(schema: &Value) -> (Vec<Value>, Vec<Value>) {
 }
 
 #[tokio::test]
-async fn a_check_that_fits_the_document_is_taken_and_one_beyond_its_bounds_refused() {
+async fn checks_are_accepted_exactly_within_the_documented_limits() {
     let document = document().await;
     let gateway = gateway(&Fake::new());
     let schema = &document["components"]["schemas"]["CheckRequest"];
@@ -144,7 +144,7 @@ async fn a_check_that_fits_the_document_is_taken_and_one_beyond_its_bounds_refus
             let mut request = json!({"product": "os"});
             request[name] = value.clone();
             let response = send(&gateway, Method::POST, "/v1/check", request.to_string()).await;
-            // A product may be unknown, whatever it is called.
+            // Any product id may be unknown.
             let is_accepted = response.status != 400;
             assert_eq!(is_accepted, is_good, "{name} = {value}: {response:?}");
             assert_listed(&document, "/v1/check", "post", &response);
@@ -152,7 +152,7 @@ async fn a_check_that_fits_the_document_is_taken_and_one_beyond_its_bounds_refus
     }
 }
 
-/// A value as a query writes it.
+/// Encodes a value for a query string.
 fn escaped(text: &str) -> String {
     text.bytes().map(|byte| format!("%{byte:02x}")).collect()
 }

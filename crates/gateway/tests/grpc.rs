@@ -128,7 +128,7 @@ fn request() -> impl Strategy<Value = wire::CheckRequest> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 512, ..ProptestConfig::default() })]
 
-    /// P-02 across transports: one request, one decision, whichever way it came.
+    /// P-02 across transports: a request gets the same decision on both.
     #[test]
     fn p_02_both_transports_give_the_same_answer(
         request in request(),

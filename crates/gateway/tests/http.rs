@@ -253,7 +253,7 @@ async fn hostile_bodies_are_refused_and_never_a_panic() {
         (format!(r#"{{"product":"os","attributes":{{{many}}}}}"#).into_bytes(), 400),
         (deep("[", "]", 30_000).into_bytes(), 400),
         (deep("{\"a\":", "}", 9_000).into_bytes(), 400),
-        // Unknown fields are ignored, whatever is in them; garbage in a known one is as good as leaving it out.
+        // Unknown fields are ignored, whatever is in them; a malformed value in a known one counts as omitted.
         (format!(r#"{{"product":"os","later":"{long}"}}"#).into_bytes(), 200),
         (br#"{"product":"os","release":"no such","bundle":"../..","version":"not.a.version!"}"#.to_vec(), 200),
         (br#"{"product":"os","device":"","release":null,"tags":null}"#.to_vec(), 200),
@@ -392,7 +392,7 @@ async fn an_entity_tag_covers_the_decision_and_nothing_else() {
         assert_eq!(get_with(&fake, query, &other).await.status, StatusCode::NOT_MODIFIED, "{other}");
     }
     assert_eq!(get_with(&fake, query, "W/\"0\"").await.status, StatusCode::OK);
-    // Another decision, another tag; and a node that went stale has nothing to confirm.
+    // A different decision has a different ETag, and a stale node never returns 304.
     fake.set(|script| script.stopped = Some(("os-r1".to_owned(), Stop::Paused)));
     assert_eq!(get_with(&fake, query, &tag).await.status, StatusCode::OK);
     fake.set(|script| script.staleness = None);

@@ -27,13 +27,13 @@ async fn ready_only_while_the_snapshot_is_within_its_bound() {
     fake.set(|script| (script.is_ready, script.snapshot) = (true, None));
     let response = send(&gateway, Method::GET, "/readyz", "").await;
     assert_eq!((response.status.as_u16(), response.code().as_str()), (503, "NOT_READY"));
-    // Alive all the while.
+    // The liveness probe succeeds throughout.
     let live = send(&gateway, Method::GET, "/livez", "").await;
     assert_eq!((live.status.as_u16(), &live.body[..]), (200, &b"ok\n"[..]));
 }
 
 #[tokio::test]
-async fn a_node_that_is_not_ready_says_why() {
+async fn an_unready_node_reports_the_reason() {
     let fake = Fake::new();
     let gateway = gateway(&fake);
     let why = "no proof of freshness for 7 s: no leader";
@@ -63,7 +63,7 @@ async fn the_snapshot_is_described_ready_or_not() {
 }
 
 #[tokio::test]
-async fn head_says_what_get_would_without_its_body() {
+async fn head_returns_the_headers_of_get() {
     let fake = Fake::new();
     let gateway = gateway(&fake);
     for path in ["/", "/livez", "/readyz", "/v1/snapshot", "/openapi.json"] {
@@ -116,7 +116,7 @@ async fn the_status_shows_cluster_and_rollouts() {
 }
 
 #[tokio::test]
-async fn the_status_says_nothing_of_what_is_not_published() {
+async fn the_status_omits_drafts() {
     let fake = Fake::new();
     let specs = [plain("os", [Completed, Draft]), plain("secret", [Draft, Draft])];
     fake.set(|script| script.snapshot = Some(snapshot_of(&specs, 9)));
@@ -130,7 +130,7 @@ async fn the_status_says_nothing_of_what_is_not_published() {
 }
 
 #[tokio::test]
-async fn a_node_can_show_itself_on_a_listener_of_its_own() {
+async fn the_status_listener_can_be_separate() {
     let fake = Fake::new();
     let (devices, status) = unshared(&fake, GatewayOptions::default()).split();
     for (path, for_devices, for_status) in [
@@ -156,7 +156,7 @@ async fn a_node_can_show_itself_on_a_listener_of_its_own() {
 }
 
 #[tokio::test]
-async fn metrics_come_in_the_format_that_is_asked_for() {
+async fn metrics_use_the_requested_format() {
     let fake = Fake::new();
     let gateway = gateway(&fake);
     post(&gateway, r#"{"product":"os"}"#).await;
@@ -172,7 +172,7 @@ async fn metrics_come_in_the_format_that_is_asked_for() {
 }
 
 #[tokio::test]
-async fn the_status_is_made_at_most_once_a_second() {
+async fn the_status_is_cached_for_a_second() {
     let fake = Fake::new();
     let gateway = gateway(&fake);
     let first = send(&gateway, Method::GET, "/v1/status", "").await.body;
@@ -181,7 +181,7 @@ async fn the_status_is_made_at_most_once_a_second() {
 }
 
 #[tokio::test]
-async fn the_dashboard_takes_nothing_from_elsewhere() {
+async fn the_dashboard_loads_no_external_resources() {
     let fake = Fake::new();
     let page = send(&gateway(&fake), Method::GET, "/", "").await;
     assert_eq!(page.header("content-type"), "text/html; charset=utf-8");
@@ -229,7 +229,7 @@ async fn the_api_document_names_every_field_of_a_request() {
     let query: BTreeSet<String> =
         parameters.iter().filter(|p| p["in"] == "query").map(|p| p["name"].as_str().unwrap().to_owned()).collect();
     assert_eq!(query, request);
-    // Each is known to the reader: a value of a type that fits no field is refused under its name.
+    // The parser knows each field: it rejects a value of the wrong type with the field's name.
     for field in &request {
         let body = json!({"product": "os", field: [[0]]}).to_string();
         let refused = post(&gateway, body).await;

@@ -112,7 +112,7 @@ async fn desktop_apps_get_an_update_or_none() {
 }
 
 #[tokio::test]
-async fn a_graph_has_the_machine_and_where_it_may_go() {
+async fn a_graph_has_the_current_node_and_its_target() {
     let fake = Fake::new();
     let gateway = with_all_protocols(&fake);
     let get = async |query: &str| send(&gateway, Method::GET, &format!("/v1/graph?{query}"), "").await;

@@ -98,7 +98,7 @@ async fn read_response(stream: &mut DuplexStream) -> String {
 async fn rest(stream: &mut DuplexStream) -> String {
     let mut text = Vec::new();
     let ended = tokio::time::timeout(WAIT_MAX, stream.read_to_end(&mut text)).await;
-    // A cut connection is as good an end as a closed one.
+    // A reset counts as a close.
     let _is_clean = ended.expect("the connection ends").is_ok();
     String::from_utf8(text).unwrap()
 }
@@ -137,7 +137,7 @@ async fn grpc_is_on_the_same_listener() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_that_says_too_little_is_ended() {
+async fn a_connection_with_an_incomplete_head_is_closed() {
     let running = Running::start(&Fake::new(), 8);
     for said in ["", "P", "PRI * HTTP/2.0\r\n", "POST /v1/check HTTP/1.1\r\nhost"] {
         let mut stream = running.connect().await;
@@ -151,7 +151,7 @@ async fn a_connection_that_says_too_little_is_ended() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_idle_connection_is_ended() {
+async fn an_idle_connection_is_closed() {
     let running = Running::start(&Fake::new(), 8);
     let mut stream = running.connect().await;
     round_trip(&mut stream, LIVE).await;
@@ -161,7 +161,7 @@ async fn an_idle_connection_is_ended() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_body_that_does_not_come_is_not_waited_for() {
+async fn a_missing_body_times_out() {
     let running = Running::start(&Fake::new(), 8);
     let mut stream = running.connect().await;
     stream.write_all(b"POST /v1/check HTTP/1.1\r\nhost: x\r\ncontent-length: 30\r\n\r\n{").await.unwrap();
@@ -172,7 +172,7 @@ async fn a_body_that_does_not_come_is_not_waited_for() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_body_that_does_not_end_is_cut_at_its_bound() {
+async fn an_endless_body_is_rejected_at_the_size_limit() {
     let running = Running::start(&Fake::new(), 8);
     let mut stream = running.connect().await;
     stream.write_all(b"POST /v1/check HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n").await.unwrap();
@@ -199,7 +199,7 @@ async fn heads_are_bounded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_connection_too_many_is_closed_and_makes_room_when_another_ends() {
+async fn connections_beyond_the_limit_are_closed_until_a_slot_is_free() {
     let fake = Fake::new();
     let running = Running::start(&fake, 2);
     let (mut first, mut second) = (running.connect().await, running.connect().await);
@@ -246,7 +246,7 @@ async fn running_requests_finish_when_the_process_drains() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_does_not_finish_is_cut() {
+async fn requests_that_outlive_the_drain_are_aborted() {
     let fake = Fake::new();
     *fake.gate.lock().unwrap() = Some(Arc::new(Notify::new()));
     fake.set(|script| script.staleness = None);
@@ -265,7 +265,7 @@ async fn what_does_not_finish_is_cut() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lost_listener_is_an_orderly_end_too() {
+async fn a_failed_listener_drains_gracefully() {
     let running = Running::start(&Fake::new(), 8);
     let mut stream = running.connect().await;
     round_trip(&mut stream, LIVE).await;

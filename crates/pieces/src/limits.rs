@@ -2,9 +2,9 @@
 
 /// Largest piece, in bytes. A longer one is not fetched.
 pub const PIECE_BYTES_MAX: u64 = 4 * 1024 * 1024;
-/// Pieces that are fetched at once, each in memory until it is on the disk. The next one waits.
+/// Concurrent piece downloads, each buffered in memory until it is stored. Further ones wait.
 pub const FETCHES_MAX: usize = 8;
-/// Reads from the disk at once, each on a thread. The next one waits.
+/// Concurrent disk reads, each on a thread. Further ones wait.
 pub const READS_MAX: usize = 8;
 /// Downloads of a piece that fails verification. Then the reader gets an error.
 pub const ATTEMPTS_MAX: u32 = 3;

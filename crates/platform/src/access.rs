@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_is_judged_by_what_is_there_and_not_made() {
+    fn checking_a_directory_does_not_create_it() {
         let temp = tempfile::tempdir().unwrap();
         check_writable(temp.path()).unwrap();
         check_writable(&temp.path().join("a/b/c")).unwrap();

@@ -37,7 +37,7 @@ pub trait Clock: Send + Sync + 'static {
     }
 }
 
-/// The machine's own clocks.
+/// The system clocks.
 #[derive(Debug, Default)]
 pub struct SystemClock;
 
@@ -91,8 +91,8 @@ mod tests {
     }
 
     #[test]
-    fn a_thread_that_is_held_up_between_two_clocks_reads_them_again() {
-        // Popped from the end: held up before the wall clock, then after it, then not at all.
+    fn a_preempted_thread_reads_both_clocks_again() {
+        // Popped from the end: preempted before the wall clock reading, then after it, then not at all.
         let clock = SteppingClock(Mutex::new((0, vec![0, 0, 1, 700, 0, 3, 0, 500, 2])));
         let (boot, wall_ms) = clock.both();
         assert_eq!(wall_ms - i64::try_from(boot.0.as_millis()).expect("small"), 1_000);

@@ -105,11 +105,11 @@ mod tests {
         alive
     }
 
-    /// Connections that stay, in these tests.
+    /// Connections that stay on the accepting runtime in these tests.
     const FEW: usize = 3;
 
     #[tokio::test]
-    async fn the_first_connections_stay_and_more_get_threads_of_their_own() {
+    async fn connections_beyond_the_first_few_move_to_workers() {
         let mut listener = TcpNetwork.listen_with_workers("127.0.0.1:0".parse().unwrap(), FEW).await.unwrap();
         let address = listener.local_addr().unwrap();
         let here = std::thread::current().name().map(str::to_owned);
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_lane_counts_while_it_is_held_and_its_thread_ends_with_the_last() {
+    async fn a_worker_counts_as_open_until_dropped_and_its_thread_exits_with_the_last() {
         let workers = ConnectionWorkers::start(FEW).unwrap();
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_panic_on_a_lane_ends_its_task_and_nothing_else() {
+    async fn a_panic_on_a_worker_ends_only_its_task() {
         let thread = RuntimeThread::start(THREAD).unwrap();
         let worker = || ConnectionWorker { thread: Some(thread.clone()), open: None };
         let (dropped, gone) = tokio::sync::oneshot::channel::<()>();

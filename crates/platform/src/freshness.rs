@@ -126,7 +126,7 @@ impl Freshness {
     #[must_use]
     pub fn broken(self, breakage: Option<Breakage>) -> Self {
         let mut fresh = Self::new(Arc::clone(&self.inner.clock), self.inner.max_staleness);
-        Arc::get_mut(&mut fresh.inner).expect("nobody else holds it yet").breakage = breakage;
+        Arc::get_mut(&mut fresh.inner).expect("the tracker is not shared yet").breakage = breakage;
         fresh
     }
 

@@ -33,7 +33,7 @@ impl Random for OsRandom {
 pub struct SeededRandom(Mutex<StdRng>);
 
 impl SeededRandom {
-    /// The stream of numbers that belongs to `seed`.
+    /// A generator seeded with `seed`.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self(Mutex::new(StdRng::seed_from_u64(seed)))

@@ -46,7 +46,7 @@ impl RuntimeThread {
         std::thread::Builder::new().name(name.to_owned()).spawn(move || {
             first();
             runtime.block_on(async {
-                // Nothing is ever sent: this ends when the sender has gone.
+                // Nothing is ever sent: the loop ends when the sender is dropped.
                 while gone.changed().await.is_ok() {}
             });
         })?;

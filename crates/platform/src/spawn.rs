@@ -14,7 +14,7 @@ pub type Task = Pin<Box<dyn Future<Output = ()> + Send + 'static>>;
 
 /// Starts tasks and blocking work.
 pub trait Spawner: Send + Sync + 'static {
-    /// Runs `task` concurrently. A panic in it is logged with the task's name by the implementation.
+    /// Runs `task` concurrently. The implementation logs a panic with the task's name.
     fn spawn(&self, name: &'static str, task: Task);
 
     /// Runs `work`, which may block on disk or burn CPU, away from the async threads (a thread of its own in production,

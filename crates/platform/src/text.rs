@@ -18,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn either_order_of_bytes_is_told_with_and_without_a_mark() {
+    fn both_byte_orders_are_detected_with_and_without_a_bom() {
         for text in ["a = 1 # \u{1f30a}", "\u{feff}a = 1"] {
             let bytes = |unit: fn(u16) -> [u8; 2]| -> Vec<u8> { text.encode_utf16().flat_map(unit).collect() };
             assert_eq!(decode_utf16(&bytes(u16::to_le_bytes)).as_deref(), Some(text));

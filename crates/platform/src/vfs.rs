@@ -1,15 +1,15 @@
 //! The file seam: all stored data goes through [`Vfs`] and [`VfsFile`].
 //!
-//! Synchronous on purpose: the callers are a thread of their own in production and an inline step in the simulation.
+//! Synchronous on purpose: callers run on a dedicated thread in production, and inline in the simulation.
 //! Nothing here knows what is stored. The contract is the weakest one that real file systems keep across a power loss,
-//! so that code which is right here is right there:
+//! so that code that is correct under it is correct on all of them:
 //! - bytes written with [`VfsFile::write_at`] survive only after [`VfsFile::sync_data`] returned `Ok`;
 //! - a creation, rename or removal is durable only after [`Vfs::sync_dir`] on its directory;
 //! - after a failed sync nothing is known about the bytes it covered, and calling it again proves nothing.
 //!
 //! Stored data includes salts and token hashes, so files and directories are owner-only, whatever the `umask`.
 //!
-//! Start with [`Vfs`]; [`StdVfs`] is the machine's own file system. The one that loses power lives with the store's tests.
+//! Start with [`Vfs`]; [`StdVfs`] is the real file system. The store's test support has one that simulates power loss.
 
 mod private;
 mod std_vfs;
@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 pub use std_vfs::StdVfs;
 
-/// How [`Vfs::open`] treats a file that is, or is not, there.
+/// Whether [`Vfs::open`] requires or creates the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenMode {
     /// Must exist; only read.
@@ -35,7 +35,7 @@ pub enum OpenMode {
 /// A file system.
 ///
 /// Errors are those of the operating system: `NotFound` for a missing path, `AlreadyExists` for
-/// [`OpenMode::CreateNew`] on a file that is there, `StorageFull` when no space is left.
+/// [`OpenMode::CreateNew`] on an existing file, `StorageFull` when no space is left.
 pub trait Vfs: Send + Sync + Debug + 'static {
     /// Creates `path` and its missing ancestors. Each new directory is durable only after [`Vfs::sync_dir`] on its parent.
     fn create_dir_all(&self, path: &Path) -> io::Result<()>;
@@ -63,7 +63,7 @@ pub trait Vfs: Send + Sync + Debug + 'static {
     fn len(&self, path: &Path) -> io::Result<u64>;
     /// Renames a file or directory, atomically replacing an existing file.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
-    /// Removes a file. Open handles go on working.
+    /// Removes a file. Open handles stay valid.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
     /// Removes a directory recursively.
     fn remove_dir_all(&self, path: &Path) -> io::Result<()>;
@@ -85,8 +85,8 @@ pub trait VfsFile: Send + Sync + Debug + 'static {
     /// Truncates the file, or extends it with zeros.
     fn set_len(&self, len: u64) -> io::Result<()>;
     /// Reserves blocks for the first `len` bytes, so that writing them cannot run out of space later, and grows the file
-    /// to at least that length. `StorageFull` if there are not enough. On a file system that writes to new places only
-    /// (copy-on-write), that holds for an empty file, if the system lets one be written in place.
+    /// to at least that length. `StorageFull` if there are not enough. On a copy-on-write file system this holds only for an
+    /// empty file, and only if copy-on-write can be disabled for it.
     fn allocate(&self, len: u64) -> io::Result<()>;
     /// Makes written bytes and the length durable.
     fn sync_data(&self) -> io::Result<()>;

@@ -68,7 +68,7 @@ mod tests {
 
     use super::*;
 
-    /// Made for this test, and used nowhere else.
+    /// Generated for this test only.
     fn pem() -> String {
         use base64::Engine as _;
         let pkcs8 = EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, &SystemRandom::new()).unwrap();
@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_found_by_their_numbers_and_sign() {
+    fn keys_are_loaded_by_number_and_sign() {
         let (dir, vfs) = (tempfile::tempdir().unwrap(), Platform::system().vfs);
         let text = pem();
         std::fs::write(dir.path().join("7.pem"), &text).unwrap();
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_no_key_is_named() {
+    fn an_invalid_key_file_is_reported() {
         let (dir, vfs) = (tempfile::tempdir().unwrap(), Platform::system().vfs);
         let refused = |name: &str, text: &str| {
             let path = dir.path().join(name);

@@ -1,4 +1,4 @@
-//! Every bound of this crate.
+//! Every limit of this crate.
 
 use std::time::Duration;
 

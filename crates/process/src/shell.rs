@@ -92,7 +92,7 @@ impl Supervisor {
     pub async fn failed(&self) -> ListenerFailure {
         let mut failed = self.failed.subscribe();
         let failure = failed.wait_for(Option::is_some).await.ok().and_then(|failure| failure.clone());
-        failure.expect("the sender lives, and the wait ended because there is one")
+        failure.expect("the sender is alive, and the wait ended on a failure")
     }
 
     /// Signals shutdown and waits for all tasks. Returns `false` if `deadline` passes first.
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn the_first_listener_that_fails_is_named_and_the_others_are_waited_for() {
+    async fn the_first_listener_failure_is_reported_and_shutdown_waits_for_the_rest() {
         let shell = Supervisor::new(Arc::new(TokioSpawner));
         let (stopping, last_call) = (shell.stopping(), Arc::new(Notify::new()));
         let is_over = Arc::clone(&last_call);

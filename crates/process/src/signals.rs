@@ -5,7 +5,7 @@ use std::io::{self, Read as _};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 
-/// SIGXFSZ, which has this number on every architecture of Linux that is built for, and on macOS.
+/// SIGXFSZ, which has this number on all supported Linux architectures and on macOS.
 const FILE_SIZE_SIGNAL: i32 = 25;
 
 /// What stops the process, besides SIGTERM and SIGINT.
@@ -13,7 +13,7 @@ const FILE_SIZE_SIGNAL: i32 = 25;
 pub enum StopWith {
     /// Nothing.
     Signals,
-    /// The end of standard input.
+    /// EOF on standard input.
     StandardInput,
 }
 

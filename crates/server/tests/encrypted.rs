@@ -105,7 +105,7 @@ async fn nodes_and_operators_with_certificates_are_served_and_others_are_not() {
 }
 
 #[tokio::test]
-async fn an_unusable_certificate_is_named_before_anything_listens() {
+async fn an_unusable_certificate_is_reported_before_binding() {
     let dir = tempfile::tempdir().unwrap();
     let missing = dir.path().join("missing.pem").display().to_string();
     let more = [("tls.device.cert", missing.as_str()), ("tls.device.key", missing.as_str())];

@@ -121,7 +121,7 @@ async fn get(node: &Node, path: &str, token: &str) -> (u16, String) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn plain_http_serves_whoever_has_a_token() {
+async fn plain_http_serves_callers_with_a_token() {
     let (dir, port) = (tempfile::tempdir().unwrap(), free_port());
     let own = format!("127.0.0.1:{port}");
     let node = start(config(1, dir.path(), port, &[("cluster.bootstrap", own.as_str())])).await;

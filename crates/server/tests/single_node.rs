@@ -13,7 +13,7 @@ fn single_node(dir: &std::path::Path, peer_port: u16, more: &[(&str, &str)]) -> 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_serves_decides_and_comes_back_from_disk() {
+async fn a_node_serves_checks_and_recovers_from_disk() {
     let dir = tempfile::tempdir().unwrap();
     let port = free_port();
     let node = start(single_node(dir.path(), port, &[])).await;
@@ -127,7 +127,7 @@ async fn unindexed_selectors_are_limited_per_product() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn refusals_say_what_is_wrong() {
+async fn rejections_explain_their_cause() {
     let dir = tempfile::tempdir().unwrap();
     let node = start(single_node(dir.path(), free_port(), &[])).await;
     ready(&node).await;
@@ -178,7 +178,7 @@ async fn refusals_say_what_is_wrong() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn lists_come_in_pages_and_watches_resume() {
+async fn lists_are_paginated_and_watches_resume() {
     let dir = tempfile::tempdir().unwrap();
     let node = start(single_node(dir.path(), free_port(), &[])).await;
     ready(&node).await;
@@ -214,7 +214,7 @@ async fn lists_come_in_pages_and_watches_resume() {
     let paused = live.message().await.unwrap().unwrap();
     assert!(paused.config_version > published.config_version);
 
-    // Another one from the same point sees the same, in the same order.
+    // A second watcher from the same version receives the same changes in the same order.
     let request = admin::WatchRequest { from_config_version: first, ..Default::default() };
     let mut resumed = watches.watch(request).await.unwrap().into_inner();
     resumed.message().await.unwrap();

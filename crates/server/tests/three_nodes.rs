@@ -50,7 +50,7 @@ impl Cluster {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn any_node_takes_any_call() {
+async fn any_node_accepts_any_call() {
     let cluster = Cluster::start(3, &[]).await;
     let leader = cluster.leader().await;
     let follower = &cluster.clients[(leader + 1) % 3];
@@ -77,7 +77,7 @@ async fn any_node_takes_any_call() {
     let verified = follower.cluster().verify(admin::VerifyRequest {}).await.unwrap().into_inner();
     assert!(verified.agree && verified.nodes.len() == 3, "{verified:?}");
 
-    // Membership goes through any node too.
+    // Any node accepts membership changes too.
     let to = u64::try_from((leader + 1) % 3 + 1).unwrap();
     let request = admin::TransferLeaderRequest { to: Some(to) };
     let transferred = other.cluster().transfer_leader(request).await.unwrap().into_inner();

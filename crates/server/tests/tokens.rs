@@ -44,7 +44,7 @@ async fn the_first_token_enables_authentication() {
     let apply = admin::ApplyRequest { documents: documents.collect(), ..apply };
     clients.objects().apply(with_token(apply, "s1")).await.unwrap();
 
-    // Checks of devices need no token.
+    // Update checks need no token.
     assert_eq!(clients.check("r0").await.reason, "UP_TO_DATE");
 
     // A replaced secret is rejected immediately.
@@ -55,7 +55,7 @@ async fn the_first_token_enables_authentication() {
     let tokens = clients.cluster().list_tokens(with_token(list, "s1")).await.unwrap().into_inner().tokens;
     assert_eq!(tokens.iter().map(|token| token.name.as_str()).collect::<Vec<_>>(), ["root", "viewer"]);
 
-    // The audit names who did what.
+    // The audit log records each principal and action.
     let mut audits = admin::audit_service_client::AuditServiceClient::new(clients.channel.clone());
     let request = admin::ListAuditRequest { principal: Some("root".into()), ..Default::default() };
     let rows = audits.list_audit(with_token(request, "s3")).await.unwrap().into_inner().rows;

@@ -133,7 +133,7 @@ async fn rollout_and_device_events_are_delivered_in_order_and_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn addresses_that_no_file_allows_are_not_reached() {
+async fn addresses_outside_the_allow_list_are_blocked() {
     let (receiver, url) = Receiver::listen(0).await;
     let (dir, port) = (tempfile::tempdir().unwrap(), free_port());
     let secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";

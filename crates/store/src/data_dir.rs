@@ -7,7 +7,7 @@
 //! group-0/snapshots/            its snapshots
 //! journal/                      history and audit, rebuildable
 //! events/                       the directory of the event log: all of the above for Raft group 1, with a lock and an identity of its own
-//! events/archive/               install events of the past
+//! events/archive/               archived install events
 //! ```
 //!
 //! The store UUID is generated once per directory and recorded in the membership, so a wiped node cannot rejoin under its old id.
@@ -41,7 +41,7 @@ pub struct DataDir {
 }
 
 impl DataDir {
-    /// Opens and locks `dir`, creating it if it is not there. `Locked` if another process has it; `Damaged` or `Format`
+    /// Opens and locks `dir`, creating it if necessary. `Locked` if another process holds the lock; `Damaged` or `Format`
     /// if its identity cannot be read.
     pub fn open(vfs: Arc<dyn Vfs>, dir: &Path) -> Result<Self, Fault> {
         let files = Files::new(vfs, crate::sabotage::Build::default());
@@ -67,7 +67,7 @@ impl DataDir {
         }
     }
 
-    /// Who the directory belongs to; `None` before [`DataDir::initialize`].
+    /// The identity of the directory; `None` before [`DataDir::initialize`].
     #[must_use]
     pub fn identity(&self) -> Option<&Identity> {
         self.identity.as_ref().map(|(identity, _)| identity)
@@ -79,7 +79,7 @@ impl DataDir {
         self.identity.as_ref().map(|(_, epoch)| *epoch)
     }
 
-    /// Makes the directory that of `identity` in `epoch`, with an empty log for `group`. A crash in between leaves a directory
+    /// Initializes the directory for `identity` in `epoch`, with an empty log for `group`. A crash in between leaves a directory
     /// without identity, where this starts over. `Initialized` if it has one.
     pub fn initialize(&mut self, identity: Identity, epoch: u64, group: u64, options: &LogOptions) -> Result<(), Fault> {
         self.prepare(&identity, group, options)?;

@@ -72,7 +72,7 @@ pub enum Fault {
         /// Whether it holds one.
         is_initialized: bool,
     },
-    /// A file is there already and must not be overwritten.
+    /// A file already exists and must not be overwritten.
     #[error("{} already exists", path.display())]
     Exists {
         /// The file.
@@ -96,7 +96,7 @@ pub enum Fault {
         /// Offset of the chunk.
         found: u64,
     },
-    /// The driver of the log is gone.
+    /// The log's driver has stopped.
     #[error("the log was closed")]
     Closed,
 }
@@ -143,13 +143,13 @@ pub enum Damage {
         /// The actual index.
         found: u64,
     },
-    /// A file of the sequence is not there.
+    /// A segment file is missing.
     #[error("segment {segment} is missing")]
     MissingSegment {
         /// Its sequence number.
         segment: u64,
     },
-    /// Entries that were neither purged nor truncated are not there.
+    /// Entries that were neither purged nor truncated are missing.
     #[error("entries {first} to {last} are missing")]
     MissingEntries {
         /// First missing index.

@@ -21,7 +21,7 @@ impl Files {
         Self { vfs, build }
     }
 
-    /// Creates `path` and its missing ancestors, each durably. The name of a directory that is there already is synced too:
+    /// Creates `path` and its missing ancestors, each durably. The entry of an existing directory is synced too:
     /// a process that was killed between creating and syncing leaves one that looks durable and is not.
     pub(crate) fn ensure_dir(&self, path: &Path) -> Result<(), Fault> {
         let mut missing = Vec::new();

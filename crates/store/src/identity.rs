@@ -8,7 +8,7 @@ use crate::log::frame::BodyReader;
 use crate::prelude;
 
 const MAGIC: [u8; 8] = *b"TGIDENTY";
-/// The format that this build writes, and the highest that it reads. Format 1 had no epoch: there was only the first.
+/// The format that this build writes, and the highest that it reads. Format 1 has no epoch, and implies epoch 1.
 const FORMAT: u32 = 2;
 const FIRST_EPOCH: u64 = 1;
 const IDENTITY_BYTES: usize = 64;
@@ -33,12 +33,12 @@ impl fmt::Display for StoreUuid {
     }
 }
 
-/// Who a store belongs to. In the identity file and in the header of every segment.
+/// The owner of a store. Recorded in the identity file and in every segment header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The node, never used again after it left.
+    /// The node id, which is never reused.
     pub node: u64,
     /// The directory.
     pub store: StoreUuid,

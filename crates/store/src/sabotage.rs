@@ -1,6 +1,6 @@
 //! Deliberate durability bugs, which the test suites must all detect. Outside tests every check is a constant `false`.
 
-/// A step that a deliberately broken build leaves out.
+/// A step that a deliberately broken build skips.
 #[cfg(any(test, feature = "testing"))]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sabotage {
@@ -35,7 +35,7 @@ impl Sabotage {
     ];
 }
 
-/// Which step this build leaves out: none, outside tests.
+/// Which step this build skips: none, outside tests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Build {
     #[cfg(any(test, feature = "testing"))]

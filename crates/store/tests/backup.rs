@@ -1,4 +1,4 @@
-//! Backup files: whole or not there, and damage is named.
+//! Backup files are written atomically, and corruption is reported.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::path::{Path, PathBuf};
@@ -27,7 +27,7 @@ fn header() -> BackupHeader {
     }
 }
 
-/// The bytes of a backup in several pieces.
+/// The bytes of a backup in several chunks.
 fn pieces() -> Vec<Vec<u8>> {
     let mut encoder = BackupEncoder::begin(&header()).unwrap();
     let mut pieces = Vec::new();
@@ -55,7 +55,7 @@ fn put(vfs: &FaultVfs, bytes: &[u8]) {
 }
 
 #[test]
-fn a_backup_is_read_as_it_was_written_and_no_other_takes_its_place() {
+fn a_backup_round_trips_and_is_never_overwritten() {
     let vfs = disk();
     let mut file = begin(&vfs).unwrap();
     pieces().iter().for_each(|piece| file.write(piece).unwrap());
@@ -85,7 +85,7 @@ fn an_incomplete_backup_is_not_renamed() {
 }
 
 #[test]
-fn every_flipped_bit_and_every_cut_is_named() {
+fn every_flipped_bit_and_truncation_is_reported() {
     let whole = pieces().concat();
     for at in 0..whole.len() {
         let mut bytes = whole.clone();
@@ -94,7 +94,7 @@ fn every_flipped_bit_and_every_cut_is_named() {
         put(&vfs, &bytes);
         let result = BackupReader::open(&vfs, &path()).and_then(BackupReader::verify);
         let fault = result.expect_err("a flipped bit is never read as something else");
-        // A flip in the format number cannot be told from a newer format.
+        // A flip in the format number is indistinguishable from a newer format.
         assert!(fault.is_damage() || matches!(fault, Fault::Format { .. }), "{at}: {fault}");
         assert!(fault.to_string().contains("/backups/today"), "{fault}");
 

@@ -53,14 +53,14 @@ fn open_log(vfs: &FaultVfs) -> Result<tidegate_store::Log, Fault> {
 }
 
 #[test]
-fn every_flipped_bit_of_the_log_is_named_or_changes_nothing() {
+fn every_flipped_bit_of_the_log_is_reported_or_harmless() {
     let (vfs, model) = store();
     let mut named = 0;
     let mut harmless = 0;
     for path in segments(&vfs) {
         let len = vfs.len(&path).unwrap();
         for offset in (0..len).step_by(13) {
-            // A process that ends without a trace; the disk stays as it was written.
+            // The process crashes; the disk keeps all writes.
             let copy = vfs_copy(&vfs);
             copy.flip(&path, offset, 1 << (offset % 8)).unwrap();
             match open_log(&copy) {
@@ -99,7 +99,7 @@ fn a_log_that_cannot_be_opened_once_more_is_damage() {
 }
 
 #[test]
-fn a_flipped_bit_met_while_reading_names_the_entry() {
+fn a_read_reports_the_entry_with_a_flipped_bit() {
     let (vfs, model) = store();
     let mut options = LogOptions::small();
     options.cache_bytes = 0;
@@ -115,7 +115,7 @@ fn a_flipped_bit_met_while_reading_names_the_entry() {
 }
 
 #[test]
-fn a_missing_segment_is_named_wherever_it_is_missing() {
+fn any_missing_segment_is_reported() {
     let (vfs, model) = store();
     let first = model.entries.keys().next().copied().unwrap();
     let paths = segments(&vfs);
@@ -151,7 +151,7 @@ fn a_foreign_directory_is_rejected_with_the_mismatch() {
 }
 
 #[test]
-fn every_flipped_bit_of_the_identity_is_named() {
+fn every_flipped_bit_of_the_identity_is_reported() {
     let (vfs, _) = store();
     let path = Path::new("/node/identity");
     for bit in 0..vfs.len(path).unwrap() * 8 {
@@ -163,7 +163,7 @@ fn every_flipped_bit_of_the_identity_is_named() {
 }
 
 #[test]
-fn a_home_is_locked_initialized_once_and_knows_itself_again() {
+fn a_data_directory_is_locked_initialized_once_and_keeps_its_identity() {
     let vfs = FaultVfs::new();
     let mut home = DataDir::open(vfs_of(&vfs), Path::new("/a/b/node")).unwrap();
     assert_eq!(home.identity(), None);
@@ -195,7 +195,7 @@ fn an_initialization_cut_short_anywhere_starts_over() {
     }
 }
 
-/// A directory that is made with something in it has all of that as soon as it has an identity.
+/// A directory that is initialized with content has all of it once it has an identity.
 #[test]
 fn initialization_with_content_is_atomic() {
     let last = LogId { term: 1, node: 0, index: 40 };
@@ -245,7 +245,7 @@ fn snapshot(snapshots: &Snapshots, index: u64) {
 }
 
 #[test]
-fn every_flipped_bit_of_a_snapshot_is_named() {
+fn every_flipped_bit_of_a_snapshot_is_reported() {
     let vfs = FaultVfs::new();
     let dir = Path::new("/snapshots");
     let open = |vfs: &FaultVfs| Snapshots::open(vfs_of(vfs), dir, IDENTITY.cluster, 0);
@@ -258,7 +258,7 @@ fn every_flipped_bit_of_a_snapshot_is_named() {
         let text = verified.unwrap_err().to_string();
         assert!(text.contains(path.to_str().unwrap()), "offset {offset}: {text}");
     }
-    // Cut anywhere, it is named too.
+    // Truncation at any offset is reported too.
     for len in 0..vfs.len(&path).unwrap() {
         let copy = vfs_copy(&vfs);
         copy.open(&path, OpenMode::Write).unwrap().set_len(len).unwrap();
@@ -268,7 +268,7 @@ fn every_flipped_bit_of_a_snapshot_is_named() {
 }
 
 #[test]
-fn an_unreadable_old_snapshot_is_left_out_and_an_unreadable_newest_one_is_named() {
+fn an_unreadable_snapshot_is_skipped_unless_it_is_the_newest() {
     let vfs = FaultVfs::new();
     let dir = Path::new("/snapshots");
     let open = |vfs: &FaultVfs| Snapshots::open(vfs_of(vfs), dir, IDENTITY.cluster, 0);
@@ -287,7 +287,7 @@ fn an_unreadable_old_snapshot_is_left_out_and_an_unreadable_newest_one_is_named(
 }
 
 #[test]
-fn the_twin_refuses_like_the_log() {
+fn the_in_memory_log_rejects_the_same_operations() {
     let twin = MemLog::new();
     let record = |index| tidegate_store::LogRecord { id: LogId { term: 1, node: 1, index }, payload: Bytes::new() };
     twin.submit(Op::Append(vec![record(4)]), Box::new(drop)).unwrap();

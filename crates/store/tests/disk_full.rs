@@ -74,14 +74,14 @@ fn the_low_mark_is_reported_before_anything_fails_and_clears_itself() {
         appended += 1;
         assert!(appended < 200, "the first rotation must show it");
     }
-    // The reserve carries what may still be accepted: the emergency commands.
+    // The reserve has space for emergency commands.
     for _ in 0..20 {
         node.append().unwrap();
     }
     node.submit(Op::SaveVote(Bytes::from_static(b"vote"))).unwrap();
 
     ballast.set_len(0).unwrap();
-    // Asking makes the driver look again, so no write is needed for it to clear.
+    // Querying the space makes the driver retry allocation, so the flag clears without a write.
     node.log.space();
     node.drive().unwrap();
     assert!(!node.log.space().below_low_mark, "{:?}", node.log.space());
@@ -110,7 +110,7 @@ fn a_log_without_reserve_stops_intact_and_reopens() {
 
 /// On a copy-on-write file system spare segments reserve nothing, so they are deleted to free space.
 #[test]
-fn the_reserve_can_be_written_to_where_written_bytes_go_to_new_places() {
+fn the_reserve_is_usable_on_a_copy_on_write_file_system() {
     let vfs = FaultVfs::new();
     vfs.copy_on_write();
     let mut node = Node::start(&vfs, Model::default());
@@ -142,7 +142,7 @@ fn purging_gives_segments_back_even_on_a_full_disk() {
     let upto = node.model.state().last.unwrap();
     node.submit(Op::Purge { upto }).unwrap();
     assert!(!node.log.space().below_low_mark, "{:?}", node.log.space());
-    // For ever, as long as it is purged.
+    // This can continue indefinitely, as long as the log is purged.
     for round in 0..300 {
         node.append().unwrap();
         if round % 10 == 0 {

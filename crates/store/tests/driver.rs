@@ -1,4 +1,4 @@
-//! The log as it runs: driven by a thread or by a task, with bounds, ends and faults.
+//! The log's driver on a thread or in a task: limits, shutdown and faults.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::path::Path;
@@ -114,7 +114,7 @@ async fn a_task_drives_the_log_inline() {
 }
 
 #[test]
-fn a_full_queue_refuses_and_a_driven_one_takes_again() {
+fn a_full_queue_rejects_operations_until_it_is_drained() {
     let (_home, log, mut writer) = open(&FaultVfs::new());
     let count = Arc::new(AtomicU64::new(0));
     for index in 0..limits::QUEUE_OPS_MAX as u64 {
@@ -173,7 +173,7 @@ fn a_committed_index_is_written_with_what_comes_next() {
 }
 
 #[test]
-fn a_failed_sync_stops_the_log_for_good() {
+fn a_failed_sync_stops_the_log_permanently() {
     let vfs = FaultVfs::new();
     let (home, log, mut writer) = open(&vfs);
     let (sender, results) = mpsc::channel();
@@ -198,7 +198,7 @@ fn a_failed_sync_stops_the_log_for_good() {
 }
 
 #[test]
-fn a_driver_that_disappears_leaves_nobody_waiting() {
+fn dropping_the_driver_fails_all_waiters() {
     let (_home, log, writer) = open(&FaultVfs::new());
     let (sender, results) = mpsc::channel();
     log.submit(append(0), Box::new(move |result| sender.send(result).unwrap())).unwrap();

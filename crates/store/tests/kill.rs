@@ -1,11 +1,11 @@
 //! The kill suite: a real process on the machine's files is killed with SIGKILL, again and again, and whatever it
 //! acknowledged through a pipe must be there.
 //!
-//! The process is this test program itself, started with an environment variable. It and the judge draw the same
-//! operations from the same seed, so only acknowledgements travel: one byte each.
+//! The child process is this test binary, started with an environment variable. Child and parent generate the same operations
+//! from one seed, so the pipe carries only acknowledgements: one byte each.
 //!
-//! What a killed process wrote is in the page cache whatever it synced, so the files lie in memory where there is a file
-//! system for that: the suite is about what is written in which order, and the power-loss suite about syncs.
+//! What a killed process wrote is in the page cache whatever it synced, so the files are on a tmpfs if there is one: the suite is
+//! about what is written in which order, and the power-loss suite about syncs.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "tests print what they showed")]
 
 use std::io::{Read, Write};
@@ -55,7 +55,7 @@ fn nothing_acknowledged_is_lost_in_hundreds_of_killed_processes() {
     assert!(acknowledged as u64 >= 100 * kills, "{acknowledged} acknowledged in {kills} lives");
 }
 
-/// Starts a child, kills it after some acknowledgements, and returns all that it gave.
+/// Starts a child, kills it after some acknowledgements, and returns all its acknowledgements.
 fn killed_child(dir: &Path, seed: u64) -> Vec<u8> {
     let mut child = Command::new(std::env::current_exe().unwrap())
         .args(["--nocapture", "--exact", "nothing_acknowledged_is_lost_in_hundreds_of_killed_processes"])
@@ -77,7 +77,7 @@ fn killed_child(dir: &Path, seed: u64) -> Vec<u8> {
     acks
 }
 
-/// Draws the operations that the child drew, and judges what it left.
+/// Regenerates the child's operations, and checks its files against them.
 fn judged(dir: &Path, seed: u64, start: &Model, acks: &[u8]) -> Model {
     // What is submitted and not acknowledged fits into one batch of the child.
     let (mut model, mut workload, mut ops, mut snapshot) = (start.clone(), Workload::new(seed), Vec::new(), None);

@@ -1,4 +1,4 @@
-//! Every log under the one conformance suite: on the machine's files, on files in memory, and the twin in memory.
+//! Runs the conformance suite on every log: on real files, on simulated files, and in memory.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::path::{Path, PathBuf};
@@ -74,6 +74,6 @@ fn the_log_on_files_in_memory_conforms() {
 }
 
 #[test]
-fn the_twin_in_memory_conforms() {
+fn the_in_memory_log_conforms() {
     log_suite::run(|| InMemory(Arc::new(MemLog::new())));
 }

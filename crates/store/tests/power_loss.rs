@@ -1,4 +1,4 @@
-//! The power-loss suite: hundreds of lives that end badly, and the seven broken builds that it must notice.
+//! The power-loss suite: hundreds of crashes, and the seven broken builds that it must detect.
 #![allow(clippy::unwrap_used, clippy::print_stdout, reason = "tests print what they showed")]
 
 use std::path::Path;
@@ -35,7 +35,7 @@ fn nothing_acknowledged_is_lost_in_hundreds_of_power_losses() {
 }
 
 #[test]
-fn every_broken_build_is_noticed() {
+fn every_broken_build_is_detected() {
     for step in Sabotage::ALL {
         let noticed = (0..STORES).find_map(|seed| power_loss::run(seed, LIVES, Some(step)).err());
         let violation = noticed.unwrap_or_else(|| panic!("{step:?} was never noticed"));

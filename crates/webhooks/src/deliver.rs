@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_is_given_up_for_its_own_age_not_for_that_of_an_outage() {
+    fn a_message_is_parked_for_its_own_age_not_for_that_of_an_outage() {
         let hours = |hours: u64| Span::from_secs(hours * 3_600);
         assert!(should_park(3, 3, hours(0)), "refused for good");
         assert!(!should_park(100, 2, hours(23)));

@@ -109,7 +109,7 @@ impl Dispatcher {
             };
             let former = match former {
                 Some(Object::Release(stored)) => Some(stored.body.rollout.clone()),
-                _ => None, // Deleted before, or made with this version.
+                _ => None, // Deleted earlier, or created at this version.
             };
             Ok(Version { at, former })
         };
@@ -155,9 +155,9 @@ impl Dispatcher {
         };
         due.event_position = next;
         if let (Some(first), Some(last)) = (events.first(), events.last()) {
-            let (places, at) = ((first.position, last.position), Timestamp::from_millis(last.taken_in_at_ms));
+            let (positions, at) = ((first.position, last.position), Timestamp::from_millis(last.taken_in_at_ms));
             let events: Vec<String> = events.iter().map(event_to_json).collect();
-            due.messages.push(Message::of_devices(webhook, source, places, at, &events));
+            due.messages.push(Message::of_devices(webhook, source, positions, at, &events));
         }
         Ok(())
     }

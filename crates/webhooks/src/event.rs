@@ -94,7 +94,7 @@ pub fn changes(was: Option<&Rollout>, now: &Rollout) -> Option<RolloutEvent> {
     match now.stage_state {
         StageState::AwaitingApproval if is_new => Some(RolloutEvent::ApprovalWanted),
         StageState::Inconclusive if is_new => Some(RolloutEvent::Held),
-        _ => None, // Nobody has to know of the rest.
+        _ => None, // Other stage states are not events.
     }
 }
 
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn each_step_of_a_rollout_is_told_once() {
+    fn each_rollout_transition_yields_one_event() {
         let active = |stage_state, stage_index| rollout(RolloutState::Active, stage_state, stage_index);
         let open = active(StageState::Open, 0);
         let failed = Rollout { gate_failed: true, ..rollout(RolloutState::Paused, StageState::Failed, 1) };

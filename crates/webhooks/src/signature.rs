@@ -8,7 +8,7 @@ const PREFIX: &str = "whsec_";
 /// Allowed key lengths.
 const BYTES: std::ops::RangeInclusive<usize> = 24..=64;
 
-/// The secret that a webhook and its receiver share. It is never shown.
+/// The secret that a webhook and its receiver share. It is never logged.
 #[derive(Clone)]
 pub(crate) struct Secret(Key);
 
@@ -39,14 +39,14 @@ mod tests {
 
     /// The specification's test vector.
     #[test]
-    fn a_signature_is_what_receivers_expect() {
+    fn the_signature_matches_the_test_vector() {
         let secret = Secret::parse("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
         let signature = secret.sign("msg_p5jXN8AQM9LWM0D4loKWxJek", 1_614_265_330, r#"{"test": 2432232314}"#);
         assert_eq!(signature, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
     }
 
     #[test]
-    fn a_secret_that_is_short_or_something_else_is_none() {
+    fn short_or_malformed_secrets_are_rejected() {
         for text in ["", "whsec_", "whsec_c2hvcnQ=", "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw", "whsec_!"] {
             assert!(Secret::parse(text).is_none(), "{text}");
         }

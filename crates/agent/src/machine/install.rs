@@ -251,8 +251,8 @@ impl Machine {
     /// Rolls a version on probation back to the last good one.
     fn roll_back(&mut self, code: &str, message: &str, now: i64) {
         let Some(fallback) = self.state.fallback.take() else { return };
-        if let Some(given_up) = self.state.installed.replace(fallback.software) {
-            self.record_failure(&given_up.target, true, code, message, now);
+        if let Some(failed) = self.state.installed.replace(fallback.software) {
+            self.record_failure(&failed.target, true, code, message, now);
         }
     }
 

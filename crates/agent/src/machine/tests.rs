@@ -168,7 +168,7 @@ fn another_file_of_the_same_release_is_fetched_first() {
 }
 
 #[test]
-fn a_new_version_that_crashes_gives_way_to_the_last_good_one() {
+fn a_crashing_new_version_is_rolled_back() {
     let mut device = Device::new(SERVICE);
     device.installs("r1").receives(&offer("r2")).fetches().receives(&offer("r2"));
     for _ in 0..3 {
@@ -222,7 +222,7 @@ fn a_missing_executable_is_downloaded_again() {
 }
 
 #[test]
-fn an_old_version_that_crashes_beside_a_new_one_is_to_blame_itself() {
+fn a_crash_of_the_old_version_is_not_attributed_to_the_new_one() {
     let mut device = Device::new(Mode::Service { is_beside: true });
     device.installs("r1").installs("r2").receives(&offer("r3")).fetches().receives(&offer("r3"));
     device.starts();
@@ -261,7 +261,7 @@ fn unstartable_and_unhealthy_versions_are_rolled_back() {
     assert_eq!(device.machine.wanted()[0].target.name(), "r1");
     assert_eq!(device.machine.state.blocked["r3"].message, "health check timed out: no database");
     assert_eq!(device.events()[2..], ["Failed r3 UNHEALTHY", "RolledBackLocally r3 UNHEALTHY"]);
-    // Without anything to go back to, nothing was rolled back.
+    // Without a previous version there is no rollback.
     let mut device = Device::new(SERVICE);
     device.receives(&offer("r1")).fetches().receives(&offer("r1"));
     device.starts();
@@ -271,7 +271,7 @@ fn unstartable_and_unhealthy_versions_are_rolled_back() {
 }
 
 #[test]
-fn a_version_that_takes_the_machine_down_is_given_up() {
+fn a_version_that_crashes_the_device_is_rolled_back() {
     let mut device = Device::new(SERVICE);
     device.installs("r1").receives(&offer("r2")).fetches().receives(&offer("r2"));
     for _ in 0..3 {
@@ -303,7 +303,7 @@ fn beside_means_that_both_run_until_the_new_one_is_healthy() {
 }
 
 #[test]
-fn the_person_at_the_device_decides() {
+fn user_choices_control_installation() {
     let ask = |is_eligible| CheckResponse { install_mode: Some("ask".to_owned()), eligible: is_eligible, ..offer("r1") };
     let mut device = Device::new(SERVICE);
     device.receives(&ask(false)).fetches().receives(&ask(false));
@@ -337,7 +337,7 @@ fn the_person_at_the_device_decides() {
 }
 
 #[test]
-fn what_a_command_installs_has_to_be_confirmed() {
+fn a_hook_installation_needs_confirmation() {
     let begin = |mode| {
         let mut device = Device::new(mode);
         device.receives(&offer("r1")).fetches().receives(&offer("r1"));
@@ -392,7 +392,7 @@ fn a_command_may_reboot_the_machine_that_it_runs_on() {
     let device = device.restarted(Some("tuesday"));
     assert!(device.machine.hook().is_none() && device.machine.probe().is_some());
 
-    // The power was cut: the command runs again, but not for ever.
+    // The power was cut: the command is retried a limited number of times.
     let mut device = begin(HOOK);
     for _ in 0..2 {
         device = device.restarted(Some("tuesday"));
@@ -454,7 +454,7 @@ fn failed_downloads_are_retried_and_reported_once() {
 }
 
 #[test]
-fn weeks_without_a_network_are_ordinary() {
+fn the_agent_survives_weeks_offline() {
     let mut device = Device::new(SERVICE);
     device.installs("r1");
     let mut delays = Vec::new();
@@ -514,7 +514,7 @@ fn a_rejected_event_blocks_no_others() {
 }
 
 #[test]
-fn checks_come_when_the_upstream_says() {
+fn checks_follow_the_upstreams_retry_delay() {
     let mut device = Device::new(SERVICE);
     device.receives(&nothing("UP_TO_DATE"));
     assert_eq!(device.machine.state.checks.due_ms - device.now, 300_000);

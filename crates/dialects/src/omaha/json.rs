@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn every_app_is_answered_and_every_package_has_what_clients_insist_on() {
+    fn every_app_gets_a_response_with_all_required_package_fields() {
         let (request, artifacts) = (read(FUCHSIA).unwrap(), [artifact()]);
         let update = AppResponse::Update { offer: &offer(&artifacts), retry_after_s: 300 };
         let response: Value = serde_json::from_str(&write(request.apps.iter().zip([&update, &AppResponse::Unknown]))).unwrap();

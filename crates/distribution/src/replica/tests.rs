@@ -21,7 +21,7 @@ fn stream(history: &History, scope: &Scope, from: Option<usize>, start: usize, b
         let is_bare = bare.get(number).copied().unwrap_or(false);
         let batch = if is_bare { Batch::bare(batch.config_version, Arc::clone(&batch.changes)) } else { batch.clone() };
         let base = history.points[number].stamp.config_version;
-        // What the origin has now decides whose products and roots it knows.
+        // The origin's current catalog determines which products and roots it knows.
         let present = if is_bare { last } else { &history.points[number + 1] };
         messages.push(Message::Delta(crate::serve::delta(CLUSTER, base, &batch, present, scope)));
     }
@@ -45,22 +45,22 @@ fn probe_response(present: &StampedCatalog, scope: &Scope, nonce: u64) -> Messag
     })
 }
 
-/// The objects of the history's catalog at the stamp of what is held, as far as they are followed.
+/// The followed objects of the history's catalog at the replica's stamp.
 fn expected(history: &History, verified: &VerifiedCatalog, scope: &Scope) -> Vec<Object> {
     let present = history.at(verified.stamp.config_version).expect("a stamp of the history");
     scope.objects(&present.catalog).collect()
 }
 
-/// Damage to a stream.
+/// A corruption of a stream.
 #[derive(Clone, Debug)]
 enum Damage {
     Drop(usize),
     Repeat(usize),
     Swap(usize, usize),
     Cut(usize),
-    /// An object becomes another version of itself.
+    /// An object has the wrong revision.
     Alter(usize, u8),
-    /// An object that does not belong there.
+    /// An extra object.
     Foreign(usize, u8),
     /// Another stamp.
     Restamp(usize, u64),
@@ -114,7 +114,7 @@ fn damaged(mut messages: Vec<Message>, damage: &Damage) -> Vec<Message> {
 }
 
 proptest! {
-    /// P-42: deltas applied at an edge equal the full snapshot, for whatever is followed and wherever it began.
+    /// P-42: deltas applied at an edge equal the full snapshot, for any scope and starting point.
     #[test]
     fn p_42_deltas_lead_to_the_full_snapshot(
         history in histories(),
@@ -140,8 +140,8 @@ proptest! {
         prop_assert_eq!(verified.stamp.config_version, full.stamp.config_version);
     }
 
-    /// P-42, the other half: whatever becomes of a stream, what is held is what the origin had at that stamp, and stamps
-    /// never go back; and an undamaged stream brings it to the end again.
+    /// P-42, the other half: however a stream is corrupted, the replica equals the origin's catalog at its stamp, and stamps
+    /// never decrease. An intact stream then brings it up to date.
     #[test]
     fn p_42_no_damage_yields_another_catalog(
         history in histories(),
@@ -159,7 +159,7 @@ proptest! {
             let have = replica.open().have.and_then(|have| have.stamp);
             let place = |version: u64| history.points.iter().position(|point| point.stamp.config_version == version).unwrap();
             let from = have.map(|stamp| place(stamp.config_version));
-            // An upstream never has less than what is asked for: that is the sender's promise, tested there.
+            // An upstream is never behind the requested version; the sender's tests cover that.
             let start = start.max(replica.verified().map_or(0, |verified| place(verified.stamp.config_version)));
             let mut messages = stream(&history, &scope, from, start, &bare);
             for damage in round.into_iter().flatten() {
@@ -254,7 +254,7 @@ fn a_missing_base_triggers_a_full_snapshot() {
 }
 
 #[test]
-fn a_careless_follower_ends_with_another_catalog_and_does_not_notice() {
+fn a_follower_without_verification_diverges_silently() {
     let (history, replica) = part_way();
     let mut replica = replica.without_verification();
     // From 7 to 10, which is lost.
@@ -275,7 +275,7 @@ fn a_careless_follower_ends_with_another_catalog_and_does_not_notice() {
 }
 
 #[test]
-fn a_restored_cluster_of_a_later_epoch_is_taken_over() {
+fn a_restored_cluster_of_a_later_epoch_is_accepted() {
     let (history, mut replica) = part_way();
     let mut restored = history.points[1].clone();
     restored.stamp.epoch = 2;
@@ -290,7 +290,7 @@ fn a_restored_cluster_of_a_later_epoch_is_taken_over() {
 fn a_probe_response_without_roots_proves_nothing() {
     let (history, mut replica) = part_way();
     let bare = Batch::bare(10, Arc::clone(&history.batches[2].changes));
-    // The sender went on meanwhile, and does not know the roots at this config version any more.
+    // The sender has advanced meanwhile, and does not know the roots at this config version any more.
     let mut later = history.points[3].clone();
     later.stamp.config_version = 13;
     let delta = crate::serve::delta(CLUSTER, 7, &bare, &later, &Scope::default());

@@ -67,7 +67,7 @@ fn with(bytes: &[u8]) -> (TempDir, DiskCopy) {
 }
 
 #[test]
-fn what_was_written_is_read() {
+fn a_copy_round_trips() {
     for scope in [of(&[]), of(&["app"])] {
         let (_directory, copy) = copy();
         assert!(copy.load(&scope).unwrap().0.verified().is_none(), "nothing was written yet");
@@ -81,7 +81,7 @@ fn what_was_written_is_read() {
 }
 
 #[test]
-fn any_damaged_byte_is_found_and_the_copy_set_aside() {
+fn any_corrupt_byte_is_detected_and_the_copy_quarantined() {
     let (_directory, copy) = copy();
     copy.write(&verified(), &of(&[])).unwrap();
     let intact = std::fs::read(copy.directory.join(NAME)).unwrap();
@@ -111,7 +111,7 @@ fn a_truncated_or_extended_copy_is_rejected() {
 }
 
 #[test]
-fn a_copy_of_other_products_is_not_for_this_edge() {
+fn a_copy_of_other_products_is_rejected() {
     let (_directory, copy) = copy();
     copy.write(&verified(), &of(&["app"])).unwrap();
     let (replica, unusable) = copy.load(&of(&["app", "os"])).unwrap();
@@ -120,7 +120,7 @@ fn a_copy_of_other_products_is_not_for_this_edge() {
 }
 
 #[test]
-fn a_half_written_copy_leaves_the_one_before() {
+fn a_partial_write_keeps_the_previous_copy() {
     let (_directory, copy) = copy();
     copy.write(&verified(), &of(&[])).unwrap();
     std::fs::write(copy.directory.join(TEMPORARY), b"half").unwrap();

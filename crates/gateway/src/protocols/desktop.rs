@@ -35,7 +35,7 @@ pub(super) async fn electron(handler: &ProtocolHandler<'_>, http: &ProtocolReque
         view.catalog().cohorts().get(&(product.id.clone(), CohortId::new(request.attribute("cohort")?).ok()?))?;
         let can_install = &|bundle: &Bundle| electron::artifact(&request, &bundle.artifacts).is_some();
         let verdict = view.decide(&request, Query::UpdateFromAnyVersion { required: RequiredReleases::Pass, can_install });
-        // An app without a version never shows that it has updated: a gate would wait for it for ever.
+        // An app without a version never shows that it has updated: a gate would wait for it forever.
         if request.version.is_some() {
             view.record(&request, &verdict);
         }

@@ -18,7 +18,7 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
     let one = Some(http.parameters.trim_matches('/')).filter(|flag| !flag.is_empty());
     let refused = |error: OfrepError| {
         let (status, body) = error.response(one);
-        respond(StatusCode::from_u16(status).expect("a fault has a status of its own"), JSON, body)
+        respond(StatusCode::from_u16(status).expect("OFREP errors have valid statuses"), JSON, body)
     };
     let subject = match openfeature::parse_context(http.body) {
         Ok(subject) => subject,

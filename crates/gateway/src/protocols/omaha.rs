@@ -56,7 +56,7 @@ pub(super) async fn error_response(
     with_omaha_headers(Response::from_parts(head, Body::full(body)), proof, handler.checks.retry_soon_s())
 }
 
-/// The signature that the client has asked for, if this node has its key.
+/// The signature that the client requested, if this node has its key.
 fn proof(handler: &ProtocolHandler<'_>, http: &ProtocolRequest<'_>, body: &[u8]) -> Option<HeaderValue> {
     let cup = CupQuery::of(http.query)?;
     let key = handler.cup.0.get(&cup.key)?;

@@ -37,7 +37,7 @@ fn stored<T>(seq: u32, body: T) -> Arc<Stored<T>> {
     Arc::new(Stored { version: 1, created: Created { config_version: 7, seq }, body })
 }
 
-/// What one product of the catalog is like.
+/// The parameters of a test product.
 pub struct ProductSpec {
     /// Its id; ids of everything in it begin with it.
     pub id: &'static str,
@@ -155,7 +155,7 @@ fn product(spec: &ProductSpec) -> Vec<Object> {
     ]
 }
 
-/// A product without anything particular.
+/// A product with default settings.
 pub fn plain(id: &'static str, states: [RolloutState; 2]) -> ProductSpec {
     ProductSpec { id, max_staleness: None, flatten_reasons: false, states }
 }
@@ -191,15 +191,15 @@ pub struct Script {
     pub staleness: Option<Duration>,
     /// Added to the age whenever the decision time is read, to simulate a stall.
     pub stop: Duration,
-    /// Where the decision clock stands.
+    /// The decision time.
     pub now: Timestamp,
-    /// What a probe brings, once.
+    /// The result of the next probe.
     pub probe: Option<(Snapshot, Duration)>,
     /// Release on the stop list.
     pub stopped: Option<(String, Stop)>,
-    /// Whether the process wants traffic.
+    /// Whether the process is ready.
     pub is_ready: bool,
-    /// Why it decides nothing.
+    /// Why it is not ready.
     pub unready: Option<String>,
     /// The result of ingesting events.
     pub events: Result<IngestCounts, EventLogError>,
@@ -221,7 +221,7 @@ pub struct Fake {
     probing: Arc<Notify>,
 }
 
-/// What a fake holds for one check.
+/// The fake's snapshot guard.
 struct FakeGuard<'a>(&'a Fake, Snapshot);
 
 impl SnapshotGuard for FakeGuard<'_> {
@@ -393,7 +393,7 @@ pub fn gateway(fake: &Fake) -> Arc<Gateway> {
     gateway_within(fake, GatewayOptions::default())
 }
 
-/// The same within other bounds.
+/// The same with other limits.
 pub fn gateway_within(fake: &Fake, bounds: GatewayOptions) -> Arc<Gateway> {
     Arc::new(unshared(fake, bounds))
 }

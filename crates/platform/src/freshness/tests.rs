@@ -61,7 +61,7 @@ fn p_41_ages_add_up_and_grow() {
 }
 
 #[test]
-fn a_gap_in_the_running_of_an_edge_is_no_wrong_clock() {
+fn a_suspended_edge_raises_no_clock_alarm() {
     let (clock, freshness) = bench();
     let now_ms = || *clock.wall_ms.lock().unwrap();
     assert!(answered(&freshness, freshness.start_probe(), Some(MS), now_ms()));
@@ -84,7 +84,7 @@ fn an_upstream_that_does_not_know_its_age_proves_nothing() {
 }
 
 #[test]
-fn an_older_answer_does_not_take_a_newer_proof_back() {
+fn an_older_response_does_not_replace_a_newer_proof() {
     let (clock, freshness) = bench();
     let first = freshness.start_probe();
     clock.pass(200);
@@ -96,7 +96,7 @@ fn an_older_answer_does_not_take_a_newer_proof_back() {
 }
 
 #[test]
-fn a_stepped_wall_clock_ends_a_proof_and_the_probes_under_way() {
+fn a_clock_step_invalidates_the_proof_and_probes_in_flight() {
     for step_ms in [3_600_000, -3_600_000, 101] {
         let (clock, freshness) = bench();
         assert!(answered(&freshness, freshness.start_probe(), Some(MS), 0));
@@ -113,7 +113,7 @@ fn a_stepped_wall_clock_ends_a_proof_and_the_probes_under_way() {
     assert!(freshness.current_staleness().is_some(), "small corrections are no steps");
 }
 
-/// P-43 at an edge: a fast local clock opens nothing early, a slow one counts as it is.
+/// P-43 at an edge: a fast local clock opens nothing early, and a slow one is used unchanged.
 #[test]
 fn p_43_decision_time_is_never_ahead_of_the_upstream() {
     let (clock, freshness) = bench();
@@ -128,7 +128,7 @@ fn p_43_decision_time_is_never_ahead_of_the_upstream() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stale_check_waits_briefly_for_an_upstream_that_answers_and_not_at_all_for_one_that_does_not() {
+async fn a_stale_check_waits_only_for_a_responsive_upstream() {
     let (clock, freshness) = bench();
     freshness.unreachable();
     let begun = tokio::time::Instant::now();

@@ -39,7 +39,7 @@ fn name(name: &GeneralName) -> Option<String> {
     match name {
         GeneralName::DnsName(name) | GeneralName::UniformResourceIdentifier(name) => Some(name.to_string()),
         GeneralName::IpAddress(bytes) => address(bytes.as_bytes()),
-        // Kinds that name no host and no service.
+        // Other name types identify neither a host nor a service.
         _ => None,
     }
 }

@@ -236,7 +236,7 @@ fn unusable_pair(pair: &KeyPair, error: &Error) -> TlsError {
         // rustls gives no detail for an unsupported key.
         Error::General(_) => "the key must be RSA of 2048 bits or more, ECDSA over P-256 or P-384, or Ed25519".to_owned(),
         Error::InvalidCertificate(_) => format!("the certificate must be of X.509 version 3 ({error})"),
-        _ => error.to_string(), // It says what is wrong.
+        _ => error.to_string(), // The rustls message is specific enough.
     };
     TlsError::KeyPair { certificate: pair.certificate.clone(), key: pair.key.clone(), rule }
 }

@@ -65,7 +65,7 @@ pub enum TlsError {
         /// What is wrong with them.
         rule: String,
     },
-    /// The library does not support its own defaults; never seen.
+    /// rustls rejects its own default protocol versions, which should not happen.
     #[error("no TLS version is supported")]
     Versions(#[source] rustls::Error),
 }

@@ -31,7 +31,7 @@ pub(super) fn certificates(path: &Path, content: &[u8]) -> Result<Vec<Certificat
                 let rule = "must be a plain CERTIFICATE: `openssl pkcs7 -print_certs -in FILE` writes them";
                 return Err(refused(path, line, rule));
             }
-            _ => continue, // Keys and parameters may stand in the same file.
+            _ => continue, // Keys and parameters may be in the same file.
         };
         let fields = certificate::Certificate::read(&der).ok_or_else(|| refused(path, line, "not a valid X.509 certificate"))?;
         certificates.push(Certificate { der: der.into(), line, fields });

@@ -8,7 +8,7 @@ use thiserror::Error;
 
 use crate::text::decode_utf16;
 
-/// One section, from its first marker to its last. It may be a key, so it is never shown.
+/// One section, from its first marker to its last. It may be a key, so it is never logged.
 pub(super) struct Section {
     /// Such as `CERTIFICATE`.
     pub(super) label: String,
@@ -49,7 +49,7 @@ impl Section {
     }
 }
 
-/// All sections of a file, in their order. Text before, between and after them is left out.
+/// All sections of a file, in their order. Text outside them is ignored.
 pub(super) fn sections(content: &[u8]) -> Result<Vec<Section>, SyntaxError> {
     // Other encodings occur only in comments.
     let text = decode_utf16(content).unwrap_or_else(|| String::from_utf8_lossy(content).into_owned());
@@ -73,7 +73,7 @@ struct Reader {
 }
 
 impl Reader {
-    /// Takes one line, which may hold several markers, and line ends written as `\n`.
+    /// Parses one line, which may hold several markers, and line ends written as `\n`.
     fn line(&mut self, line: usize, text: &str) -> Result<(), SyntaxError> {
         for text in text.split("\\n") {
             let mut rest = text;
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn however_it_is_saved_every_section_is_there() {
+    fn all_sections_are_parsed_in_any_encoding() {
         let both = format!("{ONE}{TWO}");
         let utf16 =
             |unit: fn(u16) -> [u8; 2], mark: &str| -> Vec<u8> { format!("{mark}{both}").encode_utf16().flat_map(unit).collect() };
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_whole_is_named_with_its_line() {
+    fn malformed_sections_are_reported_with_their_line() {
         for (text, expected) in [
             (ONE.replace("-----END CERTIFICATE-----\n", "") + TWO, "line 1: -----BEGIN CERTIFICATE----- must have its own"),
             (format!("{ONE}{}", TWO.replace("-----BEGIN CERTIFICATE-----\n", "")), "line 6: -----END CERTIFICATE----- must have"),
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn headers_are_no_content_and_tell_what_is_encrypted() {
+    fn headers_are_skipped_and_mark_encryption() {
         let key = "-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,00\n\nAQID\n-----END RSA PRIVATE KEY-----";
         let section = sections(key.as_bytes()).unwrap().remove(0);
         assert_eq!((section.is_encrypted, section.der().unwrap()), (true, vec![1, 2, 3]));

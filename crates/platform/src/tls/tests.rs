@@ -13,7 +13,7 @@ use crate::clock::BootTime;
 use crate::net::TcpNetwork;
 use crate::vfs::StdVfs;
 
-/// Boot time that stands still until it is moved.
+/// A boot clock that only the test advances.
 #[derive(Default)]
 struct TestClock(Mutex<Duration>);
 
@@ -58,7 +58,7 @@ impl TestCa {
         self.issue_by(&self.authority, name, dns, 4_096)
     }
 
-    /// The same by another issuer and until the begin of a year.
+    /// Issues a certificate from another CA that expires at the start of a year.
     fn issue_by(&self, issuer: &Issuer<'_, Key>, name: &str, dns: &str, year: i32) -> KeyPair {
         let key = Key::generate().unwrap();
         let mut params = CertificateParams::new(vec![dns.to_owned()]).unwrap();
@@ -113,7 +113,7 @@ async fn listener(network: &TlsNetwork) -> Box<dyn Listener> {
 }
 
 #[tokio::test]
-async fn both_sides_prove_who_they_are() {
+async fn mutual_tls_authenticates_both_sides() {
     let dir = TestCa::new();
     let required = ClientCertificates::Required { authority: dir.path("ca.pem") };
     let listen = dir.listen(dir.issue("server", "node-1"), required);
@@ -147,7 +147,7 @@ async fn a_client_without_certificate_is_refused_only_where_one_is_required() {
 }
 
 #[tokio::test]
-async fn a_server_of_another_authority_is_refused() {
+async fn a_server_of_another_ca_is_rejected() {
     let (ours, theirs) = (TestCa::new(), TestCa::new());
     let clock = Arc::new(TestClock::default());
     let listen = theirs.listen(theirs.issue("server", "node-1"), ClientCertificates::Ignored);
@@ -158,7 +158,7 @@ async fn a_server_of_another_authority_is_refused() {
 }
 
 #[tokio::test]
-async fn a_silent_client_holds_up_nobody() {
+async fn a_silent_client_blocks_no_others() {
     let dir = TestCa::new();
     let clock = Arc::new(TestClock::default());
     let listen = dir.listen(dir.issue("server", "node-1"), ClientCertificates::Ignored);
@@ -199,7 +199,7 @@ async fn changed_files_are_picked_up_and_broken_ones_change_nothing() {
 }
 
 #[tokio::test]
-async fn a_chain_is_shown_whole_however_its_files_were_joined() {
+async fn the_full_chain_is_sent_however_its_files_were_concatenated() {
     let dir = TestCa::new();
     let clock = Arc::new(TestClock::default());
     let mut params = CertificateParams::new(Vec::new()).unwrap();

@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn new_files_and_folders_are_for_their_user_alone() {
+    fn new_files_and_directories_are_owner_only() {
         let temp = tempfile::tempdir().unwrap();
         let dir = temp.path().join("a/b");
         StdVfs.create_dir_all(&dir).unwrap();
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn what_others_could_read_is_closed_to_them() {
+    fn world_readable_files_become_owner_only() {
         let (_dir, dir) = open_folder(&["identity", "journal/db"]);
         StdVfs.make_private(&dir, &is_ours);
         let modes = ["", "identity", "journal", "journal/db"].map(|name| mode(&dir.join(name)));
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_that_holds_other_things_keeps_its_rights_and_theirs() {
+    fn a_shared_directory_and_foreign_files_keep_their_permissions() {
         let (_dir, dir) = open_folder(&["identity", "theirs"]);
         std::os::unix::fs::symlink(dir.join("theirs"), dir.join("link")).unwrap();
         StdVfs.make_private(&dir, &is_ours);
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_for_everybody_stays_one() {
+    fn a_sticky_directory_keeps_its_permissions() {
         let (_dir, dir) = open_folder(&["identity"]);
         fs::set_permissions(&dir, Permissions::from_mode(0o1777)).unwrap();
         StdVfs.make_private(&dir, &is_ours);

@@ -1,4 +1,4 @@
-//! The machine's own file system, over `std` and, for what `std` lacks, `rustix`.
+//! The real file system, over `std` and, for what `std` lacks, `rustix`.
 
 use std::fs::{DirBuilder, File, OpenOptions, TryLockError};
 use std::io;
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_reserved_does_not_grow_the_file() {
+    fn reserving_space_does_not_grow_the_file() {
         let temp = tempfile::tempdir().unwrap();
         let file = File::create(temp.path().join("f")).unwrap();
         StdVfs.write_in_place(&file);
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn opening_says_what_is_wrong() {
+    fn open_returns_the_specific_error_kind() {
         let temp = tempfile::tempdir().unwrap();
         let path = temp.path().join("f");
         assert_eq!(StdVfs.open(&path, OpenMode::Write).unwrap_err().kind(), io::ErrorKind::NotFound);

@@ -6,7 +6,7 @@ use std::fmt;
 use super::Problem;
 use super::settings::{SETTINGS, Setting};
 
-/// Where a value was written.
+/// The source of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin {
     /// The built-in default.

@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn levels_are_read_as_people_spell_them() {
+    fn level_aliases_are_accepted() {
         for (text, filter) in [
             ("info", "info"),
             ("warning", "warn"),
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn what_would_silence_the_log_by_mistake_is_refused_by_name() {
+    fn filters_that_would_silence_the_log_are_rejected() {
         for (text, expected) in [
             (
                 "loud",

@@ -152,7 +152,7 @@ fn a_leading_tilde_expands_to_home() {
 }
 
 #[test]
-fn a_misspelt_level_is_refused_and_a_usual_one_read() {
+fn a_misspelt_level_is_rejected_and_an_alias_accepted() {
     assert_eq!(load(&format!("{MINIMAL}log.level = \"Warning\"\n"), &[], &[]).unwrap().log_level, "warn");
     refused(
         &format!("{MINIMAL}log.level = \"loud\"\n"),
@@ -189,7 +189,7 @@ fn changed_settings_are_listed_by_key() {
 }
 
 #[test]
-fn what_is_printed_reads_back_the_same() {
+fn the_printed_configuration_round_trips() {
     let file = format!("{MINIMAL}log.level = \"info,tidegate_server=debug\"\ncluster.bootstrap = [\"127.0.0.1:7601\"]\n");
     let (config, merged) = Config::load([Fragment::from_toml("a.toml", &file).unwrap()]).unwrap();
     let printed = print_merged(&merged);

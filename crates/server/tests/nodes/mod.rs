@@ -44,7 +44,7 @@ pub async fn start(config: Config) -> Node {
     Node::start(config, Platform::system()).await.unwrap()
 }
 
-/// Waits until `done`, or fails with what was waited for.
+/// Waits until `done`, or panics with the description of the condition.
 pub async fn until(what: &str, mut done: impl FnMut() -> bool) {
     let deadline = Instant::now() + DEADLINE;
     let mut polls = tokio::time::interval(Duration::from_millis(10));

@@ -36,7 +36,7 @@ pub(super) struct Index {
     /// By first record. Where two files overlap, the one that begins later counts.
     files: BTreeMap<u64, FileInfo>,
     /// Cached read positions: record number to file and block offset.
-    stops: BTreeMap<u64, (u64, u64)>,
+    cursors: BTreeMap<u64, (u64, u64)>,
     bytes: u64,
 }
 
@@ -98,8 +98,8 @@ impl Index {
     /// The closest known position at or before a record.
     pub(super) fn find(&self, number: u64) -> Option<Cursor> {
         let (first, file_info) = self.file_info(number)?;
-        let stop = self.stops.range(first..=number).next_back().filter(|(_, (file, _))| *file == first);
-        let (at, offset) = stop.map_or((first, HEADER as u64), |(at, (_, offset))| (*at, *offset));
+        let cached = self.cursors.range(first..=number).next_back().filter(|(_, (file, _))| *file == first);
+        let (at, offset) = cached.map_or((first, HEADER as u64), |(at, (_, offset))| (*at, *offset));
         Some(Cursor { name: file_info.name, first, end: file_info.end, len: file_info.len, at, offset })
     }
 
@@ -110,15 +110,15 @@ impl Index {
 
     /// Caches a read position.
     pub(super) fn remember(&mut self, cursor: &Cursor) {
-        if self.stops.len() >= ARCHIVE_CURSORS_MAX {
-            self.stops.pop_first();
+        if self.cursors.len() >= ARCHIVE_CURSORS_MAX {
+            self.cursors.pop_first();
         }
-        self.stops.insert(cursor.at, (cursor.first, cursor.offset));
+        self.cursors.insert(cursor.at, (cursor.first, cursor.offset));
     }
 
     /// Marks a file as unreadable from record `end`, at offset `len`.
     pub(super) fn cut(&mut self, first: u64, end: u64, len: u64) {
-        self.stops.retain(|_, (file, offset)| *file != first || *offset <= len);
+        self.cursors.retain(|_, (file, offset)| *file != first || *offset <= len);
         if let Some(file_info) = self.files.get_mut(&first) {
             self.bytes -= file_info.len.saturating_sub(len);
             (file_info.end, file_info.len) = (end, file_info.len.min(len));

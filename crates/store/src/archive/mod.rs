@@ -91,10 +91,10 @@ impl Archive {
         Ok(())
     }
 
-    /// Makes durable what was appended.
+    /// Syncs all appended blocks.
     ///
     /// # Errors
-    /// Some of it may be missing now.
+    /// Unsynced records may be lost.
     pub fn sync(&self) -> Result<(), Fault> {
         self.writers().sync(&self.directory, &self.index)
     }
@@ -138,7 +138,7 @@ impl Archive {
         self.index().first_missing(numbers)
     }
 
-    /// Number after the last record; nothing if there is none.
+    /// Number after the last record; `None` if the archive is empty.
     #[must_use]
     pub fn end(&self) -> Option<u64> {
         self.index().end()
@@ -156,7 +156,7 @@ impl Archive {
         self.bounds
     }
 
-    /// Removes what is too old at `now_ms`.
+    /// Removes the files that have expired at `now_ms`.
     pub fn trim(&self, now_ms: i64) {
         let age_max = i64::try_from(self.bounds.age_max.as_millis()).unwrap_or(i64::MAX);
         let oldest_ms = now_ms.saturating_sub(age_max);

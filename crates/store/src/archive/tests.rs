@@ -26,7 +26,7 @@ fn block(numbers: Range<u64>) -> Block {
     Block { first, count: u32::try_from(numbers.end - numbers.start).unwrap(), at_ms, body: body.into() }
 }
 
-/// The records that can be read from a number on without a gap. What is damaged ends it.
+/// The contiguous records from a number on, up to the first corrupt one.
 fn run(archive: &Archive, mut from: u64) -> Vec<String> {
     let begin = from;
     let mut records = BTreeMap::new();
@@ -75,7 +75,7 @@ fn appends_are_idempotent_and_fill_gaps() {
     let bytes = archive.bytes();
     archive.append(&block(3..7)).unwrap();
     assert_eq!(archive.bytes(), bytes);
-    // One that is there in part, and one that leads into what is there.
+    // One block that partly exists, and one that ends inside existing records.
     archive.append(&block(8..30)).unwrap();
     archive.append(&block(30..55)).unwrap();
     assert_eq!(run(&archive, 1), records(1..60));
@@ -116,7 +116,7 @@ fn a_corrupt_file_is_quarantined() {
 }
 
 #[test]
-fn the_oldest_files_go_when_they_are_too_many_or_too_old() {
+fn retention_removes_the_oldest_files_by_size_and_age() {
     let vfs = FaultVfs::new();
     let archive = open(&vfs);
     let body = Bytes::from(vec![b'x'; 100_000]);

@@ -130,7 +130,7 @@ fn seal(directory: &Directory, index: &Mutex<Index>, mut writer: Writer) -> Resu
         discard_unsynced(index, &writer);
         return Err(fault);
     }
-    // The file that it replaces is itself.
+    // This replaces the entry of the same file under its open name.
     let _own_name = index.lock().expect(UNPOISONED).insert(first, FileInfo { name, ..writer.file_info() });
     directory.files.sync_dir(&directory.path)
 }

@@ -54,7 +54,7 @@ pub(crate) struct PackedV2<'v> {
 pub(crate) struct PartV1<'v> {
     /// How many parts the row has.
     pub(crate) parts: u32,
-    /// CRC32C of the whole row.
+    /// CRC32C of the entire row.
     pub(crate) crc: u32,
     /// This part of it.
     #[serde(borrow)]
@@ -80,7 +80,7 @@ pub(crate) fn encode<'v, T: Value<'v>>(value: &T) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(1 + size as usize);
     bytes.push(T::FORMAT);
     // `serialized_size` has checked the limit.
-    options().with_no_limit().serialize_into(&mut bytes, value).expect("a vector takes all bytes");
+    options().with_no_limit().serialize_into(&mut bytes, value).expect("writing to a vector cannot fail");
     bytes
 }
 
@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_read_back_and_nothing_else_does() {
+    fn values_round_trip_and_other_bytes_are_rejected() {
         let part = PartV1 { parts: 2, crc: 7, body: Bytes::new(&[1, 2, 3]) };
         let bytes = encode(&part);
         assert_eq!(decode::<PartV1>(&bytes), Some(part));

@@ -12,8 +12,8 @@
 mod codec;
 #[cfg(any(test, feature = "testing"))]
 pub mod flaky;
+mod history_cache;
 mod keys;
-mod known;
 mod location;
 mod opened;
 mod pack;
@@ -131,7 +131,7 @@ impl Journal {
     /// An in-memory journal, for tests and the simulation.
     #[must_use]
     pub fn in_memory(bounds: JournalBounds) -> Self {
-        let opened = open_or_replace(&Memory, Check::Ends, JournalSize::default()).expect("a map in memory takes every write");
+        let opened = open_or_replace(&Memory, Check::Ends, JournalSize::default()).expect("an in-memory table cannot fail");
         Self::of(Box::new(Memory), Inner { opened: Some(opened), failure: None, held: JournalSize::default() }, bounds)
     }
 
@@ -261,7 +261,7 @@ impl Journal {
 
     fn write_out(&self, step: impl FnOnce(&dyn Table) -> Result<(), TableError>) -> Result<(), JournalError> {
         self.write(|_| Ok(()))?;
-        // Appends may go on meanwhile.
+        // Appends may continue meanwhile.
         let done = step(self.table()?.as_ref());
         let mut inner = self.lock();
         self.record_failure(&mut inner, done)?;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::codec::{self, NumberV1};
+use super::history_cache::HistoryCache;
 use super::keys::{KeyWriter, RowKey, Space, prefix_range};
-use super::known::HistoryCache;
 use super::pack::Stored;
 use super::query::Row;
 use super::rows;
@@ -71,7 +71,7 @@ impl JournalSize {
 #[derive(Debug)]
 pub(super) struct Opened {
     pub(super) table: Arc<dyn Table>,
-    pub(super) known: HistoryCache,
+    pub(super) history: HistoryCache,
     pub(super) applied_to: Option<u64>,
     pub(super) audit_records: u64,
     pub(super) needs_rebuild: bool,
@@ -108,7 +108,7 @@ impl Opened {
             // Existing values stay valid, but older builds must not read the new ones.
             table.apply(&BTreeMap::from([format_mark()]))?;
         }
-        Ok(Self { table, known: HistoryCache::default(), applied_to, audit_records, needs_rebuild, quarantined })
+        Ok(Self { table, history: HistoryCache::default(), applied_to, audit_records, needs_rebuild, quarantined })
     }
 
     /// Initializes a new table.
@@ -149,14 +149,14 @@ impl Opened {
         let Some((index, _)) = batch.last() else { return Ok(()) };
         let rows = || batch.iter().flat_map(|(_, rows)| rows);
         let audit_records = self.audit_records + rows().filter(|row| matches!(row.key, RowKey::Audit { .. })).count() as u64;
-        let changes = rows::additions(self.table.as_ref(), &mut self.known, rows(), versions_max);
+        let changes = rows::additions(self.table.as_ref(), &mut self.history, rows(), versions_max);
         let stored = changes.and_then(|mut changes| {
             changes.extend([number(META_APPLIED_TO, *index), number(META_AUDIT_RECORDS, audit_records)]);
             self.apply(&changes)
         });
         if stored.is_err() {
             // The cache is now ahead of the table.
-            self.known = HistoryCache::default();
+            self.history = HistoryCache::default();
         }
         stored?;
         self.applied_to = Some(*index);

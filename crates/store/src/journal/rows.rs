@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use super::history_cache::HistoryCache;
 use super::keys::{KeyWriter, RowKey, Space, after_prefix, history_range};
-use super::known::HistoryCache;
 use super::pack::{Packer, Stored};
 use super::query::{Query, Row, Rows};
 use super::table::{Changes, KeyRange, Order, Table, TableError, damaged};
@@ -34,7 +34,7 @@ pub(super) fn batch_len(entries: &[(u64, Vec<Row>)], versions_max: u64) -> usize
 /// What adding `rows` changes, including the removal of versions beyond `versions_max`.
 pub(super) fn additions<'r>(
     table: &dyn Table,
-    known: &mut HistoryCache,
+    history: &mut HistoryCache,
     rows: impl Iterator<Item = &'r Row>,
     versions_max: u64,
 ) -> Result<Changes, TableError> {
@@ -49,7 +49,7 @@ pub(super) fn additions<'r>(
     }
     packer.finish(&mut changes);
     for (object, added) in objects {
-        known.add(table, object, added, versions_max, &mut changes)?;
+        history.add(table, object, added, versions_max, &mut changes)?;
     }
     Ok(changes)
 }
@@ -160,10 +160,10 @@ pub(super) fn read(
             }
             Some(Stored::Pack(pack)) => {
                 let wanted = |row: &Row| wanted(&row.key);
-                let room = limit - rows.len();
+                let capacity = limit - rows.len();
                 match order {
-                    Order::Ascending => rows.extend(pack.rows().filter(wanted).take(room)),
-                    Order::Descending => rows.extend(pack.rows().rev().filter(wanted).take(room)),
+                    Order::Ascending => rows.extend(pack.rows().filter(wanted).take(capacity)),
+                    Order::Descending => rows.extend(pack.rows().rev().filter(wanted).take(capacity)),
                 }
             }
         }

@@ -47,7 +47,7 @@ impl SledTable {
     }
 
     fn db(&self) -> &sled::Db {
-        self.db.as_ref().expect("it is there until this is dropped")
+        self.db.as_ref().expect("the database is set until drop")
     }
 
     fn reserve(&self, bytes: u64) -> io::Result<()> {

@@ -108,7 +108,7 @@ impl Table for MemTable {
 /// Changes to a table, by key; no value means removal.
 pub(super) type Changes = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
 
-/// A stored row is not what was written.
+/// A stored row is corrupt.
 #[derive(Debug, thiserror::Error)]
 #[error("the row at key {key:02x?} is damaged")]
 struct DamagedRow {

@@ -1,4 +1,4 @@
-//! One suite for both tables, and what only the one on disk can suffer.
+//! One suite for both tables, and failures of the on-disk table.
 
 mod failures;
 
@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::codec::NumberV1;
+use super::history_cache::HistoryCache;
 use super::keys::Space;
-use super::known::HistoryCache;
 use super::location::DATABASE_FILE;
 use super::opened::{META_FORMAT, meta_key};
 use super::sled_table::wait_until_free;
@@ -89,7 +89,7 @@ fn pages_continue_where_the_one_before_ended() {
     }
 }
 
-/// A sequence that looks like none and is always the same.
+/// A deterministic pseudo-random sequence.
 struct Dice(u64);
 
 impl Dice {
@@ -113,7 +113,7 @@ fn lives(dice: &mut Dice, count: u64) -> Vec<(u64, Vec<Row>)> {
 }
 
 #[test]
-fn rows_that_share_values_are_found_and_forgotten_like_rows_that_do_not() {
+fn packed_rows_are_found_and_pruned_like_unpacked_ones() {
     for seed in 0..12 {
         let mut dice = Dice(seed);
         let (apart, shared) = (Journal::in_memory(JournalBounds::initial()), Journal::in_memory(JournalBounds::initial()));
@@ -228,8 +228,7 @@ fn history_keeps_its_newest_versions_only() {
     });
 }
 
-/// Entries that are appended together leave what they leave one by one, also where an object exceeds its bound within one
-/// batch, and those appended before change nothing.
+/// A batched append equals single appends, even if an object exceeds its limit within one batch. Replayed entries have no effect.
 #[test]
 fn batched_and_single_appends_are_equivalent() {
     let total = HISTORY_VERSIONS_MAX as u64 * 2 + 7;
@@ -265,13 +264,13 @@ fn a_changed_bound_holds_from_the_next_append_on() {
     });
 }
 
-/// What is kept in mind of an object changes no row: a journal that forgets it before each append holds the same.
+/// The history cache affects no row: a journal that clears it before each append has the same content.
 #[test]
 fn the_history_cache_matches_the_table() {
     let (knowing, forgetting) = (Journal::in_memory(JournalBounds::initial()), Journal::in_memory(JournalBounds::initial()));
     let mut number = 1_u64;
     for index in 1..=600 {
-        // A fixed sequence that looks like none: few objects, one often, several versions at a time, bounds that move.
+        // A deterministic pseudo-random sequence: few objects, one of them hot, several versions at a time, and changing limits.
         number = number.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         let (which, count, parts) = (number >> 33, number >> 41 & 3, number >> 50 & 7);
         let id = if which.is_multiple_of(2) { "busy".to_owned() } else { format!("other {}", which % 5) };
@@ -281,7 +280,7 @@ fn the_history_cache_matches_the_table() {
             journal.set_bounds(JournalBounds { history_versions: 20 + index / 100 * 15 % 40 });
             journal.append(index, &rows).unwrap();
         }
-        forgetting.lock().opened.as_mut().unwrap().known = HistoryCache::default();
+        forgetting.lock().opened.as_mut().unwrap().history = HistoryCache::default();
     }
     for id in ["busy", "other 0", "other 1", "other 2", "other 3", "other 4"] {
         let found = knowing.scan(&versions_of(id)).unwrap();
@@ -326,7 +325,7 @@ fn filled(dir: &Path) {
 }
 
 #[test]
-fn a_reopened_journal_goes_on() {
+fn a_reopened_journal_continues() {
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path().join("journal");
     filled(&dir);
@@ -355,7 +354,7 @@ fn a_locked_database_is_awaited_and_never_quarantined() {
 }
 
 #[test]
-fn a_damaged_folder_is_replaced_without_an_operator() {
+fn a_corrupt_directory_is_replaced_automatically() {
     let (mut replaced, mut shorter) = (0, 0);
     for case in 0..12u64 {
         let guard = tempfile::tempdir().unwrap();
@@ -363,7 +362,7 @@ fn a_damaged_folder_is_replaced_without_an_operator() {
         filled(&dir);
         damage(&dir, case);
         let journal = Journal::open(&dir, JournalBounds::initial()).unwrap();
-        // Damage further in is met when it is read; a journal cut at its end is whole and only shorter.
+        // Corruption in the middle is detected on read; a journal truncated at its end is valid, only shorter.
         if !journal.needs_rebuild() && (journal.scan(&all_audit()).is_err() || journal.scan(&versions_of("object")).is_err()) {
             assert!(journal.has_failed(), "case {case}: damage met while reading is remembered");
             journal.reopen().unwrap();
@@ -438,7 +437,7 @@ fn over(table: MemTable) -> Journal {
 }
 
 #[test]
-fn a_journal_of_format_1_is_read_and_goes_on() {
+fn a_journal_of_format_1_is_read_and_extended() {
     let rows =
         [history("an\0id", 3, 77, b"body of version 3"), Row { key: RowKey::Audit { index: 78, seq: 2 }, body: Bytes::new() }];
     let journal = over(frozen(include_str!("../../../../tests/compat/store/journal-rows-v1.txt")));

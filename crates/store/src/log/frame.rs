@@ -29,15 +29,15 @@ pub(crate) enum Kind {
     Vote = 3,
     /// The committed index.
     Committed = 4,
-    /// Entries from an index on are gone.
+    /// Removes the entries from an index on.
     Truncate = 5,
-    /// Entries up to one are gone.
+    /// Removes the entries up to an index.
     Purge = 6,
     /// The log was reopened here.
     Opened = 7,
-    /// Nothing but its `durable`: written when the log falls idle, so that the last batch is covered too.
+    /// Carries only `durable`. Written when the log becomes idle, so that the last batch is covered too.
     Mark = 8,
-    /// The segment ends here and the next exists.
+    /// Ends the segment, and proves that the next one exists.
     Seal = 9,
 }
 
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_record_tells_damage_from_a_torn_tail() {
+    fn a_later_record_distinguishes_corruption_from_a_torn_tail() {
         let (mut bytes, seed) = two_records();
         assert!(was_durable(&bytes, seed, 0), "the second record knows that 32 bytes were synced");
         assert!(!was_durable(&bytes, seed, 32), "nothing knows that of the second");

@@ -1,11 +1,11 @@
 //! The write-ahead log of a Raft group. Entries, vote and committed index share one sequence, because Raft relies on their order.
 //!
-//! Start with [`open`], which returns the handle [`Log`] and the [`LogWriter`] that has to be driven. `segment` and
-//! `frame` know the bytes, `recovery` reads them back, `view` is what readers see, `pool` keeps space in reserve.
+//! Start with [`open`], which returns the handle [`Log`] and the [`LogWriter`] that has to be driven. `segment` and `frame`
+//! define the format, `recovery` reads it back, `view` is what readers see, `pool` keeps space in reserve.
 //!
 //! - A truncation is a record, so it is atomic and removes nothing from a file.
 //! - A purge is a record too. Once it is durable, segments are recycled oldest first; recovery finishes an interrupted purge.
-//! - A directory without segments is damage, never an empty log: a node that forgot its vote may vote twice.
+//! - A directory without segments is corrupt, never an empty log: a node that forgot its vote may vote twice.
 
 mod active;
 #[cfg(any(test, feature = "testing"))]
@@ -74,7 +74,7 @@ impl LogOptions {
         }
     }
 
-    /// Small segments and little memory, so that a short test meets rotation, recycling and reads from disk.
+    /// Small segments and little memory, so that a short test exercises rotation, recycling and reads from disk.
     #[cfg(any(test, feature = "testing"))]
     #[must_use]
     pub fn small() -> Self {
@@ -87,7 +87,7 @@ impl LogOptions {
         }
     }
 
-    /// The same, with one step of durability left out.
+    /// The same, with one durability step skipped.
     #[cfg(any(test, feature = "testing"))]
     #[must_use]
     pub fn broken(mut self, step: Sabotage) -> Self {
@@ -179,7 +179,7 @@ fn assemble(files: Files, dir: &Path, header: Header, recovered: Recovered, pool
         header,
         active,
         sealed,
-        leaving: leftovers,
+        recyclable: leftovers,
         pool,
         low_mark: options.low_mark_segments,
         written,

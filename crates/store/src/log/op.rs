@@ -134,7 +134,7 @@ pub enum OpError {
 
 /// A Raft log. One conformance suite tests [`crate::Log`] and the in-memory `log::MemLog`.
 pub trait LogStore: Send + Sync + 'static {
-    /// Takes an operation: readers see it at once, and `done` is called when it is durable. `done` is dropped uncalled
+    /// Submits an operation: readers see it immediately, and `done` is called when it is durable. `done` is dropped uncalled
     /// if the operation is refused, or if the driver disappears with it in the queue.
     fn submit(&self, op: Op, done: Done) -> Result<(), OpError>;
 

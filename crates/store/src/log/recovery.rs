@@ -58,7 +58,7 @@ pub(crate) fn recover(
     let mut sequences: Vec<u64> = names.iter().filter_map(|name| segment::sequence_of(name)).collect();
     sequences.sort_unstable();
     let run_start = sequences.windows(2).rposition(|pair| pair[0] + 1 != pair[1]).map_or(0, |at| at + 1);
-    let (before_hole, run) = sequences.split_at(run_start);
+    let (before_gap, run) = sequences.split_at(run_start);
     let Some((first, last)) = run.first().zip(run.last()) else {
         return Err(Fault::damaged(dir, 0, Damage::MissingSegment { segment: 1 }));
     };
@@ -74,7 +74,7 @@ pub(crate) fn recover(
     }
     let tail = replay.newest(&loaded)?;
     if let Some((first, last)) = replay.absent {
-        let damage = match before_hole.last() {
+        let damage = match before_gap.last() {
             Some(below) => Damage::MissingSegment { segment: below + 1 },
             None => Damage::MissingEntries { first, last },
         };
@@ -82,7 +82,7 @@ pub(crate) fn recover(
     }
     let header = loaded.header;
     let active = Active::resume(replay.finish_segment(loaded), &header, tail);
-    let leftovers = before_hole.iter().map(|sequence| files.open(&segment::path_of(dir, *sequence), OpenMode::Write));
+    let leftovers = before_gap.iter().map(|sequence| files.open(&segment::path_of(dir, *sequence), OpenMode::Write));
     let leftovers = leftovers.collect::<Result<_, Fault>>()?;
     Ok(Recovered { view: replay.view, sealed, active, leftovers, opens: replay.opens })
 }

@@ -1,4 +1,4 @@
-//! One segment file: its header, and the state record that makes each segment understandable without those before it.
+//! One segment file: its header, and the state record that makes each segment self-contained.
 //!
 //! ```text
 //! 0    magic "TGSEGMNT"     8 bytes

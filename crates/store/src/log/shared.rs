@@ -191,7 +191,7 @@ impl Shared {
         }
     }
 
-    /// Blocks until there is work, or none can come.
+    /// Blocks until there is work or the log is closed.
     pub(crate) fn wait_blocking(&self) -> Wake {
         let mut inner = self.lock();
         loop {
@@ -225,7 +225,7 @@ impl Shared {
         }
     }
 
-    /// Notes where records were written.
+    /// Records where entries were written.
     pub(crate) fn locate(&self, locations: &[(LogId, RecordLocation)]) {
         let mut inner = self.lock();
         for (id, location) in locations {

@@ -31,7 +31,7 @@ pub(crate) enum Hit {
 }
 
 /// Invariants: `slots` holds the entries `first .. first + slots.len()` without a hole; `payloads` those of the last
-/// `payloads.len()` of them; an entry without a place is among these.
+/// `payloads.len()` of them; an entry without a location is among these.
 #[derive(Debug, Default)]
 pub(crate) struct View {
     purged: Option<LogId>,
@@ -150,7 +150,7 @@ impl View {
         }
     }
 
-    /// Notes where the record of `id` was written, unless the entry has gone since.
+    /// Records where the entry `id` was written, unless it has been removed since.
     pub(crate) fn locate(&mut self, id: LogId, location: RecordLocation) {
         let at = id.index.checked_sub(self.first).and_then(|at| usize::try_from(at).ok());
         if let Some(slot) = at.and_then(|at| self.slots.get_mut(at))

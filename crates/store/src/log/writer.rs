@@ -29,7 +29,7 @@ pub struct LogWriter {
     /// Full segments that are not purged yet, oldest first.
     pub(crate) sealed: VecDeque<Segment>,
     /// Purged segments waiting to be recycled, oldest first.
-    pub(crate) leaving: VecDeque<OpenFile>,
+    pub(crate) recyclable: VecDeque<OpenFile>,
     pub(crate) pool: Pool,
     pub(crate) low_mark: u32,
     /// The log as far as it is written, which may be behind what readers see. The next segment starts with it.
@@ -49,8 +49,8 @@ pub(crate) enum WhenFull {
 }
 
 impl LogWriter {
-    /// Writes, syncs and completes one batch of what is queued; returns how many operations that were. A fault stops the
-    /// log for good: everything queued fails with it, and every later operation is refused with it.
+    /// Writes, syncs and completes one batch of what is queued; returns how many operations that were. A fault stops the log
+    /// permanently: everything queued fails with it, and every later operation is refused with it.
     pub fn drive(&mut self) -> Result<usize, Fault> {
         if let Some(fault) = self.shared.fault() {
             return Err(fault);
@@ -166,8 +166,8 @@ impl LogWriter {
 
     /// Starts the next segment. Syncs, in order: the old content, the new header, its name, and the seal that requires it.
     fn rotate(&mut self) -> Result<(), Fault> {
-        let is_careless = self.files.build.leaves_rotation_unsynced();
-        let finish = |this: &mut Self| if is_careless { this.active.flush() } else { this.active.sync() };
+        let skips_sync = self.files.build.leaves_rotation_unsynced();
+        let finish = |this: &mut Self| if skips_sync { this.active.flush() } else { this.active.sync() };
         self.retry_when_full(finish)?;
         let header = Header { sequence: self.active.segment.sequence + 1, ..self.header };
         let spare = self.retry_when_full(|this| this.pool.take())?;
@@ -247,9 +247,9 @@ impl LogWriter {
         let purged = self.written.purged.map(|purged| purged.index);
         while let Some(segment) = self.sealed.pop_front_if(|segment| segment.max_index <= purged) {
             drop(self.shared.lock().segments.remove(&segment.sequence));
-            self.leaving.push_back(segment.file);
+            self.recyclable.push_back(segment.file);
         }
-        self.retry_when_full(|this| this.pool.recycle(&mut this.leaving))
+        self.retry_when_full(|this| this.pool.recycle(&mut this.recyclable))
     }
 
     /// Performs one step of background preallocation; true if more remain.

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! pieces/AB/ABCD...   the bytes of one piece, named by their SHA-256
-//! lists/ABCD...       which pieces make up a file, named by the SHA-256 of the whole
+//! lists/ABCD...       which pieces make up a file, named by the SHA-256 of the entire file
 //! incoming/           what is being written; emptied when the directory is opened
 //! ```
 //!

@@ -36,7 +36,7 @@ fn whole(store: &PieceStore, list: &PieceList) -> Vec<u8> {
 }
 
 #[test]
-fn a_piece_that_two_files_share_is_there_once() {
+fn a_shared_piece_is_stored_once() {
     let vfs = FaultVfs::new();
     let store = open(&vfs).unwrap();
     let (first, mut second) = (content(1, 3_500), content(1, 3_500));
@@ -56,7 +56,7 @@ fn a_piece_that_two_files_share_is_there_once() {
     assert_eq!(store.lists().unwrap(), [ContentId::of(&second)]);
 }
 
-/// Power is cut at each change in turn: where there is a list, there is the file.
+/// Cuts the power at each operation in turn: a stored list always implies a complete file.
 #[test]
 fn a_file_with_a_list_is_complete_after_any_power_loss() {
     let bytes = content(7, 2_500);
@@ -88,7 +88,7 @@ fn a_file_with_a_list_is_complete_after_any_power_loss() {
 }
 
 #[test]
-fn a_full_disk_leaves_nothing_half_made() {
+fn a_full_disk_leaves_no_partial_files() {
     let vfs = FaultVfs::new();
     let store = open(&vfs).unwrap();
     vfs.set_capacity(Some(vfs.used() + 1_500));
@@ -100,7 +100,7 @@ fn a_full_disk_leaves_nothing_half_made() {
 }
 
 #[test]
-fn a_piece_that_the_disk_has_changed_is_removed_and_missing() {
+fn a_corrupt_piece_is_removed_and_missing() {
     let vfs = FaultVfs::new();
     let store = open(&vfs).unwrap();
     let bytes = content(5, 2_500);
@@ -125,7 +125,7 @@ fn a_piece_that_a_file_has_twice_is_missing_once() {
 }
 
 #[test]
-fn a_damaged_list_is_named() {
+fn a_corrupt_list_is_reported() {
     let whole = list(&content(1, 2_001)).encode();
     let path = Path::new("lists/x");
     assert_eq!(PieceList::decode(path, &whole).unwrap().pieces().len(), 3);

@@ -8,7 +8,7 @@
 //! trailer  0xffffffff u32, count u64, SHA-256 of header and records, CRC32C u32 of the trailer
 //! ```
 //!
-//! Numbers are little endian. A snapshot names no node and no store: it travels between nodes as it is.
+//! Numbers are little endian. A snapshot contains no node or store id, so nodes can exchange it verbatim.
 
 use std::path::Path;
 

@@ -59,7 +59,7 @@ impl Snapshots {
         Self::open_built(Files::new(vfs, Build::default()), dir, cluster, group)
     }
 
-    /// As [`Snapshots::open`], with one step of durability left out.
+    /// As [`Snapshots::open`], with one durability step skipped.
     #[cfg(any(test, feature = "testing"))]
     pub fn open_broken(
         vfs: Arc<dyn Vfs>,
@@ -111,7 +111,7 @@ impl Snapshots {
         self.locked().last().cloned()
     }
 
-    /// Begins a snapshot. Several may be under way.
+    /// Begins a snapshot. Several may be in progress.
     pub fn begin(&self, header: &SnapshotHeader) -> Result<SnapshotWriter, Fault> {
         let bytes = format::encode_header(&self.inner.cluster, self.inner.group, header)?;
         Ok(SnapshotWriter::begin(self.temporary("building")?, bytes))
@@ -137,7 +137,7 @@ impl Snapshots {
         self.reader(&meta.path)
     }
 
-    /// Reads a snapshot to its end; `Damaged` names what is wrong.
+    /// Reads a snapshot to its end; `Damaged` describes any corruption.
     pub fn verify(&self, meta: &SnapshotMeta) -> Result<(), Fault> {
         self.read(meta)?.verify().map(drop)
     }

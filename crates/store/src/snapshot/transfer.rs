@@ -24,10 +24,10 @@ impl SnapshotBytes {
         self.len == 0
     }
 
-    /// Up to `len_max` bytes from `offset` on; fewer at the end, none behind it.
+    /// Up to `len_max` bytes from `offset` on; fewer at the end of the file, none past it.
     pub fn chunk(&self, offset: u64, len_max: usize) -> Result<Vec<u8>, Fault> {
         let len = self.len.saturating_sub(offset).min(len_max as u64);
-        let mut bytes = vec![0; usize::try_from(len).expect("no more than was asked for")];
+        let mut bytes = vec![0; usize::try_from(len).expect("bounded by len_max")];
         self.file.read_at(offset, &mut bytes)?;
         Ok(bytes)
     }

@@ -31,7 +31,7 @@ const STEPS_PER_LIFE: u64 = 1_500;
 pub struct Report {
     /// Power losses.
     pub power_losses: u64,
-    /// Killed processes, the machine going on.
+    /// Process kills without a power loss.
     pub kills: u64,
     /// Failed syncs, each followed by one of the above.
     pub failed_syncs: u64,

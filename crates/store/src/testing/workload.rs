@@ -18,7 +18,7 @@ pub enum Step {
     InstallSnapshot(LogId),
 }
 
-/// Draws steps that fit a model.
+/// Generates steps that are valid for a model.
 #[derive(Debug)]
 pub struct Workload {
     rng: StdRng,
@@ -27,7 +27,7 @@ pub struct Workload {
 }
 
 impl Workload {
-    /// The steps that belong to `seed`.
+    /// A workload seeded with `seed`.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self { rng: StdRng::seed_from_u64(seed), term: 1, serial: 0 }
@@ -90,7 +90,7 @@ impl Workload {
         };
         let mut payload = vec![0; usize::try_from(len).expect("small")];
         self.rng.fill_bytes(&mut payload);
-        // No two records are alike, so that one can never be taken for another.
+        // All records differ, so that none can be mistaken for another.
         payload.extend_from_slice(&self.serial.to_le_bytes());
         LogRecord { id: LogId { term: self.term, node: 1, index }, payload: Bytes::from(payload) }
     }

@@ -1,4 +1,4 @@
-//! What a journal does on a disk that is full or fails, and what it never does: give up what is stored.
+//! A journal on a full or failing disk never discards stored data.
 
 use super::super::flaky::{DiskMode, FlakyDisk};
 use super::*;

@@ -10,13 +10,13 @@ use rand::{RngExt, SeedableRng};
 
 /// A power loss keeps or loses this much at once, in bytes.
 const SECTOR: usize = 512;
-/// Sectors that usually share their fate.
+/// Sectors that usually survive or are lost together.
 const SECTORS_PER_PAGE: usize = 8;
 
 pub(super) type NodeId = u64;
 const ROOT: NodeId = 0;
 
-/// A change of names that is not durable yet.
+/// A directory change that is not durable yet.
 #[derive(Clone, Debug)]
 enum NameChange {
     Link { name: String, node: NodeId },
@@ -149,7 +149,7 @@ impl Disk {
         for (sector, old) in content.undo.iter().chain(&content.lost) {
             if page != Some(sector / SECTORS_PER_PAGE) {
                 page = Some(sector / SECTORS_PER_PAGE);
-                // Kept or lost whole, or torn: then each sector for itself.
+                // A page is kept, lost or torn; in a torn page each sector survives independently.
                 fate = (rng.random_bool(share), rng.random_range(0..3));
             }
             let is_kept = if fate.1 == 0 { rng.random_bool(share) } else { fate.0 };

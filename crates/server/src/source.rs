@@ -18,7 +18,6 @@ use tidegate_model::{BundleId, DeviceKey, Outcomes, ProductId, ReleaseId, Timest
 use tidegate_pieces::PieceCache;
 use tidegate_platform::freshness::Proof;
 use tidegate_proto::device::v1::InstallEvent;
-use tidegate_proto::storage::v1 as storage;
 use tidegate_replica::{Published, Replica, RequestError};
 
 /// This node as the gateway sees it.

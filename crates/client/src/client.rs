@@ -158,14 +158,8 @@ impl Client {
         let failed = |reason| Attempt { endpoint: pool.endpoint(pooled).to_string(), reason };
         let channel = match tokio::time::timeout_at(deadline, pool.channel(pooled)).await {
             Ok(Ok(channel)) => channel,
-            Ok(Err(reason)) => {
-                progress.failures.push(failed(reason));
-                return None;
-            }
-            Err(_) => {
-                progress.failures.push(failed("connection timed out".to_owned()));
-                return None;
-            }
+            Ok(Err(reason)) => return progress.not_executed(failed(reason)),
+            Err(_) => return progress.not_executed(failed("connection timed out".to_owned())),
         };
         let left = deadline.saturating_duration_since(Instant::now());
         let wait = match progress.kind {
@@ -193,18 +187,12 @@ impl Client {
                     }
                     Some(Err(Error::Refused(refusal)))
                 }
-                FailureKind::Retryable(reason) => {
-                    progress.failures.push(failed(reason));
-                    None
-                }
+                FailureKind::Retryable(reason) => progress.not_executed(failed(reason)),
                 FailureKind::Unknown(reason) => {
                     pool.disconnect(pooled);
                     match pool.protocol_mismatch(pooled) {
                         // A server of another protocol cannot have executed the call.
-                        Some(reason) => {
-                            progress.failures.push(failed(reason));
-                            None
-                        }
+                        Some(reason) => progress.not_executed(failed(reason)),
                         None => progress.lost(failed(reason)),
                     }
                 }
@@ -277,6 +265,12 @@ impl Client {
 }
 
 impl Progress<'_> {
+    /// Records an attempt that had no effect. It is always retried.
+    fn not_executed<A>(&mut self, attempt: Attempt) -> Option<Result<A, Error>> {
+        self.failures.push(attempt);
+        None
+    }
+
     /// Records an attempt with an unknown outcome. `None`: it may be retried.
     fn lost<A>(&mut self, attempt: Attempt) -> Option<Result<A, Error>> {
         if !matches!(self.kind, Kind::Read) {

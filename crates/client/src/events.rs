@@ -4,12 +4,12 @@ use std::collections::VecDeque;
 
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::admin::v1::event_service_client::EventServiceClient;
-use tonic::Streaming;
 
 use crate::client::{Client, Kind, rpc};
-use crate::error::{Attempt, Error, FailureKind, classify};
+use crate::error::Error;
 use crate::limits;
 use crate::read::{Consistency, wire};
+use crate::reconnect::Reconnecting;
 
 /// A page of events.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -91,17 +91,15 @@ impl Client {
     /// Tails the events after a position. Connects at the first [`EventTail::next`].
     #[must_use]
     pub fn tail_events(&self, after: u64, filter: admin::EventFilter) -> EventTail {
-        EventTail { client: self.clone(), filter, at: after, stream: None, failures: Vec::new() }
+        EventTail { filter, at: after, stream: Reconnecting::new(self.clone(), "events") }
     }
 }
 
 /// A stream that delivers each event once, and reconnects when a node fails.
 pub struct EventTail {
-    client: Client,
     filter: admin::EventFilter,
     at: u64,
-    stream: Option<Streaming<admin::TailEventsResponse>>,
-    failures: Vec<Attempt>,
+    stream: Reconnecting<admin::TailEventsResponse>,
 }
 
 impl EventTail {
@@ -116,39 +114,12 @@ impl EventTail {
     /// # Errors
     /// [`Error::Refused`] `COMPACTED` if the next event was deleted; [`Error::Unreachable`] after too many reconnects.
     pub async fn next(&mut self) -> Result<Vec<admin::RecordedEvent>, Error> {
+        let request = admin::TailEventsRequest { after: Some(self.at), filter: Some(self.filter.clone()) };
         loop {
-            let Some(stream) = &mut self.stream else {
-                self.open().await?;
-                continue;
-            };
-            match stream.message().await {
-                Ok(Some(message)) => {
-                    self.failures.clear();
-                    self.at = message.next;
-                    return Ok(message.events);
-                }
-                Ok(None) => self.broken("the stream ended".to_owned()).await?,
-                Err(status) => match classify(&status) {
-                    FailureKind::Refused(refusal) => return Err(Error::Refused(refusal)),
-                    FailureKind::Retryable(reason) | FailureKind::Unknown(reason) => self.broken(reason).await?,
-                },
+            if let Some(message) = self.stream.next(&request, rpc!(EventServiceClient::tail_events)).await? {
+                self.at = message.next;
+                return Ok(message.events);
             }
         }
-    }
-
-    async fn open(&mut self) -> Result<(), Error> {
-        let message = admin::TailEventsRequest { after: Some(self.at), filter: Some(self.filter.clone()) };
-        let opened = self.client.open(&message, rpc!(EventServiceClient::tail_events));
-        match opened.await {
-            Ok(stream) => self.stream = Some(stream),
-            Err(refused @ Error::Refused(_)) => return Err(refused),
-            Err(error) => self.broken(error.to_string()).await?,
-        }
-        Ok(())
-    }
-
-    async fn broken(&mut self, reason: String) -> Result<(), Error> {
-        self.stream = None;
-        self.client.fail_over(&mut self.failures, "events", reason).await
     }
 }

@@ -33,6 +33,7 @@ mod options;
 mod payload;
 mod pool;
 mod read;
+mod reconnect;
 mod snapshot;
 mod sniff;
 mod watch;

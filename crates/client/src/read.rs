@@ -78,14 +78,12 @@ impl Client {
         consistency: Consistency,
     ) -> Result<Read<Vec<Object>>, Error> {
         const TRIES: usize = 3;
-        let mut listed = self.list_once(kind, product, consistency).await?;
         for _ in 1..TRIES {
-            if listed.1 {
-                break;
+            if let (listed, true) = self.list_once(kind, product, consistency).await? {
+                return Ok(listed);
             }
-            listed = self.list_once(kind, product, consistency).await?;
         }
-        Ok(listed.0)
+        Ok(self.list_once(kind, product, consistency).await?.0)
     }
 
     /// Reads all pages once. The flag is true if they share one config version.

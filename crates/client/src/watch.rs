@@ -4,11 +4,12 @@ use tidegate_model::{CatalogChange, ObjectKind, ProductId};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::admin::v1::watch_service_client::WatchServiceClient;
 use tidegate_proto::types::v1 as types;
-use tonic::{Code, Streaming};
+use tonic::Code;
 
 use crate::client::{Client, rpc};
-use crate::error::{Attempt, Error, FailureKind, Refusal, classify};
+use crate::error::Error;
 use crate::limits;
+use crate::reconnect::Reconnecting;
 
 /// A cursor in the change stream. Persist it to resume after a restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -56,20 +57,18 @@ pub enum WatchError {
 
 /// A running watch.
 pub struct Watch {
-    client: Client,
     filter: Filter,
     place: WatchPosition,
-    stream: Option<Streaming<admin::WatchResponse>>,
+    stream: Reconnecting<admin::WatchResponse>,
     /// Changes of a config version that is still incomplete.
     partial: Vec<CatalogChange>,
-    failures: Vec<Attempt>,
 }
 
 impl Client {
     /// Watches changes after `from`. Nothing is connected before the first [`Watch::next`].
     #[must_use]
     pub fn watch(&self, from: WatchPosition, filter: Filter) -> Watch {
-        Watch { client: self.clone(), filter, place: from, stream: None, partial: Vec::new(), failures: Vec::new() }
+        Watch { filter, place: from, stream: Reconnecting::new(self.clone(), "watch"), partial: Vec::new() }
     }
 }
 
@@ -87,54 +86,30 @@ impl Watch {
     /// [`WatchError::Compacted`], or [`WatchError::Call`] after too many reconnects.
     pub async fn next(&mut self) -> Result<Changes, WatchError> {
         loop {
-            let Some(stream) = &mut self.stream else {
-                self.open().await?;
-                continue;
-            };
-            match stream.message().await {
+            let request = self.request();
+            match self.stream.next(&request, rpc!(WatchServiceClient::watch)).await {
                 Ok(Some(message)) => {
-                    self.failures.clear();
                     if let Some(changes) = self.take(message)? {
                         return Ok(changes);
                     }
                 }
-                Ok(None) => self.broken("the stream ended".to_owned()).await?,
-                Err(status) => match classify(&status) {
-                    FailureKind::Refused(refusal) => return Err(self.refused(refusal)),
-                    FailureKind::Retryable(reason) | FailureKind::Unknown(reason) => self.broken(reason).await?,
-                },
+                // A new stream repeats the incomplete config version.
+                Ok(None) => self.partial.clear(),
+                Err(Error::Refused(refusal)) if refusal.code == "COMPACTED" || refusal.status == Code::OutOfRange => {
+                    return Err(WatchError::Compacted { place: self.place, floor: refusal.floor });
+                }
+                Err(error) => return Err(error.into()),
             }
         }
     }
 
-    async fn open(&mut self) -> Result<(), WatchError> {
-        let message = admin::WatchRequest {
+    fn request(&self) -> admin::WatchRequest {
+        admin::WatchRequest {
             from_config_version: self.place.config_version,
             epoch: self.place.epoch,
             kinds: self.filter.kinds.iter().map(|kind| types::ObjectKind::from(*kind) as i32).collect(),
             product: self.filter.product.as_ref().map(ToString::to_string),
-        };
-        let opened = self.client.open(&message, rpc!(WatchServiceClient::watch)).await;
-        self.partial.clear();
-        match opened {
-            Ok(stream) => self.stream = Some(stream),
-            Err(Error::Refused(refusal)) => return Err(self.refused(refusal)),
-            Err(error) => self.broken(error.to_string()).await?,
         }
-        Ok(())
-    }
-
-    async fn broken(&mut self, reason: String) -> Result<(), Error> {
-        self.stream = None;
-        self.client.fail_over(&mut self.failures, "watch", reason).await
-    }
-
-    fn refused(&mut self, refusal: Box<Refusal>) -> WatchError {
-        self.stream = None;
-        if refusal.code == "COMPACTED" || refusal.status == Code::OutOfRange {
-            return WatchError::Compacted { place: self.place, floor: refusal.floor };
-        }
-        WatchError::Call(Error::Refused(refusal))
     }
 
     /// Buffers a message, and returns the config version once it is complete.

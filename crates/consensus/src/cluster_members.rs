@@ -51,19 +51,4 @@ impl Members {
 }
 
 /// The current [`Members`]; cheap to clone.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct ClusterMembers(Arc<ArcSwap<Members>>);
-
-impl ClusterMembers {
-    pub(crate) fn load(&self) -> arc_swap::Guard<Arc<Members>> {
-        self.0.load()
-    }
-
-    pub(crate) fn load_full(&self) -> Arc<Members> {
-        self.0.load_full()
-    }
-
-    pub(crate) fn store(&self, members: Members) {
-        self.0.store(Arc::new(members));
-    }
-}
+pub(crate) type ClusterMembers = Arc<ArcSwap<Members>>;

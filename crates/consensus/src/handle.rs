@@ -215,7 +215,8 @@ pub(crate) trait Port: Send + Sync + 'static {
     fn status(&self) -> Status;
     fn counters(&self) -> Counters;
     fn leadership(&self) -> watch::Receiver<Leadership>;
-    fn declare(&self, unready: Option<String>);
+    fn set_unready(&self, unready: Option<String>);
+    fn shutdown(&self) -> BoxFuture<'static, ()>;
 }
 
 impl Handle {
@@ -326,7 +327,7 @@ impl Handle {
 
     /// Sets the reason why this node serves no checks, which peers show in their status. `None` means ready.
     pub fn set_unready(&self, unready: Option<String>) {
-        self.port.declare(unready);
+        self.port.set_unready(unready);
     }
 
     /// `Some` while this node must not serve local reads, because it may have served newer data before a restart. Linearizable

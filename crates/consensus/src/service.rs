@@ -49,7 +49,6 @@ pub struct Service {
     handle: Handle,
     local_addr: SocketAddr,
     health: Arc<Health>,
-    running: Box<dyn Running>,
     /// Becomes true when the log's driver has ended.
     log_ended: watch::Receiver<bool>,
     /// Holds the directory lock until the log is closed.
@@ -58,11 +57,6 @@ pub struct Service {
 
 /// The future of a starting node.
 pub type Starting = BoxFuture<'static, Result<Service, StartError>>;
-
-/// Shutdown, with the runtime type erased.
-trait Running: Send + Sync + 'static {
-    fn end(self: Box<Self>) -> BoxFuture<'static, ()>;
-}
 
 /// Why a node did not start.
 #[derive(Debug, thiserror::Error)]
@@ -191,7 +185,7 @@ impl Service {
         self.health.stop();
         let mut log_ended = self.log_ended;
         let end = async {
-            self.running.end().await;
+            self.handle.port.shutdown().await;
             // Keep the directory locked until the log writer has finished or is gone.
             let _ = log_ended.wait_for(|ended| *ended).await;
         };
@@ -308,7 +302,7 @@ impl Startup {
         let contacts = Arc::new(Contacts::new(Arc::clone(&self.platform.clock)));
         let network = Arc::clone(&self.platform.network);
         let peers = Peers::new(identity.clone(), network, Arc::clone(spawner), log.appended(), contacts);
-        let factory = Factory { peers: peers.clone() };
+        let factory = Factory { peers: Arc::clone(&peers) };
         let raft = Raft::<Rt, Machine>::new(self.settings.node, Arc::new(config), factory, log.clone(), machine).await;
         let raft = raft.map_err(|fatal| self.store_error(&fatal))?;
         let core = self.core(raft, log, peers, identity, published, Arc::clone(&health), counters);
@@ -318,7 +312,7 @@ impl Startup {
         let freshness = core.freshness.clone();
         let recovery = Recovery::new(Arc::clone(&self.platform.clock), freshness.clone(), self.settings.max_staleness, found);
         let handle = Handle { port, freshness, recovery };
-        Ok(Service { handle, local_addr, health, running: Box::new(Shared(core)), log_ended, data_dir: opened.data_dir })
+        Ok(Service { handle, local_addr, health, log_ended, data_dir: opened.data_dir })
     }
 
     fn identity(&self, store_uuid: u128, local_addr: SocketAddr) -> Identity {
@@ -338,7 +332,7 @@ impl Startup {
         &self,
         raft: Raft<Rt, Machine>,
         log: RaftLog,
-        peers: Peers,
+        peers: Arc<Peers>,
         identity: Identity,
         published: watch::Receiver<Option<u64>>,
         health: Arc<Health>,
@@ -351,7 +345,7 @@ impl Startup {
             let metrics = openraft::async_runtime::watch::WatchReceiver::borrow_watched(&metrics);
             Members::of(metrics.membership_config.membership())
         };
-        cluster_members.store(members);
+        cluster_members.store(Arc::new(members));
         let peer_clocks = Arc::new(PeerClocks::new(Arc::clone(&platform.clock), cluster_members.clone(), identity.me.id));
         let records = MemberRecords {
             raft: raft.clone(),
@@ -359,7 +353,7 @@ impl Startup {
             supported_version: self.settings.supported_version,
             cluster_members: cluster_members.clone(),
             peer_clocks: Arc::clone(&peer_clocks),
-            contacts: Arc::clone(peers.contacts()),
+            contacts: Arc::clone(&peers.contacts),
             received: ArcSwapOption::empty(),
             unready: ArcSwapOption::empty(),
         };
@@ -467,21 +461,6 @@ async fn recover_then_probe<Rt: Runtime>(core: Arc<Core<Rt>>, probe: Probe) {
         }
     }
     probe.run(stopping).await;
-}
-
-impl<Rt: Runtime> Running for Shared<Rt> {
-    fn end(self: Box<Self>) -> BoxFuture<'static, ()> {
-        let random = Arc::clone(&self.0.random);
-        Box::pin(Rt::scope(
-            move || random.u64(),
-            Box::pin(async move {
-                if let Err(error) = self.0.raft.shutdown().await {
-                    tracing::warn!(%error, "consensus did not shut down cleanly");
-                }
-                self.0.log.store(None);
-            }),
-        ))
-    }
 }
 
 /// Whether the chain contains a corruption fault. `io::Error::source` skips the wrapped error, so that is checked separately.

@@ -183,7 +183,7 @@ mod tests {
     fn peer_clocks(clock: Arc<dyn Clock>, voters: u64) -> PeerClocks {
         let voter = |id| Entry { member: Member { id, ..Member::default() }, kind: MemberKind::Voter };
         let cluster_members = ClusterMembers::default();
-        cluster_members.store(Members::new((1..=voters).map(voter)));
+        cluster_members.store(Arc::new(Members::new((1..=voters).map(voter))));
         PeerClocks::new(clock, cluster_members, 1)
     }
 

@@ -12,12 +12,7 @@ pub(crate) async fn run<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
     let (done, result) = oneshot::channel();
-    spawner.spawn_blocking(
-        name,
-        Box::new(move || {
-            // The caller may have been cancelled.
-            let _ = done.send(work());
-        }),
-    );
+    // The caller may have been cancelled.
+    spawner.spawn_blocking(name, Box::new(move || drop(done.send(work()))));
     result.await.map_err(|_| io::Error::other(format!("{name} panicked")))
 }

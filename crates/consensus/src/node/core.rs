@@ -42,7 +42,7 @@ pub(crate) struct Core<Rt: Runtime> {
     pub(crate) raft: Raft<Rt, Machine>,
     /// Cleared at shutdown, so that the log can close while handles exist.
     pub(crate) log: ArcSwapOption<RaftLog>,
-    pub(crate) peers: Peers,
+    pub(crate) peers: Arc<Peers>,
     pub(crate) gate: Arc<Gate>,
     pub(crate) cluster_members: ClusterMembers,
     pub(crate) retired: Retired,
@@ -141,7 +141,7 @@ impl<Rt: Runtime> Core<Rt> {
             return Err(ProposeError::Busy { in_flight: PROPOSALS_IN_FLIGHT_MAX, max: PROPOSALS_IN_FLIGHT_MAX });
         };
         self.counters.proposals.increment();
-        let _urgent = (priority == Priority::Emergency).then(|| self.peers.urgency().begin());
+        let _urgent = (priority == Priority::Emergency).then(|| self.peers.urgency.begin());
         match tokio::time::timeout_at(deadline, self.raft.client_write(Payload(payload))).await {
             Ok(Ok(response)) => Ok(Proposed { index: response.log_id.index, response: response.data.0 }),
             Ok(Err(RaftError::APIError(error))) => Err(match error {
@@ -186,7 +186,7 @@ impl<Rt: Runtime> Core<Rt> {
         let member = self.cluster_members.load().get(leader).map(|entry| entry.member.clone()).ok_or(None)?;
         let peer = self.peers.peer(&member);
         let request = wire::ReadIndexRequest {
-            route: Some(self.peers.identity().route_to(&member)),
+            route: Some(self.peers.identity.route_to(&member)),
             nonce,
             wall_ms: self.peer_clocks.local_ms(),
             supported_version: self.supported_version,
@@ -197,7 +197,7 @@ impl<Rt: Runtime> Core<Rt> {
         let sent_at = self.peer_clocks.now();
         let call = |mut client: Client| async move { client.read_index(request).await };
         let response = peer.calls.call(limit, call).await;
-        self.peers.contacts().note(leader, &response);
+        self.peers.contacts.note(leader, &response);
         let response = response.map_err(|error| {
             tracing::debug!(leader, %error, "read index request failed");
             None
@@ -287,7 +287,7 @@ impl<Rt: Runtime> Core<Rt> {
     async fn call_member(&self, member: &Member, request: Bytes, deadline: Instant) -> Result<Bytes, RpcError> {
         use wire::ask_response::Result as Outcome;
         let node = member.id;
-        let message = wire::AskRequest { route: Some(self.peers.identity().route_to(member)), request };
+        let message = wire::AskRequest { route: Some(self.peers.identity.route_to(member)), request };
         let call = |mut client: Client| async move { client.ask(message).await };
         let limit = deadline.saturating_duration_since(Instant::now());
         let refused = |refused| Err(RpcError::Refused { node, refused });
@@ -310,7 +310,7 @@ impl<Rt: Runtime> Core<Rt> {
     }
 
     async fn discover(&self, address: String, deadline: Instant) -> Result<Member, DiscoverError> {
-        let identity = self.peers.identity();
+        let identity = &self.peers.identity;
         if address == identity.me.peer_addr {
             return Ok(identity.me.clone());
         }
@@ -319,7 +319,7 @@ impl<Rt: Runtime> Core<Rt> {
 
     /// The node at `address`, and whether it already has a membership.
     pub(crate) async fn identify(&self, address: String, deadline: Instant) -> Result<(Member, bool), DiscoverError> {
-        let identity = self.peers.identity();
+        let identity = &self.peers.identity;
         let message = wire::IdentifyRequest { route: Some(identity.route_to_unknown()) };
         let call = |mut client: Client| async move { client.identify(message).await };
         let limit = deadline.saturating_duration_since(Instant::now());
@@ -477,7 +477,16 @@ impl<Rt: Runtime> Port for Shared<Rt> {
         self.0.health.leadership()
     }
 
-    fn declare(&self, unready: Option<String>) {
+    fn set_unready(&self, unready: Option<String>) {
         self.0.records.unready.store(unready.map(Arc::new));
+    }
+
+    fn shutdown(&self) -> BoxFuture<'static, ()> {
+        self.run(|core| async move {
+            if let Err(error) = core.raft.shutdown().await {
+                tracing::warn!(%error, "consensus did not shut down cleanly");
+            }
+            core.log.store(None);
+        })
     }
 }

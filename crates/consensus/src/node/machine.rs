@@ -95,7 +95,15 @@ impl Machine {
     }
 
     /// Publishes the applied state, then responds to the proposers.
-    async fn publish(&mut self, responders: &mut Vec<(ApplyResponderOf, Bytes)>) -> io::Result<()> {
+    async fn finish_batch<Rt: Runtime>(&mut self, responders: &mut Vec<(ApplyResponder<Types<Rt>>, Bytes)>) -> io::Result<()> {
+        self.publish().await?;
+        for (responder, response) in responders.drain(..) {
+            responder.send(ApplyResponse(response));
+        }
+        Ok(())
+    }
+
+    async fn publish(&mut self) -> io::Result<()> {
         let Some(index) = self.applied.map(|id| id.index) else { return Ok(()) };
         if self.application().is_publish_slow() {
             self.run_blocking("publish", move |application| application.publish(index)).await?;
@@ -104,9 +112,6 @@ impl Machine {
         }
         self.published.send_replace(Some(index));
         self.counters.batches_published.increment();
-        for (respond, response) in responders.drain(..) {
-            respond(response);
-        }
         Ok(())
     }
 
@@ -157,15 +162,8 @@ impl Machine {
         self.applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         self.retired.0.store(Arc::new(retired));
-        self.publish(&mut Vec::new()).await.map_err(OpenError::Read)
+        self.publish().await.map_err(OpenError::Read)
     }
-}
-
-/// Responds to one proposer.
-type ApplyResponderOf = Box<dyn FnOnce(Bytes) + Send>;
-
-fn boxed_responder<Rt: Runtime>(responder: ApplyResponder<Types<Rt>>) -> ApplyResponderOf {
-    Box::new(move |response| responder.send(ApplyResponse(response)))
 }
 
 /// A frozen state on its way into a snapshot file.
@@ -207,17 +205,17 @@ impl<Rt: Runtime> RaftStateMachine<Types<Rt>> for Machine {
             let (entry, responder) = item?;
             let response = self.apply_one(&entry);
             if let Some(responder) = responder {
-                responders.push((boxed_responder(responder), response));
+                responders.push((responder, response));
             }
             unpublished += 1;
             if unpublished >= APPLY_BATCH_ENTRIES_MAX {
-                self.publish(&mut responders).await?;
+                self.finish_batch::<Rt>(&mut responders).await?;
                 unpublished = 0;
                 // A node that is catching up must still serve its peers.
                 tokio::task::yield_now().await;
             }
         }
-        self.publish(&mut responders).await
+        self.finish_batch::<Rt>(&mut responders).await
     }
 
     async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {

@@ -117,20 +117,19 @@ impl<Rt: Runtime> Core<Rt> {
                 rule: format!("at most {RETIRED_MAX} nodes can be removed in a cluster's life"),
             });
         }
-        if kind == MemberKind::Voter {
+        let change = if kind == MemberKind::Voter {
             self.check_majority_without(node).await?;
-            let change = ChangeMembers::RemoveVoters(BTreeSet::from([node]));
-            return self.await_change(deadline, self.raft.change_membership(change, false)).await;
-        }
-        let change = ChangeMembers::RemoveNodes(BTreeSet::from([node]));
+            ChangeMembers::RemoveVoters(BTreeSet::from([node]))
+        } else {
+            ChangeMembers::RemoveNodes(BTreeSet::from([node]))
+        };
         self.await_change(deadline, self.raft.change_membership(change, false)).await
     }
 
     /// A majority of the remaining voters must acknowledge a new heartbeat within one election timeout. An earlier
     /// acknowledgement proves nothing about a node that has died since.
     async fn check_majority_without(&self, node: u64) -> Result<(), ChangeError> {
-        let members = self.cluster_members.load_full();
-        let remaining: Vec<u64> = members.voters().map(|voter| voter.id).filter(|id| *id != node).collect();
+        let remaining: Vec<u64> = self.voter_ids().into_iter().filter(|id| *id != node).collect();
         let needed = remaining.len() / 2 + 1;
         let (sent_at, deadline) = (Rt::Instant::now(), Instant::now() + self.election_max);
         // Refused only by a node that has stopped, which the change itself reports.
@@ -161,8 +160,7 @@ impl<Rt: Runtime> Core<Rt> {
 
     /// Whether a majority, including this node, responded within the last election timeout.
     pub(crate) fn has_quorum_contact(&self) -> bool {
-        let members = self.cluster_members.load_full();
-        let voters: Vec<u64> = members.voters().map(|voter| voter.id).collect();
+        let voters = self.voter_ids();
         let has_acked = |id: u64| self.last_ack(id).is_some_and(|at| openraft::Instant::elapsed(&at) <= self.election_max);
         let responsive = voters.iter().filter(|id| **id == self.me() || has_acked(**id)).count();
         responsive * 2 > voters.len()
@@ -170,8 +168,7 @@ impl<Rt: Runtime> Core<Rt> {
 
     /// The other voters, most up-to-date first, responsive or not.
     pub(crate) fn possible_successors(&self) -> Vec<u64> {
-        let members = self.cluster_members.load_full();
-        let mut others: Vec<u64> = members.voters().map(|voter| voter.id).filter(|id| *id != self.me()).collect();
+        let mut others: Vec<u64> = self.voter_ids().into_iter().filter(|id| *id != self.me()).collect();
         others.sort_by_key(|id| std::cmp::Reverse(self.matched_index(*id)));
         others
     }
@@ -192,11 +189,9 @@ impl<Rt: Runtime> Core<Rt> {
         if to == self.me() {
             return Ok(to);
         }
-        let members = self.cluster_members.load_full();
-        if !members.voters().any(|voter| voter.id == to) {
+        if !self.voter_ids().contains(&to) {
             return Err(ChangeError::NoMember { node: to });
         }
-        drop(members);
         self.raft.trigger().transfer_leader(to).await.map_err(|_| ChangeError::Stopped)?;
         self.wait_for_leader(to, accepts_any, deadline).await
     }
@@ -232,10 +227,12 @@ impl<Rt: Runtime> Core<Rt> {
     }
 
     fn best_successor_if(&self, is_fit: impl Fn(u64) -> bool) -> Option<u64> {
-        let members = self.cluster_members.load_full();
-        let others = members.voters().map(|voter| voter.id);
-        let others = others.filter(|id| *id != self.me() && self.is_responsive(*id) && is_fit(*id));
+        let others = self.voter_ids().into_iter().filter(|id| *id != self.me() && self.is_responsive(*id) && is_fit(*id));
         others.max_by_key(|id| self.matched_index(*id))
+    }
+
+    fn voter_ids(&self) -> Vec<u64> {
+        self.cluster_members.load().voters().map(|voter| voter.id).collect()
     }
 
     fn require_leadership(&self) -> Result<(), ChangeError> {

@@ -25,7 +25,7 @@ pub(crate) async fn follow_metrics<Rt: Runtime>(core: Arc<Core<Rt>>) {
             let m = metrics.borrow_and_update();
             if !membership.as_ref().is_some_and(|known| Arc::ptr_eq(known, &m.membership_config)) {
                 membership = Some(Arc::clone(&m.membership_config));
-                core.cluster_members.store(Members::of(m.membership_config.membership()));
+                core.cluster_members.store(Arc::new(Members::of(m.membership_config.membership())));
             }
             let leadership =
                 Leadership { term: m.current_term, leader: m.current_leader, is_local: m.current_leader == Some(m.id) };

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use futures_util::{Stream, StreamExt};
 use openraft::base::BoxStream;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest, VoteRequest};
-use tidegate_platform::{PeerIdentity, Random};
+use tidegate_platform::Random;
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::peer::v1::peer_service_server::PeerService;
 use tokio::sync::Semaphore;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Extensions, Request, Response, Status, Streaming};
 
 use super::append;
 use super::install::Receiver;
@@ -41,10 +41,6 @@ pub(crate) struct Api<Rt: Runtime> {
     pub(crate) rpc_slots: Semaphore,
     pub(crate) random: Arc<dyn Random>,
     pub(crate) supported_version: u32,
-}
-
-fn certificate<T>(request: &Request<T>) -> Option<PeerIdentity> {
-    request.extensions().get::<Certificate>().and_then(|certificate| certificate.0.clone())
 }
 
 fn malformed(error: CodecError) -> Status {
@@ -81,7 +77,8 @@ fn appends<Rt: Runtime>(
 }
 
 impl<Rt: Runtime> Api<Rt> {
-    fn admit(&self, route: Option<&wire::Route>, certificate: Option<&PeerIdentity>, trust: Trust) -> Result<u64, Status> {
+    fn admit(&self, route: Option<&wire::Route>, extensions: &Extensions, trust: Trust) -> Result<u64, Status> {
+        let certificate = extensions.get::<Certificate>().and_then(|certificate| certificate.0.as_ref());
         self.gate.admit(route, certificate, trust).map_err(|refused| Status::failed_precondition(refused.to_string()))
     }
 
@@ -113,14 +110,13 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         request: Request<Streaming<wire::StreamAppendRequest>>,
     ) -> Result<Response<Self::StreamAppendStream>, Status> {
         use wire::stream_append_request::Message;
-        let certificate = certificate(&request);
-        let mut messages = request.into_inner();
+        let (_, extensions, mut messages) = request.into_parts();
         let first = messages.message().await?.and_then(|message| message.message);
         let route = match &first {
             Some(Message::Open(route)) => Some(route),
             Some(Message::Append(_)) | None => None,
         };
-        self.admit(route, certificate.as_ref(), Trust::Consensus)?;
+        self.admit(route, &extensions, Trust::Consensus)?;
         // The stream's own task starts inside the scope.
         let results = Rt::scope(self.seed(), async { self.raft.stream_append(appends::<Rt>(messages)) }).await;
         let responses = results.map(|result| result.map(|result| append::result_out::<Rt>(&result)).map_err(stopped));
@@ -129,9 +125,8 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
 
     async fn append(&self, request: Request<wire::AppendRequest>) -> Result<Response<wire::AppendResponse>, Status> {
         use wire::append_response::Result as Outcome;
-        let certificate = certificate(&request);
-        let message = request.into_inner();
-        self.admit(message.route.as_ref(), certificate.as_ref(), Trust::Consensus)?;
+        let (_, extensions, message) = request.into_parts();
+        self.admit(message.route.as_ref(), &extensions, Trust::Consensus)?;
         let append = message.append.ok_or(CodecError::Missing { field: "append" }).map_err(malformed)?;
         let append = append_in::<Rt>(append).map_err(malformed)?;
         let response = Rt::scope(self.seed(), self.raft.append_entries(append)).await.map_err(stopped)?;
@@ -147,9 +142,8 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
     }
 
     async fn vote(&self, request: Request<wire::VoteRequest>) -> Result<Response<wire::VoteResponse>, Status> {
-        let certificate = certificate(&request);
-        let message = request.into_inner();
-        self.admit(message.route.as_ref(), certificate.as_ref(), Trust::Consensus)?;
+        let (_, extensions, message) = request.into_parts();
+        self.admit(message.route.as_ref(), &extensions, Trust::Consensus)?;
         let mut rpc = VoteRequest::new(vote_in(message.ballot).map_err(malformed)?, message.last.map(log_id_in));
         rpc.leadership_transfer = message.is_transfer;
         let response = Rt::scope(self.seed(), self.raft.vote(rpc)).await.map_err(stopped)?;
@@ -161,9 +155,8 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
     }
 
     async fn pre_vote(&self, request: Request<wire::PreVoteRequest>) -> Result<Response<wire::PreVoteResponse>, Status> {
-        let certificate = certificate(&request);
-        let message = request.into_inner();
-        self.admit(message.route.as_ref(), certificate.as_ref(), Trust::Consensus)?;
+        let (_, extensions, message) = request.into_parts();
+        self.admit(message.route.as_ref(), &extensions, Trust::Consensus)?;
         let rpc = VoteRequest::new(vote_in(message.ballot).map_err(malformed)?, message.last.map(log_id_in));
         let response = Rt::scope(self.seed(), self.raft.pre_vote(rpc)).await.map_err(stopped)?;
         Ok(Response::new(wire::PreVoteResponse {
@@ -178,9 +171,8 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         request: Request<wire::TransferLeaderRequest>,
     ) -> Result<Response<wire::TransferLeaderResponse>, Status> {
         use wire::transfer_leader_response::Result as Outcome;
-        let certificate = certificate(&request);
-        let message = request.into_inner();
-        self.admit(message.route.as_ref(), certificate.as_ref(), Trust::Consensus)?;
+        let (_, extensions, message) = request.into_parts();
+        self.admit(message.route.as_ref(), &extensions, Trust::Consensus)?;
         let from = vote_in(message.from).map_err(malformed)?;
         let rpc = TransferLeaderRequest::new(from, message.to, message.last.map(log_id_in));
         let response = Rt::scope(self.seed(), self.raft.handle_transfer_leader(rpc)).await.map_err(stopped)?;
@@ -203,15 +195,14 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
         request: Request<Streaming<wire::InstallSnapshotRequest>>,
     ) -> Result<Response<wire::InstallSnapshotResponse>, Status> {
         use wire::install_snapshot_request::Message;
-        let certificate = certificate(&request);
-        let mut chunks = request.into_inner();
+        let (_, extensions, mut chunks) = request.into_parts();
         let begin = match chunks.message().await?.and_then(|message| message.message) {
             Some(Message::Begin(begin)) => begin,
             Some(Message::Chunk(_) | Message::End(_)) | None => {
                 return Err(malformed(CodecError::Missing { field: "install_snapshot.begin" }));
             }
         };
-        self.admit(begin.route.as_ref(), certificate.as_ref(), Trust::Consensus)?;
+        self.admit(begin.route.as_ref(), &extensions, Trust::Consensus)?;
         let vote = vote_in(begin.ballot).map_err(malformed)?;
         let committed = {
             let metrics = self.raft.metrics();
@@ -224,9 +215,8 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
     }
 
     async fn read_index(&self, request: Request<wire::ReadIndexRequest>) -> Result<Response<wire::ReadIndexResponse>, Status> {
-        let certificate = certificate(&request);
-        let message = request.into_inner();
-        let sender = self.admit(message.route.as_ref(), certificate.as_ref(), Trust::Members)?;
+        let (_, extensions, message) = request.into_parts();
+        let sender = self.admit(message.route.as_ref(), &extensions, Trust::Members)?;
         let round_trip = message.echo.as_ref().map(|echo| self.peer_clocks.round_trip(echo));
         self.peer_clocks.record_sample(sender, message.wall_ms, message.supported_version, round_trip);
         self.records.contacts.set_unready(sender, &message.unready);
@@ -244,9 +234,8 @@ impl<Rt: Runtime> PeerService for Api<Rt> {
 
     async fn ask(&self, request: Request<wire::AskRequest>) -> Result<Response<wire::AskResponse>, Status> {
         use wire::ask_response::Result as Outcome;
-        let certificate = certificate(&request);
-        let message = request.into_inner();
-        let sender = self.admit(message.route.as_ref(), certificate.as_ref(), Trust::Members)?;
+        let (_, extensions, message) = request.into_parts();
+        let sender = self.admit(message.route.as_ref(), &extensions, Trust::Members)?;
         let response = match self.rpc_slots.try_acquire() {
             Ok(_slot) => Rt::scope(self.seed(), self.rpcs.handle(sender, message.request)).await,
             Err(_) => Err(RpcRejection::Busy),

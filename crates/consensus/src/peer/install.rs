@@ -39,7 +39,7 @@ pub(crate) async fn send<Rt: Runtime>(
         membership: Some(stored_membership_out(&snapshot.meta.last_membership)),
     };
     let (progress, watched) = watch::channel(0);
-    let chunks = chunks(begin, bytes, Arc::clone(peers.spawner()), progress);
+    let chunks = chunks(begin, bytes, Arc::clone(&peers.spawner), progress);
     let call = |mut client: super::link::Client| async move { client.install_snapshot(chunks).await };
     let transfer = peer.snapshot.call(SNAPSHOT_INSTALL_TIMEOUT, call);
     let response = tokio::select! {
@@ -68,7 +68,7 @@ async fn open_verified<Rt: Runtime>(peers: &Peers, data: SnapshotData) -> Result
         let bytes = snapshots.bytes(&meta)?;
         snapshots.verify(&meta).map(|()| bytes)
     };
-    let verified = blocking::run(&**peers.spawner(), "verify-snapshot", work).await;
+    let verified = blocking::run(&*peers.spawner, "verify-snapshot", work).await;
     match verified {
         Ok(Ok(bytes)) => Ok(bytes),
         Ok(Err(fault)) => Err(storage_error(&fault)),

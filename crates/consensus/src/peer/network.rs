@@ -30,7 +30,7 @@ use crate::status::Member;
 
 /// Makes clients for openraft.
 pub(crate) struct Factory {
-    pub(crate) peers: Peers,
+    pub(crate) peers: Arc<Peers>,
 }
 
 /// What a client is for.
@@ -43,7 +43,7 @@ enum Purpose {
 
 /// One client of openraft's.
 pub(crate) struct PeerClient {
-    peers: Peers,
+    peers: Arc<Peers>,
     peer: Arc<Peer>,
     purpose: Purpose,
     heartbeats: HeartbeatStreams,
@@ -82,11 +82,11 @@ fn vote_response_in<Rt: Runtime>(
 
 impl PeerClient {
     fn note<T>(&self, outcome: &Result<T, CallError>) {
-        self.peers.contacts().note(self.peer.member.id, outcome);
+        self.peers.contacts.note(self.peer.member.id, outcome);
     }
 
     fn route(&self) -> Option<wire::Route> {
-        Some(self.peers.identity().route_to(&self.peer.member))
+        Some(self.peers.identity.route_to(&self.peer.member))
     }
 
     /// One heartbeat on the control link.
@@ -113,7 +113,7 @@ impl<Rt: Runtime> NetStreamAppend<Types<Rt>> for PeerClient {
     {
         match self.purpose {
             Purpose::Replication => {
-                let commit_signals = (Arc::clone(self.peers.urgency()), self.peers.appended());
+                let commit_signals = (Arc::clone(&self.peers.urgency), self.peers.appended.clone());
                 Box::pin(append::stream(Arc::clone(&self.peer), self.route(), input, commit_signals))
             }
             // One request at a time, on a link without a queue.

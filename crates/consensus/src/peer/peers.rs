@@ -29,20 +29,15 @@ pub(crate) struct Peer {
     pub(crate) calls: Link,
 }
 
-/// All peers, created on demand. Cheap to clone.
-#[derive(Clone)]
+/// All peers, created on demand.
 pub(crate) struct Peers {
-    inner: Arc<PeersInner>,
-}
-
-struct PeersInner {
-    identity: Identity,
+    pub(crate) identity: Identity,
     network: Arc<dyn Network>,
-    spawner: Arc<dyn Spawner>,
-    urgency: Arc<Urgency>,
+    pub(crate) spawner: Arc<dyn Spawner>,
+    pub(crate) urgency: Arc<Urgency>,
     /// Index of the last entry that was appended here.
-    appended: watch::Receiver<u64>,
-    contacts: Arc<Contacts>,
+    pub(crate) appended: watch::Receiver<u64>,
+    pub(crate) contacts: Arc<Contacts>,
     /// By node id; an entry is replaced when the node's store or address changed, so it is as large as the membership
     /// ever was.
     by_id: Mutex<BTreeMap<u64, Arc<Peer>>>,
@@ -55,38 +50,16 @@ impl Peers {
         spawner: Arc<dyn Spawner>,
         appended: watch::Receiver<u64>,
         contacts: Arc<Contacts>,
-    ) -> Self {
-        let (urgency, by_id) = (Arc::default(), Mutex::new(BTreeMap::new()));
-        Self { inner: Arc::new(PeersInner { identity, network, spawner, urgency, appended, contacts, by_id }) }
-    }
-
-    pub(crate) fn identity(&self) -> &Identity {
-        &self.inner.identity
-    }
-
-    pub(crate) fn spawner(&self) -> &Arc<dyn Spawner> {
-        &self.inner.spawner
-    }
-
-    pub(crate) fn urgency(&self) -> &Arc<Urgency> {
-        &self.inner.urgency
-    }
-
-    /// Index of the last entry that was appended here.
-    pub(crate) fn appended(&self) -> watch::Receiver<u64> {
-        self.inner.appended.clone()
-    }
-
-    pub(crate) fn contacts(&self) -> &Arc<Contacts> {
-        &self.inner.contacts
+    ) -> Arc<Self> {
+        Arc::new(Self { identity, network, spawner, urgency: Arc::default(), appended, contacts, by_id: Mutex::default() })
     }
 
     pub(crate) fn link_to(&self, authority: &str) -> Link {
-        Link::new(authority, Arc::clone(&self.inner.network), Arc::clone(&self.inner.spawner))
+        Link::new(authority, Arc::clone(&self.network), Arc::clone(&self.spawner))
     }
 
     pub(crate) fn peer(&self, member: &Member) -> Arc<Peer> {
-        let mut by_id = self.inner.by_id.lock().expect("no panic happens under this lock");
+        let mut by_id = self.by_id.lock().expect("no panic happens under this lock");
         if let Some(peer) = by_id.get(&member.id)
             && peer.member == *member
         {

@@ -216,7 +216,7 @@ mod tests {
     fn gate(members: &[Member]) -> Gate {
         let cluster_members = ClusterMembers::default();
         let entries = members.iter().map(|m| Entry { member: m.clone(), kind: MemberKind::Voter });
-        cluster_members.store(Members::new(entries));
+        cluster_members.store(Members::new(entries).into());
         Gate::new(identity(1, 11), cluster_members)
     }
 

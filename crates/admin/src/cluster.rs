@@ -9,6 +9,7 @@ use tidegate_platform::access;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::convert;
 use tidegate_proto::peer::v1::{self as wire, change};
+use tidegate_proto::types::v1 as types;
 use tidegate_replica::limits::PEER_TIMEOUT;
 use tidegate_replica::{RequestError, Result, codec};
 use tokio::time::Instant;
@@ -181,7 +182,7 @@ impl Admin {
         let published = node.replica.read(request.consistency).await?;
         let tokens = published.state.tokens().iter().map(|(name, token)| admin::TokenInfo {
             name: name.to_string(),
-            role: codec::role_out(token.role).into(),
+            role: types::Role::from(token.role).into(),
             version: token.version,
         });
         Ok(admin::ListTokensResponse { tokens: tokens.collect(), config_version: published.state.config_version() })

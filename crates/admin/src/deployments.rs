@@ -17,6 +17,10 @@ use crate::fields::id;
 /// The cohort of a new service.
 const COHORT: &str = "stable";
 
+fn documents(specs: Vec<types::document::Spec>) -> Result<Vec<tidegate_model::Document>> {
+    codec::documents_in(specs.into_iter().map(|spec| types::Document { expected_version: None, spec: Some(spec) }).collect())
+}
+
 fn bundle_id(service: &str, version: &str) -> Result<String> {
     id("service", service, ProductId::new)?;
     Ok(id("version", &format!("{service}-{version}"), BundleId::new)?.to_string())
@@ -45,13 +49,7 @@ impl Admin {
         self.execute(caller, "", Command::Apply(documents(specs)?)).await?;
         Ok(())
     }
-}
 
-fn documents(specs: Vec<types::document::Spec>) -> Result<Vec<tidegate_model::Document>> {
-    codec::documents_in(specs.into_iter().map(|spec| types::Document { expected_version: None, spec: Some(spec) }).collect())
-}
-
-impl Admin {
     /// Uploads a file as a new version of a service. The first part names both.
     pub async fn upload_new_payloads(
         &self,

@@ -19,11 +19,11 @@ pub(crate) fn number_token(token: &str) -> Result<Option<u64>> {
     if token.is_empty() {
         return Ok(None);
     }
-    let broken = || {
-        let shown: String = token.chars().take(64).collect();
-        RequestError::field("page_token", shown, "must come from a previous page of this list")
-    };
-    token.parse().map(Some).map_err(|_| broken())
+    token.parse().map(Some).map_err(|_| invalid_page_token(token))
+}
+
+pub(crate) fn invalid_page_token(token: &str) -> RequestError {
+    RequestError::field("page_token", token.chars().take(64).collect::<String>(), "must come from a previous page of this list")
 }
 
 /// Clamps a page size. 0 means the maximum.

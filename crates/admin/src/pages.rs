@@ -6,9 +6,9 @@ use prost::Message;
 use tidegate_model::{BundleId, Catalog, CohortId, Object, ObjectKind, ObjectRef, ProductId};
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::limits::PAGE_BYTES_MAX;
-use tidegate_replica::{Replica, RequestError, Result};
+use tidegate_replica::{Replica, Result};
 
-use crate::fields::{id, page_size};
+use crate::fields::{id, invalid_page_token, page_size};
 
 /// Selects objects of one kind.
 #[derive(Clone, Debug, Default)]
@@ -89,15 +89,6 @@ fn parse_token(kind: ObjectKind, token: &str) -> Result<Option<ObjectRef>> {
     if token.is_empty() {
         return Ok(None);
     }
-    let broken = || {
-        RequestError::field(
-            "page_token",
-            token.chars().take(64).collect::<String>(),
-            "must come from a previous page of this list",
-        )
-    };
-    let bytes = hex::decode(token).map_err(|_| broken())?;
-    let reference = types::ObjectRef::decode(&bytes[..]).map_err(|_| broken())?;
-    let reference = ObjectRef::try_from(reference).map_err(|_| broken())?;
-    if reference.kind() == kind { Ok(Some(reference)) } else { Err(broken()) }
+    let decode = || ObjectRef::try_from(types::ObjectRef::decode(&hex::decode(token).ok()?[..]).ok()?).ok();
+    decode().filter(|reference| reference.kind() == kind).map(Some).ok_or_else(|| invalid_page_token(token))
 }

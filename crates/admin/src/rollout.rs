@@ -69,24 +69,14 @@ impl Backends {
     /// rollout has moved on. Actions that keep the state report the current one; a discarded release has none.
     fn state_after(&self, release: &ReleaseId, action: lifecycle::Action) -> types::RolloutState {
         if let Some(state) = lifecycle::state_after(action) {
-            return state_out(state);
+            return state.into();
         }
         if action == lifecycle::Action::Discard {
             return types::RolloutState::Unspecified;
         }
         let published = self.replica.snapshots.load();
         let release = published.state.catalog().releases().get(release);
-        release.map_or(types::RolloutState::Unspecified, |stored| state_out(stored.body.rollout.state))
-    }
-}
-
-fn state_out(state: RolloutState) -> types::RolloutState {
-    match state {
-        RolloutState::Draft => types::RolloutState::Draft,
-        RolloutState::Active => types::RolloutState::Active,
-        RolloutState::Paused => types::RolloutState::Paused,
-        RolloutState::RolledBack => types::RolloutState::RolledBack,
-        RolloutState::Completed => types::RolloutState::Completed,
+        release.map_or(types::RolloutState::Unspecified, |stored| stored.body.rollout.state.into())
     }
 }
 

@@ -9,7 +9,7 @@ mod state;
 pub(crate) use result::result_out;
 pub(crate) use rows::{audit_row, history_row};
 pub(crate) use state::read_state;
-pub use state::{FrozenState, role_out, settings_out};
+pub use state::{FrozenState, settings_out};
 
 use bytes::Bytes;
 use prost::Message;

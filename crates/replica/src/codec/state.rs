@@ -10,7 +10,7 @@ use bytes::Bytes;
 use imbl::OrdMap;
 use tidegate_consensus::{Frozen, InstallError};
 use tidegate_machine::{AuditHead, Genesis, RequestEntry, RequestRecord, Settings, State, StateParts, Token};
-use tidegate_model::{Catalog, CatalogChange, Digest, Object, ObjectRef, Principal, RequestId, Role, Timestamp};
+use tidegate_model::{Catalog, CatalogChange, Digest, Object, ObjectRef, Principal, RequestId, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_proto::storage::v1::state_record::Kind;
 use tidegate_proto::types::v1 as types;
@@ -199,22 +199,11 @@ fn settings_in(settings: &storage::Settings) -> Settings {
     }
 }
 
-/// Converts a role.
-#[must_use]
-pub fn role_out(role: Role) -> types::Role {
-    match role {
-        Role::Backup => types::Role::Backup,
-        Role::Read => types::Role::Read,
-        Role::Operate => types::Role::Operate,
-        Role::Admin => types::Role::Admin,
-    }
-}
-
 fn token_out(name: &Principal, token: &Token) -> storage::Token {
     storage::Token {
         name: name.to_string(),
         sha256: Bytes::copy_from_slice(&token.hash.0),
-        role: role_out(token.role).into(),
+        role: types::Role::from(token.role).into(),
         version: token.version,
         auth_epoch: token.auth_epoch,
     }

@@ -12,8 +12,8 @@ use tidegate_admin::limits::PAGE_OBJECTS_MAX;
 use tidegate_admin::{Admin, Caller};
 use tidegate_check::{Problem, json_writer as json};
 use tidegate_events::limits::PAGE_SIZE_DEFAULT;
-use tidegate_events::{Page, write_event_json};
-use tidegate_proto::admin::v1::{Consistency, EventFilter, ListEventsRequest};
+use tidegate_events::write_event_json;
+use tidegate_proto::admin::v1::{Consistency, EventFilter, ListEventsRequest, ListEventsResponse};
 use tidegate_proto::device::v1::InstallEventKind;
 use tidegate_replica::{RequestError, Result};
 
@@ -21,11 +21,12 @@ use crate::http_response::{problem, uncached};
 
 pub(crate) fn route() -> MethodRouter<Arc<Admin>> {
     let answer = |State(admin): State<Arc<Admin>>,
-                  Extension(caller),
+                  Extension(caller): Extension<Caller>,
                   query: Result<Query<Vec<(String, String)>>, QueryRejection>| async move {
-        let page = match query {
-            Ok(Query(parameters)) => page(&admin, &caller, &parameters).await,
-            Err(rejection) => Err(RequestError::field("query", "", rejection.body_text())),
+        let parameters = query.map_err(|rejection| RequestError::field("query", "", rejection.body_text()));
+        let page = match parameters.and_then(|Query(parameters)| parse_query(&parameters)) {
+            Ok(request) => admin.list_events(&caller, request).await,
+            Err(error) => Err(error),
         };
         page.map_or_else(|refusal| problem(&refusal), |page| uncached(StatusCode::OK, "application/json", to_json(&page)))
     };
@@ -39,43 +40,33 @@ pub(crate) fn route() -> MethodRouter<Arc<Admin>> {
     })
 }
 
-/// The parsed query.
-#[derive(Debug)]
-struct EventQuery {
-    after: Option<u64>,
-    limit: usize,
-    filter: EventFilter,
-    consistency: Consistency,
-}
-
-impl EventQuery {
-    fn read(parameters: &[(String, String)]) -> Result<Self> {
-        let consistency = Consistency::Linearizable;
-        let mut query = Self { after: None, limit: PAGE_SIZE_DEFAULT, filter: EventFilter::default(), consistency };
-        for (name, value) in parameters {
-            let wrong = |rule: &str| RequestError::field(name.as_str(), value.as_str(), rule);
-            match name.as_str() {
-                "after" => query.after = Some(value.parse().map_err(|_| wrong("must be a position: a whole number"))?),
-                "limit" => {
-                    let limit = value.parse().ok().filter(|limit| (1..=PAGE_OBJECTS_MAX).contains(limit));
-                    query.limit = limit.ok_or_else(|| wrong(&format!("must be 1 to {PAGE_OBJECTS_MAX}")))?;
-                }
-                "product" => query.filter.product = Some(value.clone()),
-                "device" => query.filter.device = Some(value.clone()),
-                "release" => query.filter.release = Some(value.clone()),
-                "kind" => query.filter.kind = parse_kind(value).ok_or_else(|| wrong("must be a kind of event"))?.into(),
-                "consistency" => {
-                    query.consistency = match value.as_str() {
-                        "linearizable" => Consistency::Linearizable,
-                        "local" => Consistency::Local,
-                        _ => return Err(wrong("must be linearizable or local")),
-                    }
-                }
-                _ => return Err(wrong("must be after, limit, product, device, release, kind or consistency")),
+fn parse_query(parameters: &[(String, String)]) -> Result<ListEventsRequest> {
+    let (mut after, mut limit, mut filter) = (None, PAGE_SIZE_DEFAULT, EventFilter::default());
+    let mut consistency = Consistency::Linearizable;
+    for (name, value) in parameters {
+        let wrong = |rule: &str| RequestError::field(name.as_str(), value.as_str(), rule);
+        match name.as_str() {
+            "after" => after = Some(value.parse().map_err(|_| wrong("must be a position: a whole number"))?),
+            "limit" => {
+                let parsed = value.parse().ok().filter(|limit| (1..=PAGE_OBJECTS_MAX).contains(limit));
+                limit = parsed.ok_or_else(|| wrong(&format!("must be 1 to {PAGE_OBJECTS_MAX}")))?;
             }
+            "product" => filter.product = Some(value.clone()),
+            "device" => filter.device = Some(value.clone()),
+            "release" => filter.release = Some(value.clone()),
+            "kind" => filter.kind = parse_kind(value).ok_or_else(|| wrong("must be a kind of event"))?.into(),
+            "consistency" => {
+                consistency = match value.as_str() {
+                    "linearizable" => Consistency::Linearizable,
+                    "local" => Consistency::Local,
+                    _ => return Err(wrong("must be linearizable or local")),
+                }
+            }
+            _ => return Err(wrong("must be after, limit, product, device, release, kind or consistency")),
         }
-        Ok(query)
     }
+    let page_size = u32::try_from(limit).unwrap_or(u32::MAX);
+    Ok(ListEventsRequest { after, filter: Some(filter), page_size, consistency: consistency.into() })
 }
 
 /// Parses a kind as `POST /v1/events` spells it.
@@ -84,15 +75,7 @@ fn parse_kind(name: &str) -> Option<InstallEventKind> {
     InstallEventKind::from_str_name(&name).filter(|kind| *kind != InstallEventKind::Unspecified)
 }
 
-async fn page(admin: &Admin, caller: &Caller, parameters: &[(String, String)]) -> Result<Page> {
-    let query = EventQuery::read(parameters)?;
-    let (filter, page_size) = (Some(query.filter), u32::try_from(query.limit).unwrap_or(u32::MAX));
-    let request = ListEventsRequest { after: query.after, filter, page_size, consistency: query.consistency.into() };
-    let response = admin.list_events(caller, request).await?;
-    Ok(Page { events: response.events, next: response.next })
-}
-
-fn to_json(page: &Page) -> String {
+fn to_json(page: &ListEventsResponse) -> String {
     let mut out = String::with_capacity(64 + page.events.len() * 256);
     json::open(&mut out, "events");
     json::list(&mut out, &page.events, write_event_json);
@@ -112,7 +95,7 @@ mod tests {
 
     fn refused(parameters: &[(&str, &str)]) -> String {
         let parameters: Vec<_> = parameters.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-        EventQuery::read(&parameters).unwrap_err().to_string()
+        parse_query(&parameters).unwrap_err().to_string()
     }
 
     #[test]
@@ -138,7 +121,7 @@ mod tests {
         let bare =
             InstallEvent { at_ms: None, code: String::new(), release: None, bundle: Some("b".to_owned()), ..event.clone() };
         let recorded = |position, event| RecordedEvent { position, taken_in_at_ms: 1_767_225_600_123, event: Some(event) };
-        let page = Page { events: vec![recorded(7, event), recorded(8, bare)], next: 9 };
+        let page = ListEventsResponse { events: vec![recorded(7, event), recorded(8, bare)], next: 9, newest: 9 };
         let expected = concat!(
             r#"{"events":[{"position":7,"taken_in_at":"2026-01-01T00:00:00.123Z","event_id":"e\"1","product":"os","device":"d1","#,
             r#""release":"r1","kind":"rolled_back_locally","code":"wifi","at":"2026-01-01T00:00:00Z"},"#,

@@ -10,8 +10,9 @@ use tidegate_model::{Basis, Catalog, DeviceFacts, DeviceKey, Exposure, Gate, Rel
 
 use crate::event::Ending;
 use crate::fleet::{Fleet, Fleets, Known};
-use crate::gate_counts::{Counts, StageCounts};
+use crate::gate_counts::StageCounts;
 use crate::health::Health;
+use crate::health::totals::update_counters;
 use crate::health::trial::{Baseline, Trial};
 use crate::limits::SITE_FAILURES_MAX;
 use crate::rollout_view::RolloutView;
@@ -151,9 +152,9 @@ impl<'a> Counting<'a> {
             None => self.was_overdue(trial),
         };
         self.counted.each(cell, |counts| {
-            count(&mut counts.all, reported.ending);
+            update_counters(&mut counts.all, reported.ending, true);
             if is_own {
-                count(&mut counts.own, reported.ending);
+                update_counters(&mut counts.own, reported.ending, true);
             }
             counts.overdue += u64::from(reported.is_overdue);
             counts.failed_at_acknowledgement += u64::from(had_failed);
@@ -220,19 +221,6 @@ impl<'a> Counting<'a> {
             let is_growing = proven::is_growing(proven, self.counted.stage.known, healthy);
             let counted = std::iter::once(&mut self.counted.stage).chain(self.counted.cells.values_mut());
             counted.for_each(|counts| counts.is_growing = is_growing);
-        }
-    }
-}
-
-fn count(counts: &mut Counts, ending: Option<Ending>) {
-    counts.attempted += 1;
-    match ending {
-        None => counts.running += 1,
-        Some(Ending::Succeeded) => counts.succeeded += 1,
-        Some(Ending::Failed) => counts.failed += 1,
-        Some(Ending::RolledBack) => {
-            counts.failed += 1;
-            counts.rolled_back += 1;
         }
     }
 }

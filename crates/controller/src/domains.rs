@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{Catalog, CellState, DomainOrder, Domains, Exclusion, ExclusionScope, ProductId, Release, RolloutState};
+use tidegate_model::{Catalog, CellState, DomainOrder, Domains, ExclusionScope, ProductId, Release, RolloutState};
 
 use crate::rollout_view::RolloutView;
 
@@ -38,10 +38,9 @@ impl Tokens {
 
     /// True if no other value of its group is open. Several rollouts may be open in one value.
     pub(crate) fn may_open(&self, catalog: &Catalog, product: &ProductId, key: &str, value: &str) -> bool {
-        let about = catalog.exclusions().values().map(|stored| &stored.body).filter(|exclusion| exclusion.key == key);
-        !about.into_iter().any(|exclusion: &Exclusion| {
-            let others = exclusion.groups.iter().filter(|group| group.contains(value)).flatten().filter(|other| *other != value);
-            others.into_iter().any(|other| self.is_taken(exclusion.scope, product, key, other))
+        catalog.exclusions().values().map(|stored| &stored.body).filter(|exclusion| exclusion.key == key).all(|exclusion| {
+            let mut values = exclusion.groups.iter().filter(|group| group.contains(value)).flatten();
+            !values.any(|other| other != value && self.is_taken(exclusion.scope, product, key, other))
         })
     }
 

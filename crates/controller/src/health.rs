@@ -11,7 +11,7 @@ mod lookup;
 pub mod rows;
 mod running;
 mod seen;
-mod totals;
+pub(crate) mod totals;
 pub(crate) mod trial;
 mod version_counts;
 
@@ -309,12 +309,12 @@ impl Health {
     /// Reported crashes, restarts and uptime of a release.
     #[must_use]
     pub fn crash_stats(&self, release: &ReleaseId) -> Option<&CrashStats> {
-        self.crashes.of(release)
+        self.crashes.stats.get(release)
     }
 
     /// True if, after `since`, devices on the release crashed and restarted more than similar devices.
     pub(crate) fn is_worse(&self, release: &ReleaseId, since: Option<Timestamp>) -> bool {
-        self.crashes.of(release).is_some_and(|troubles| troubles.is_worse(since))
+        self.crashes.stats.get(release).is_some_and(|troubles| troubles.is_worse(since))
     }
 
     fn record_running(&mut self, product: &ProductId, device: &DeviceKey, runs: Option<&ReleaseId>, at: Timestamp) {
@@ -392,9 +392,8 @@ impl Health {
             let Some(mut trials) = self.trials.remove(release) else { continue };
             self.trials_total -= trials.devices.len();
             if *is_deleted {
-                self.crashes.forget(release);
-            }
-            if !is_deleted {
+                self.crashes.stats.remove(release);
+            } else {
                 trials.devices = OrdMap::new();
                 let totals = std::mem::take(&mut trials.totals);
                 totals.iter().for_each(|(stage, counted)| trials.forgotten.add(stage, counted));

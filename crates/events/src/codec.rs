@@ -5,7 +5,7 @@ use std::io;
 use bytes::Bytes;
 use prost::Message as _;
 use tidegate_consensus::{Frozen, InstallError};
-use tidegate_controller::health::rows::{CodeRow, HealthRow, Moment, Outcome, SeenRow, Trial};
+use tidegate_controller::health::rows::{HealthRow, Moment, Outcome, Reports, SeenRow, Trial};
 use tidegate_controller::{Attribution, CrashStats, Ending, Event, Finished, Health, Sighting, VersionChange};
 use tidegate_model::{BundleId, CohortId, DeviceKey, Invalid, Outcomes, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::device::v1::InstallEventKind;
@@ -176,7 +176,7 @@ impl FrozenEvents {
                 product: product.to_string(),
                 bundle: bundle.to_string(),
             }),
-            HealthRow::Code(release, row) => Kind::Code(code_out(&release, row)),
+            HealthRow::Code(release, code, reports) => Kind::Code(code_out(&release, code, reports)),
             HealthRow::Trial(release, device, trial) => Kind::Attempt(attempt_out(&release, &device, trial)),
             HealthRow::Troubles(release, troubles) => {
                 let (hours, millionths) = troubles.hours.into_iter().unzip();
@@ -268,7 +268,7 @@ fn rows_in(kind: Kind) -> Result<Vec<HealthRow>, String> {
             let product = ProductId::new(&row.product).map_err(describe)?;
             HealthRow::Release(release, product, BundleId::new(&row.bundle).map_err(describe)?)
         }
-        Kind::Code(code) => HealthRow::Code(ReleaseId::new(&code.release).map_err(describe)?, code_in(code)?),
+        Kind::Code(code) => code_in(code)?,
         Kind::Attempt(attempt) => {
             let (release, device) = (ReleaseId::new(&attempt.release).map_err(describe)?, device_in(&attempt.device)?);
             HealthRow::Trial(release, device, trial_in(attempt)?)
@@ -349,31 +349,28 @@ fn moment_in(moment: Option<storage::Moment>) -> Result<Moment, String> {
     Ok(Moment { at: Timestamp::from_millis(moment.at_ms), arrival: moment.arrival })
 }
 
-fn code_out(release: &ReleaseId, row: CodeRow) -> storage::FailureCode {
-    let reporters = row
+fn code_out(release: &ReleaseId, code: String, reports: Reports) -> storage::FailureCode {
+    let reporters = reports
         .reporters
         .into_iter()
         .map(|(stage, devices)| storage::Reporters { stage, devices: devices.iter().map(DeviceKey::to_string).collect() });
     storage::FailureCode {
         release: release.to_string(),
-        code: row.code,
-        count: row.count,
-        first: moment_out(row.first),
+        code,
+        count: reports.count,
+        first: moment_out(reports.first),
         reporters: reporters.collect(),
     }
 }
 
-fn code_in(code: storage::FailureCode) -> Result<CodeRow, String> {
-    let reporters = |row: storage::Reporters| {
+fn code_in(code: storage::FailureCode) -> Result<HealthRow, String> {
+    let release = ReleaseId::new(&code.release).map_err(describe)?;
+    let mut reports = Reports { count: code.count, first: moment_in(code.first)?, reporters: imbl::OrdMap::new() };
+    for row in code.reporters {
         let devices = row.devices.iter().map(|device| device_in(device)).collect::<Result<_, String>>()?;
-        Ok((row.stage, devices))
-    };
-    Ok(CodeRow {
-        code: code.code,
-        count: code.count,
-        first: moment_in(code.first)?,
-        reporters: code.reporters.into_iter().map(reporters).collect::<Result<_, String>>()?,
-    })
+        reports.reporters.insert(row.stage, devices);
+    }
+    Ok(HealthRow::Code(release, code.code, reports))
 }
 
 fn attempt_out(release: &ReleaseId, device: &DeviceKey, trial: Trial) -> storage::Attempt {

@@ -72,20 +72,7 @@ fn kind_out(kind: EventKind) -> device::InstallEventKind {
 }
 
 fn kind_in(kind: i32) -> Option<EventKind> {
-    Some(match device::InstallEventKind::try_from(kind).ok()? {
-        device::InstallEventKind::Unspecified => return None,
-        device::InstallEventKind::Offered => EventKind::Offered,
-        device::InstallEventKind::Downloading => EventKind::Downloading,
-        device::InstallEventKind::Installing => EventKind::Installing,
-        device::InstallEventKind::Rebooting => EventKind::Rebooting,
-        device::InstallEventKind::Succeeded => EventKind::Succeeded,
-        device::InstallEventKind::Failed => EventKind::Failed,
-        device::InstallEventKind::RolledBackLocally => EventKind::RolledBackLocally,
-        device::InstallEventKind::Deferred => EventKind::Deferred,
-        device::InstallEventKind::Running => EventKind::Running,
-        device::InstallEventKind::Crashed => EventKind::Crashed,
-        device::InstallEventKind::Restarted => EventKind::Restarted,
-    })
+    EventKind::ALL.into_iter().find(|known| i32::from(kind_out(*known)) == kind)
 }
 
 /// Converts sightings, dropping those with invalid ids.

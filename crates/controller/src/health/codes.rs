@@ -10,13 +10,14 @@ use crate::health::trial::{Baseline, Moment};
 use crate::limits;
 
 /// The reports of one code for one release.
-#[derive(Clone, Debug)]
-pub(crate) struct Reports {
-    pub(crate) count: u64,
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reports {
+    /// Number of reports.
+    pub count: u64,
     /// The first ingestion, whether or not a stage was open.
-    pub(super) first: Moment,
+    pub first: Moment,
     /// Reporting devices, by open stage.
-    pub(super) reporters: OrdMap<u32, OrdSet<DeviceKey>>,
+    pub reporters: OrdMap<u32, OrdSet<DeviceKey>>,
 }
 
 impl Reports {

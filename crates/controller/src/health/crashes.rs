@@ -40,7 +40,7 @@ pub struct CrashStats {
 pub(super) struct CrashComparison {
     /// How many devices run each release, of each kind.
     running: OrdMap<Kind, OrdMap<ReleaseId, u64>>,
-    troubles: OrdMap<ReleaseId, CrashStats>,
+    pub(super) stats: OrdMap<ReleaseId, CrashStats>,
 }
 
 fn kind_of(product: &ProductId, facts: &SeenFacts) -> Kind {
@@ -74,10 +74,10 @@ impl CrashComparison {
         at: Timestamp,
     ) {
         if kind.is_crash_or_restart() || run_minutes > 0 {
-            let troubles = self.troubles.entry(runs.clone()).or_default();
-            troubles.crashes += u64::from(kind == EventKind::Crashed);
-            troubles.restarts += u64::from(kind == EventKind::Restarted);
-            troubles.run_minutes += u64::from(run_minutes);
+            let stats = self.stats.entry(runs.clone()).or_default();
+            stats.crashes += u64::from(kind == EventKind::Crashed);
+            stats.restarts += u64::from(kind == EventKind::Restarted);
+            stats.run_minutes += u64::from(run_minutes);
         }
         let Some(releases) = self.running.get(&kind_of(product, facts)).filter(|_| kind.is_crash_or_restart()) else { return };
         let total: u64 = releases.values().sum();
@@ -86,24 +86,8 @@ impl CrashComparison {
             let factor = if release == runs { 2.0 } else { 1.0 } / (1.0 + share);
             // libm rounds identically on all platforms.
             let millionths = (libm::log(factor) * 1e6).round() as i64;
-            self.troubles.entry(release.clone()).or_default().add(hour(at), millionths);
+            self.stats.entry(release.clone()).or_default().add(hour(at), millionths);
         }
-    }
-
-    pub(super) fn of(&self, release: &ReleaseId) -> Option<&CrashStats> {
-        self.troubles.get(release)
-    }
-
-    pub(super) fn forget(&mut self, release: &ReleaseId) {
-        self.troubles.remove(release);
-    }
-
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&ReleaseId, &CrashStats)> {
-        self.troubles.iter()
-    }
-
-    pub(super) fn restore(&mut self, release: ReleaseId, troubles: CrashStats) {
-        self.troubles.insert(release, troubles);
     }
 }
 
@@ -157,7 +141,7 @@ mod tests {
             let drawn = f64::from(salt.position(&number.to_string()).group(1_000_000)) / 1e6;
             let runs = if drawn < chance { &new } else { &old };
             comparison.note(&product, &facts, runs, (EventKind::Crashed, 0), at(*number));
-            comparison.of(&new).unwrap().is_worse(None)
+            comparison.stats.get(&new).unwrap().is_worse(None)
         })
     }
 
@@ -174,10 +158,10 @@ mod tests {
 
     #[test]
     fn acknowledged_crashes_no_longer_count() {
-        let mut troubles = CrashStats::default();
-        troubles.add(10, 9_000_000);
-        assert!(troubles.is_worse(None) && !troubles.is_worse(Some(at(10))));
-        troubles.add(12, 9_000_000);
-        assert!(troubles.is_worse(Some(at(10))));
+        let mut stats = CrashStats::default();
+        stats.add(10, 9_000_000);
+        assert!(stats.is_worse(None) && !stats.is_worse(Some(at(10))));
+        stats.add(12, 9_000_000);
+        assert!(stats.is_worse(Some(at(10))));
     }
 }

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use imbl::OrdSet;
 use tidegate_model::{BundleId, DeviceKey, Outcomes, ProductId, ReleaseId, Timestamp};
 
-use super::codes::Reports;
+pub use super::codes::Reports;
 use super::totals::Standing;
 pub use super::trial::{Moment, Outcome, Trial};
 use super::{CrashStats, Health, Seen, SeenFacts, Trials, VersionChange};
@@ -24,7 +23,7 @@ pub enum HealthRow {
     /// A release that was attempted.
     Release(ReleaseId, ProductId, BundleId),
     /// A failure code of a release.
-    Code(ReleaseId, CodeRow),
+    Code(ReleaseId, String, Reports),
     /// A device's attempt at a release.
     Trial(ReleaseId, DeviceKey, Trial),
     /// Totals of evicted attempts, by starting stage.
@@ -54,19 +53,6 @@ pub struct SeenRow {
     pub offered: Option<ReleaseId>,
 }
 
-/// A code of a failure.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CodeRow {
-    /// The code.
-    pub code: String,
-    /// Number of reports.
-    pub count: u64,
-    /// The first report.
-    pub first: Moment,
-    /// Reporting devices, by stage.
-    pub reporters: Vec<(u32, Vec<DeviceKey>)>,
-}
-
 impl Health {
     /// All evidence, except the gate state derived from catalog changes.
     pub fn rows(&self) -> impl Iterator<Item = HealthRow> + '_ {
@@ -85,7 +71,8 @@ impl Health {
         });
         let roll_backs = self.roll_backs.iter().cloned();
         let releases = self.trials.iter().flat_map(|(release, trials)| {
-            let codes = trials.codes.iter().map(|(code, reported)| HealthRow::Code(release.clone(), code_row(code, reported)));
+            let codes =
+                trials.codes.iter().map(|(code, reported)| HealthRow::Code(release.clone(), code.clone(), reported.clone()));
             let devices = trials.devices.iter();
             let devices = devices.map(|(device, trial)| HealthRow::Trial(release.clone(), device.clone(), trial.clone()));
             let own = HealthRow::Release(release.clone(), trials.product.clone(), trials.bundle.clone());
@@ -99,7 +86,7 @@ impl Health {
             .chain(roll_backs.map(|(product, bundle, device)| HealthRow::RollBack(product, bundle, device)))
             .chain(releases)
             .chain(self.versions.changes().map(HealthRow::Version))
-            .chain(self.crashes.iter().map(|(release, troubles)| HealthRow::Troubles(release.clone(), troubles.clone())))
+            .chain(self.crashes.stats.iter().map(|(release, troubles)| HealthRow::Troubles(release.clone(), troubles.clone())))
     }
 
     /// Restores one row.
@@ -109,7 +96,7 @@ impl Health {
     pub fn restore(&mut self, row: HealthRow) -> Result<(), String> {
         match row {
             HealthRow::Version(change) => self.versions.restore(change),
-            HealthRow::Troubles(release, troubles) => self.crashes.restore(release, troubles),
+            HealthRow::Troubles(release, troubles) => drop(self.crashes.stats.insert(release, troubles)),
             HealthRow::Forgotten(release, stage, counted) => self.restored(&release)?.forgotten.add(stage, &counted),
             HealthRow::Arrivals(arrivals) => self.arrivals = arrivals,
             HealthRow::Id(id) => self.ids.restore(&id),
@@ -127,8 +114,8 @@ impl Health {
             HealthRow::Release(release, product, bundle) => {
                 self.trials.insert(release, Trials::new(product, bundle));
             }
-            HealthRow::Code(release, row) => {
-                self.restored(&release)?.codes.insert(row.code.clone(), reports(row));
+            HealthRow::Code(release, code, reports) => {
+                self.restored(&release)?.codes.insert(code, reports);
             }
             HealthRow::Trial(release, device, trial) => {
                 let has_failures = !trial.failures.is_empty();
@@ -147,14 +134,4 @@ impl Health {
     fn restored(&mut self, release: &ReleaseId) -> Result<&mut Trials, String> {
         self.trials.get_mut(release).ok_or_else(|| format!("a row refers to release {release} before its release row"))
     }
-}
-
-fn code_row(code: &str, reported: &Reports) -> CodeRow {
-    let reporters = reported.reporters.iter().map(|(stage, devices)| (*stage, devices.iter().cloned().collect()));
-    CodeRow { code: code.to_owned(), count: reported.count, first: reported.first, reporters: reporters.collect() }
-}
-
-fn reports(row: CodeRow) -> Reports {
-    let reporters = row.reporters.into_iter().map(|(stage, devices)| (stage, devices.into_iter().collect::<OrdSet<_>>()));
-    Reports { count: row.count, first: row.first, reporters: reporters.collect() }
 }

@@ -34,18 +34,7 @@ impl Totals {
         }
         for (standing, is_present) in [(before, false), (now, true)] {
             let Some(Standing { stage, ending }) = standing else { continue };
-            let outcomes = self.0.entry(stage).or_default();
-            let change = |count: &mut u64| *count = if is_present { *count + 1 } else { count.saturating_sub(1) };
-            change(&mut outcomes.attempted);
-            match ending {
-                None => change(&mut outcomes.running),
-                Some(Ending::Succeeded) => change(&mut outcomes.succeeded),
-                Some(Ending::Failed) => change(&mut outcomes.failed),
-                Some(Ending::RolledBack) => {
-                    change(&mut outcomes.failed);
-                    change(&mut outcomes.rolled_back);
-                }
-            }
+            update_counters(self.0.entry(stage).or_default(), ending, is_present);
         }
     }
 
@@ -61,5 +50,20 @@ impl Totals {
     /// By stage; none: devices that began when no stage was open.
     pub(super) fn iter(&self) -> impl Iterator<Item = (Option<u32>, &Outcomes)> {
         self.0.iter().map(|(stage, outcomes)| (*stage, outcomes))
+    }
+}
+
+/// Adds an attempt with this ending to `outcomes`, or removes it.
+pub(crate) fn update_counters(outcomes: &mut Outcomes, ending: Option<Ending>, is_present: bool) {
+    let change = |count: &mut u64| *count = if is_present { *count + 1 } else { count.saturating_sub(1) };
+    change(&mut outcomes.attempted);
+    match ending {
+        None => change(&mut outcomes.running),
+        Some(Ending::Succeeded) => change(&mut outcomes.succeeded),
+        Some(Ending::Failed) => change(&mut outcomes.failed),
+        Some(Ending::RolledBack) => {
+            change(&mut outcomes.failed);
+            change(&mut outcomes.rolled_back);
+        }
     }
 }

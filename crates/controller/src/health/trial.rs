@@ -47,7 +47,7 @@ pub struct Outcome {
 }
 
 /// One device's attempt at one release.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Trial {
     /// The stage that was open at its first event, if any.
     pub first_in: Option<u32>,
@@ -67,15 +67,7 @@ pub struct Trial {
 
 impl Trial {
     pub(super) fn new(stage: Option<u32>, before: Option<ReleaseId>) -> Self {
-        Self {
-            first_in: stage,
-            attempted_in: Vec::new(),
-            outcomes: Vec::new(),
-            failures: Vec::new(),
-            reported_at: None,
-            before,
-            is_downloading: false,
-        }
+        Self { first_in: stage, before, ..Self::default() }
     }
 
     /// Ingests an event while `stage` is open. The latest outcome by device time wins; arrival order breaks ties.

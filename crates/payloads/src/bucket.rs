@@ -41,7 +41,7 @@ const CLAIMS: &str = "clusters";
 /// Decoded piece lists, each with the version of the object that it was read from.
 type ListCache = BTreeMap<ContentId, (ObjectMeta, Option<Arc<PieceList>>)>;
 
-/// A client for one prefix of a bucket. Cheap to clone.
+/// A client for one prefix of a bucket. Cheap to clone. A failed request is [`Unavailable::Source`].
 #[derive(Clone, Debug)]
 pub struct Bucket {
     store: Arc<dyn ObjectStore>,
@@ -75,25 +75,16 @@ impl Bucket {
     }
 
     /// Stores a piece.
-    ///
-    /// # Errors
-    /// The request failed.
     pub async fn put(&self, piece: ContentId, bytes: Bytes) -> Result<(), Unavailable> {
         self.write(&self.piece_path(piece), bytes).await
     }
 
     /// Stores the list of a file whose pieces are all there.
-    ///
-    /// # Errors
-    /// The request failed.
     pub async fn put_list(&self, list: &PieceList) -> Result<(), Unavailable> {
         self.write(&self.list_path(list.file()), list.encode().into()).await
     }
 
     /// Checks that the credentials allow uploads.
-    ///
-    /// # Errors
-    /// They do not, or the request failed.
     pub async fn check_writable(&self) -> Result<(), Unavailable> {
         let path = self.folder("write-check");
         self.write(&path, Bytes::from_static(b"tidegate")).await?;
@@ -103,9 +94,6 @@ impl Bucket {
     }
 
     /// Numbers of the pieces of a file that are absent, have the wrong size, or were written before `fresh_ms` (Unix time).
-    ///
-    /// # Errors
-    /// A request failed.
     pub async fn missing(&self, list: &PieceList, fresh_ms: Option<i64>) -> Result<Vec<u32>, Unavailable> {
         let mut pieces: BTreeSet<ContentId> = list.pieces().iter().copied().collect();
         let stored = self.stat(&pieces).await?;
@@ -118,9 +106,6 @@ impl Bucket {
     }
 
     /// Whether the list of a file and all of its pieces exist, with the right sizes.
-    ///
-    /// # Errors
-    /// A request failed.
     pub async fn is_complete(&self, file: ContentId) -> Result<bool, Unavailable> {
         let Some(list) = self.get_list(file).await? else { return Ok(false) };
         Ok(self.missing(&list, None).await?.is_empty())
@@ -128,9 +113,6 @@ impl Bucket {
 
     /// Downloads the suspect pieces of a file, and returns the first that does not match its SHA-256. If the piece list is gone, that is
     /// the file itself.
-    ///
-    /// # Errors
-    /// A request failed.
     pub async fn find_corrupt(
         &self,
         file: ContentId,
@@ -146,9 +128,6 @@ impl Bucket {
     }
 
     /// Protects a file from garbage collection, by rewriting its list if that is older than `fresh_ms`. Returns the list, if there is one.
-    ///
-    /// # Errors
-    /// A request failed.
     pub async fn retain(&self, file: ContentId, fresh_ms: i64) -> Result<Option<PieceList>, Unavailable> {
         let Some(list) = self.get_list(file).await? else { return Ok(None) };
         if !self.head(self.list_path(file)).await?.is_some_and(|object| is_after(&object, fresh_ms)) {
@@ -158,9 +137,6 @@ impl Bucket {
     }
 
     /// Lists all files and pieces. Takes one request per 1,000 objects, and one for each list that changed since the last call.
-    ///
-    /// # Errors
-    /// A request failed.
     pub async fn inventory(&self) -> Result<Inventory, Unavailable> {
         let objects = self.by_id(self.objects(self.folder(LISTS)).await?, Self::list_path);
         let read = stream::iter(objects).map(|(file, object)| async move {
@@ -179,17 +155,11 @@ impl Bucket {
     }
 
     /// Deletes the list of a file, unless it was written since `before_ms`. Returns whether it was deleted.
-    ///
-    /// # Errors
-    /// A request failed.
     pub async fn delete_list(&self, file: ContentId, before_ms: i64) -> Result<bool, Unavailable> {
         self.delete_if_old(self.list_path(file), before_ms).await
     }
 
     /// Deletes a piece, unless it was written since `before_ms`. Returns whether it was deleted.
-    ///
-    /// # Errors
-    /// A request failed.
     pub async fn delete_piece(&self, piece: ContentId, before_ms: i64) -> Result<bool, Unavailable> {
         self.delete_if_old(self.piece_path(piece), before_ms).await
     }

@@ -30,7 +30,8 @@ pub fn of_cluster(nodes: &[NodeProbe], tokens: Option<usize>, now: Timestamp) ->
     let mut findings = vec![members(nodes), clocks(nodes)];
     findings.extend(nodes.iter().flat_map(listeners));
     findings.extend(statuses(nodes).flat_map(faults));
-    findings.extend([disks(nodes), certificates(nodes, now), versions(nodes), backups(nodes, now)].into_iter().flatten());
+    findings.extend([disks(nodes), certificates(nodes, now), versions(nodes)].into_iter().flatten());
+    findings.push(backups(nodes, now));
     findings.extend(tokens.map(|count| tokens_of(count, nodes)));
     findings
 }
@@ -47,15 +48,10 @@ fn members(nodes: &[NodeProbe]) -> Finding {
         |node: &&NodeProbe| node.member.state() == MemberState::Away || (node.status.is_err() && node.device_error.is_some());
     let away: Vec<String> = nodes.iter().filter(is_away).map(|node| node.member.id.to_string()).collect();
     let (count, spare) = (voters.len(), voters.len().saturating_sub(1) / 2);
-    if !away.is_empty() {
-        return Finding::problem(
-            "members",
-            match away.as_slice() {
-                [node] => format!("node {node} is unreachable"),
-                nodes => format!("nodes {} are unreachable", nodes.join(" and ")),
-            },
-            START_NODES,
-        );
+    match away.as_slice() {
+        [] => {}
+        [node] => return Finding::problem("members", format!("node {node} is unreachable"), START_NODES),
+        nodes => return Finding::problem("members", format!("nodes {} are unreachable", nodes.join(" and ")), START_NODES),
     }
     match count {
         0..=2 => Finding::warning(
@@ -166,15 +162,11 @@ fn versions(nodes: &[NodeProbe]) -> Vec<Finding> {
     builds.dedup();
     let supported = statuses(nodes).map(|status| status.supported_version).min().unwrap_or_default();
     let current = statuses(nodes).map(|status| status.cluster_version).max().unwrap_or_default();
+    let advice = "finish the upgrade: tidegate explain upgrade";
     let builds = if builds.len() > 1 {
-        Finding::warning(
-            "versions",
-            format!("nodes run {}", builds.join(" and ")),
-            "finish the upgrade: tidegate explain upgrade",
-        )
+        Finding::warning("versions", format!("nodes run {}", builds.join(" and ")), advice)
     } else if statuses(nodes).any(|status| status.supported_version != supported) {
-        let found = format!("some nodes support only cluster version {supported}");
-        Finding::warning("versions", found, "finish the upgrade: tidegate explain upgrade")
+        Finding::warning("versions", format!("some nodes support only cluster version {supported}"), advice)
     } else {
         Finding::ok("versions", format!("all nodes run {}", builds.first().unwrap_or(&"the same")))
     };
@@ -185,19 +177,16 @@ fn versions(nodes: &[NodeProbe]) -> Vec<Finding> {
     std::iter::once(builds).chain(raise).collect()
 }
 
-fn backups(nodes: &[NodeProbe], now: Timestamp) -> Vec<Finding> {
+fn backups(nodes: &[NodeProbe], now: Timestamp) -> Finding {
     let advice = "schedule `tidegate cluster backup DIR --files`: tidegate explain restore";
     let newest = statuses(nodes).filter_map(|status| status.backup_sent_at_ms).max();
-    let finding = match newest {
-        None => Finding::warning("backup", "none was taken since the nodes started", advice),
-        Some(at) if now.as_millis() - at > BACKUP_DAYS * DAY_MS => Finding::warning(
-            "backup",
-            format!("the last one was taken at {}", Timestamp::from_secs(at.div_euclid(1_000))),
-            advice,
-        ),
-        Some(at) => Finding::ok("backup", format!("taken at {}", Timestamp::from_secs(at.div_euclid(1_000)))),
-    };
-    vec![finding]
+    let Some(at_ms) = newest else { return Finding::warning("backup", "none was taken since the nodes started", advice) };
+    let at = Timestamp::from_secs(at_ms.div_euclid(1_000));
+    if now.as_millis() - at_ms > BACKUP_DAYS * DAY_MS {
+        Finding::warning("backup", format!("the last one was taken at {at}"), advice)
+    } else {
+        Finding::ok("backup", format!("taken at {at}"))
+    }
 }
 
 fn tokens_of(count: usize, nodes: &[NodeProbe]) -> Finding {

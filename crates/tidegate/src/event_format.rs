@@ -4,7 +4,7 @@ use tidegate_client::admin::v1::RecordedEvent;
 use tidegate_client::device::v1::InstallEventKind;
 use tidegate_manifest::print::Value;
 
-use crate::output::{map, number, text};
+use crate::output::{number, text};
 use crate::time::instant;
 
 /// Prefix of the protobuf names of event kinds.
@@ -19,7 +19,7 @@ pub fn kind_name(kind: InstallEventKind) -> String {
 pub fn view(recorded: RecordedEvent) -> Value {
     let event = recorded.event.unwrap_or_default();
     let kind = kind_name(event.kind());
-    let Value::Map(fields) = map([
+    let fields = [
         ("position", number(recorded.position)),
         ("taken_in_at", instant(recorded.taken_in_at_ms)),
         ("event_id", text(event.event_id)),
@@ -33,9 +33,8 @@ pub fn view(recorded: RecordedEvent) -> Value {
         ("message", text(event.message)),
         ("run_minutes", number(Some(event.run_minutes.into()).filter(|minutes| *minutes > 0))),
         ("at", event.at_ms.map_or(Value::Null, instant)),
-    ]) else {
-        return Value::Null;
-    };
+    ];
     // Omit fields that the device did not send.
-    Value::Map(fields.into_iter().filter(|(_, value)| !matches!(value, Value::Null)).collect())
+    let present = fields.into_iter().filter(|(_, value)| !matches!(value, Value::Null));
+    Value::Map(present.map(|(name, value)| (name.to_owned(), value)).collect())
 }

@@ -7,8 +7,7 @@ use tidegate_client::Error as ClientError;
 use tidegate_manifest::ManifestError;
 use tidegate_planning::release::Error as PlanError;
 use tidegate_platform::causes;
-
-use crate::settings::SettingsError;
+use tidegate_server::config::Problem;
 
 /// The footer of `--help`.
 pub const CODES: &str = "Exit codes:
@@ -122,14 +121,9 @@ impl From<PlanError> for Failure {
     }
 }
 
-impl From<SettingsError> for Failure {
-    fn from(error: SettingsError) -> Self {
-        match error {
-            SettingsError::File(error) => Self::Usage(format!("{error:#}")),
-            SettingsError::Problems(problems) => {
-                let lines: Vec<String> = problems.iter().map(ToString::to_string).collect();
-                Self::Usage(lines.join("\n"))
-            }
-        }
+impl From<Vec<Problem>> for Failure {
+    fn from(problems: Vec<Problem>) -> Self {
+        let lines: Vec<String> = problems.iter().map(ToString::to_string).collect();
+        Self::Usage(lines.join("\n"))
     }
 }

@@ -34,10 +34,8 @@ pub async fn resolve(
     }
     let mut found = Vec::new();
     for candidate in candidates {
-        match client.get(&candidate, consistency).await {
-            Ok(_) => found.push(candidate),
-            Err(error) if error.code() == "NOT_FOUND" => {}
-            Err(error) => return Err(error.into()),
+        if crate::lookup::optional(client.get(&candidate, consistency).await)?.is_some() {
+            found.push(candidate);
         }
     }
     one_of(kind, id, found)

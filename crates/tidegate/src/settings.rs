@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 use tidegate_platform::text::decode_utf16;
-use tidegate_server::config::{Config, Fragment, Problem, SETTINGS};
+use tidegate_server::config::{Config, Fragment, SETTINGS};
+
+use crate::exit::{Failure, Outcome};
 
 /// The configuration file and setting flags of a command.
 #[derive(Clone, Debug)]
@@ -57,15 +59,6 @@ impl FromArgMatches for NodeSettings {
     }
 }
 
-/// Why the configuration cannot be loaded.
-#[derive(Debug)]
-pub enum SettingsError {
-    /// The file cannot be read.
-    File(anyhow::Error),
-    /// Every invalid setting.
-    Problems(Vec<Problem>),
-}
-
 impl NodeSettings {
     /// Settings from a file and the environment only.
     pub fn of_file(path: &Path) -> Self {
@@ -73,20 +66,20 @@ impl NodeSettings {
     }
 
     /// Merges defaults, file, environment and flags, in that order, and validates the result. Also returns the raw merged settings.
-    pub fn load(&self) -> Result<(Config, Fragment), SettingsError> {
+    pub fn load(&self) -> Outcome<(Config, Fragment)> {
         let mut fragments = Vec::new();
         if let Some(path) = &self.file {
-            let text = text(path).map_err(SettingsError::File)?;
-            fragments.push(Fragment::from_toml(&path.display().to_string(), &text).map_err(SettingsError::Problems)?);
+            let text = text(path).map_err(|error| Failure::Usage(format!("{error:#}")))?;
+            fragments.push(Fragment::from_toml(&path.display().to_string(), &text)?);
         }
         fragments.push(Fragment::from_env(std::env::vars()));
         let mut flags = Fragment::default();
         for (key, text) in &self.flags {
-            flags.set_flag(key, text.clone()).map_err(|problem| SettingsError::Problems(vec![problem]))?;
+            flags.set_flag(key, text.clone()).map_err(|problem| vec![problem])?;
         }
         fragments.push(flags);
         fragments.extend(literal_tilde_override(&fragments));
-        Config::load(fragments).map_err(|error| SettingsError::Problems(error.problems))
+        Config::load(fragments).map_err(|error| error.problems.into())
     }
 }
 

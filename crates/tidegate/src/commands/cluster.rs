@@ -23,18 +23,9 @@ const VERIFY_RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Runs a cluster command.
 pub async fn cluster(client: &Client, output: Output, command: &Cluster) -> Outcome {
     match command {
-        Cluster::Init { peers } => {
-            let response = client.cluster_init(peers).await?;
-            print_members(output, &response.members);
-        }
-        Cluster::Join { peer } => {
-            let response = client.cluster_join(peer).await?;
-            print_members(output, response.member.as_slice());
-        }
-        Cluster::AddLearner { peer } => {
-            let response = client.cluster_add_learner(peer).await?;
-            print_members(output, response.member.as_slice());
-        }
+        Cluster::Init { peers } => print_members(output, &client.cluster_init(peers).await?.members),
+        Cluster::Join { peer } => print_members(output, client.cluster_join(peer).await?.member.as_slice()),
+        Cluster::AddLearner { peer } => print_members(output, client.cluster_add_learner(peer).await?.member.as_slice()),
         Cluster::Promote { node } => {
             client.cluster_promote(*node).await?;
             note(format!("promoted node {node} to voter"));
@@ -85,7 +76,7 @@ async fn status(client: &Client, output: Output) -> Outcome {
         ("epoch", number(status.epoch)),
         ("term", number(status.term)),
         ("leader", number(status.leader)),
-        ("role", text(role_name(status.role()))),
+        ("role", text(short_name(status.role().as_str_name()).unwrap_or_default())),
         ("last_index", number(status.last_index)),
         ("committed_index", number(status.committed_index)),
         ("applied_index", number(status.applied_index)),
@@ -105,32 +96,16 @@ async fn status(client: &Client, output: Output) -> Outcome {
     Ok(())
 }
 
-fn role_name(role: admin::NodeRole) -> &'static str {
-    match role {
-        admin::NodeRole::Unspecified => "",
-        admin::NodeRole::Leader => "leader",
-        admin::NodeRole::Follower => "follower",
-        admin::NodeRole::Candidate => "candidate",
-        admin::NodeRole::Learner => "learner",
-        admin::NodeRole::Stopped => "stopped",
-    }
+/// The last word of a protobuf enum value's name, in lowercase; `None` for `UNSPECIFIED`.
+fn short_name(name: &str) -> Option<String> {
+    name.rsplit('_').next().filter(|word| *word != "UNSPECIFIED").map(str::to_ascii_lowercase)
 }
 
 fn member(member: &admin::Member) -> Value {
-    let kind = match member.kind() {
-        admin::MemberKind::Unspecified => "",
-        admin::MemberKind::Voter => "voter",
-        admin::MemberKind::Learner => "learner",
-    };
-    let state = match member.state() {
-        admin::MemberState::Unspecified => "unknown",
-        admin::MemberState::Up => "up",
-        admin::MemberState::Away => "away",
-    };
     map([
         ("id", number(member.id)),
-        ("kind", text(kind)),
-        ("state", text(state)),
+        ("kind", text(short_name(member.kind().as_str_name()).unwrap_or_default())),
+        ("state", text(short_name(member.state().as_str_name()).as_deref().unwrap_or("unknown"))),
         ("away_since", text(away_since(member).unwrap_or_default())),
         ("why", text(&member.why)),
         ("device", text(&member.device_addr)),

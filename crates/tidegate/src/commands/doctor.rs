@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use crate::cli::{Global, Output};
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, print_documents, text};
-use crate::settings::{NodeSettings, SettingsError};
+use crate::settings::NodeSettings;
 use crate::{connect, time};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -149,16 +149,13 @@ async fn unreachable(global: &Global, failure: &Failure) -> Vec<Finding> {
 /// Checks the local node, running or not.
 fn of_this_machine(path: &Path) -> Vec<Finding> {
     let about = path.display().to_string();
-    let invalid = |error: SettingsError| {
-        Finding::problem(&about, Failure::from(error).to_string(), "run `tidegate config check` for details")
-    };
+    let invalid = |error: Failure| Finding::problem(&about, error.to_string(), "run `tidegate config check` for details");
     let (config, merged) = match NodeSettings::of_file(path).load() {
         Ok(loaded) => loaded,
         Err(error) => return vec![invalid(error)],
     };
     let problems = tidegate_server::check_files(&config, &merged, &Platform::system());
-    let mut findings =
-        if problems.is_empty() { vec![Finding::ok(&about, "valid")] } else { vec![invalid(SettingsError::Problems(problems))] };
+    let mut findings = if problems.is_empty() { vec![Finding::ok(&about, "valid")] } else { vec![invalid(problems.into())] };
     findings.extend(access::disk_space(&config.data_dir).ok().map(|room| {
         let found = format!("{} MiB free for {}", room.free >> 20, config.data_dir.display());
         if room.free < FREE_BYTES_MIN {
@@ -175,19 +172,16 @@ fn of_this_machine(path: &Path) -> Vec<Finding> {
 fn ports(addresses: &[SocketAddr]) -> Finding {
     let tried: Vec<(SocketAddr, Option<ErrorKind>)> =
         addresses.iter().map(|address| (*address, TcpListener::bind(address).err().map(|error| error.kind()))).collect();
-    let with_error = |kind: Option<ErrorKind>| {
-        let found: Vec<String> =
-            tried.iter().filter(|(_, error)| *error == kind).map(|(address, _)| address.to_string()).collect();
-        found
+    let addresses_with = |is_match: fn(Option<ErrorKind>) -> bool| -> Vec<String> {
+        tried.iter().filter(|(_, error)| is_match(*error)).map(|(address, _)| address.to_string()).collect()
     };
-    let (free, taken) = (with_error(None), with_error(Some(ErrorKind::AddrInUse)));
+    let (free, taken) = (addresses_with(|error| error.is_none()), addresses_with(|error| error == Some(ErrorKind::AddrInUse)));
     if taken.len() == tried.len() {
         Finding::ok("ports", "all in use, as expected of a running node")
     } else if free.len() == tried.len() {
         Finding::ok("ports", "all free: no node is running here")
     } else if taken.is_empty() {
-        let others: Vec<String> =
-            tried.iter().filter(|(_, error)| error.is_some()).map(|(address, _)| address.to_string()).collect();
+        let others = addresses_with(|error| error.is_some());
         Finding::problem("ports", format!("cannot bind {}", others.join(", ")), "use an address of this machine, or 0.0.0.0")
     } else {
         Finding::problem(

@@ -50,7 +50,7 @@ pub fn explain(output: Output, query: Option<&str>) -> Outcome {
         found.retain(|topic| topic.name == query);
     }
     if found.is_empty() {
-        let Some((name, page)) = fields::find(query) else { return Err(unknown(query, &topics)) };
+        let Some((name, page)) = fields::find(query) else { return Err(unknown(query)) };
         match output {
             Output::Table => print_text(&page),
             _ => {
@@ -106,8 +106,8 @@ fn key(name: &str) -> String {
     name.strip_suffix(".md").unwrap_or(name).to_lowercase().replace('-', "_")
 }
 
-fn unknown(query: &str, topics: &[Topic]) -> Failure {
-    let names: Vec<String> = topics.iter().map(|topic| topic.name.to_owned()).chain(fields::names()).collect();
+fn unknown(query: &str) -> Failure {
+    let names = names();
     let keys: Vec<String> = names.iter().map(|name| key(name)).collect();
     let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
     let nearest = suggestion(&key(query), &keys).and_then(|near| names.iter().find(|name| key(name) == near));
@@ -217,7 +217,7 @@ mod tests {
 
     #[test]
     fn a_typo_suggests_the_nearest_topic() {
-        let message = |name: &str| unknown(name, &topics()).to_string();
+        let message = |name: &str| unknown(name).to_string();
         assert!(message("CONFLCT").ends_with("did you mean CONFLICT?"), "{}", message("CONFLCT"));
         assert!(message("ILEGAL_TRANSITION").ends_with("did you mean ILLEGAL_TRANSITION?"));
         assert!(message("a whole other thing").contains("`tidegate explain` lists all topics"));

@@ -9,7 +9,7 @@ use tidegate_server::{Node, StartError, StartFailure};
 
 use crate::cli::{Config, Serve};
 use crate::exit::{Failure, Outcome};
-use crate::settings::{NodeSettings, SettingsError};
+use crate::settings::NodeSettings;
 
 /// Runs a node until it is stopped or fails.
 pub async fn serve(arguments: &Serve) -> Outcome {
@@ -47,10 +47,7 @@ impl Reloadable {
     fn reload(&mut self, settings: &NodeSettings) {
         let (config, merged) = match settings.load() {
             Ok(loaded) => loaded,
-            Err(error) => {
-                let error = Failure::from(error);
-                return tracing::error!(%error, "cannot reload the configuration; keeping the previous one");
-            }
+            Err(error) => return tracing::error!(%error, "cannot reload the configuration; keeping the previous one"),
         };
         logging::set_level(&config.log_level);
         // A listener can change its TLS files at runtime, but cannot turn TLS on or off.
@@ -90,7 +87,7 @@ pub fn config(command: &Config) -> Outcome {
             let (config, merged) = settings.load()?;
             let problems = tidegate_server::check_files(&config, &merged, &Platform::system());
             if !problems.is_empty() {
-                return Err(SettingsError::Problems(problems).into());
+                return Err(problems.into());
             }
             println!("valid");
         }

@@ -48,18 +48,12 @@ fn principal(name: &str) -> Outcome<Principal> {
 }
 
 fn parse_role(role: &str) -> Outcome<Role> {
-    match role {
-        "backup" => Ok(Role::Backup),
-        "read" => Ok(Role::Read),
-        "operate" => Ok(Role::Operate),
-        "admin" => Ok(Role::Admin),
-        other => {
-            let nearest =
-                suggestion(other, &["read", "operate", "admin", "backup"]).map(|near| format!("; did you mean {near}?"));
-            let nearest = nearest.unwrap_or_default();
-            Err(Failure::usage(format!("--role: {other:?} must be read, operate, admin or backup{nearest}")))
-        }
-    }
+    const ROLES: [(&str, Role); 4] =
+        [("read", Role::Read), ("operate", Role::Operate), ("admin", Role::Admin), ("backup", Role::Backup)];
+    ROLES.into_iter().find(|(name, _)| *name == role).map(|(_, found)| found).ok_or_else(|| {
+        let nearest = suggestion(role, &ROLES.map(|(name, _)| name)).map(|near| format!("; did you mean {near}?"));
+        Failure::usage(format!("--role: {role:?} must be read, operate, admin or backup{}", nearest.unwrap_or_default()))
+    })
 }
 
 fn role_of(token: &admin::TokenInfo) -> String {

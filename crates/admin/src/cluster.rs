@@ -79,7 +79,7 @@ impl Admin {
         // An unhealthy node responds too: this is how operators find the cause.
         let published = node.replica.snapshots.load();
         let expiries = (node.certificates)();
-        let room = access::disk_space(&node.payloads.config.data_dir).ok();
+        let disk = access::disk_space(&node.payloads.config.data_dir).ok();
         let role = match status.role {
             Role::Leader => admin::NodeRole::Leader,
             Role::Follower => admin::NodeRole::Follower,
@@ -116,8 +116,8 @@ impl Admin {
                 .map(|(listener, expires_at_ms)| admin::CertificateExpiry { listener: listener.to_owned(), expires_at_ms })
                 .collect(),
             backup_sent_at_ms: node.backups.last_sent_ms(),
-            disk_free_bytes: room.map(|room| room.free),
-            disk_bytes: room.map(|room| room.total),
+            disk_free_bytes: disk.map(|disk| disk.free),
+            disk_bytes: disk.map(|disk| disk.total),
             discarded_reports: node.events.recent_discards(),
             supported_version: node.replica.config.command_versions.supported(),
             cluster_version: published.state.settings().cluster_version,

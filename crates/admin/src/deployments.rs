@@ -76,14 +76,14 @@ impl Admin {
             url: Some(format!("{PAYLOADS}{sha256}")),
             ..types::Artifact::default()
         };
-        let made = types::Bundle {
+        let spec = types::Bundle {
             id: bundle.clone(),
             product: service,
             version: Some(version),
             artifacts: vec![artifact],
             ..types::Bundle::default()
         };
-        self.apply_specs(caller, vec![types::document::Spec::Bundle(made)]).await?;
+        self.apply_specs(caller, vec![types::document::Spec::Bundle(spec)]).await?;
         Ok(admin::UploadNewPayloadsResponse { bundle, sha256, size })
     }
 
@@ -118,7 +118,7 @@ impl Admin {
             ..types::Stage::default()
         };
         let policy = types::Policy { release: release.clone(), stages: vec![stage], ..types::Policy::default() };
-        let make = documents(vec![types::document::Spec::Release(spec), types::document::Spec::Policy(policy)])?;
+        let documents = documents(vec![types::document::Spec::Release(spec), types::document::Spec::Policy(policy)])?;
         let publish = Transition {
             release: id("version", &release, ReleaseId::new)?,
             expected_version: None,
@@ -126,7 +126,7 @@ impl Admin {
             // Machines that have the previous version keep it.
             verb: Verb::Publish { supersede: true, insert_unphased: false },
         };
-        self.execute(caller, &request_id, Command::Batch(vec![Command::Apply(make), Command::Transition(publish)])).await?;
+        self.execute(caller, &request_id, Command::Batch(vec![Command::Apply(documents), Command::Transition(publish)])).await?;
         Ok(admin::RequestDeployPayloadToTargetsResponse { release })
     }
 

@@ -141,14 +141,14 @@ impl Membership {
         if let (Some(log), change::Kind::Remove(node)) = (log, kind)
             && !log.has_voters_of(handle, *node)
         {
-            let sentence = "the event log has not applied the last membership change yet".to_owned();
-            return Err(RequestError::Membership { code: "CHANGE_IN_PROGRESS", message: sentence });
+            let message = "the event log has not applied the last membership change yet".to_owned();
+            return Err(RequestError::Membership { code: "CHANGE_IN_PROGRESS", message });
         }
         let changed = execute_change(handle, kind, deadline).await?;
         match (log, kind) {
             (Some(log), change::Kind::Promote(node)) if !log.has_voter(*node) => {
-                let sentence = format!("node {node} is a voter, but has not joined the event log yet");
-                Err(RequestError::Membership { code: "NOT_CAUGHT_UP", message: sentence })
+                let message = format!("node {node} is a voter, but has not joined the event log yet");
+                Err(RequestError::Membership { code: "NOT_CAUGHT_UP", message })
             }
             (Some(log), change::Kind::Remove(node)) => {
                 log.remove_member(*node, deadline).await;

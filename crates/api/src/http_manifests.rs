@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_a_manifest_names_its_place() {
+    fn a_manifest_error_names_its_line_and_column() {
         let source = Source { name: "body".to_owned(), text: "kind: product\nidd: a\n".to_owned() };
         let refused = violations(tidegate_manifest::parse(&[source]).unwrap_err());
         let RequestError::Invalid(fields) = refused else { panic!("it is about fields") };

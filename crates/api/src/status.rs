@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn what_consensus_says_keeps_definite_apart_from_unknown() {
+    fn consensus_errors_distinguish_definite_from_unknown_outcomes() {
         let cases: Vec<(RequestError, Code, &str)> = vec![
             (RequestError::from_propose_error(&ProposeError::NotLeader { leader: None }, "q"), Code::Unavailable, "NO_LEADER"),
             (RequestError::from_propose_error(&ProposeError::UnknownOutcome, "q"), Code::Unknown, "UNKNOWN_OUTCOME"),

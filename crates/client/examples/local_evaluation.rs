@@ -1,4 +1,4 @@
-//! Decides update checks in this process, from a snapshot fetched once: no call per check, the same answers as a node's.
+//! Decides update checks in this process, from a snapshot fetched once: no call per check, the same decisions as a node's.
 //!
 //! ```sh
 //! cargo run -p tidegate-client --example local_evaluation -- http://127.0.0.1:7501 phone-os dev-0001 1.0.0

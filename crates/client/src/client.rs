@@ -289,8 +289,8 @@ impl Progress<'_> {
     }
 }
 
-/// Whether a stale DNS record could explain this answer: it is what a node outside the cluster, another cluster or another service
-/// would say. The next attempt then resolves the name again.
+/// Whether a stale DNS record could explain this status: it is what a node outside the cluster, another cluster or another service
+/// would return. The next attempt then resolves the name again.
 fn may_be_misdirected(status: &Status) -> bool {
     matches!(status.code(), Code::Unavailable | Code::Unauthenticated | Code::Unimplemented)
 }

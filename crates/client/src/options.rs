@@ -198,7 +198,7 @@ pub enum OptionsError {
         /// What it must be.
         rule: &'static str,
     },
-    /// Plain and TLS endpoints together: a token would travel in the clear to some of them.
+    /// Plain and TLS endpoints together: a token would be sent in plaintext to some of them.
     #[error("endpoints must all be http or all be https")]
     MixedSchemes,
     /// The token is not a valid header value.

@@ -1,4 +1,4 @@
-//! Where calls go, what is repeated, and what callers learn when something goes wrong.
+//! Failover, retries and the errors that callers receive.
 
 use std::time::Duration;
 
@@ -32,7 +32,7 @@ fn id() -> RequestId {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_comes_back_typed() {
+async fn a_write_returns_a_typed_result() {
     let net = Net::default();
     let node = net.up("a");
     node.then(paused());
@@ -95,7 +95,7 @@ async fn a_port_without_the_admin_api_is_named() {
     assert!(error.to_string().contains("http://a:1 does not implement this call: it is a device or peer port"), "{error}");
 }
 
-/// P-07: the repetition carries the same request id, under which the cluster knows the write.
+/// P-07: the retry carries the same request id, by which the cluster deduplicates the write.
 #[tokio::test(start_paused = true)]
 async fn p_07_a_write_that_got_lost_is_repeated_under_its_request_id() {
     let net = Net::default();
@@ -157,7 +157,7 @@ async fn a_change_of_the_membership_is_never_sent_twice() {
     let error = client(&net, &["a", "b"]).cluster_remove(3).await.unwrap_err();
     assert!(matches!(error, Error::UnknownOutcome { request_id: None, .. }), "{error:?}");
     assert_eq!((first.received().len(), second.received().len()), (1, 0));
-    // A node that says that nothing was done may be followed by another.
+    // A call that a node did not execute may be retried on another.
     first.then(refused(Code::Unavailable, "NO_LEADER"));
     second.then(Reply::one(&admin::v1::RemoveResponse {}));
     client(&net, &["a", "b"]).cluster_remove(3).await.unwrap();
@@ -251,7 +251,7 @@ async fn the_token_travels_with_every_call() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dry_run_says_so_and_an_apply_answers_per_object() {
+async fn a_dry_run_is_flagged_and_an_apply_reports_each_object() {
     let net = Net::default();
     let node = net.up("a");
     let object = ObjectRef::Release(ReleaseId::new("r1").unwrap());

@@ -1,4 +1,4 @@
-//! The client against servers that answer as a test says.
+//! The client against scripted mock servers.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod calls;

@@ -1,4 +1,4 @@
-//! A fetched snapshot is believed only if it is whole and hashes to what the sender says; then it decides.
+//! A fetched snapshot is used for decisions only if it is complete and matches its digest.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

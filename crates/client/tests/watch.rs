@@ -1,4 +1,4 @@
-//! A watch is complete, in order and resumed; what it cannot resume it says.
+//! A watch delivers all changes in order, resumes after failures, and reports when it cannot.
 
 use prost::Message;
 use tidegate_client::{Filter, WatchError, WatchPosition, admin};
@@ -28,10 +28,10 @@ fn place(config_version: u64) -> WatchPosition {
 }
 
 #[tokio::test(start_paused = true)]
-async fn config_versions_come_whole_and_in_order_across_broken_streams() {
+async fn config_versions_arrive_complete_and_in_order_across_reconnects() {
     let net = Net::default();
     let (a, b) = (net.up("a"), net.up("b"));
-    // The second config version is cut in the middle: nothing of it may be handed out, and all of it afterwards.
+    // The second config version is interrupted: it is delivered only after the reconnect, in full.
     a.then(broken(vec![message(7, &[], false), message(8, &["x"], false), message(9, &["y"], true)]));
     b.then(broken(vec![message(8, &[], false), message(9, &["y"], true), message(9, &["z"], false)]));
     a.then(lost());
@@ -51,12 +51,12 @@ async fn config_versions_come_whole_and_in_order_across_broken_streams() {
     ];
     assert_eq!(got, expected);
     assert_eq!(watch.place(), place(12));
-    let asked: Vec<(u64, u64)> = [a.messages::<admin::v1::WatchRequest>(), b.messages()]
+    let requested: Vec<(u64, u64)> = [a.messages::<admin::v1::WatchRequest>(), b.messages()]
         .concat()
         .iter()
-        .map(|asked| (asked.epoch, asked.from_config_version))
+        .map(|requested| (requested.epoch, requested.from_config_version))
         .collect();
-    assert!(asked.contains(&(0, 0)) && asked.contains(&(1, 8)) && asked.contains(&(1, 9)), "{asked:?}");
+    assert!(requested.contains(&(0, 0)) && requested.contains(&(1, 8)) && requested.contains(&(1, 9)), "{requested:?}");
     assert!(!a.received()[0].headers.contains_key("grpc-timeout"), "a watch has no deadline");
 }
 
@@ -77,7 +77,7 @@ async fn compaction_reports_the_floor() {
         WatchError::Compacted { place: at, floor } => assert_eq!((at, floor), (place(3), Some(40))),
         WatchError::Call(other) => panic!("{other:?}"),
     }
-    // Too slow in the middle of a stream: the same, and the place is kept.
+    // A slow watcher gets the same error mid-stream, and keeps its position.
     let mut watch = client.watch(place(49), Filter::default());
     assert_eq!(watch.next().await.unwrap().changes, vec![removal("x")]);
     assert!(matches!(watch.next().await.unwrap_err(), WatchError::Compacted { place: at, .. } if at == place(50)));
@@ -106,6 +106,6 @@ async fn the_filter_is_sent() {
     node.then(Reply::Messages(vec![message(4, &[], false)]));
     let filter = Filter { kinds: vec![ObjectKind::Release], product: Some(tidegate_model::ProductId::new("os").unwrap()) };
     client(&net, &["a"]).watch(place(3), filter).next().await.unwrap();
-    let asked = &node.messages::<admin::v1::WatchRequest>()[0];
-    assert_eq!((asked.kinds.clone(), asked.product.as_deref()), (vec![types::ObjectKind::Release as i32], Some("os")));
+    let requested = &node.messages::<admin::v1::WatchRequest>()[0];
+    assert_eq!((requested.kinds.clone(), requested.product.as_deref()), (vec![types::ObjectKind::Release as i32], Some("os")));
 }

@@ -1,4 +1,4 @@
-//! Between openraft's types, the peer protocol's messages, and bytes on disk.
+//! Converts between openraft's types, the peer protocol's messages, and bytes on disk.
 //!
 //! Everything that comes from a peer or a disk is checked here; nothing panics on it. The stored forms are the entry
 //! payload (one kind byte, then raw bytes or a message), the vote, and the membership in a snapshot's header.
@@ -129,7 +129,7 @@ pub(crate) fn entry_out(entry: &Entry) -> wire::Entry {
 
 pub(crate) fn entry_in(entry: wire::Entry) -> Result<Entry, CodecError> {
     let log_id = log_id_in(entry.log_id.ok_or(CodecError::Missing { field: "entry.log_id" })?);
-    // An arm of a newer build decodes as none: refused, never skipped.
+    // A variant from a newer build decodes as `None`: it is rejected, never skipped.
     let payload = match entry.payload.ok_or(CodecError::Missing { field: "entry.payload" })? {
         wire::entry::Payload::Blank(wire::Blank {}) => EntryPayload::Blank,
         wire::entry::Payload::Normal(bytes) => EntryPayload::Normal(Payload(bytes)),

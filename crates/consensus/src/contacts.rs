@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_is_away_since_it_answered_last() {
+    fn a_member_is_away_since_its_last_response() {
         let (manual, contacts) = contacts();
         assert_eq!(contacts.presence(2), (Presence::Unknown, None));
         contacts.note(2, &Ok(()));
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_leads_next_knows_since_when_a_member_has_been_away() {
+    fn a_new_leader_knows_since_when_a_member_has_been_away() {
         let (manual, contacts) = contacts();
         contacts.away(3, EPOCH_MS - 60_000, "refuses connections".to_owned());
         assert_eq!(contacts.presence(3).0, Presence::Away { since_ms: EPOCH_MS - 60_000 });
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_is_up_may_say_why_it_answers_no_checks() {
+    fn a_reachable_member_reports_why_it_is_not_ready() {
         let (_, contacts) = contacts();
         contacts.set_unready(2, "draining");
         contacts.mark_up(2);

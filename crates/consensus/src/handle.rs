@@ -36,7 +36,7 @@ pub struct Proposed {
 /// effect; all others are certain that it did not and will not.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// Another node leads, or nobody does.
+    /// Another node is the leader, or there is none.
     #[error("this node is not the leader, the leader is {leader:?}")]
     NotLeader {
         /// The leader, where known.
@@ -106,7 +106,7 @@ pub enum ReadError {
 /// Why a membership change or leadership transfer was not made.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
-    /// Another node leads, or nobody does.
+    /// Another node is the leader, or there is none.
     #[error("this node is not the leader, the leader is {leader:?}")]
     NotLeader {
         /// The leader, where known.
@@ -261,7 +261,7 @@ impl Handle {
         self.port.discover(peer_addr.to_owned(), deadline).await
     }
 
-    /// Starts the cluster with `members` as voters, this node among them. Once in the life of a cluster, on one node.
+    /// Starts the cluster with `members` as voters, this node among them. Call it once per cluster, on one node.
     ///
     /// # Errors
     /// See [`ChangeError`].
@@ -293,7 +293,7 @@ impl Handle {
         self.port.remove(node, deadline).await
     }
 
-    /// Hands leadership to the voter `to`, or to the most up-to-date one; returns the new leader once it is known. Without
+    /// Transfers leadership to the voter `to`, or to the most up-to-date one; returns the new leader once it is known. Without
     /// `to`, any other leader will do.
     ///
     /// # Errors

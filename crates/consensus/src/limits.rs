@@ -6,7 +6,7 @@ use std::time::Duration;
 /// peer message.
 pub const PAYLOAD_BYTES_MAX: usize = 512 * 1024;
 
-/// Bytes of entries in one replication message; a single larger entry travels alone. At the bound the rest follows in
+/// Bytes of entries in one replication message; a single larger entry is sent alone. At the bound the rest follows in
 /// the next message.
 pub const REPLICATION_BYTES_MAX: u64 = 1024 * 1024;
 
@@ -71,7 +71,7 @@ pub const SNAPSHOT_STALL_MAX: Duration = Duration::from_secs(10);
 /// Unacknowledged appends per follower. Beyond it the leader waits.
 pub const APPENDS_IN_FLIGHT_MAX: usize = 16;
 
-/// A leader whose log takes longer than this for one write hands leadership on.
+/// A leader whose log takes longer than this for one write transfers leadership.
 pub const DISK_SLOW_MAX: Duration = Duration::from_secs(3);
 
 /// A log write that takes longer is fatal, unless it waits for disk space.

@@ -103,9 +103,9 @@ pub enum StartError {
 
 /// Production options, optionally sabotaged.
 #[cfg(feature = "testing")]
-fn log_options(left_out: Option<store::Sabotage>) -> store::LogOptions {
+fn log_options(sabotage: Option<store::Sabotage>) -> store::LogOptions {
     let options = store::LogOptions::production();
-    if let Some(step) = left_out { options.broken(step) } else { options }
+    if let Some(step) = sabotage { options.broken(step) } else { options }
 }
 
 impl Service {
@@ -174,7 +174,7 @@ impl Service {
         }
     }
 
-    /// Stops: hands leadership over if it is here, refuses new calls, ends all tasks. What was acknowledged is durable
+    /// Stops: transfers leadership if this node leads, refuses new calls, ends all tasks. What was acknowledged is durable
     /// already. Takes at most [`SHUTDOWN_TIMEOUT`](limits::SHUTDOWN_TIMEOUT).
     pub async fn shutdown(self) {
         let deadline = Instant::now() + limits::SHUTDOWN_TIMEOUT;
@@ -432,14 +432,14 @@ async fn persist_commits<Rt: Runtime>(core: Arc<Core<Rt>>) {
     let (mut stop, mut published) = (core.health.stopping(), core.published.clone());
     loop {
         let publication = async {
-            let is_there = published.changed().await.is_ok();
+            let is_open = published.changed().await.is_ok();
             tokio::time::sleep(limits::COMMIT_PERSIST_DELAY).await;
-            is_there
+            is_open
         };
         tokio::select! {
             biased;
             _ = stop.wait_for(|stop| *stop) => return,
-            is_there = publication => if !is_there { return },
+            is_open = publication => if !is_open { return },
         }
         if let Some(log) = core.log.load().as_ref() {
             log.store().flush_queued();

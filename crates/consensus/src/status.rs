@@ -33,7 +33,7 @@ pub enum Role {
     Leader,
     /// Follows, whether or not a leader is known.
     Follower,
-    /// Asks for votes.
+    /// Requests votes.
     Candidate,
     /// Follows without a vote, or is no member (yet).
     Learner,
@@ -124,7 +124,7 @@ impl Status {
 /// A wall clock that is more than [`CLOCK_SKEW_MAX`](tidegate_platform::limits::CLOCK_SKEW_MAX) off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockAlarm {
-    /// How far this node's wall clock lies ahead of the reference (the leader's; on the leader, a majority's).
+    /// How far this node's wall clock is ahead of the reference (the leader's; on the leader, a majority's).
     pub ahead_ms: i64,
 }
 
@@ -158,7 +158,7 @@ pub struct Counters {
     pub snapshots_installed: u64,
     /// Quorum rounds for read indexes, run as leader.
     pub read_rounds: u64,
-    /// Read indexes handed out, run as leader (several share a round).
+    /// Read indexes confirmed as leader (several share a round).
     pub reads_confirmed: u64,
     /// Freshness probes that proved the snapshot fresh.
     pub probes_ok: u64,

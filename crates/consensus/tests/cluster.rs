@@ -1,4 +1,4 @@
-//! Three real nodes over loopback: they elect, replicate, lose and regain members, and keep strangers out.
+//! Three real nodes over loopback: elections, replication, membership changes and peer authentication.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -60,7 +60,7 @@ async fn a_stopped_leader_is_replaced_and_rejoins() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_the_leader_takes_proposals_and_says_who_leads() {
+async fn followers_reject_proposals_and_name_the_leader() {
     let cluster = Cluster::led(Retention::production()).await;
     let leader = cluster.leader().await;
     let follower = cluster.nodes.keys().copied().find(|id| *id != leader).unwrap();
@@ -159,7 +159,7 @@ async fn a_leader_that_was_left_alone_works_again_with_the_others() {
     for other in &others {
         cluster.stop(*other).await;
     }
-    // Long enough for it to ask each of them to lead in its place.
+    // Long enough for it to try a leadership transfer to each of them.
     let (until, mut pace) = (in_secs(6), tokio::time::interval(Duration::from_millis(200)));
     while pace.tick().await < until {
         let proposed = cluster.handle(alone).propose(numbered(2), Priority::Ordinary, in_secs(0)).await;
@@ -192,7 +192,7 @@ async fn a_wiped_node_is_refused_under_its_old_id() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn leadership_can_be_handed_over() {
+async fn leadership_can_be_transferred() {
     let cluster = Cluster::led(Retention::production()).await;
     cluster.propose(numbered(1)).await;
     let leader = cluster.leader().await;
@@ -226,7 +226,7 @@ async fn a_node_joins_as_learner_and_is_promoted_when_caught_up() {
 
 /// Also by a leader that knows of the removal from a snapshot alone.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_id_of_a_removed_node_is_never_given_again() {
+async fn the_id_of_a_removed_node_is_never_reused() {
     let mut cluster = Cluster::led(Retention { log_entries_kept: 0, ..Retention::production() }).await;
     cluster.add(4).await;
     let leader = cluster.handle(cluster.leader().await);
@@ -269,7 +269,7 @@ async fn rpcs_are_delivered_or_fail_as_not_delivered() {
     let leader = cluster.leader().await;
     let others: Vec<u64> = cluster.nodes.keys().copied().filter(|id| *id != leader).collect();
     let caller = cluster.handle(others[0]);
-    // Two of three may agree on a leader before the third has heard of it.
+    // Two of three may agree on a leader before the third has learned of it.
     eventually("the asker knows the leader", 10, async || (caller.status().leader == Some(leader)).then_some(())).await;
     let response = caller.call(Target::Leader, Bytes::from_static(b"hello"), in_secs(5)).await.unwrap();
     assert_eq!(response, format!("{leader} heard {}: hello", others[0]));
@@ -312,7 +312,7 @@ async fn every_node_becomes_fresh_and_a_cut_off_one_goes_stale() {
     assert!(freshness.ensure_fresh(Duration::from_secs(1)).await.is_err(), "and finds no fresher proof");
 }
 
-/// Neighbouring builds understand each other: those before heartbeats had a stream make a call for each.
+/// Adjacent builds are compatible: those without a heartbeat stream send each heartbeat as a unary call.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_heartbeat_of_an_older_build_is_answered() {
     let cluster = Cluster::led(Retention::production()).await;
@@ -374,7 +374,7 @@ async fn a_cluster_is_initialized_only_when_every_member_answers_at_its_address(
 }
 
 /// The first delayed acknowledgement commits an entry, which sends a commit notice to the other follower. That follower's delayed
-/// acknowledgement must not pass for the answer to the notice.
+/// acknowledgement must not count as the response to the notice.
 #[tokio::test]
 async fn acknowledgements_from_before_a_read_do_not_confirm_it() {
     let cluster = Cluster::led(Retention::production()).await;

@@ -13,7 +13,7 @@ use tidegate_consensus::{Fault, Priority, ProposeError, Retention};
 use support::disks::Disk;
 use support::{Cluster, eventually, in_secs};
 
-/// Small segments, so that a few payloads use up the reserve; nothing is purged, which would make room.
+/// Small segments, so that a few payloads use up the reserve; nothing is purged, which would free disk space.
 const RETENTION: Retention = Retention { snapshot_entries: 1_000_000, log_entries_kept: 1_000_000, segment_bytes: 256 * 1024 };
 
 async fn cluster() -> (Cluster, BTreeMap<u64, Disk>) {
@@ -25,8 +25,8 @@ fn large(number: u8) -> Bytes {
     Bytes::from(vec![number; 60_000])
 }
 
-/// The leader's disk is full: ordinary proposals are refused by name, emergencies, reads and freshness go on, and with room
-/// everything does, without anybody's help.
+/// The leader's disk is full: ordinary proposals fail with `DiskLow`, while emergency proposals, reads and freshness
+/// continue. Once space is freed, the node recovers by itself.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_disk_refuses_ordinary_proposals_only_and_recovers_by_itself() {
     let (cluster, disks) = cluster().await;
@@ -55,9 +55,9 @@ async fn a_full_disk_refuses_ordinary_proposals_only_and_recovers_by_itself() {
     cluster.assert_equal_ledgers();
 }
 
-/// A follower with a full disk holds nobody up.
+/// A follower with a full disk does not block the cluster.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_with_a_full_disk_holds_nobody_up() {
+async fn a_follower_with_a_full_disk_does_not_block_the_cluster() {
     let (cluster, disks) = cluster().await;
     let leader = cluster.leader().await;
     let full = cluster.nodes.keys().copied().find(|id| *id != leader).unwrap();
@@ -70,14 +70,14 @@ async fn a_follower_with_a_full_disk_holds_nobody_up() {
     cluster.assert_equal_ledgers();
 }
 
-/// The leader's disk stalls: leadership goes to a node whose disk works, and the stalled one gives up by name.
+/// The leader's disk stalls: leadership goes to a node whose disk works, and the stalled one fails with `DiskStalled`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stalled_disk_costs_the_leadership_and_then_the_node() {
     let (mut cluster, disks) = cluster().await;
     cluster.propose(Bytes::from_static(b"before")).await;
     let stalled = cluster.leader().await;
     disks[&stalled].stall();
-    // Something that its disk does not finish.
+    // A write that never completes.
     let written = cluster.handle(stalled).propose(Bytes::from_static(b"on its way"), Priority::Ordinary, in_secs(2)).await;
     assert!(matches!(written, Ok(_) | Err(ProposeError::UnknownOutcome)), "{written:?}");
 

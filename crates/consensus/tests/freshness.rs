@@ -1,4 +1,4 @@
-//! What a leader that is cut off believes of itself: in the product nothing, in the build that asks no majority too much.
+//! A partitioned leader cannot prove freshness, unless it is sabotaged to skip the quorum round.
 #![cfg(feature = "testing")]
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -10,10 +10,10 @@ use support::{Cluster, eventually, in_secs};
 use tidegate_consensus::freshness::Sabotage;
 use tidegate_platform::{Clock as _, SystemClock};
 
-/// Longer than any answer that was on its way when the leader was cut off.
+/// Longer than any response that was in flight when the leader was cut off.
 const MARGIN: Duration = Duration::from_millis(1_000);
 
-/// Whether a leader proves itself fresh as of a moment at which nobody could hear it.
+/// Whether a leader proves itself fresh as of a moment at which it was partitioned.
 async fn believes_itself_without_a_majority(sabotage: Option<Sabotage>) -> bool {
     let cluster = Cluster::led_with(sabotage).await;
     let leader = cluster.leader().await;
@@ -30,7 +30,7 @@ async fn believes_itself_without_a_majority(sabotage: Option<Sabotage>) -> bool 
     false
 }
 
-/// P-41: the build whose leader confirms reads from memory is caught, the whole one passes.
+/// P-41: the build whose leader confirms reads from memory is caught, the correct one passes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn p_41_a_leader_that_asks_no_majority_is_told_from_one_that_does() {
     assert!(!believes_itself_without_a_majority(None).await);

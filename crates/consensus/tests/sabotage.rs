@@ -1,4 +1,4 @@
-//! The broken builds break what they are to break, so that a test which does not notice them has no excuse.
+//! Each sabotaged build has its intended bug, so tests that rely on it can detect it.
 #![cfg(feature = "testing")]
 #![allow(clippy::unwrap_used, reason = "tests")]
 
@@ -14,7 +14,7 @@ use tidegate_consensus::{Priority, Retention, freshness};
 use tidegate_store::Sabotage;
 use tokio::time::Instant;
 
-/// Longer than a proposal takes that waits for no disk.
+/// Longer than a proposal takes without a disk wait.
 const SYNC_WAIT: Duration = Duration::from_millis(300);
 
 /// One node that leads itself, with a disk of its own.
@@ -34,7 +34,7 @@ async fn acknowledges_on_a_stalled_disk(log_sabotage: Option<Sabotage>) -> bool 
     let (cluster, disk) = alone(log_sabotage).await;
     let node = cluster.handle(1);
     for _ in 0..5 {
-        // Else the log may hang in what it was doing before, and take nothing new.
+        // Otherwise the log may block in an earlier write and accept no new one.
         let mut changes = 0;
         let is_quiet = async || (std::mem::replace(&mut changes, disk.inner.changes()) == disk.inner.changes()).then_some(());
         eventually("the disk is quiet", 10, is_quiet).await;
@@ -49,12 +49,12 @@ async fn acknowledges_on_a_stalled_disk(log_sabotage: Option<Sabotage>) -> bool 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_log_that_answers_before_the_sync_acknowledges_what_no_disk_has() {
+async fn a_log_that_skips_the_sync_acknowledges_entries_that_are_not_durable() {
     assert!(!acknowledges_on_a_stalled_disk(None).await);
     assert!(acknowledges_on_a_stalled_disk(Some(Sabotage::AckBeforeSync)).await);
 }
 
-/// Whether a leader that is cut off confirms a read of before what its successor has acknowledged.
+/// Whether a leader that is cut off confirms a read that misses a write acknowledged by its successor.
 async fn reads_the_past(sabotage: Option<freshness::Sabotage>) -> bool {
     let cluster = Cluster::led_with(sabotage).await;
     cluster.propose(Bytes::from_static(b"before")).await;
@@ -65,7 +65,7 @@ async fn reads_the_past(sabotage: Option<freshness::Sabotage>) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_deposed_leader_that_asks_no_majority_reads_the_past() {
+async fn a_deposed_leader_that_skips_the_quorum_round_serves_stale_reads() {
     assert!(!reads_the_past(None).await);
     assert!(reads_the_past(Some(freshness::Sabotage::NoQuorumRound)).await);
 }

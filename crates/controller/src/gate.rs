@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn watching_for_new_problems_asks_for_no_devices() {
+    fn fail_on_new_problem_requires_no_devices() {
         let gate = Gate { fail_on_new_problem: true, ..Gate::default() };
         assert!(is_settled(&gate, &GateCounts::default()));
         assert_eq!(baked(&gate, &GateCounts::default()), Verdict::Pass, "no EMPTY_STAGE by itself");

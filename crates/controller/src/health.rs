@@ -314,7 +314,7 @@ impl Health {
 
     /// True if, after `since`, devices on the release crashed and restarted more than similar devices.
     pub(crate) fn is_worse(&self, release: &ReleaseId, since: Option<Timestamp>) -> bool {
-        self.crashes.stats.get(release).is_some_and(|troubles| troubles.is_worse(since))
+        self.crashes.stats.get(release).is_some_and(|stats| stats.is_worse(since))
     }
 
     fn record_running(&mut self, product: &ProductId, device: &DeviceKey, runs: Option<&ReleaseId>, at: Timestamp) {

@@ -25,5 +25,5 @@ pub(crate) fn next_at(health: &Health, release: &Release, proven: Proven, now: T
 #[must_use]
 pub fn is_growing(proven: Proven, known: u64, healthy: u64) -> bool {
     let most = limits::DEVICE_KEYS_MAX as u64;
-    known == 0 || healthy < u64::from(proven.first).min(known) || u64::from(proven.places(healthy)) < known.min(most)
+    known == 0 || healthy < u64::from(proven.first).min(known) || u64::from(proven.roster_size(healthy)) < known.min(most)
 }

@@ -30,8 +30,8 @@ pub(crate) fn growth(
         .filter(|known| known.is_current(now, active_window) && stage.selector.matches(*known))
         .collect();
     let wanted = match stage.exposure {
-        Exposure::Proven(proven) => proven.places(proven::healthy(health, view.release(), proven, now)),
-        _ => wanted(&stage.exposure, members.len())?, // The others depend on nothing that is told.
+        Exposure::Proven(proven) => proven.roster_size(proven::healthy(health, view.release(), proven, now)),
+        _ => wanted(&stage.exposure, members.len())?, // The others do not depend on device reports.
     };
     let admitted_count = rollout.admitted.len();
     let free_slots = count(wanted).saturating_sub(admitted_count);

@@ -37,7 +37,7 @@ impl Weights {
     /// How many failures in a row would stop the release, and how many healthy devices would let it pass.
     pub(crate) fn distances(self, failed: u64, healthy: u64) -> (u64, u64) {
         let sum = self.sum(failed, healthy);
-        let steps = |way: f64, step: f64| (way / step).ceil().max(0.0) as u64;
+        let steps = |distance: f64, step: f64| (distance / step).ceil().max(0.0) as u64;
         (steps(-FALSE_ALARMS.ln() - sum, self.failed), steps(MISSED_FAILURES.ln() - sum, self.healthy))
     }
 }

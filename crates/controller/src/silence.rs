@@ -25,14 +25,14 @@ pub(crate) struct Silence<'a> {
 
 /// A comparison group.
 #[derive(Clone, Copy, Default)]
-struct Kind {
+struct Group {
     /// All, and those that were offered the release.
     devices: [u64; 2],
     /// Of these, silent ones.
     silent: [u64; 2],
 }
 
-impl Kind {
+impl Group {
     /// The group's log-likelihood ratio.
     fn weight(self) -> f64 {
         let [all, offered] = self.devices;
@@ -79,16 +79,16 @@ impl<'a> Silence<'a> {
         if !counting().any(|(_, seen)| self.silent_at(seen) <= now && self.was_offered(seen)) {
             return false;
         }
-        let mut kinds: BTreeMap<[Option<&str>; 2], Kind> = BTreeMap::new();
+        let mut groups: BTreeMap<[Option<&str>; 2], Group> = BTreeMap::new();
         for (known, seen) in counting() {
-            let kind = kinds.entry(COMPARISON_ATTRIBUTES.map(|name| known.resolved_attribute(name))).or_default();
+            let group = groups.entry(COMPARISON_ATTRIBUTES.map(|name| known.resolved_attribute(name))).or_default();
             let (is_silent, was_offered) = (u64::from(self.silent_at(seen) <= now), u64::from(self.was_offered(seen)));
-            for (counted, is_one) in [(&mut kind.devices, 1), (&mut kind.silent, is_silent)] {
+            for (counted, is_one) in [(&mut group.devices, 1), (&mut group.silent, is_silent)] {
                 counted[0] += is_one;
                 counted[1] += is_one * was_offered;
             }
         }
-        kinds.into_values().map(Kind::weight).sum::<f64>() >= -libm::log(COMPARISON_FALSE_ALARMS)
+        groups.into_values().map(Group::weight).sum::<f64>() >= -libm::log(COMPARISON_FALSE_ALARMS)
     }
 
     /// When the next device that was offered the release becomes silent, barring new contact.
@@ -109,7 +109,7 @@ mod tests {
     /// often. Returns the hour of detection.
     fn play(seed: u64, times: f64) -> Option<u64> {
         let salt = Salt(u128::from(seed).to_be_bytes());
-        let mut kind = Kind { devices: [1_000, 100], silent: [0, 0] };
+        let mut kind = Group { devices: [1_000, 100], silent: [0, 0] };
         let mut is_silent = vec![false; 1_000];
         (0..240).find(|hour| {
             for (number, is_silent) in is_silent.iter_mut().enumerate().filter(|(_, is_silent)| !**is_silent) {

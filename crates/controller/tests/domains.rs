@@ -29,7 +29,7 @@ fn g_78_one_domain_after_the_other() {
 }
 
 #[test]
-fn domains_open_in_the_order_that_is_asked_for() {
+fn domains_open_in_the_configured_order() {
     let open = |order, devices: [usize; 3]| {
         let ordered = Domains { order, ..domains(&["fd0", "fd1", "fd2"], 1).unwrap() };
         let mut runner = Runner::new();

@@ -21,12 +21,12 @@ fn restored(health: &Health) -> Health {
     restored
 }
 
-/// One thing that devices do: event id, device, release, kind, code, and whether the device asks instead.
-type Said = (usize, usize, usize, usize, usize, bool);
+/// A device report: event id, device, release, kind, code, and whether it is a check instead.
+type Report = (usize, usize, usize, usize, usize, bool);
 
-fn say(runner: &Runner, health: &mut Health, (id, device, release, kind, code, asks): Said, secs: u64) {
+fn report(runner: &Runner, health: &mut Health, (id, device, release, kind, code, is_check): Report, secs: u64) {
     let (at, device) = (after(secs), format!("d{device}"));
-    if asks {
+    if is_check {
         let attributes = [("region".to_owned(), format!("r{code}"))].into();
         let sighting = Sighting {
             product: os(),
@@ -45,21 +45,21 @@ fn say(runner: &Runner, health: &mut Health, (id, device, release, kind, code, a
 
 proptest! {
     #[test]
-    fn evidence_that_was_written_down_goes_on_as_if_it_had_not_been(
-        said in prop::collection::vec((0..60_usize, 0..8_usize, 0..3_usize, 0..9_usize, 0..3_usize, any::<bool>()), 1..80),
+    fn restored_evidence_behaves_like_the_original(
+        reports in prop::collection::vec((0..60_usize, 0..8_usize, 0..3_usize, 0..9_usize, 0..3_usize, any::<bool>()), 1..80),
         cut in any::<prop::sample::Index>(),
     ) {
         let runner = Runner::with(canary("r1", Gate::default()));
-        let cut = cut.index(said.len());
+        let cut = cut.index(reports.len());
         let (mut health, mut other) = (Health::new(), Health::new());
-        for (number, what) in said.into_iter().enumerate() {
+        for (number, what) in reports.into_iter().enumerate() {
             if number == cut {
                 other = restored(&health);
                 prop_assert_eq!(rows(&other), rows(&health));
             }
-            say(&runner, &mut health, what, number as u64);
+            report(&runner, &mut health, what, number as u64);
             if number >= cut {
-                say(&runner, &mut other, what, number as u64);
+                report(&runner, &mut other, what, number as u64);
             }
         }
         prop_assert_eq!(rows(&other), rows(&health));
@@ -85,7 +85,7 @@ fn attribution_is_fixed_at_ingestion() {
 fn a_row_about_a_release_that_has_none_is_refused() {
     let runner = Runner::with(canary("r1", Gate::default()));
     let mut health = Health::new();
-    say(&runner, &mut health, (1, 1, 1, 5, 1, false), 1);
+    report(&runner, &mut health, (1, 1, 1, 5, 1, false), 1);
     let orphans = rows(&health).into_iter().filter(|row| matches!(row, HealthRow::Trial(..) | HealthRow::Code(..)));
     for row in orphans {
         let refused = Health::new().restore(row).unwrap_err();
@@ -93,8 +93,8 @@ fn a_row_about_a_release_that_has_none_is_refused() {
     }
 }
 
-/// A device of `stable` that asks with a release, and what it is found to owe.
-fn owes(runner: &Runner, runs: &str) -> Option<tidegate_controller::Event> {
+/// The event implied by a check from a device of `stable` that runs this release.
+fn implied_event(runner: &Runner, runs: &str) -> Option<tidegate_controller::Event> {
     let runs = Some(release_id(runs));
     let sighting =
         Sighting { product: os(), device: key("d1"), attributes: BTreeMap::new(), tags: BTreeSet::new(), runs, offered: None };
@@ -105,13 +105,13 @@ fn owes(runner: &Runner, runs: &str) -> Option<tidegate_controller::Event> {
 fn a_check_from_the_previous_release_implies_a_rollback() {
     let mut runner = Runner::with(canary("r1", Gate::default()));
     runner.sees(0..3, &[]).reported(1..2, "r1", EventKind::Succeeded);
-    assert_eq!(owes(&runner, "r0"), None, "the check may have come before the success");
+    assert_eq!(implied_event(&runner, "r0"), None, "the check may have come before the success");
     runner.at(600);
-    assert_eq!(owes(&runner, "r1"), None);
-    let event = owes(&runner, "r0").expect("it went back");
+    assert_eq!(implied_event(&runner, "r1"), None);
+    let event = implied_event(&runner, "r0").expect("a rollback is implied");
     assert_eq!((event.kind, event.release.as_ref()), (EventKind::RolledBackLocally, Some(&release_id("r1"))));
     runner.take_in(&event);
-    assert_eq!(owes(&runner, "r0"), None, "it is known");
+    assert_eq!(implied_event(&runner, "r0"), None, "it is known");
     assert_eq!(runner.take_in(&event), IngestResult::Duplicate);
 }
 
@@ -128,20 +128,20 @@ fn repeated_checks_from_a_release_imply_success() {
     };
     let seen = runner.now;
     runner.health.record_sighting(&runs("r1"), seen);
-    assert_eq!(owes(&runner, "r1"), None, "it may be about to tell");
+    assert_eq!(implied_event(&runner, "r1"), None, "its report may still arrive");
     runner.at(600);
-    let event = owes(&runner, "r1").expect("it runs it");
+    let event = implied_event(&runner, "r1").expect("it runs it");
     assert_eq!(event.kind, EventKind::Succeeded);
     assert_eq!(runner.take_in(&event), IngestResult::Counted);
-    assert_eq!(owes(&runner, "r1"), None, "it is known");
-    assert_eq!(owes(&runner, "r0"), None, "a check may be told of late");
+    assert_eq!(implied_event(&runner, "r1"), None, "it is known");
+    assert_eq!(implied_event(&runner, "r0"), None, "a sighting may be delayed");
     runner.at(1_200).reports(1, "r1", EventKind::Failed, "");
-    assert_eq!(owes(&runner, "r1"), None, "the failure may be the newer word");
+    assert_eq!(implied_event(&runner, "r1"), None, "the failure may be newer than the check");
     runner.at(1_800);
-    assert_eq!(owes(&runner, "r1").map(|event| event.kind), Some(EventKind::Succeeded), "it has succeeded after all");
+    assert_eq!(implied_event(&runner, "r1").map(|event| event.kind), Some(EventKind::Succeeded), "it has succeeded after all");
     runner.health.record_sighting(&runs("r0"), runner.now);
     runner.at(2_400);
-    assert_eq!(owes(&runner, "r0"), None, "no stage of r0 is open");
+    assert_eq!(implied_event(&runner, "r0"), None, "no stage of r0 is open");
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! Whatever operators and devices do: the controller comes to rest, asks for nothing that is refused, and acts only at
-//! instants that it has announced.
+//! Whatever operators and devices do: the controller converges, proposes no command that is rejected, and acts only at
+//! the times that `next_due` predicts.
 
 use proptest::prelude::*;
 use tidegate_controller::EventKind;
@@ -114,9 +114,9 @@ fn acts() -> impl Strategy<Value = Vec<Act>> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(250))]
 
-    /// The fixed point of `due`: after every act nothing is left within a bounded number of rounds, nothing that was due is
-    /// refused, and time alone brings nothing about but at the instants that `next_due` names (the runner insists on all
-    /// three). P-44: no two domains of one exclusion group are ever open. P-39: no stage goes back.
+    /// The fixed point of `due`: after every action it converges in a bounded number of rounds, no due command is
+/// rejected, and time alone makes a command due only at the instants that `next_due` returns (the runner asserts all
+/// three). P-44: no two domains of one exclusion group are ever open. P-39: no stage goes back.
     #[test]
     fn p_39_p_44_the_controller_comes_to_rest(acts in acts(), start in policies()) {
         let mut runner = Runner::new();

@@ -1,4 +1,4 @@
-//! Gates: when a stage settles, passes, is doubted or fails.
+//! Gates: when a stage settles, passes, is inconclusive or fails.
 
 use proptest::prelude::*;
 use tidegate_controller::EventKind::{Downloading, Failed, RolledBackLocally, Succeeded};
@@ -45,7 +45,7 @@ fn evidence_of_a_failed_gate_is_stored_until_resume() {
         .reported(8..11, "r1", Failed)
         .expect("r1", "Paused canary - GATE_FAILED");
     assert_eq!(counted(&runner), (11, 8, 3));
-    // What comes later is no part of it, and another leader knows it too.
+    // Later events do not change the stored evidence, and a new leader has it too.
     runner.reported(11..14, "r1", Failed);
     assert_eq!(counted(&runner), (11, 8, 3));
     runner.health = tidegate_controller::Health::new();
@@ -134,7 +134,7 @@ fn what_was_acknowledged_fails_no_more_and_one_more_failure_does() {
     let gate = Gate { max_failures: Some(2), ..sample(100) };
     let mut runner = Runner::with(canary("r1", gate));
     runner.sees(0..200, &[]).at(60).reported(0..2, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
-    // Failures that come while it is paused, before the acknowledgement, are of its baseline.
+    // Failures that come while it is paused, before the acknowledgement, are part of its baseline.
     runner.at(120).reported(2..3, "r1", Failed).at(180).act_because("r1", RESUME, "known");
     assert_eq!(runner.release("r1").rollout.state, tidegate_model::RolloutState::Active);
     // One more at the very instant of the acknowledgement comes after it.
@@ -197,7 +197,7 @@ fn a_stage_without_devices_is_inconclusive_unless_it_may_be_empty() {
     let mut runner = Runner::with(canary("r1", Gate { allow_empty: true, ..gate.clone() }));
     runner.at(HOUR - 1).expect("r1", "Active canary BAKING").at(HOUR).expect("r1", "Active all RUNNING");
 
-    // Devices outside the selector do not fill it; a gate that names neither limit nor sample asks for none.
+    // Devices outside the selector do not fill it; a gate that names neither limit nor sample needs no devices.
     for (gate, shows) in [
         (Gate { bake: minutes(60), ..sample(1) }, "Active canary INCONCLUSIVE EMPTY_STAGE"),
         (Gate { bake: minutes(60), ..Gate::default() }, "Active all RUNNING"),
@@ -232,9 +232,9 @@ fn a_failed_gate_withdraws_if_the_policy_says_so() {
 }
 
 #[test]
-fn a_gate_that_asks_for_nothing_passes_when_it_has_settled() {
+fn a_gate_without_conditions_passes_when_it_has_settled() {
     Runner::with(canary("r1", Gate::default())).expect("r1", "Active all RUNNING");
-    // Without a gate a stage is left by hand.
+    // Without a gate a stage is advanced manually.
     let mut runner = Runner::with(staged("r1", vec![stage("one", Exposure::All, None), stage("all", Exposure::All, None)]));
     runner.at(999 * HOUR).expect("r1", "Active one RUNNING").act("r1", ADVANCE).expect("r1", "Active all RUNNING");
 }

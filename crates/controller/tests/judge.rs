@@ -1,4 +1,4 @@
-//! The judge: sequential tests, devices that fall silent, failures of one kind of device or one site, late trouble, and pace by proof.
+//! Gate analysis: sequential tests, silent devices, isolated and per-site failures, late failures, and `proven` exposure.
 
 use tidegate_controller::EventKind::{Installing, RolledBackLocally, Succeeded};
 use tidegate_controller::{EventKind, Verdict};
@@ -78,7 +78,7 @@ fn a_power_cut_at_one_site_counts_as_three_failures() {
 }
 
 #[test]
-fn trouble_of_the_first_stage_stops_the_last_one_days_later() {
+fn late_failures_of_the_first_stage_stop_the_last_one() {
     let mut runner = Runner::with(canary("r1", tested()));
     runner.sees(0..400, &[]).reported(0..80, "r1", Succeeded).expect("r1", "Active all RUNNING");
     // Far more healthy devices in the last stage hide nothing.
@@ -91,7 +91,7 @@ fn trouble_of_the_first_stage_stops_the_last_one_days_later() {
     let evidence = runner.release("r1").rollout.evidence.stage;
     assert!(evidence.attempted == 80 && (7..=10).contains(&evidence.failed), "{evidence:?}");
     assert_eq!(runner.release("r1").rollout.stage_state, StageState::Open, "the last stage has not failed");
-    // What was accepted stops it no more; what comes on top does.
+    // Acknowledged failures no longer stop it; further ones do.
     runner.act_because("r1", Verb::Resume { acknowledge: true }, "known").expect("r1", "Active all RUNNING known");
     runner.reported(20..22, "r1", RolledBackLocally).expect("r1", "Active all RUNNING known");
     runner.reported(22..36, "r1", RolledBackLocally).expect("r1", "Paused all - LATE_TROUBLE");
@@ -103,7 +103,7 @@ fn by_proof(gate: Gate) -> Vec<tidegate_model::Stage> {
 }
 
 #[test]
-fn devices_let_in_others_once_they_have_been_healthy_for_the_soak() {
+fn the_roster_grows_once_devices_have_been_healthy_for_the_soak() {
     let mut runner = Runner::with(staged("r1", by_proof(tested())));
     runner.sees(0..400, &[]);
     let first = runner.offered(400, "r1");
@@ -180,7 +180,7 @@ fn crashes_stop_a_stage_that_goes_domain_by_domain() {
     runner.reported(0..20, "r1", EventKind::Crashed).expect("r1", "Paused all - MORE_CRASHES");
 }
 
-/// 100 devices, of which 20 were offered the release; `received` go on asking.
+/// 100 devices, of which 20 were offered the release; `received` keep checking.
 fn silenced(received: std::ops::Range<usize>, selector: Selector) -> String {
     let gate = Gate { bake: Span::from_secs(7 * 86_400), ..tested() };
     let mut runner = Runner::with(staged("r1", vec![Stage { selector, ..stage("all", Exposure::All, Some(gate)) }]));

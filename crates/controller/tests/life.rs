@@ -1,4 +1,4 @@
-//! What happens to whole rollouts by itself: triggers, completion, followers, freezes; and what devices remember.
+//! The automatic lifecycle of rollouts: triggers, completion, followers, freezes and backoff holds.
 
 use tidegate_controller::EventKind::{Failed, RolledBackLocally, Succeeded};
 use tidegate_controller::{due, next_due};
@@ -103,7 +103,7 @@ fn a_rollout_completes_by_itself_when_its_last_stage_has_passed_for_everybody() 
     let mut runner = Runner::with(policy.clone());
     runner.expect("r1", "Active all BAKING").at(HOUR);
     assert_eq!(state(&runner, "r1"), RolloutState::Completed);
-    // By hand works as well; a last stage that is not for everybody is left to an operator.
+    // Manual completion works too; a last stage that is not for everybody is left to an operator.
     policy.stages[1].gate = None;
     policy.stages[1].exposure = crate::support::percent(50, tidegate_model::Basis::Hash);
     let mut runner = Runner::with(policy);
@@ -201,7 +201,7 @@ fn g_83_what_a_device_rolled_back_is_not_offered_until_an_operator_clears_it() {
 }
 
 #[test]
-fn too_many_failed_attempts_give_a_device_a_rest() {
+fn too_many_failed_attempts_start_a_backoff() {
     let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
     runner.apply(vec![Spec::Product(retrying(3, 24))]);
     runner.reported(1..2, "r1", Failed).reported(1..2, "r1", Failed);
@@ -212,7 +212,7 @@ fn too_many_failed_attempts_give_a_device_a_rest() {
     assert_eq!(runner.decision("d1", &[]), "HOLD_BACKOFF");
     runner.at(25 * HOUR);
     assert_eq!(runner.decision("d1", &[]), "OFFER_LATEST r1");
-    // The next rest comes after as many failures again, and an operator may end it.
+    // The next backoff starts after as many failures again, and an operator may end it.
     runner.reported(1..2, "r1", Failed).reported(1..2, "r1", Failed);
     assert_eq!(runner.decision("d1", &[]), "OFFER_LATEST r1");
     runner.reported(1..2, "r1", Failed);
@@ -228,7 +228,7 @@ fn too_many_failed_attempts_give_a_device_a_rest() {
 }
 
 #[test]
-fn a_local_roll_back_outweighs_a_rest() {
+fn a_local_rollback_overrides_a_backoff() {
     let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, None)]));
     runner.apply(vec![Spec::Product(retrying(1, 24))]).reported(1..2, "r1", Failed).reported(1..2, "r1", RolledBackLocally);
     runner.at(999 * HOUR);

@@ -1,4 +1,4 @@
-//! What the controller concludes, over the real state machine.
+//! The controller, run against the real state machine.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod domains;

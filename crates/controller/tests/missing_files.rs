@@ -1,4 +1,4 @@
-//! A rollout whose file is lost stands still, and goes on unharmed when the file is back.
+//! A rollout whose file is lost is suspended, and resumes unaffected when the file is back.
 
 use tidegate_controller::EventKind::{Downloading, Failed, Installing};
 use tidegate_controller::FilePresence::{Missing, Present};

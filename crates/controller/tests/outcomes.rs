@@ -1,4 +1,4 @@
-//! What became of the devices that were offered a release.
+//! Install outcomes of the devices that were offered a release.
 
 use tidegate_controller::EventKind::{Downloading, Failed, Installing, RolledBackLocally, Running, Succeeded};
 use tidegate_controller::{OutcomeCounts, count_outcomes};

@@ -58,7 +58,7 @@ fn g_75_the_next_release_inherits_what_is_known_and_the_one_before_does_not_excu
     runner.apply(vec![Spec::Policy(canary("r2", watching()))]);
     runner.reports(1, "r1", Failed, "modem").expect("r1", "Active canary BAKING").act("r2", SUPERSEDE);
     runner.reports(1, "r2", Failed, "modem").expect("r2", "Active canary BAKING");
-    // Both releases show the same problem before anybody judges: it is new in the one that showed it first.
+    // Both releases show the same problem before a gate is evaluated: it is new in the one that showed it first.
     runner.notes(2, "r2", Failed, "audio");
     runner.reports(3, "r1", Failed, "audio").expect("r2", "Paused canary - NEW_PROBLEM");
     assert_eq!(new_codes(&runner, "r2"), ["audio"]);
@@ -115,7 +115,7 @@ fn g_75_an_empty_stage_has_no_new_problem() {
     let mut runner = Runner::with(policy);
     runner.sees(0..5, &[("env", "prod")]).at(HOUR - 1).expect("r1", "Active canary BAKING");
     runner.at(HOUR).expect("r1", "Active all RUNNING");
-    // Without bake or sample it passes at its opening, as any gate that asks for nothing.
+    // Without bake or sample it passes at its opening, like any gate without conditions.
     let mut runner = Runner::new();
     runner.apply(vec![Spec::Policy(canary("r1", Gate { bake: Span::ZERO, ..watching() }))]).act("r1", PUBLISH);
     runner.expect("r1", "Active all RUNNING");

@@ -1,4 +1,4 @@
-//! Rosters: who joins, and that nobody is put off for another.
+//! Rosters: which devices join, and that none is evicted for another.
 
 use std::collections::BTreeSet;
 
@@ -110,7 +110,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(80))]
 
     /// P-18: whatever joins, leaves, raises and supersedes come, no more devices were ever admitted than the greatest n so
-    /// far. P-19: raising n or a join puts nobody off, a leave admits nobody, and with registered devices from the
+    /// far. P-19: raising n or a join evicts no device, a leave admits none, and with registered devices from the
     /// beginning no other one is ever admitted.
     #[test]
     fn p_18_p_19_slots_are_never_used_again(acts in acts(), registered: bool, by_count: bool) {

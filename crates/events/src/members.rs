@@ -21,14 +21,14 @@ use crate::state::Growth;
 pub(crate) async fn run(service: Arc<Events>, growth: Arc<Growth>) {
     let mut ticks = tokio::time::interval(MEMBERS_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut leads_since = None;
+    let mut leader_since = None;
     let (mut absent, mut stale_checks) = (BTreeMap::new(), 0);
     loop {
         ticks.tick().await;
         if growth.bytes() > LOG_BYTES_MAX {
             service.log.build_snapshot().await;
         }
-        leads_since = service.replica.is_leader().then(|| leads_since.unwrap_or_else(Instant::now));
+        leader_since = service.replica.is_leader().then(|| leader_since.unwrap_or_else(Instant::now));
         if service.log.status().is_member() {
             if !service.log.leadership().borrow().is_local {
                 continue;
@@ -43,7 +43,7 @@ pub(crate) async fn run(service: Arc<Events>, growth: Arc<Growth>) {
             } else {
                 service.sync_members(&mut absent).await;
             }
-        } else if leads_since.is_some_and(|since| since.elapsed() > INITIALIZE_DELAY) && service.uses_log() {
+        } else if leader_since.is_some_and(|since| since.elapsed() > INITIALIZE_DELAY) && service.uses_log() {
             service.initialize_log(&service.replica.consensus).await;
         }
     }

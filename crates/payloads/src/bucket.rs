@@ -184,7 +184,7 @@ impl Bucket {
         Ok(self.by_id(objects, Self::piece_path))
     }
 
-    /// Leaves out objects that are not exactly where we would put them: they belong to somebody else.
+    /// Skips objects at unexpected paths: they belong to another user of the bucket.
     fn by_id(&self, objects: Vec<ObjectMeta>, path: fn(&Self, ContentId) -> Path) -> BTreeMap<ContentId, ObjectMeta> {
         let named = objects.into_iter().filter_map(|object| Some((ContentId::parse(object.location.filename()?)?, object)));
         named.filter(|(id, object)| object.location == path(self, *id)).collect()

@@ -12,7 +12,7 @@ use crate::monitor::held_files;
 use crate::payloads::{Payloads, STORE_DIR};
 
 impl Payloads {
-    /// The Unix time that lies `quarters` quarters of the grace period back. Objects written since then are not deleted soon.
+    /// The Unix time `quarters` quarters of the grace period ago. Objects written since then are not deleted soon.
     pub(crate) fn fresh_ms(&self, quarters: u32) -> i64 {
         let age = self.config.gc_grace * quarters / 4;
         self.replica.platform.clock.wall_ms().saturating_sub(i64::try_from(age.as_millis()).unwrap_or(i64::MAX))

@@ -28,7 +28,7 @@ pub const BUCKET_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 pub const BUCKET_READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// Retries of a bucket request. Then the caller gets the error.
 pub const BUCKET_RETRIES_MAX: usize = 3;
-/// Connections to an object store that are kept for later. More are closed after their answer.
+/// Idle connections to an object store. Further ones are closed after their response.
 pub const BUCKET_CONNECTIONS_IDLE_MAX: usize = 32;
 /// How often a node checks whether it leads and a scan for missing files is due.
 pub const MONITOR_TICK: Duration = Duration::from_millis(500);

@@ -48,7 +48,7 @@ impl Payloads {
         };
         let is_leader = self.leads();
         if is_leader {
-            // If the storage is too large for this, the last periodic scan answers.
+            // If the storage is too large for this, the result of the last periodic scan is used.
             drop(timeout(RECHECK_TIMEOUT, self.scan_files()).await);
         }
         let mut missing = self.missing_files();

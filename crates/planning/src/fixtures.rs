@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use tidegate_model::{
-    BundleId, CohortId, InstallMode, Place, ProductId, Release, ReleaseId, Rollout, RolloutState, Timestamp, Urgency,
+    BundleId, CohortId, GraphPlacement, InstallMode, ProductId, Release, ReleaseId, Rollout, RolloutState, Timestamp, Urgency,
 };
 
 use crate::RolloutView;
@@ -25,7 +25,7 @@ pub fn release(id: &str, state: RolloutState, next: Option<&str>) -> Release {
         published_at: None,
         notes: String::new(),
         consents: Default::default(),
-        place: Place::Latest,
+        place: GraphPlacement::Latest,
         linked: true,
         next: next.map(|id| ReleaseId::new(id).unwrap()),
         rollout: Rollout { state, stage_opened_at: Some(Timestamp::default()), ..Rollout::draft() },

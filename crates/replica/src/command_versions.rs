@@ -95,7 +95,7 @@ fn version_needed(command: &Command) -> u32 {
     let uses_protocols = |document: &Document| match &document.spec {
         Spec::Product(product) => !product.protocols.is_empty() || product.gateway_token_sha256.is_some(),
         Spec::Device(device) => device.token_sha256.is_some(),
-        Spec::Bundle(bundle) => bundle.artifacts.iter().any(Artifact::has_more),
+        Spec::Bundle(bundle) => bundle.artifacts.iter().any(Artifact::has_protocol_fields),
         _ => false, // No other kind has protocol fields.
     };
     match command {

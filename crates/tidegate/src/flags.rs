@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sentence_that_asks_for_a_flag_names_it() {
+    fn a_message_that_refers_to_a_flag_names_it() {
         for (message, expected) in [
             ("confirm with insert_unphased", "confirm with --insert-unphased"),
             ("complete it, withdraw it, or supersede", "complete it, withdraw it, or publish with --supersede"),

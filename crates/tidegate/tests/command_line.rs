@@ -128,7 +128,7 @@ fn a_development_cluster_is_not_started_where_one_port_is_taken() {
 
 /// The environment variable simulates a port that is taken after the initial check. Its owner must not be mistaken for a node.
 #[test]
-fn a_development_cluster_that_cannot_listen_ends_and_says_why() {
+fn a_development_cluster_that_cannot_listen_exits_with_the_cause() {
     let directory = tempfile::tempdir().expect("a directory");
     let (_held, port) = held();
     let address = format!("127.0.0.1:{port}");

@@ -24,7 +24,7 @@ fn every_reason_has_a_line() {
     assert!(missing.is_empty(), "no line in docs/reference/reasons.md for {missing:?}");
 }
 
-/// Codes that are written as texts in the shells: whatever looks like a code in a `code()` function there.
+/// Codes that appear as string literals in the `code()` functions of the I/O crates.
 #[test]
 fn every_code_of_the_shells_has_a_page() {
     let sources = ["../replica/src/error.rs", "../client/src/error.rs"];

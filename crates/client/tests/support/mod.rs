@@ -1,4 +1,4 @@
-//! A network in memory with nodes whose answers a test writes, one call at a time.
+//! An in-memory network of mock nodes with scripted responses.
 
 use std::collections::{HashMap, VecDeque};
 use std::convert::Infallible;
@@ -23,13 +23,13 @@ type Frames = Pin<Box<dyn Stream<Item = Result<Frame<Bytes>, io::Error>> + Send>
 
 /// What a node does with one call.
 pub enum Reply {
-    /// Answers with these messages.
+    /// Responds with these messages.
     Messages(Vec<Vec<u8>>),
-    /// Answers with these messages, then with this status.
+    /// Responds with these messages, then with this status.
     Ended(Vec<Vec<u8>>, Status),
     /// Refuses.
     Status(Status),
-    /// Says nothing, ever.
+    /// Never responds.
     Silence,
 }
 
@@ -40,7 +40,7 @@ impl Reply {
     }
 }
 
-/// One call as a node heard it.
+/// A call that a node received.
 #[derive(Clone, Debug)]
 pub struct Received {
     pub message: Bytes,
@@ -61,12 +61,12 @@ impl Node {
         self
     }
 
-    /// Everything that the node heard.
+    /// The calls that the node received.
     pub fn received(&self) -> Vec<Received> {
         self.received.lock().unwrap().clone()
     }
 
-    /// The messages that it heard, decoded.
+    /// The received messages, decoded.
     pub fn messages<M: Message + Default>(&self) -> Vec<M> {
         self.received().iter().map(|received| M::decode(received.message.clone()).unwrap()).collect()
     }
@@ -119,7 +119,7 @@ impl Net {
         node
     }
 
-    /// Puts a program at `NAME:1` that speaks something else: whatever it hears, it says these bytes and hangs up.
+    /// Starts a server of another protocol at `NAME:1`, which sends these bytes and closes the connection.
     pub fn foreign_server(&self, name: &str, greeting: &'static [u8]) {
         self.strangers.lock().unwrap().insert(format!("{name}:1"), greeting);
     }
@@ -141,7 +141,7 @@ impl Network for Net {
             let connection =
                 hyper::server::conn::http2::Builder::new(TokioExecutor::new()).serve_connection(TokioIo::new(far), service);
             tokio::spawn(async move {
-                // A connection that a test cuts or forgets ends with an error: nothing to see.
+                // A connection that a test cuts or drops ends with an error, which is expected.
                 let _ended = connection.await.is_ok();
             });
             Ok(Box::new(near) as Box<dyn Io>)
@@ -175,12 +175,12 @@ pub fn refusal(code: Code, details: admin::v1::Refusal) -> Status {
     Status::with_details(code, "as the server says", envelope.encode_to_vec().into())
 }
 
-/// A refusal that says nothing but its code.
+/// A refusal with only a code.
 pub fn refused(code: Code, text: &str) -> Reply {
     Reply::Status(refusal(code, admin::v1::Refusal { code: text.to_owned(), ..admin::v1::Refusal::default() }))
 }
 
-/// What a proxy or a dying connection says: no details, so nobody knows whether the call arrived.
+/// The status of a proxy or a broken connection: it has no details, so the outcome is unknown.
 pub fn lost() -> Reply {
     Reply::Status(Status::unavailable("connection reset"))
 }

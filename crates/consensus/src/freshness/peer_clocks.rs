@@ -31,7 +31,7 @@ pub(crate) struct Report {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Reading {
-    /// How far its wall clock lay ahead of this node's boot clock, transit time included.
+    /// How far its wall clock was ahead of this node's boot clock, transit time included.
     ahead_of_boot_ms: i64,
     at: BootTime,
 }
@@ -167,7 +167,7 @@ mod tests {
         }
     }
 
-    /// A clock that is right and goes on only when a test says so.
+    /// A correct clock that the test advances.
     struct RightClock(AtomicU64);
 
     impl Clock for RightClock {
@@ -189,7 +189,7 @@ mod tests {
 
     /// A suspended leader reads old probes when it resumes; their senders' clocks are not slow.
     #[test]
-    fn a_gap_in_the_running_of_either_node_is_no_wrong_clock() {
+    fn suspending_either_node_is_not_clock_skew() {
         for (voters, stopped_ms) in [(2, 3_000), (3, 3_000), (3, 60_000)] {
             let clock = Arc::new(RightClock(AtomicU64::new(0)));
             let pass = |ms| clock.0.fetch_add(ms, Ordering::Relaxed);
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_echoed_is_what_the_last_answer_said() {
+    fn the_echo_repeats_the_last_response() {
         let clock = Arc::new(RightClock(AtomicU64::new(0)));
         let peer_clocks = peer_clocks(Arc::clone(&clock) as Arc<dyn Clock>, 3);
         assert_eq!(peer_clocks.echo_to(2), None);

@@ -63,12 +63,12 @@ struct Leader {
     acknowledged: Mutex<u64>,
     takes: Mutex<Duration>,
     is_silent: Mutex<bool>,
-    asked: AtomicU64,
+    requests: AtomicU64,
 }
 
 impl ReadIndexSource for Leader {
     fn request(&self, _nonce: u64) -> BoxFuture<'static, Option<ReadIndex>> {
-        self.asked.fetch_add(1, Ordering::Relaxed);
+        self.requests.fetch_add(1, Ordering::Relaxed);
         let (index, takes) = (*self.acknowledged.lock().unwrap(), *self.takes.lock().unwrap());
         let is_silent = *self.is_silent.lock().unwrap();
         // Sampled before the transit delay.
@@ -100,7 +100,7 @@ impl Bench {
             acknowledged: Mutex::new(1),
             takes: Mutex::new(MS * 10),
             is_silent: Mutex::new(false),
-            asked: AtomicU64::new(0),
+            requests: AtomicU64::new(0),
         });
         let freshness = faults.freshness(Arc::clone(&clock) as Arc<dyn Clock>, MAX);
         let (published, stop) = (watch::Sender::new(Some(1)), watch::Sender::new(false));
@@ -137,7 +137,7 @@ impl Drop for Bench {
 }
 
 #[tokio::test(start_paused = true)]
-async fn age_counts_from_before_the_question_and_is_padded() {
+async fn age_counts_from_before_the_request_and_is_padded() {
     let bench = Bench::new(None);
     *bench.leader.takes.lock().unwrap() = MS * 150;
     let proof = bench.proven().await;
@@ -150,7 +150,7 @@ async fn age_counts_from_before_the_question_and_is_padded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_is_fresh_before_the_published_snapshot_covers_the_answer() {
+async fn nothing_is_fresh_before_the_published_snapshot_covers_the_read_index() {
     let bench = Bench::new(None);
     bench.acknowledge(7);
     assert!(bench.freshness.ensure_fresh(MAX).await.is_err());
@@ -196,7 +196,7 @@ async fn checks_share_the_probe_under_way_and_wait_briefly() {
     for check in waiting.collect::<Vec<_>>() {
         check.await.unwrap().unwrap();
     }
-    assert!(bench.leader.asked.load(Ordering::Relaxed) <= 2, "five hundred checks, one probe");
+    assert!(bench.leader.requests.load(Ordering::Relaxed) <= 2, "five hundred checks, one probe");
     let slow = Bench::new(None);
     *slow.leader.takes.lock().unwrap() = MS * 700;
     let begun = Instant::now();
@@ -232,7 +232,7 @@ async fn more_waiting_checks_than_the_bound_are_answered_at_once() {
     }
 }
 
-/// P-43 in one direction: whatever a node's own clock says, nothing is decided at a later time than the cluster's.
+/// P-43 in one direction: regardless of a node's own clock, nothing is decided at a later time than the cluster's.
 #[tokio::test(start_paused = true)]
 async fn a_fast_clock_opens_nothing_early_and_raises_the_alarm() {
     let bench = Bench::new(None);
@@ -250,7 +250,7 @@ async fn a_fast_clock_opens_nothing_early_and_raises_the_alarm() {
 
 /// A suspended process reads a response late, which must not affect its clock alarm or decision time.
 #[tokio::test(start_paused = true)]
-async fn a_gap_in_the_running_of_this_node_is_no_wrong_clock() {
+async fn suspending_this_node_is_not_clock_skew() {
     let bench = Bench::new(None);
     bench.proven().await;
     *bench.leader.takes.lock().unwrap() = MS * 100;

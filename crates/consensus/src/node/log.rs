@@ -264,7 +264,7 @@ impl<Rt: Runtime> RaftLogStorage<Types<Rt>> for RaftLog {
 
     async fn truncate_after(&mut self, last_log_id: Option<LogId>) -> Result<(), io::Error> {
         let from = last_log_id.map_or(0, |last| last.index + 1);
-        // A snapshot may be installed next, outside this queue. After a crash it must not lie beside entries that contradict it.
+        // A snapshot may be installed next, outside this queue. After a crash it must not coexist with entries that contradict it.
         self.submit_and_wait(Op::Truncate { from }).await
     }
 

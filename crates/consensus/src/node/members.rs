@@ -199,7 +199,7 @@ impl<Rt: Runtime> Core<Rt> {
     /// Waits until another node leads. The target may lose the election to a third one.
     async fn wait_for_leader(&self, to: u64, accepts_any: bool, deadline: Instant) -> Result<u64, ChangeError> {
         let mut metrics = self.raft.metrics();
-        let taken_over = async {
+        let new_leader = async {
             loop {
                 let leader = metrics.borrow_watched().current_leader.filter(|leader| *leader != self.me());
                 match leader {
@@ -209,7 +209,7 @@ impl<Rt: Runtime> Core<Rt> {
                 }
             }
         };
-        tokio::time::timeout_at(deadline, taken_over).await.unwrap_or(Err(ChangeError::TransferFailed))
+        tokio::time::timeout_at(deadline, new_leader).await.unwrap_or(Err(ChangeError::TransferFailed))
     }
 
     /// The most up-to-date responsive voter.

@@ -55,7 +55,7 @@ struct Follower {
     files: SnapshotFiles,
     applied: watch::Receiver<Option<u64>>,
     is_stalled: watch::Sender<bool>,
-    _home: DataDir,
+    _data_dir: DataDir,
 }
 
 impl Follower {
@@ -68,7 +68,7 @@ impl Follower {
         let identity = Identity { cluster_id: 1, epoch: 1, group: 0, me: Member::default() };
         let peers = Peers::new(identity, network, spawner, log.appended(), Arc::new(Contacts::new(clock)));
         let raft = Raft::new(2, Arc::default(), Factory { peers }, log.clone(), machine).await.unwrap();
-        Self { installer: Installer::new(raft.clone()), raft, log, files, applied, is_stalled, _home: data_dir }
+        Self { installer: Installer::new(raft.clone()), raft, log, files, applied, is_stalled, _data_dir: data_dir }
     }
 
     /// The leader of `term` sends these entries, which are all of term 1.
@@ -114,7 +114,7 @@ async fn completes(future: impl Future) -> bool {
 }
 
 async fn snapshot(last: LogId) -> Snapshot {
-    let (_home, _, _, files) = empty_store(Arc::new(Inline));
+    let (_data_dir, _, _, files) = empty_store(Arc::new(Inline));
     let meta = SnapshotMeta { last_log_id: Some(last), ..SnapshotMeta::default() };
     Snapshot { snapshot: files.build(meta.clone(), Arc::default(), Box::new(Counter(0))).await.unwrap(), meta }
 }

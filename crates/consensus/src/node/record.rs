@@ -45,7 +45,7 @@ pub(crate) struct LeaderRecord {
 struct KnownRecord<'t> {
     received: &'t LeaderRecord,
     age: Duration,
-    /// How far the leader's wall clock lies ahead of this node's.
+    /// How far the leader's wall clock is ahead of this node's.
     leader_offset_ms: Option<i64>,
 }
 

@@ -117,7 +117,7 @@ pub(crate) async fn watch_majority<Rt: Runtime>(core: Arc<Core<Rt>>) {
     }
 }
 
-/// Watches the wall clock: a leader that does not trust its own may not stamp entries, so it hands leadership to a voter
+/// Watches the wall clock: a leader that does not trust its own may not stamp entries, so it transfers leadership to a voter
 /// whose clock agrees with the cluster's.
 pub(crate) async fn watch_clock<Rt: Runtime>(core: Arc<Core<Rt>>) {
     let mut stop = core.health.stopping();

@@ -109,7 +109,7 @@ fn chunks(
         }
         let source = bytes.clone();
         let read = blocking::run(&*spawner, "read-snapshot", move || source.chunk(offset, SNAPSHOT_CHUNK_BYTES)).await;
-        // A file that cannot be read ends the stream early, which the receiver takes for a broken transfer.
+        // A file that cannot be read ends the stream early, which the receiver treats as a broken transfer.
         let chunk = read.ok()?.inspect_err(|fault| tracing::error!(%fault, "a snapshot cannot be read")).ok()?;
         let next = offset + chunk.len() as u64;
         progress.send_replace(next);

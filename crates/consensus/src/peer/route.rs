@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_may_lead_a_node_that_lags_but_not_ask_it() {
+    fn non_members_may_lead_a_lagging_node_but_not_send_it_rpcs() {
         let gate = gate(&[member(1, 11), member(2, 22)]);
         let stranger = identity(4, 44).route_to(&member(1, 11));
         assert_eq!(gate.admit(Some(&stranger), None, Trust::Consensus), Ok(4));

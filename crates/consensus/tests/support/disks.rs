@@ -38,7 +38,7 @@ impl Disk {
         self.gate.moved.notify_all();
     }
 
-    /// Leaves no room for another byte.
+    /// Fills the disk.
     pub fn fill(&self) {
         self.inner.set_capacity(Some(self.inner.used()));
     }

@@ -25,7 +25,7 @@ use self::disks::Disk;
 use self::ledger::{Ledger, View};
 use self::wires::Wires;
 
-/// Answers an ask with the same bytes and this node's id in front.
+/// Echoes an RPC, prefixed with this node's id.
 pub struct Echo(pub u64);
 
 impl RpcHandler for Echo {
@@ -56,7 +56,7 @@ pub struct Cluster {
     pub nodes: BTreeMap<u64, Node>,
     pub wires: Wires,
     pub retention: Retention,
-    /// Disks of nodes that have none of this machine's.
+    /// In-memory disks, for nodes that do not use the file system.
     pub disks: BTreeMap<u64, Disk>,
     /// How freshness is broken on nodes started from now on.
     #[cfg(feature = "testing")]
@@ -130,7 +130,7 @@ impl Cluster {
         }
     }
 
-    /// Nodes 1 to 3 with a leader, all with freshness broken in this way, or whole.
+    /// Nodes 1 to 3 with a leader, all with freshness sabotaged in this way, if any.
     #[cfg(feature = "testing")]
     pub async fn led_with(sabotage: Option<tidegate_consensus::freshness::Sabotage>) -> Self {
         let mut cluster = Self { sabotage, ..Self::empty(Retention::production(), BTreeMap::new()) };
@@ -172,7 +172,7 @@ impl Cluster {
         anyone.discover(&format!("127.0.0.1:{port}"), in_secs(5)).await.unwrap()
     }
 
-    /// Starts a new node with an empty folder.
+    /// Starts a new node with an empty data directory.
     pub async fn add(&mut self, id: u64) {
         let dir = self.root.join(format!("node-{id}"));
         let node = Node { id, dir, view: View::default(), service: None, port: 0 };
@@ -232,7 +232,7 @@ impl Cluster {
         eventually("a leader", 15, agreed).await
     }
 
-    /// Proposes on whoever leads until it is acknowledged; a payload may then have been applied more than once.
+    /// Proposes on the current leader until it is acknowledged; a payload may then have been applied more than once.
     pub async fn propose(&self, payload: Bytes) -> Proposed {
         eventually("an acknowledged proposal", 20, async || self.try_on(self.leader().await, &payload).await).await
     }

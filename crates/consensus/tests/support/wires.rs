@@ -42,7 +42,7 @@ impl Wires {
         CutNetwork { wires: self.clone(), node }
     }
 
-    /// Says which node listens on a port.
+    /// Records which node listens on a port.
     pub fn name(&self, node: u64, port: u16) {
         self.ports.lock().unwrap().insert(port, node);
     }
@@ -135,7 +135,7 @@ impl AsyncRead for Wire {
         let before = buf.filled().len();
         let result = Pin::new(&mut self.inner).poll_read(cx, buf);
         if self.is_dead() {
-            // What arrives is thrown away; nobody is woken any more.
+            // Incoming bytes are discarded, and the reader is never woken.
             buf.set_filled(before);
             return Poll::Pending;
         }

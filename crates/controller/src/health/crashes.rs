@@ -18,7 +18,7 @@ use crate::event::EventKind;
 use crate::limits::{COMPARISON_ATTRIBUTES, COMPARISON_FALSE_ALARMS, CRASH_HOURS_MAX};
 
 /// A comparison group: the product, and the values of [`COMPARISON_ATTRIBUTES`].
-type Kind = (ProductId, [String; 2]);
+type Group = (ProductId, [String; 2]);
 
 /// Reported stability of a release.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,12 +38,12 @@ pub struct CrashStats {
 /// Group sizes and crash statistics of all releases.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CrashComparison {
-    /// How many devices run each release, of each kind.
-    running: OrdMap<Kind, OrdMap<ReleaseId, u64>>,
+    /// How many devices run each release, by group.
+    running: OrdMap<Group, OrdMap<ReleaseId, u64>>,
     pub(super) stats: OrdMap<ReleaseId, CrashStats>,
 }
 
-fn kind_of(product: &ProductId, facts: &SeenFacts) -> Kind {
+fn group_of(product: &ProductId, facts: &SeenFacts) -> Group {
     let value = |name: &str| facts.attributes.iter().find(|(of, _)| of == name).map(|(_, value)| value.clone());
     (product.clone(), COMPARISON_ATTRIBUTES.map(|name| value(name).unwrap_or_default()))
 }
@@ -52,15 +52,15 @@ impl CrashComparison {
     /// Adds a device to its group, or removes it.
     pub(super) fn count(&mut self, product: &ProductId, facts: &SeenFacts, runs: Option<&ReleaseId>, is_present: bool) {
         let Some(runs) = runs else { return };
-        let kind = kind_of(product, facts);
-        let releases = self.running.entry(kind.clone()).or_default();
+        let group = group_of(product, facts);
+        let releases = self.running.entry(group.clone()).or_default();
         let devices = releases.entry(runs.clone()).or_default();
         *devices = if is_present { *devices + 1 } else { devices.saturating_sub(1) };
         if *devices == 0 {
             releases.remove(runs);
         }
         if releases.is_empty() {
-            self.running.remove(&kind);
+            self.running.remove(&group);
         }
     }
 
@@ -79,7 +79,7 @@ impl CrashComparison {
             stats.restarts += u64::from(kind == EventKind::Restarted);
             stats.run_minutes += u64::from(run_minutes);
         }
-        let Some(releases) = self.running.get(&kind_of(product, facts)).filter(|_| kind.is_crash_or_restart()) else { return };
+        let Some(releases) = self.running.get(&group_of(product, facts)).filter(|_| kind.is_crash_or_restart()) else { return };
         let total: u64 = releases.values().sum();
         for (release, devices) in releases.iter().filter(|(_, devices)| **devices < total) {
             let share = *devices as f64 / total as f64;

@@ -39,7 +39,7 @@ mod tests {
     use crate::event::{Event, EventKind};
 
     #[test]
-    fn a_failure_is_remembered_until_it_is_forgiven() {
+    fn a_failure_is_retained_until_it_is_cleared() {
         let (product, device) = (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap());
         let bundle = BundleId::new("b1").unwrap();
         let release = ReleaseId::new("r1").unwrap();

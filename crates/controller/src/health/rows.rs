@@ -86,7 +86,7 @@ impl Health {
             .chain(roll_backs.map(|(product, bundle, device)| HealthRow::RollBack(product, bundle, device)))
             .chain(releases)
             .chain(self.versions.changes().map(HealthRow::Version))
-            .chain(self.crashes.stats.iter().map(|(release, troubles)| HealthRow::Troubles(release.clone(), troubles.clone())))
+            .chain(self.crashes.stats.iter().map(|(release, stats)| HealthRow::Troubles(release.clone(), stats.clone())))
     }
 
     /// Restores one row.
@@ -96,7 +96,7 @@ impl Health {
     pub fn restore(&mut self, row: HealthRow) -> Result<(), String> {
         match row {
             HealthRow::Version(change) => self.versions.restore(change),
-            HealthRow::Troubles(release, troubles) => drop(self.crashes.stats.insert(release, troubles)),
+            HealthRow::Troubles(release, stats) => drop(self.crashes.stats.insert(release, stats)),
             HealthRow::Forgotten(release, stage, counted) => self.restored(&release)?.forgotten.add(stage, &counted),
             HealthRow::Arrivals(arrivals) => self.arrivals = arrivals,
             HealthRow::Id(id) => self.ids.restore(&id),

@@ -44,12 +44,12 @@ impl Health {
     /// The event implied by a check that contradicts the device's reports. Its id and message are stored in the event log.
     #[must_use]
     pub fn implied_event(&self, catalog: &Catalog, sighting: &Sighting, at: Timestamp) -> Option<Event> {
-        self.fell_back(catalog, sighting, at).or_else(|| self.arrived(catalog, sighting, at))
+        self.implied_rollback(catalog, sighting, at).or_else(|| self.implied_success(catalog, sighting, at))
     }
 
     /// A check from an older release after a reported success implies a local rollback. Sightings can be delayed, so the success
     /// must be older than that delay.
-    fn fell_back(&self, catalog: &Catalog, sighting: &Sighting, at: Timestamp) -> Option<Event> {
+    fn implied_rollback(&self, catalog: &Catalog, sighting: &Sighting, at: Timestamp) -> Option<Event> {
         let runs = sighting.runs.as_ref()?;
         let next = |release: &ReleaseId| catalog.releases().get(release)?.body.next.clone();
         let mut later = std::iter::successors(next(runs), next).take(STEPS_BACK_MAX);
@@ -63,7 +63,7 @@ impl Health {
     }
 
     /// Repeated checks from a release in rollout imply a success that was never reported.
-    fn arrived(&self, catalog: &Catalog, sighting: &Sighting, at: Timestamp) -> Option<Event> {
+    fn implied_success(&self, catalog: &Catalog, sighting: &Sighting, at: Timestamp) -> Option<Event> {
         let runs = sighting.runs.as_ref()?;
         let is_old = |reported: Timestamp| reported.plus(SIGHTING_DELAY_MAX) <= at;
         let seen = self.seen.get(&sighting.product)?.get(&sighting.device)?;

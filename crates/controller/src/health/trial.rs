@@ -71,23 +71,23 @@ impl Trial {
     }
 
     /// Ingests an event while `stage` is open. The latest outcome by device time wins; arrival order breaks ties.
-    pub(super) fn ingest(&mut self, kind: EventKind, at: Timestamp, taken_in: Moment, stage: Option<u32>) {
+    pub(super) fn ingest(&mut self, kind: EventKind, at: Timestamp, ingested: Moment, stage: Option<u32>) {
         if let Some(stage) = stage.filter(|stage| kind.is_attempt() && !self.attempted_in.contains(stage)) {
             self.attempted_in.push(stage);
         }
         if kind.is_attempt() {
-            self.reported_at = Some(taken_in.at);
+            self.reported_at = Some(ingested.at);
             self.is_downloading = kind == EventKind::Downloading;
         }
         let Some(ending) = kind.ending() else { return };
         if ending.is_failure() {
-            self.failures.push(taken_in.at);
+            self.failures.push(ingested.at);
             if self.failures.len() > limits::FAILURES_MAX {
                 self.failures.remove(0);
             }
         }
         if self.outcomes.last().is_none_or(|last| last.at <= at) {
-            self.outcomes.push(Outcome { ending, at, ingested: taken_in, stage });
+            self.outcomes.push(Outcome { ending, at, ingested, stage });
             if self.outcomes.len() > limits::OUTCOMES_MAX {
                 self.outcomes.remove(0);
             }

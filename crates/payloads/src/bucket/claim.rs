@@ -17,7 +17,7 @@ pub struct Claimant {
     pub name: String,
     /// `cluster.epoch`.
     pub epoch: u64,
-    /// Store UUIDs of the members. They are random per data folder, so they tell clusters with equal configurations apart.
+    /// Store UUIDs of the members. They are random per data directory, so they distinguish clusters with equal configurations.
     pub stores: BTreeSet<String>,
     /// A config version that the cluster has reached. A cluster below it runs from older copies of the same disks.
     pub config_version: u64,

@@ -28,7 +28,7 @@ fn cluster(epoch: u64, stores: &[&str], config_version: u64) -> Claimant {
     Claimant { name: "fleet".to_owned(), epoch, stores: stores.iter().map(ToString::to_string).collect(), config_version }
 }
 
-/// Writes the cluster's claim, and says whether it may delete.
+/// Writes the cluster's claim, and returns whether it may delete.
 async fn may_delete(bucket: &Bucket, cluster: &Claimant) -> bool {
     let was_empty = bucket.is_empty().await.unwrap();
     bucket.claim(&mut bucket.claims().await.unwrap(), cluster, was_empty).await.unwrap();

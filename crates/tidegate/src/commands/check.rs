@@ -66,7 +66,7 @@ fn explanation(decision: &device::CheckResponse) -> Vec<String> {
     let Some(reason) = Reason::parse(&decision.reason) else { return Vec::new() };
     let when = match decision.next_eligible_at_ms {
         Some(at) => Some(format!("when: eligible from {}", Timestamp::from_millis(at))),
-        None => reason.remedy().map(|way_out| format!("when: this changes when {way_out}")),
+        None => reason.remedy().map(|remedy| format!("when: this changes when {remedy}")),
     };
     [Some(format!("why: {}", reason.meaning())), when].into_iter().flatten().collect()
 }

@@ -156,9 +156,9 @@ fn of_this_machine(path: &Path) -> Vec<Finding> {
     };
     let problems = tidegate_server::check_files(&config, &merged, &Platform::system());
     let mut findings = if problems.is_empty() { vec![Finding::ok(&about, "valid")] } else { vec![invalid(problems.into())] };
-    findings.extend(access::disk_space(&config.data_dir).ok().map(|room| {
-        let found = format!("{} MiB free for {}", room.free >> 20, config.data_dir.display());
-        if room.free < FREE_BYTES_MIN {
+    findings.extend(access::disk_space(&config.data_dir).ok().map(|space| {
+        let found = format!("{} MiB free for {}", space.free >> 20, config.data_dir.display());
+        if space.free < FREE_BYTES_MIN {
             Finding::warning("disk", found, "tidegate explain disk-full")
         } else {
             Finding::ok("disk", found)

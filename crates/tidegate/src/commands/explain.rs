@@ -144,8 +144,8 @@ fn topic(name: &'static str, kind: &'static str, header: &[&str], cells: &[&str]
     for (title, cell) in header.iter().zip(cells).skip(2) {
         text.push_str(&format!("{}: {}\n", plain(title), plain(cell)));
     }
-    if let Some(way_out) = reason.and_then(|reason| reason.remedy()) {
-        text.push_str(&format!("It changes when {way_out}.\n"));
+    if let Some(remedy) = reason.and_then(|reason| reason.remedy()) {
+        text.push_str(&format!("It changes when {remedy}.\n"));
     }
     Topic { name, kind, text }
 }

@@ -39,8 +39,8 @@ pub fn restore(output: Output, arguments: &Restore) -> Outcome {
 pub fn recover(output: Output, arguments: &Recover) -> Outcome {
     let platform = Platform::system();
     if !arguments.i_accept_that_acknowledged_writes_may_be_lost {
-        let (remains, state) = new_epoch::inspect(&platform, &arguments.from).map_err(|error| failure(&error))?;
-        show(output, &remains, &Inventory::of(&state));
+        let (stopped, state) = new_epoch::inspect(&platform, &arguments.from).map_err(|error| failure(&error))?;
+        show(output, &stopped, &Inventory::of(&state));
         return Err(Failure::Refused(
             "LOSS_NOT_ACCEPTED: nothing was changed; inspect every surviving data directory, choose the one with the highest \
              last entry, and repeat with --i-accept-that-acknowledged-writes-may-be-lost\n  \
@@ -104,17 +104,17 @@ fn preview(output: Output, path: &Path) -> Outcome {
     Ok(())
 }
 
-fn show(output: Output, remains: &StoppedNode, inventory: &Inventory) {
-    let left = &remains.log;
+fn show(output: Output, stopped: &StoppedNode, inventory: &Inventory) {
+    let log = &stopped.log;
     let value = map([
-        ("node", number(remains.node)),
-        ("epoch", number(remains.epoch)),
-        ("last_index", number(left.last_index)),
-        ("committed_index", number(left.committed_index)),
-        ("snapshot_index", number(left.snapshot_index)),
-        ("config_version", number(remains.config_version)),
-        ("objects", number(remains.objects as u64)),
-        ("members", number(left.members.len() as u64)),
+        ("node", number(stopped.node)),
+        ("epoch", number(stopped.epoch)),
+        ("last_index", number(log.last_index)),
+        ("committed_index", number(log.committed_index)),
+        ("snapshot_index", number(log.snapshot_index)),
+        ("config_version", number(stopped.config_version)),
+        ("objects", number(stopped.objects as u64)),
+        ("members", number(log.members.len() as u64)),
         ("contents", inventory::value(inventory)),
     ]);
     let columns = [

@@ -3,7 +3,7 @@
 use std::io::IsTerminal as _;
 use std::time::Duration;
 
-use tidegate_client::{Client, Consistency, Error, Filter, Place, RolloutStatus, WatchError};
+use tidegate_client::{Client, Consistency, Error, Filter, RolloutStatus, WatchError, WatchPosition};
 use tidegate_manifest::print::{Value, view};
 use tidegate_model::{CatalogChange, Object, ObjectKind, ObjectRef, Release, ReleaseId, RolloutState};
 use tidegate_planning::plural;
@@ -192,7 +192,7 @@ pub async fn watch(client: &Client, output: Output, release: &ReleaseId) -> Outc
     let reference = ObjectRef::Release(release.clone());
     let now = client.get(&reference, Consistency::Linearizable).await?;
     print_change(output, now.config_version, Some(&now.value));
-    let from = Place { epoch: 0, config_version: now.config_version };
+    let from = WatchPosition { epoch: 0, config_version: now.config_version };
     let mut watch = client.watch(from, Filter { kinds: vec![ObjectKind::Release], product: None });
     loop {
         let next = tokio::select! {

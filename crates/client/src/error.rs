@@ -204,7 +204,7 @@ fn refusal(status: &Status, details: Option<admin::Refusal>) -> Refusal {
         rule: field.rule,
     };
     Refusal {
-        message: reworded(&details.code, status.message()),
+        message: status.message().to_owned(),
         code: details.code,
         status: status.code(),
         // Code and message are still useful if this build cannot decode the reference.
@@ -214,18 +214,6 @@ fn refusal(status: &Status, details: Option<admin::Refusal>) -> Refusal {
         floor: details.floor,
         leader: details.leader,
     }
-}
-
-/// Rejection texts are replicated and must be equal in all builds, so unclear ones are reworded here.
-fn reworded(code: &str, message: &str) -> String {
-    match code {
-        "ALREADY_EXISTS" => message.rsplit_once(" exists with version ").map(|(object, _)| format!("{object} already exists")),
-        "REQUEST_TABLE_FULL" => message
-            .split_once(" answers are remembered")
-            .map(|(count, _)| format!("the request table is full: {count} writes in the last 24 hours")),
-        _ => None,
-    }
-    .unwrap_or_else(|| message.to_owned())
 }
 
 const fn code_name(code: Code) -> &'static str {

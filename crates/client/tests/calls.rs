@@ -66,8 +66,8 @@ async fn an_existing_object_is_reported_without_its_revision() {
     let net = Net::default();
     let details = admin::v1::Refusal { code: "ALREADY_EXISTS".to_owned(), current_version: Some(1), ..Default::default() };
     let details = refusal(Code::AlreadyExists, details).details().to_vec();
-    let replicated = "release r1 exists with version 1 and must not exist";
-    net.up("a").then(Reply::Status(tonic::Status::with_details(Code::AlreadyExists, replicated, details.into())));
+    let message = "release r1 already exists";
+    net.up("a").then(Reply::Status(tonic::Status::with_details(Code::AlreadyExists, message, details.into())));
     let error = client(&net, &["a"]).transition(&pause(), &id()).await.unwrap_err();
     assert_eq!(error.to_string(), "ALREADY_EXISTS: release r1 already exists");
     assert_eq!(error.refusal().unwrap().current_version, Some(1));

@@ -181,7 +181,7 @@ fn waits(round: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &
         RolloutState::Draft => return vec!["a draft: it waits to be published".to_owned()],
         RolloutState::Paused if rollout.gate_failed => {
             return vec![format!(
-                "paused, because {}: it waits for resume with acknowledge and a reason",
+                "paused, because {}: withdraw it, or resume with acknowledge and a reason",
                 pause_cause(health, view)
             )];
         }

@@ -38,7 +38,8 @@ pub(crate) fn resolve(edit: &Edit, draft: &Release) -> Result<LinkPosition, Caus
                 [Some(next)] => Some(next.clone()),
                 [Some(one), other, ..] => {
                     let other = other.as_ref().map_or("none", ReleaseId::as_str);
-                    let rule = format!("its previous releases lead to {one} and to {other}: name those before one of them");
+                    let rule =
+                        format!("its previous releases lead to {one} and to {other}: list only the predecessors of one of them");
                     return Err(invalid(draft, rule));
                 }
             };
@@ -87,6 +88,6 @@ pub(crate) fn invalid(release: &Release, rule: impl Into<String>) -> Cause {
 
 /// The former latest still limits its rollout.
 pub(crate) fn latest_is_constrained(subject: ObjectRef, latest: &ReleaseId) -> Cause {
-    let rule = format!("{latest}, the latest of the cohort, still limits its rollout: complete it, withdraw it, or supersede");
+    let rule = format!("{latest}, the latest of the cohort, is still rolling out: complete it, withdraw it, or supersede");
     Cause::guard(Code::LatestConstrained, subject, rule)
 }

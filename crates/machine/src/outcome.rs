@@ -41,7 +41,7 @@ named_enum! {
     }
 }
 
-/// A likely mistake in a legal command. The text is replicated, so a retry returns the same one from every build.
+/// A likely mistake in a legal command. It is stored with the response, so a retry returns it again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Warning {
     /// What kind of warning.

@@ -13,7 +13,7 @@ pub(crate) fn check(edit: &Edit, subject: &ObjectRef, bundle: &BundleId) -> Resu
     };
     match stored.body.state {
         BundleState::Ready => {}
-        BundleState::Uploading => return refuse(Code::NotAvailable, format!("bundle {bundle} is not complete yet")),
+        BundleState::Uploading => return refuse(Code::NotAvailable, format!("bundle {bundle} is still being uploaded")),
         BundleState::Recalled => return refuse(Code::Recalled, format!("bundle {bundle} is recalled")),
     }
     let Some(product) = edit.product(&stored.body.product) else { return Ok(()) };

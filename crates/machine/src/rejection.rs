@@ -10,8 +10,8 @@ use crate::lifecycle::Action;
 
 /// The response to a rejected command, which had no effect.
 ///
-/// It is stored in the request table, text included, so that a retry returns the same response from every build. Reword a message
-/// in the client, not here.
+/// It is stored in the request table, text included, so that a retry returns the same response. The text is part of no digest,
+/// and may differ between builds.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{}: {message}", code.as_str())]
 pub struct Rejection {
@@ -103,21 +103,23 @@ named_enum! {
 pub(crate) enum Cause {
     #[error("{principal} has role {has} and needs {needs}", has = .has.map_or("none", Role::as_str), needs = .needs.as_str())]
     Forbidden { principal: Principal, has: Option<Role>, needs: Role },
-    #[error("the credentials of {principal} changed at generation {changed}, after generation {admitted} let the caller in")]
+    #[error(
+        "the credentials of {principal} changed at generation {changed}, after generation {admitted} authenticated the caller"
+    )]
     CredentialsChanged { principal: Principal, changed: u64, admitted: u64 },
-    #[error("{principal} may not steer rollouts: only the controller does")]
+    #[error("{principal} may not propose controller steps")]
     ControllerOnly { principal: Principal },
     #[error("request id {request_id} of {principal} was used for another command")]
     RequestIdReused { principal: Principal, request_id: RequestId },
-    #[error("{max} answers are remembered and the oldest is younger than a day")]
+    #[error("the request table is full: {max} writes in the last 24 hours")]
     RequestTableFull { max: usize },
     #[error("{object} does not exist")]
     NotFound { object: ObjectRef },
-    #[error("{object} exists with version {current} and must not exist")]
-    AlreadyExists { object: ObjectRef, current: u64 },
-    #[error("{object} has version {current}, expected was {expected}")]
+    #[error("{object} already exists")]
+    AlreadyExists { object: ObjectRef },
+    #[error("{object} has version {current}, expected {expected}")]
     Conflict { object: ObjectRef, expected: u64, current: u64 },
-    #[error("settings have version {current}, expected was {expected}")]
+    #[error("settings have version {current}, expected {expected}")]
     SettingsConflict { expected: u64, current: u64 },
     #[error("{}", invalid_sentence(.0))]
     Invalid(Vec<FieldError>),
@@ -131,7 +133,7 @@ pub(crate) enum Cause {
     IllegalStep { release: ReleaseId, step: &'static str, why: Cow<'static, str> },
     #[error("{object}: {rule}")]
     Guard { code: Code, object: ObjectRef, rule: String },
-    #[error("{object} is referred to by {user}")]
+    #[error("{object} is referenced by {user}")]
     InUse { object: ObjectRef, user: String },
     #[error("product {product} has {count} devices")]
     HasDevices { product: ProductId, count: u64 },
@@ -164,7 +166,7 @@ impl Cause {
             | Self::SettingsConflict { .. } => None,
             Self::Invalid(fields) => fields.first().and_then(|field| field.object.clone()),
             Self::NotFound { object }
-            | Self::AlreadyExists { object, .. }
+            | Self::AlreadyExists { object }
             | Self::Conflict { object, .. }
             | Self::Immutable { object, .. }
             | Self::Guard { object, .. }

@@ -55,7 +55,7 @@ impl Gate {
         // `fail_on_new_problem` needs no wait: it applies while the stage is open. A sequential test waits for its own sample.
         let has_limit = self.max_failure_share.is_some() || self.max_failures.is_some() || self.min_success_share.is_some();
         let waits = self.min_sample >= 1 || self.bake > Span::ZERO || self.sequential_test.is_some();
-        let rule = "must be at least 1, or bake more than 0s: a gate with a limit would pass at its own opening";
+        let rule = "must be at least 1, or bake more than 0s: a gate with a limit would pass as soon as its stage opens";
         errors.rule(!has_limit || waits, "min_sample", self.min_sample.to_string(), rule);
         let max = limits::APPROVALS_MAX;
         let fits = usize::try_from(self.approvals).is_ok_and(|approvals| approvals <= max);

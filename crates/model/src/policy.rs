@@ -190,13 +190,13 @@ impl Stage {
             for value in &domains.values {
                 let accepted = self.selector.attributes.get(&domains.key);
                 let fits = accepted.is_none_or(|accepted| accepted.contains(value));
-                errors.rule(fits, "domains.values", value, "must be accepted by the selector: nobody matches");
+                errors.rule(fits, "domains.values", value, "must be accepted by the selector: no device can match");
             }
         }
         if let Exposure::Tags(tags) = &self.exposure {
             let forbidden = &self.selector.tags_none_of;
             let fits = tags.is_empty() || !tags.is_subset(forbidden);
-            errors.rule(fits, "exposure.tags", "", "must not all be forbidden by the selector: nobody matches");
+            errors.rule(fits, "exposure.tags", "", "must not all be forbidden by the selector: no device can match");
         }
         if let Some(gate) = &self.gate {
             errors.part("gate", gate.validate());

@@ -63,10 +63,10 @@ impl Selector {
             tags.iter().for_each(|tag| errors.name(field, tag));
         }
         for tag in self.tags_all_of.intersection(&self.tags_none_of) {
-            errors.rule(false, "tags.none_of", tag, "must not forbid a tag that all_of asks for: nobody matches");
+            errors.rule(false, "tags.none_of", tag, "must not forbid a tag that all_of asks for: no device can match");
         }
         let any_is_possible = self.tags_any_of.is_empty() || self.tags_any_of.iter().any(|tag| !self.tags_none_of.contains(tag));
-        errors.rule(any_is_possible, "tags.none_of", "", "must not forbid every tag of any_of: nobody matches");
+        errors.rule(any_is_possible, "tags.none_of", "", "must not forbid every tag of any_of: no device can match");
         errors.count("devices", self.devices.len(), 0, limits::DEVICE_KEYS_MAX);
         errors.into_vec()
     }

@@ -79,7 +79,7 @@ impl FieldErrors {
     pub(crate) fn instant(&mut self, field: &str, instant: Option<Timestamp>) {
         if let Some(instant) = instant {
             let fits = (limits::INSTANT_MS_MIN..=limits::INSTANT_MS_MAX).contains(&instant.as_millis());
-            self.rule(fits, field, instant.to_string(), "must lie in the years 1 to 9999");
+            self.rule(fits, field, instant.to_string(), "must be in the years 1 to 9999");
         }
     }
 

@@ -122,7 +122,7 @@ fn writes_are_carried_out_or_refused_as_expected() {
     fails("  - do: {publish: r1}\n", "ILLEGAL_TRANSITION");
     fails("  - do: {pause: r1}\n    expect_error: ILLEGAL_TRANSITION\n", "applied");
     fails("  - do: {publish: r1}\n    expect_error: CONFLICT\n", "ILLEGAL_TRANSITION");
-    fails("  - do: {pause: r1, expected_version: 9}\n", "has version 3, expected was 9");
+    fails("  - do: {pause: r1, expected_version: 9}\n", "has version 3, expected 9");
     fails(
         "  - do: {withdraw: r1, revert_percent: 200}\n",
         "INVALID_OBJECT: release r1: revert_percent: \"200\" must be 0 to 100",

@@ -1,4 +1,4 @@
-//! Errors that name flags instead of API fields. Rejection messages are replicated state, so the server cannot adapt them.
+//! Errors that name flags instead of API fields. The server does not know that its caller is the CLI.
 
 use tidegate_client::{Error, FieldViolation};
 use tidegate_model::Ppm;
@@ -104,7 +104,7 @@ mod tests {
             ("confirm with insert_unphased", "confirm with --insert-unphased"),
             ("complete it, withdraw it, or supersede", "complete it, withdraw it, or publish with --supersede"),
             ("resume with acknowledge and a reason", "resume with --acknowledge and --reason"),
-            ("it bakes: give a reason to skip that", "it bakes: give --reason to skip that"),
+            ("it is baking: give a reason to skip the bake", "it is baking: give --reason to skip the bake"),
             ("release by-device-to-as has version 2", "release by-device-to-as has version 2"),
         ] {
             assert_eq!(rewrite(message, &mut Vec::new()), expected);

@@ -40,7 +40,9 @@ pub(super) fn change_settings(edit: &mut Edit, change: &SettingsChange) -> Resul
 /// Creates, replaces or revokes a token. An admin token must remain, which prevents both lockout and reopening the cluster.
 pub(super) fn change_token(edit: &mut Edit, change: &TokenChange) -> Result<(), Cause> {
     let name = &change.name;
-    rule(!settings::is_reserved(name), "name", name, || "must not be controller or anonymous: they bear no token".to_owned())?;
+    rule(!settings::is_reserved(name), "name", name, || {
+        "must not be controller or anonymous: these names are reserved".to_owned()
+    })?;
     let current = edit.tokens.get(name).copied();
     match change.grant {
         Some((hash, role)) => {
@@ -50,7 +52,7 @@ pub(super) fn change_token(edit: &mut Edit, change: &TokenChange) -> Result<(), 
             let is_taken = edit.tokens.iter().any(|(other, token)| other != name && token.hash == hash);
             rule(!is_taken, "hash", hash, || "must not be the secret of another token".to_owned())?;
             let fits = current.is_some() || edit.tokens.len() < limits::TOKENS_MAX;
-            rule(fits, "name", name, || format!("must not be one of more than {} tokens", limits::TOKENS_MAX))?;
+            rule(fits, "name", name, || format!("would exceed the limit of {} tokens", limits::TOKENS_MAX))?;
             edit.auth_epoch = edit.auth_epoch.saturating_add(1);
             let version = current.map_or(0, |token| token.version).saturating_add(1);
             edit.tokens.insert(name.clone(), Token { hash, role, auth_epoch: edit.auth_epoch, version });

@@ -32,7 +32,7 @@ pub(super) fn execute(edit: &mut Edit, delete: &Delete) -> Result<(), Cause> {
             Ok(())
         }
         ObjectRef::Attestation(..) => {
-            Err(Cause::Immutable { object: name.clone(), field: "attestations".to_owned(), rule: "are never taken back" })
+            Err(Cause::Immutable { object: name.clone(), field: "attestations".to_owned(), rule: "cannot be deleted" })
         }
         ObjectRef::Bundle(_) => {
             refuse_if_used(edit, name)?;
@@ -86,7 +86,7 @@ pub(super) fn check_version(object: &ObjectRef, expected: Option<u64>, current: 
     let object = object.clone();
     match (expected, current) {
         (None, _) | (Some(0), None) => Ok(()),
-        (Some(0), Some(current)) => Err(Cause::AlreadyExists { object, current }),
+        (Some(0), Some(_)) => Err(Cause::AlreadyExists { object }),
         (Some(_), None) => Err(Cause::NotFound { object }),
         (Some(expected), Some(current)) if expected == current => Ok(()),
         (Some(expected), Some(current)) => Err(Cause::Conflict { object, expected, current }),

@@ -131,7 +131,7 @@ stages:
         &expect![[r#"
             f.yaml:9:13: policy r1: stages[0].exposure.ramp.steps[1]: "40" must not go below 50 %
             f.yaml:10:11: policy r1: stages[1].name: "pilot" must not occur twice
-            f.yaml:11:11: policy r1: stages[1].gate.min_sample: "0" must be at least 1, or bake more than 0s: a gate with a limit would pass at its own opening
+            f.yaml:11:11: policy r1: stages[1].gate.min_sample: "0" must be at least 1, or bake more than 0s: a gate with a limit would pass as soon as its stage opens
             f.yaml:13:68: release r: dead_end: "true" must not be combined with required
             f.yaml:15:74: bundle b: artifacts[0].sha256: "xyz" must be 64 lower-case hexadecimal digits"#]],
     );

@@ -103,7 +103,7 @@ async fn rollout_state(client: &Client, release: &ReleaseId) -> Outcome<RolloutS
     let release = client.get(&ObjectRef::Release(release.clone()), Consistency::Local).await?.value;
     match release {
         Object::Release(stored) => Ok(stored.body.rollout.state),
-        _ => Err(Failure::Local(anyhow::anyhow!("the server answered with another kind of object"))),
+        _ => Err(Failure::Local(anyhow::anyhow!("the server returned an unexpected kind of object"))),
     }
 }
 

@@ -58,7 +58,7 @@ fn edges(edit: &Edit, adopted: &[&ReleaseSpec]) -> Result<BTreeMap<ReleaseId, Re
             let other = if *from == spec.id { to } else { from };
             graph::linked_release(edit, &release.body, other)?;
             if let Some(earlier) = edges.insert(from.clone(), to.clone()).filter(|earlier| earlier != to) {
-                return Err(graph::invalid(&release.body, format!("{from} cannot lead both to {earlier} and to {to}")));
+                return Err(graph::invalid(&release.body, format!("{from} cannot be followed by both {earlier} and {to}")));
             }
         }
     }
@@ -74,7 +74,7 @@ fn check_graph(edit: &Edit, touched: &BTreeSet<&ReleaseId>) -> Result<(), Cause>
         let mut current = Some((*start).clone());
         while let Some(id) = current.filter(|id| !reaches_an_end.contains(id)) {
             if !path.insert(id.clone()) {
-                return Err(graph::invalid(&first.body, format!("the way on from it comes back to {id}")));
+                return Err(graph::invalid(&first.body, format!("its successors form a cycle at {id}")));
             }
             current = edit.release(&id).and_then(|release| release.body.next.clone());
         }
@@ -82,7 +82,7 @@ fn check_graph(edit: &Edit, touched: &BTreeSet<&ReleaseId>) -> Result<(), Cause>
         reaches_an_end.extend(path);
         let cohort = cohort_of(&first.body);
         if edit.index().sinks(&cohort) > 1 {
-            let rule = format!("cohort {} would have more than one latest release: say what comes next", cohort.1);
+            let rule = format!("cohort {} would have more than one latest release: set `previous` or `next`", cohort.1);
             return Err(graph::invalid(&first.body, rule));
         }
     }

@@ -21,8 +21,8 @@ pub(super) fn follow(edit: &mut Edit, context: &StepContext, cohort: &CohortId) 
     }
     let text = follows::copy_name(&source.id, cohort);
     let id = ReleaseId::new(&text).map_err(|invalid| context.invalid("cohort", &text, invalid.rule))?;
-    if let Some(taken) = edit.release(&id) {
-        return Err(Cause::AlreadyExists { object: ObjectRef::Release(id), current: taken.version });
+    if edit.release(&id).is_some() {
+        return Err(Cause::AlreadyExists { object: ObjectRef::Release(id) });
     }
     if source.rollout.state != RolloutState::Completed {
         return Err(context.illegal("it is not COMPLETED"));

@@ -84,7 +84,7 @@ pub(super) fn pass(edit: &mut Edit, context: &StepContext, domain: Option<&str>,
         return Err(context.illegal("its bake is not over"));
     }
     if rollout.approvals.len() < usize::try_from(gate.approvals).unwrap_or(usize::MAX) {
-        return Err(context.illegal("approvals lack"));
+        return Err(context.illegal("approvals are missing"));
     }
     let mut release = context.body().clone();
     release.rollout.reason.clear();
@@ -166,12 +166,12 @@ fn mark_failed(rollout: &mut Rollout, context: &StepContext, domain: Option<&str
 fn gate_of(context: &StepContext, domain: Option<&str>) -> Result<Gate, Cause> {
     let stage = stages::current_stage(context.body(), context.policy());
     let Some(gate) = stage.and_then(|stage| stage.gate.clone()) else {
-        return Err(context.illegal("its current stage has no gate: it is left by hand"));
+        return Err(context.illegal("its current stage has no gate: advance it manually"));
     };
     let domains = stage.and_then(|stage| stage.domains.as_ref());
     match (domain, domains) {
         (None, None) => Ok(gate),
-        (None, Some(domains)) if domains.gate_each => Err(context.illegal("its gate judges each domain")),
+        (None, Some(domains)) if domains.gate_each => Err(context.illegal("its gate evaluates each domain separately")),
         (None, Some(_)) => Ok(gate),
         (Some(_), Some(domains)) if domains.gate_each => Ok(gate),
         (Some(_), Some(_)) => Ok(Gate::default()),

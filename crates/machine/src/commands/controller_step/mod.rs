@@ -125,7 +125,7 @@ fn open_cells(edit: &mut Edit, context: &StepContext, wanted: &BTreeSet<String>)
 /// Completes a rollout whose policy has `auto_complete`.
 fn complete(edit: &mut Edit, context: &StepContext) -> Result<(), Cause> {
     if !context.policy().auto_complete {
-        return Err(context.illegal("its policy does not complete by itself"));
+        return Err(context.illegal("its policy does not set auto_complete"));
     }
     transition::auto_complete(edit, &context.body().id)
 }

@@ -77,9 +77,9 @@ fn advance_cell(edit: &mut Edit, request: &TransitionRequest, policy: &Policy, d
 
 fn require_reason(request: &TransitionRequest, status: Option<SubStatus>) -> Result<(), Cause> {
     let why = match status {
-        Some(SubStatus::Baking) => "it bakes: give a reason to skip that",
-        Some(SubStatus::AwaitingApproval) => "it awaits approval: give a reason to go without",
-        Some(SubStatus::WaitingDomain) => "its domains wait for their turn: give a reason to go past that",
+        Some(SubStatus::Baking) => "it is baking: give a reason to skip the bake",
+        Some(SubStatus::AwaitingApproval) => "it awaits approval: give a reason to skip it",
+        Some(SubStatus::WaitingDomain) => "its domains wait for their turn: give a reason to override",
         Some(SubStatus::WaitingTrigger | SubStatus::Running | SubStatus::Inconclusive) | None => return Ok(()),
     };
     if request.has_reason() { Ok(()) } else { Err(request.illegal(Action::Advance, why)) }

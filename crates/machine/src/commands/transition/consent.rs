@@ -13,7 +13,7 @@ pub(super) fn approve(edit: &mut Edit, request: &TransitionRequest, by: Option<&
     let by = by.unwrap_or(&edit.principal).clone();
     let approvals = &request.body().rollout.approvals;
     if approvals.len() >= limits::APPROVALS_MAX && !approvals.contains(&by) {
-        let rule = format!("must not be one of more than {} people", limits::APPROVALS_MAX);
+        let rule = format!("would exceed the limit of {} approvals", limits::APPROVALS_MAX);
         return Err(request.invalid("by", by.as_str(), rule));
     }
     request.allow(Action::Approve)?;
@@ -30,7 +30,7 @@ pub(super) fn approve(edit: &mut Edit, request: &TransitionRequest, by: Option<&
 pub(super) fn consent(edit: &mut Edit, request: &TransitionRequest, device: &DeviceKey) -> Result<(), Cause> {
     let consents = &request.body().consents;
     if consents.len() >= limits::CONSENTS_MAX && !consents.contains(device) {
-        let rule = format!("must not be one of more than {} devices", limits::CONSENTS_MAX);
+        let rule = format!("would exceed the limit of {} devices", limits::CONSENTS_MAX);
         return Err(request.invalid("device", device.as_str(), rule));
     }
     request.allow(Action::Consent)?;

@@ -156,7 +156,7 @@ fn clear(edit: &mut Edit, request: &TransitionRequest, device: &DeviceKey) -> Re
     if edit.get(&memory).is_some() {
         edit.remove(&memory);
     } else {
-        let text = format!("neither local roll-back nor back-off of bundle {} is on record for {device}", release.bundle);
+        let text = format!("no rollback or backoff of bundle {} is recorded for {device}", release.bundle);
         edit.warn(WarningCode::NothingToClear, request.name(), text);
     }
     Ok(())

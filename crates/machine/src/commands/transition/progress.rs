@@ -71,12 +71,16 @@ pub(super) fn complete(edit: &mut Edit, request: &TransitionRequest) -> Result<(
     let policy = edit.policy_of(request.body());
     let (release, policy, now) = (request.body(), &policy.body, edit.now);
     if !request.has_reason() {
-        let rule = "complete it with a reason to go past that";
+        let rule = "complete it with a reason to override";
         if !stages::last_stage_has_passed(release, policy, now) {
             return Err(Cause::guard(Code::NotEverybody, request.name(), format!("its last stage has not passed; {rule}")));
         }
         if !stages::last_stage_is_for_everybody(release, policy, now) {
-            return Err(Cause::guard(Code::NotEverybody, request.name(), format!("its last stage is not for everybody; {rule}")));
+            return Err(Cause::guard(
+                Code::NotEverybody,
+                request.name(),
+                format!("its last stage does not admit all devices; {rule}"),
+            ));
         }
     }
     let mut release = request.moved(step);

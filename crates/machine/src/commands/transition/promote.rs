@@ -35,8 +35,8 @@ pub(super) fn promote(
         None => default_id(request, to, version.as_ref())?,
     };
     let name = ObjectRef::Release(id.clone());
-    if let Some(taken) = edit.release(&id) {
-        return Err(Cause::AlreadyExists { object: name, current: taken.version });
+    if edit.release(&id).is_some() {
+        return Err(Cause::AlreadyExists { object: name });
     }
     request.allow(Action::Promote)?;
     readiness::check(edit, &request.name(), &source.bundle)?;
@@ -65,7 +65,7 @@ fn next_number(edit: &Edit, request: &TransitionRequest, target: &CohortKey) -> 
     });
     let next = numbers.max().unwrap_or(0).checked_add(1);
     let next = next.and_then(|number| VersionText::new(&number.to_string()).ok());
-    next.ok_or_else(|| request.invalid("keep_version", "false", "must be given: the cohort's numbers are used up"))
+    next.ok_or_else(|| request.invalid("keep_version", "false", "must be given: the cohort's version numbers are exhausted"))
 }
 
 fn version_of(edit: &Edit, id: &ReleaseId, scheme: VersionScheme) -> Option<Version> {
@@ -89,7 +89,8 @@ fn refuse_identical(edit: &Edit, request: &TransitionRequest, target: &CohortKey
         |id: &ReleaseId| edit.release(id).is_some_and(|release| release.body.rollout.state == RolloutState::RolledBack);
     match latest.filter(|id| !is_withdrawn(id)).chain(staged).find(is_same) {
         Some(id) => {
-            let rule = format!("bundle {} is that of release {id}, the latest of cohort {}", request.body().bundle, target.1);
+            let rule =
+                format!("bundle {} is already used by release {id}, the latest of cohort {}", request.body().bundle, target.1);
             Err(Cause::guard(Code::IdenticalLatest, request.name(), rule))
         }
         None => Ok(()),
@@ -106,8 +107,11 @@ fn refuse_used_version(
     let Some(wanted) = version.and_then(|text| Version::parse(scheme, text.as_str()).ok()) else { return Ok(()) };
     match edit.index().releases(target).find(|id| version_of(edit, id, scheme).is_some_and(|used| used == wanted)) {
         Some(id) => {
-            let rule =
-                format!("version {} is that of release {id} in cohort {}", version.map_or("", VersionText::as_str), target.1);
+            let rule = format!(
+                "version {} is already used by release {id} in cohort {}",
+                version.map_or("", VersionText::as_str),
+                target.1
+            );
             Err(Cause::guard(Code::VersionUsed, request.name(), rule))
         }
         None => Ok(()),

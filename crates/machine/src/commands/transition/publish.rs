@@ -28,12 +28,12 @@ pub(super) fn publish(edit: &mut Edit, request: &TransitionRequest, supersede: b
     let position = position?;
     let salt = match &position.next {
         Some(next) if !insert_unphased => {
-            let rule = format!("would be available at once to everybody before {next}: confirm with insert_unphased");
+            let rule = format!("would be available at once to all devices below {next}: confirm with insert_unphased");
             return Err(Cause::guard(Code::InsertNotConfirmed, request.name(), rule));
         }
         Some(_) => {
             if !is_for_everybody_at_once(&policy.body) {
-                let text = "the release is not the latest: everybody before it gets it at once, whatever its policy says";
+                let text = "the release is not the latest: all devices below it get it at once, regardless of its policy";
                 edit.warn(WarningCode::PolicyIgnored, ObjectRef::Policy(draft.id.clone()), text);
             }
             None
@@ -85,7 +85,7 @@ fn replace_latest(
     let policy = edit.policy_of(&former.body);
     if stages::is_unconstrained(&former.body, &policy.body, edit.now) {
         if supersede {
-            let text = format!("{latest} limits nobody any more: nothing was withdrawn, and no salt inherited");
+            let text = format!("{latest} already admits all devices: nothing was withdrawn, and no salt inherited");
             edit.warn(WarningCode::NothingSuperseded, request.name(), text);
         }
         return Ok(None);
@@ -94,8 +94,7 @@ fn replace_latest(
         return Err(graph::latest_is_constrained(request.name(), &latest));
     }
     if former.body.required && !request.body().required {
-        let text =
-            format!("{latest} is required and {} is not: devices may skip what {latest} was to stop them for", request.body().id);
+        let text = format!("{latest} is required and {} is not: devices may skip both", request.body().id);
         edit.warn(WarningCode::BarrierSuperseded, request.name(), text);
     }
     let mut withdrawn = former.body.clone();
@@ -136,7 +135,7 @@ fn warn_of_protocols(edit: &mut Edit, draft: &Release) {
         let fewest = full.map(|artifact| protocol.missing(artifact)).min_by_key(Vec::len);
         let missing = fewest.filter(|missing| !missing.is_empty()).map(|missing| missing.join(", "));
         if let Some(missing) = missing {
-            let text = format!("devices that speak {} are offered nothing: its artifact has no {missing}", protocol.as_str());
+            let text = format!("{} clients are offered nothing: its artifact has no {missing}", protocol.as_str());
             edit.warn(WarningCode::MissingForProtocol, ObjectRef::Bundle(draft.bundle.clone()), text);
         }
     }
@@ -153,6 +152,6 @@ fn refuse_trigger_on_insertion(policy: &Policy) -> Result<(), Cause> {
         Trigger::At(at) => ("trigger.at", at.to_string()),
         Trigger::After(release) => ("trigger.after", release.to_string()),
     };
-    let rule = "must be now: the release stands before another one and is available at once";
+    let rule = "must be now: the release precedes another one and is available at once";
     Err(Cause::field(Some(ObjectRef::Policy(policy.release.clone())), Invalid::new(field, value, rule)))
 }

@@ -21,6 +21,6 @@ impl Rules for AttestationSpec {
     }
 
     fn check_change(&self, _edit: &Edit, _before: &Attestation, _after: &Attestation) -> Result<(), ImmutableField> {
-        Err(("evidence", "of an attestation is never changed"))
+        Err(("evidence", "of an attestation is immutable"))
     }
 }

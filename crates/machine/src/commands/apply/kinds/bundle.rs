@@ -16,7 +16,7 @@ impl Rules for Bundle {
         // Signatures are not verified yet.
         let bare = self.signatures.iter().enumerate().filter(|(_, signature)| signature.signature.is_none());
         for (i, signature) in bare.filter(|_| !found.edit.bare_signatures).collect::<Vec<_>>() {
-            let rule = "must have a signature: only rollout tests take a key's word for it";
+            let rule = "must have a signature: only rollout tests may omit it";
             found.rule(false, &format!("signatures[{i}].signature"), &signature.key, rule);
         }
     }
@@ -32,13 +32,13 @@ impl Rules for Bundle {
             ("security_epoch", before.security_epoch == after.security_epoch),
         ] {
             if !is_same {
-                return Err((field, "of a bundle never changes: make a new bundle"));
+                return Err((field, "of a bundle is immutable: create a new bundle"));
             }
         }
         match (before.state, after.state) {
             (BundleState::Uploading, _) | (_, BundleState::Recalled) | (BundleState::Ready, BundleState::Ready) => Ok(()),
             (BundleState::Ready, BundleState::Uploading)
-            | (BundleState::Recalled, BundleState::Uploading | BundleState::Ready) => Err(("recalled", "is never taken back")),
+            | (BundleState::Recalled, BundleState::Uploading | BundleState::Ready) => Err(("recalled", "cannot be undone")),
         }
     }
 }

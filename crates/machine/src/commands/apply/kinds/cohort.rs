@@ -22,7 +22,7 @@ impl Rules for Cohort {
         if let Some(followed) = &self.follows {
             found.cohort("follows", &self.product, followed);
             let is_cycle = has_cycle(found.edit, self, followed);
-            found.rule(!is_cycle, "follows", followed.as_str(), "must not follow this cohort in turn");
+            found.rule(!is_cycle, "follows", followed.as_str(), "must not create a cycle of cohorts");
         }
     }
 }

@@ -25,9 +25,9 @@ impl Rules for Policy {
     fn warn(&self, edit: &mut Edit, name: &ObjectRef) {
         if !stages::can_reach_everybody(self) {
             let text = if self.auto_complete {
-                "its last stage is not for everybody in the cohort: it will not complete by itself"
+                "its last stage does not admit the entire cohort: it will not complete automatically"
             } else {
-                "its last stage is not for everybody in the cohort: complete will ask for a reason"
+                "its last stage does not admit the entire cohort: completing it will need a reason"
             };
             edit.warn(WarningCode::LastStageNotEverybody, name.clone(), text);
         }
@@ -42,7 +42,7 @@ fn check_trigger(found: &mut Findings<'_>, policy: &Policy, release: &Release) {
         Trigger::After(other) => {
             found.rule(found.edit.release(other).is_some(), "trigger.after", other.as_str(), "must be an existing release");
             if release.rollout.state == RolloutState::Draft {
-                let rule = "must not wait for this release in turn: neither would ever be published";
+                let rule = "must not create a cycle of triggers";
                 found.rule(!waits_for(found.edit, other, &policy.release), "trigger.after", other.as_str(), rule);
             }
             ("trigger.after", other.to_string())
@@ -50,7 +50,7 @@ fn check_trigger(found: &mut Findings<'_>, policy: &Policy, release: &Release) {
     };
     let position = graph::resolve(found.edit, release);
     let is_insertion = !release.linked && position.is_ok_and(|position| position.next.is_some());
-    let rule = "must be now: the release stands before another one and is available at once";
+    let rule = "must be now: the release precedes another one and is available at once";
     found.rule(!is_insertion, field, &value, rule);
 }
 

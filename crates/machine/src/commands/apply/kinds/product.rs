@@ -31,8 +31,7 @@ impl Rules for Product {
 
     fn warn(&self, edit: &mut Edit, name: &ObjectRef) {
         if !self.trusted_keys.is_empty() && !edit.bare_signatures {
-            let text =
-                "this release of Tidegate verifies no signatures: bundles of a product with trusted keys cannot be published";
+            let text = "this build cannot verify signatures: bundles of a product with trusted keys cannot be published";
             edit.warn(WarningCode::SignaturesNotVerified, name.clone(), text);
         }
     }

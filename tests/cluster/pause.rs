@@ -34,10 +34,8 @@ async fn poll_partitioned_follower(build: Build) -> Record {
     cluster.links.isolate(cluster.nodes[follower].id, cluster.nodes.iter().map(|node| node.id));
     let client = fleet::client(&cluster, &others, Duration::from_secs(10));
     let pause = Transition {
-        release: ReleaseId::new(fleet::NEW).expect("a plain id"),
-        expected_version: None,
         reason: Some("looks bad".to_owned()),
-        verb: Verb::Pause,
+        ..Transition::new(ReleaseId::new(fleet::NEW).expect("a plain id"), Verb::Pause)
     };
     client.transition(&pause, &client.request_id()).await.expect("two of three nodes are a majority");
     let acknowledged = Instant::now();

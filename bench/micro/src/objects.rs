@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{
-    Artifact, Basis, Bundle, BundleId, BundleState, Cohort, CohortId, Device, DeviceKey, DeviceState, DottedVersion, Exposure,
-    GraphPlacement, Hold, HoldId, HoldKind, HoldScope, InstallMode, Override, OverrideId, OverrideTarget, PassedStage, Policy,
-    Ppm, Principal, Product, ProductId, Ramp, Release, ReleaseId, Requirement, Rollout, RolloutState, Salt, Selector, Span,
-    Stage, StageState, Timestamp, Urgency, VersionScheme, VersionText, Window,
+    Artifact, Basis, Bundle, BundleId, Cohort, CohortId, Device, DeviceKey, DeviceState, DottedVersion, Exposure, GraphPlacement,
+    Hold, HoldId, HoldKind, HoldScope, InstallMode, Override, OverrideId, OverrideTarget, PassedStage, Policy, Ppm, Principal,
+    Product, ProductId, Ramp, Release, ReleaseId, Requirement, Rollout, RolloutState, Salt, Selector, Span, Stage, StageState,
+    Timestamp, Urgency, VersionText, Window,
 };
 
 use crate::rng::mix;
@@ -98,34 +98,19 @@ fn attribute(name: &str, value: &str) -> Selector {
 /// A product with semantic versions that allows unregistered devices. The first channel is the default.
 pub(super) fn product(product: usize) -> Product {
     Product {
-        id: product_id(product),
-        version_scheme: VersionScheme::SemVer,
         allow_unregistered: true,
         default_cohort: Some(cohort_id(0)),
-        max_staleness: None,
-        required_attestations: BTreeSet::new(),
         poll_interval: Some(Span::from_secs(3_600)),
-        trusted_keys: BTreeSet::new(),
-        client_phased: false,
-        active_window: Product::ACTIVE_WINDOW_DEFAULT,
-        retry: None,
-        flatten_reasons: false,
-        version_identifies_release: None,
-        protocols: Default::default(),
-        gateway_token_sha256: None,
+        ..Product::new(product_id(product))
     }
 }
 
 /// A channel: one rule by attribute, and the oldest release as the entry.
 pub(super) fn cohort(product: usize, cohort: usize) -> Cohort {
     Cohort {
-        id: cohort_id(cohort),
-        product: product_id(product),
         rules: vec![attribute("channel", &channel(cohort))],
         entry_release: Some(release_id(product, cohort, 0)),
-        follows: None,
-        fixed_salt: None,
-        default_policy: None,
+        ..Cohort::new(cohort_id(cohort), product_id(product))
     }
 }
 
@@ -134,7 +119,6 @@ pub(super) fn bundle(product: usize, cohort: usize, place: usize) -> Bundle {
     let id = bundle_id(product, cohort, place);
     let digest = mix((product << 40 | cohort << 20 | place) as u64);
     Bundle {
-        product: product_id(product),
         version: Some(VersionText::new(&version(place)).expect("a generated version is short")),
         artifacts: vec![Artifact {
             name: "image.raw.xz".to_owned(),
@@ -151,11 +135,8 @@ pub(super) fn bundle(product: usize, cohort: usize, place: usize) -> Bundle {
             os_min: Some(DottedVersion::parse("10.2").expect("a plain version")),
             ..Requirement::default()
         },
-        provides: Vec::new(),
         security_epoch: 1,
-        state: BundleState::Ready,
-        signatures: Vec::new(),
-        id,
+        ..Bundle::new(id, product_id(product))
     }
 }
 

@@ -1,13 +1,12 @@
 //! A fetched snapshot is used for decisions only if it is complete and matches its digest.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use prost::Message;
 use tidegate_client::eligibility::{Reason, Request};
 use tidegate_client::{Error, LocalSnapshot};
-use tidegate_model::{Catalog, CatalogChange, Created, Object, Product, ProductId, Stored, Timestamp, VersionScheme};
+use tidegate_model::{Catalog, CatalogChange, Created, Object, Product, ProductId, Stored, Timestamp};
 use tidegate_platform::BootTime;
 use tidegate_proto::edge::v1 as edge;
 use tidegate_proto::edge::v1::fetch_snapshot_response::Message as Part;
@@ -16,23 +15,7 @@ use tidegate_proto::types::v1 as types;
 use crate::support::{Net, Reply, client};
 
 fn product(id: &str) -> Object {
-    let body = Product {
-        id: ProductId::new(id).unwrap(),
-        version_scheme: VersionScheme::SemVer,
-        allow_unregistered: true,
-        default_cohort: None,
-        max_staleness: None,
-        required_attestations: BTreeSet::new(),
-        poll_interval: None,
-        trusted_keys: BTreeSet::new(),
-        client_phased: false,
-        active_window: Product::ACTIVE_WINDOW_DEFAULT,
-        retry: None,
-        flatten_reasons: false,
-        version_identifies_release: None,
-        protocols: Default::default(),
-        gateway_token_sha256: None,
-    };
+    let body = Product { allow_unregistered: true, ..Product::new(ProductId::new(id).unwrap()) };
     Object::Product(Arc::new(Stored { version: 1, created: Created { config_version: 7, seq: 0 }, body }))
 }
 

@@ -60,17 +60,11 @@ fn document(id: HoldId, backoff: &BackoffHold<'_>, now: Timestamp) -> Document {
         Some(_) => "the device failed too often with this bundle",
     };
     let spec = HoldSpec {
-        id,
-        product: backoff.product.clone(),
-        scope: HoldScope::Device(backoff.device.clone()),
-        kind: HoldKind::Backoff,
-        release: None,
         bundle: Some(backoff.bundle.clone()),
         from: Some(now),
         until: backoff.until,
-        window: None,
-        critical_pierces: false,
         reason: reason.to_owned(),
+        ..HoldSpec::new(id, backoff.product.clone(), HoldScope::Device(backoff.device.clone()), HoldKind::Backoff)
     };
     Document { spec: Spec::Hold(spec), expected_version: None }
 }

@@ -68,17 +68,15 @@ fn hold(release: &Release, attribute: &str, value: &str, tally: Tally, now: Time
     let attributes = BTreeMap::from([(attribute.to_owned(), BTreeSet::from([value.to_owned()]))]);
     let Tally { healthy, failed, .. } = tally;
     let spec = HoldSpec {
-        id,
-        product: release.product.clone(),
-        scope: HoldScope::Selector(Selector { attributes, ..Selector::default() }),
-        kind: HoldKind::Safeguard,
         release: Some(release.id.clone()),
-        bundle: None,
         from: Some(now),
-        until: None,
-        window: None,
-        critical_pierces: false,
         reason: format!("{failed} of {} devices with {attribute} {value} failed, and hardly any other one did", healthy + failed),
+        ..HoldSpec::new(
+            id,
+            release.product.clone(),
+            HoldScope::Selector(Selector { attributes, ..Selector::default() }),
+            HoldKind::Safeguard,
+        )
     };
     Command::Apply(vec![Document { spec: Spec::Hold(spec), expected_version: None }])
 }

@@ -52,17 +52,7 @@ pub(crate) fn hold(number: u8, version: u64) -> Object {
 
 /// A bundle of product `even`.
 pub(crate) fn bundle(id: &str, state: BundleState) -> Object {
-    let body = Bundle {
-        id: BundleId::new(id).unwrap(),
-        product: product("even"),
-        version: None,
-        artifacts: Vec::new(),
-        requires: Requirement::default(),
-        provides: Vec::new(),
-        security_epoch: 0,
-        state,
-        signatures: Vec::new(),
-    };
+    let body = Bundle { state, ..Bundle::new(BundleId::new(id).unwrap(), product("even")) };
     Object::Bundle(stored(1, body))
 }
 

@@ -13,7 +13,7 @@ use tidegate_distribution::{
 use tidegate_eligibility::Stamp;
 use tidegate_model::{
     Bundle, BundleId, BundleState, Catalog, CatalogChange, Created, Hold, HoldId, HoldKind, HoldScope, Object, Principal,
-    ProductId, Requirement, Stored, Timestamp,
+    ProductId, Stored, Timestamp,
 };
 use tidegate_platform::net::NetFuture;
 use tidegate_platform::{Freshness, Io, Listener, Network, Platform, Spawner, SystemClock, TcpNetwork};
@@ -438,17 +438,8 @@ async fn received_stops_are_forwarded() {
 #[tokio::test(flavor = "multi_thread")]
 async fn stops_go_ahead_of_a_large_change_and_not_of_a_small_one() {
     let recalled = |id: &str| {
-        let body = Bundle {
-            id: BundleId::new(id).unwrap(),
-            product: ProductId::new("app").unwrap(),
-            version: None,
-            artifacts: Vec::new(),
-            requires: Requirement::default(),
-            provides: Vec::new(),
-            security_epoch: 0,
-            state: BundleState::Recalled,
-            signatures: Vec::new(),
-        };
+        let body =
+            Bundle { state: BundleState::Recalled, ..Bundle::new(BundleId::new(id).unwrap(), ProductId::new("app").unwrap()) };
         Object::Bundle(Arc::new(Stored { version: 1, created: Created { config_version: 1, seq: 0 }, body }))
     };
     let origin = FakeOrigin::new(7, 1);

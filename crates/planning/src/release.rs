@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use tidegate_model::{
-    Artifact, Bundle, BundleId, BundleState, Cohort, CohortId, Command, Document, InstallMode, Invalid, Product, ProductId,
-    Protocol, ReleaseId, ReleaseSpec, Requirement, Spec, Urgency, Version, VersionScheme, VersionText,
+    Artifact, Bundle, BundleId, Cohort, CohortId, Command, Document, Invalid, Product, ProductId, Protocol, ReleaseId,
+    ReleaseSpec, Spec, Version, VersionScheme, VersionText,
 };
 
 use crate::staging::Staging;
@@ -117,17 +117,7 @@ pub fn bundle(target: &Target, number: &str, artifacts: Vec<Artifact>, id: Optio
         Some(id) => id,
         None => BundleId::new(&format!("{product}-{version}")).map_err(Error::DerivedId)?,
     };
-    let bundle = Bundle {
-        id,
-        product: product.clone(),
-        version: Some(version),
-        artifacts,
-        requires: Requirement::default(),
-        provides: Vec::new(),
-        security_epoch: 0,
-        state: BundleState::Ready,
-        signatures: Vec::new(),
-    };
+    let bundle = Bundle { version: Some(version), artifacts, ..Bundle::new(id, product.clone()) };
     bundle.validate().into_iter().next().map_or(Ok(bundle), |error| Err(Error::Object(error)))
 }
 
@@ -142,57 +132,23 @@ fn version(scheme: VersionScheme, number: &str) -> Result<VersionText, Error> {
 /// The version requirement admits devices on any older version, even one that was never released here.
 fn release_spec(target: &Target, id: ReleaseId, bundle: BundleId, version: &VersionText) -> ReleaseSpec {
     ReleaseSpec {
-        id,
-        product: target.product.clone(),
-        cohort: target.cohort.clone(),
-        bundle,
         version: Some(version.clone()),
         version_requirement: Some(format!("<{version}")),
-        required: false,
-        disabled: None,
-        dead_end: false,
-        requirement: Requirement::default(),
-        urgency: Urgency::Normal,
-        install_mode: InstallMode::Auto,
-        published_at: None,
-        notes: String::new(),
-        previous: BTreeSet::new(),
-        next: None,
-        adopt: false,
-        replace: false,
+        ..ReleaseSpec::new(id, target.product.clone(), target.cohort.clone(), bundle)
     }
 }
 
 fn new_product(target: &Target) -> Product {
     Product {
-        id: target.product.clone(),
         version_scheme: target.scheme,
         allow_unregistered: true,
         default_cohort: Some(target.cohort.clone()),
-        max_staleness: None,
-        required_attestations: BTreeSet::new(),
-        poll_interval: None,
-        trusted_keys: BTreeSet::new(),
-        client_phased: false,
-        active_window: Product::ACTIVE_WINDOW_DEFAULT,
-        retry: None,
-        flatten_reasons: false,
-        version_identifies_release: None,
-        protocols: Default::default(),
-        gateway_token_sha256: None,
+        ..Product::new(target.product.clone())
     }
 }
 
 fn new_cohort(target: &Target) -> Cohort {
-    Cohort {
-        id: target.cohort.clone(),
-        product: target.product.clone(),
-        rules: Vec::new(),
-        entry_release: None,
-        follows: None,
-        fixed_salt: None,
-        default_policy: None,
-    }
+    Cohort::new(target.cohort.clone(), target.product.clone())
 }
 
 #[cfg(test)]

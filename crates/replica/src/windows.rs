@@ -56,17 +56,8 @@ mod tests {
     fn put(id: &str, cron: &str, timezone: Option<&str>) -> Command {
         let window = Window { cron: cron.to_owned(), duration: Span::from_secs(3_600), timezone: timezone.map(str::to_owned) };
         let hold = HoldSpec {
-            id: HoldId::new(id).unwrap(),
-            product: ProductId::new("os").unwrap(),
-            scope: HoldScope::Product,
-            kind: HoldKind::Window,
-            release: None,
-            bundle: None,
-            from: None,
-            until: None,
             window: Some(window),
-            critical_pierces: false,
-            reason: String::new(),
+            ..HoldSpec::new(HoldId::new(id).unwrap(), ProductId::new("os").unwrap(), HoldScope::Product, HoldKind::Window)
         };
         Command::Apply(vec![Document { expected_version: None, spec: Spec::Hold(hold) }])
     }

@@ -7,10 +7,10 @@ use tidegate_eligibility::{Request, Snapshot, Stamp, decide};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Code, Genesis, State, apply, sub_status};
 use tidegate_model::{
-    Basis, Bundle, BundleId, BundleState, Cohort, CohortId, Command, Delete, Device, DeviceKey, DeviceState, Document,
-    DomainOrder, Domains, Entry, Exclusion, ExclusionId, ExclusionScope, Exposure, Gate, HoldId, HoldKind, HoldScope, HoldSpec,
-    InstallMode, ObjectRef, Policy, Ppm, Principal, Product, ProductId, Release, ReleaseId, ReleaseSpec, RequestId, Requirement,
-    Retry, Seed, Selector, Span, Spec, Stage, Timestamp, Transition, Urgency, Verb, VersionScheme, VersionText,
+    Basis, Bundle, BundleId, Cohort, CohortId, Command, Delete, Device, DeviceKey, Document, DomainOrder, Domains, Entry,
+    Exclusion, ExclusionId, ExclusionScope, Exposure, Gate, HoldId, HoldKind, HoldScope, HoldSpec, ObjectRef, Policy, Ppm,
+    Principal, Product, ProductId, Release, ReleaseId, ReleaseSpec, RequestId, Retry, Seed, Selector, Span, Spec, Stage,
+    Timestamp, Transition, Verb, VersionText,
 };
 
 pub const HOUR: u64 = 3_600;
@@ -50,23 +50,7 @@ pub fn percent(part: u32, basis: Basis) -> Exposure {
 }
 
 pub fn product() -> Product {
-    Product {
-        id: os(),
-        version_scheme: VersionScheme::SemVer,
-        allow_unregistered: true,
-        default_cohort: Some(cohort_id("stable")),
-        max_staleness: None,
-        required_attestations: BTreeSet::new(),
-        poll_interval: None,
-        trusted_keys: BTreeSet::new(),
-        client_phased: false,
-        active_window: Product::ACTIVE_WINDOW_DEFAULT,
-        retry: None,
-        flatten_reasons: false,
-        version_identifies_release: None,
-        protocols: Default::default(),
-        gateway_token_sha256: None,
-    }
+    Product { allow_unregistered: true, default_cohort: Some(cohort_id("stable")), ..Product::new(os()) }
 }
 
 pub fn retrying(limit: u32, hours: u64) -> Product {
@@ -74,52 +58,24 @@ pub fn retrying(limit: u32, hours: u64) -> Product {
 }
 
 pub fn cohort(id: &str) -> Cohort {
-    Cohort {
-        id: cohort_id(id),
-        product: os(),
-        rules: Vec::new(),
-        entry_release: None,
-        follows: None,
-        fixed_salt: None,
-        default_policy: None,
-    }
+    Cohort::new(cohort_id(id), os())
 }
 
 pub fn bundle(id: &str) -> Bundle {
-    Bundle {
-        id: BundleId::new(id).unwrap(),
-        product: os(),
-        version: None,
-        artifacts: Vec::new(),
-        requires: Requirement::default(),
-        provides: Vec::new(),
-        security_epoch: 0,
-        state: BundleState::Ready,
-        signatures: Vec::new(),
-    }
+    Bundle::new(BundleId::new(id).unwrap(), os())
 }
 
 /// Release `rN` of bundle `bN` and version `N.0.0`, in `stable`.
 pub fn release(number: u8) -> ReleaseSpec {
     ReleaseSpec {
-        id: release_id(&format!("r{number}")),
-        product: os(),
-        cohort: cohort_id("stable"),
-        bundle: BundleId::new(&format!("b{number}")).unwrap(),
         version: Some(VersionText::new(&format!("{number}.0.0")).unwrap()),
-        version_requirement: None,
-        required: false,
-        disabled: None,
-        dead_end: false,
-        requirement: Requirement::default(),
-        urgency: Urgency::Normal,
-        install_mode: InstallMode::Auto,
-        published_at: None,
-        notes: String::new(),
-        previous: BTreeSet::new(),
-        next: None,
         adopt: number == 0,
-        replace: false,
+        ..ReleaseSpec::new(
+            release_id(&format!("r{number}")),
+            os(),
+            cohort_id("stable"),
+            BundleId::new(&format!("b{number}")).unwrap(),
+        )
     }
 }
 
@@ -150,31 +106,14 @@ pub fn exclusion(id: &str, values: &[&str], scope: ExclusionScope) -> Exclusion 
 }
 
 pub fn hold(id: &str, kind: HoldKind, scope: HoldScope) -> HoldSpec {
-    HoldSpec {
-        id: HoldId::new(id).unwrap(),
-        product: os(),
-        scope,
-        kind,
-        release: None,
-        bundle: None,
-        from: None,
-        until: None,
-        window: None,
-        critical_pierces: false,
-        reason: String::new(),
-    }
+    HoldSpec::new(HoldId::new(id).unwrap(), os(), scope, kind)
 }
 
 pub fn device(name: &str, cohort: Option<&str>, attributes: &[(&str, &str)]) -> Device {
     Device {
-        key: key(name),
-        product: os(),
         cohort: cohort.map(cohort_id),
         attributes: attributes.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect(),
-        tags: BTreeSet::new(),
-        state: DeviceState::Active,
-        security_epoch: 0,
-        token_sha256: None,
+        ..Device::new(key(name), os())
     }
 }
 

@@ -1,12 +1,10 @@
 //! `tests/compat/edge` holds a copy that was frozen when its format was made; it is readable for ever.
 
-use std::collections::BTreeSet;
-
 use tempfile::TempDir;
 use tidegate_distribution::Roots;
 use tidegate_eligibility::Stamp;
 use tidegate_model::{
-    Catalog, CatalogChange, Created, Exclusion, ExclusionId, ExclusionScope, Object, Product, ProductId, Stored, VersionScheme,
+    Catalog, CatalogChange, Created, Exclusion, ExclusionId, ExclusionScope, Object, Product, ProductId, Stored,
 };
 use tidegate_platform::StdVfs;
 
@@ -15,23 +13,7 @@ use super::*;
 /// One product and one cluster-wide object.
 fn verified() -> VerifiedCatalog {
     let created = Created { config_version: 2, seq: 0 };
-    let product = Product {
-        id: ProductId::new("app").unwrap(),
-        version_scheme: VersionScheme::SemVer,
-        allow_unregistered: true,
-        default_cohort: None,
-        max_staleness: None,
-        required_attestations: BTreeSet::new(),
-        poll_interval: None,
-        trusted_keys: BTreeSet::new(),
-        client_phased: false,
-        active_window: Product::ACTIVE_WINDOW_DEFAULT,
-        retry: None,
-        flatten_reasons: false,
-        version_identifies_release: None,
-        protocols: Default::default(),
-        gateway_token_sha256: None,
-    };
+    let product = Product { allow_unregistered: true, ..Product::new(ProductId::new("app").unwrap()) };
     let exclusion = Exclusion {
         id: ExclusionId::new("e1").unwrap(),
         key: "region".to_owned(),

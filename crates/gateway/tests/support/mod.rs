@@ -18,9 +18,9 @@ use tidegate_gateway::{
     ReadConsistency, RegisterWrite, SnapshotSource, Status,
 };
 use tidegate_model::{
-    Artifact, Bundle, BundleId, BundleState, Catalog, CatalogChange, Cohort, CohortId, Created, DeviceKey, Digests,
-    GraphPlacement, InstallMode, Object, Outcomes, Product, ProductId, Release, ReleaseId, Requirement, Rollout, RolloutState,
-    Salt, Span, Stored, Timestamp, Urgency, VersionScheme, VersionText,
+    Artifact, Bundle, BundleId, Catalog, CatalogChange, Cohort, CohortId, Created, DeviceKey, Digests, GraphPlacement,
+    InstallMode, Object, Outcomes, Product, ProductId, Release, ReleaseId, Requirement, Rollout, RolloutState, Salt, Span,
+    Stored, Timestamp, Urgency, VersionText,
 };
 use tidegate_platform::{Platform, SeededRandom};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
@@ -58,8 +58,6 @@ fn product(spec: &ProductSpec) -> Vec<Object> {
         stored(
             number,
             Bundle {
-                id: BundleId::new(&name(&format!("b{number}"))).unwrap(),
-                product: id.clone(),
                 version: Some(VersionText::new(version).unwrap()),
                 artifacts: vec![Artifact {
                     name: "image".to_owned(),
@@ -71,11 +69,7 @@ fn product(spec: &ProductSpec) -> Vec<Object> {
                     signature: Some("c2lnbmVk".to_owned()),
                     platform: None,
                 }],
-                requires: Requirement::default(),
-                provides: Vec::new(),
-                security_epoch: 0,
-                state: BundleState::Ready,
-                signatures: Vec::new(),
+                ..Bundle::new(BundleId::new(&name(&format!("b{number}"))).unwrap(), id.clone())
             },
         )
     };
@@ -119,35 +113,16 @@ fn product(spec: &ProductSpec) -> Vec<Object> {
         Object::Product(stored(
             0,
             Product {
-                id: id.clone(),
-                version_scheme: VersionScheme::SemVer,
                 allow_unregistered: true,
                 default_cohort: Some(cohort.clone()),
                 max_staleness: spec.max_staleness,
-                required_attestations: BTreeSet::new(),
                 poll_interval: Some(POLL),
-                trusted_keys: BTreeSet::new(),
-                client_phased: false,
-                active_window: Product::ACTIVE_WINDOW_DEFAULT,
-                retry: None,
                 flatten_reasons: spec.flatten_reasons,
                 version_identifies_release: Some(true),
-                protocols: Default::default(),
-                gateway_token_sha256: None,
+                ..Product::new(id.clone())
             },
         )),
-        Object::Cohort(stored(
-            1,
-            Cohort {
-                id: cohort.clone(),
-                product: id.clone(),
-                rules: Vec::new(),
-                entry_release: None,
-                follows: None,
-                fixed_salt: None,
-                default_policy: None,
-            },
-        )),
+        Object::Cohort(stored(1, Cohort::new(cohort.clone(), id.clone()))),
         Object::Bundle(bundle(0, "1.0.0")),
         Object::Bundle(bundle(1, "2.0.0")),
         Object::Release(release(0, "1.0.0", Some(latest), spec.states[0])),

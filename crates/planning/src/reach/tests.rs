@@ -81,10 +81,8 @@ fn an_inserted_release_ignores_its_policy() {
 #[test]
 fn only_admitting_all_devices_needs_confirmation() {
     let step = |verb, reason: Option<&str>| Transition {
-        release: ReleaseId::new("r1").unwrap(),
-        expected_version: None,
         reason: reason.map(str::to_owned),
-        verb,
+        ..Transition::new(ReleaseId::new("r1").unwrap(), verb)
     };
     let publish = || step(Verb::Publish { supersede: false, insert_unphased: false }, None);
     let advance = || step(Verb::Advance { domain: None }, None);

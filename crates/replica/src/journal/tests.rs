@@ -55,13 +55,8 @@ fn cohort_ref() -> ObjectRef {
 
 fn cohort(salt: u8) -> Document {
     let cohort = Cohort {
-        id: CohortId::new("stable").unwrap(),
-        product: ProductId::new("os").unwrap(),
-        rules: Vec::new(),
-        entry_release: None,
-        follows: None,
         fixed_salt: Some(tidegate_model::Salt([salt; 16])),
-        default_policy: None,
+        ..Cohort::new(CohortId::new("stable").unwrap(), ProductId::new("os").unwrap())
     };
     Document { spec: Spec::Cohort(cohort), expected_version: None }
 }

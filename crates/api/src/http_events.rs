@@ -54,7 +54,7 @@ fn parse_query(parameters: &[(String, String)]) -> Result<ListEventsRequest> {
             "product" => filter.product = Some(value.clone()),
             "device" => filter.device = Some(value.clone()),
             "release" => filter.release = Some(value.clone()),
-            "kind" => filter.kind = parse_kind(value).ok_or_else(|| wrong("must be a kind of event"))?.into(),
+            "kind" => filter.kind = InstallEventKind::from_name(value).ok_or_else(|| wrong("must be a kind of event"))?.into(),
             "consistency" => {
                 consistency = match value.as_str() {
                     "linearizable" => Consistency::Linearizable,
@@ -67,12 +67,6 @@ fn parse_query(parameters: &[(String, String)]) -> Result<ListEventsRequest> {
     }
     let page_size = u32::try_from(limit).unwrap_or(u32::MAX);
     Ok(ListEventsRequest { after, filter: Some(filter), page_size, consistency: consistency.into() })
-}
-
-/// Parses a kind as `POST /v1/events` spells it.
-fn parse_kind(name: &str) -> Option<InstallEventKind> {
-    let name = format!("INSTALL_EVENT_KIND_{}", name.to_ascii_uppercase());
-    InstallEventKind::from_str_name(&name).filter(|kind| *kind != InstallEventKind::Unspecified)
 }
 
 fn to_json(page: &ListEventsResponse) -> String {

@@ -48,31 +48,33 @@ pub struct Event {
     pub run_minutes: u32,
 }
 
-/// What happened on a device.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum EventKind {
-    /// It received an offer.
-    Offered,
-    /// It fetches the bundle.
-    Downloading,
-    /// It installs it.
-    Installing,
-    /// It restarts into it.
-    Rebooting,
-    /// It runs it.
-    Succeeded,
-    /// It could not install it.
-    Failed,
-    /// It installed the release and then rolled back.
-    RolledBackLocally,
-    /// It postponed the installation.
-    Deferred,
-    /// It reports its installed release.
-    Running,
-    /// Software on it has crashed.
-    Crashed,
-    /// It restarted unexpectedly.
-    Restarted,
+tidegate_model::named_enum! {
+    /// What happened on a device.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum EventKind {
+        /// It received an offer.
+        Offered = "offered",
+        /// It fetches the bundle.
+        Downloading = "downloading",
+        /// It installs it.
+        Installing = "installing",
+        /// It restarts into it.
+        Rebooting = "rebooting",
+        /// It runs it.
+        Succeeded = "succeeded",
+        /// It could not install it.
+        Failed = "failed",
+        /// It installed the release and then rolled back.
+        RolledBackLocally = "rolled_back_locally",
+        /// It postponed the installation.
+        Deferred = "deferred",
+        /// It reports its installed release.
+        Running = "running",
+        /// Software on it has crashed.
+        Crashed = "crashed",
+        /// It restarted unexpectedly.
+        Restarted = "restarted",
+    }
 }
 
 /// How an attempt ended.
@@ -87,45 +89,6 @@ pub enum Ending {
 }
 
 impl EventKind {
-    /// All kinds.
-    pub const ALL: [Self; 11] = [
-        Self::Offered,
-        Self::Downloading,
-        Self::Installing,
-        Self::Rebooting,
-        Self::Succeeded,
-        Self::Failed,
-        Self::RolledBackLocally,
-        Self::Deferred,
-        Self::Running,
-        Self::Crashed,
-        Self::Restarted,
-    ];
-
-    /// The wire name.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Offered => "offered",
-            Self::Downloading => "downloading",
-            Self::Installing => "installing",
-            Self::Rebooting => "rebooting",
-            Self::Succeeded => "succeeded",
-            Self::Failed => "failed",
-            Self::RolledBackLocally => "rolled_back_locally",
-            Self::Deferred => "deferred",
-            Self::Running => "running",
-            Self::Crashed => "crashed",
-            Self::Restarted => "restarted",
-        }
-    }
-
-    /// Parses the wire name.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.as_str() == text)
-    }
-
     /// True for events of an installation attempt.
     #[must_use]
     pub const fn is_attempt(self) -> bool {

@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry;
 
 use tidegate_controller::{CellProgress, Counts, Event, EventKind, Progress, ReportedRelease, Sighting, StageProgress};
 use tidegate_gateway::event_rules;
-use tidegate_model::{BundleId, Catalog, CellState, DeviceKey, Invalid, ProductId, ReleaseId, Timestamp};
+use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1 as device;
 use tidegate_proto::peer::v1 as wire;
@@ -127,16 +127,9 @@ fn stage_out(stage: &StageProgress) -> admin::StageProgress {
 }
 
 fn cell_out(cell: &CellProgress) -> admin::CellProgress {
-    let state = match cell.state {
-        CellState::Closed => "CLOSED",
-        CellState::Open => "OPEN",
-        CellState::Settled => "SETTLED",
-        CellState::Passed => "PASSED",
-        CellState::Failed => "FAILED",
-    };
     admin::CellProgress {
         domain: cell.domain.clone(),
-        state: state.to_owned(),
+        state: cell.state.as_str().to_owned(),
         counts: Some(counts_out(&cell.counts)),
         verdict: cell.verdict.map_or_else(String::new, |verdict| verdict.to_string()),
     }

@@ -11,7 +11,7 @@ pub fn write_event_json(out: &mut String, recorded: &RecordedEvent) {
     json::field(out, "taken_in_at");
     json::instant(out, Timestamp::from_millis(recorded.taken_in_at_ms));
     let Some(event) = &recorded.event else { return out.push('}') };
-    let kind = event.kind().as_str_name().trim_start_matches("INSTALL_EVENT_KIND_").to_ascii_lowercase();
+    let kind = event.kind().name();
     let mut text = |name: &'static str, value: Option<&str>| {
         if let Some(value) = value {
             json::field(out, name);

@@ -73,12 +73,7 @@ impl Fields {
 
     fn kind(&mut self) -> Result<InstallEventKind, Refusal> {
         let kind = self.text("kind")?.unwrap_or_default();
-        let name = trimmed(&kind).to_ascii_uppercase().replace(['-', ' '], "_");
-        // Also accept the protobuf JSON name.
-        let name = if name.starts_with("INSTALL_EVENT_KIND_") { name } else { format!("INSTALL_EVENT_KIND_{name}") };
-        let kind = InstallEventKind::from_str_name(&name).filter(|kind| *kind != InstallEventKind::Unspecified);
-        let rule = "must be offered, downloading, installing, rebooting, succeeded, failed, rolled_back_locally, deferred, running, crashed or restarted";
-        kind.ok_or_else(|| self.invalid("kind", rule))
+        InstallEventKind::from_name(trimmed(&kind)).ok_or_else(|| self.invalid("kind", InstallEventKind::RULE))
     }
 
     fn minutes(&mut self) -> Result<u32, Refusal> {

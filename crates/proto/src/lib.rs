@@ -8,6 +8,7 @@
 pub mod convert;
 mod entry;
 mod error;
+mod event_kind;
 pub mod limits;
 mod record;
 

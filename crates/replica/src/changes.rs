@@ -13,7 +13,6 @@ use crate::error::{RequestError, Result};
 use crate::journal::JournalReader;
 use crate::limits::{HISTORY_SCAN_MAX, JOURNAL_LINGER, WATCH_CATCH_UP_MAX};
 use crate::published::SnapshotStore;
-use crate::tasks::run_blocking;
 
 /// Reads the changes after a config version.
 #[derive(Clone)]
@@ -63,6 +62,6 @@ impl ChangeFeed {
             }
             Ok(batches)
         };
-        run_blocking(&*self.spawner, "watch catch-up", read).await?
+        self.spawner.run_blocking("watch catch-up", read).await.map_err(|_| RequestError::NotReady)?
     }
 }

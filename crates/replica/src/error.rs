@@ -18,7 +18,7 @@ pub enum RequestError {
     #[error("{0}")]
     Unauthenticated(Unauthenticated),
     /// The caller's role is too low.
-    #[error("{principal} has role {} and needs {}", role_name(*.has), role_name(*.needs))]
+    #[error("{principal} has role {} and needs {}", .has.as_str(), .needs.as_str())]
     Forbidden {
         /// The caller.
         principal: String,
@@ -356,15 +356,6 @@ impl From<ChangeError> for RequestError {
             ChangeError::TransferFailed => "NOT_TAKEN_OVER",
         };
         Self::Membership { code, message: error.to_string() }
-    }
-}
-
-fn role_name(role: Role) -> &'static str {
-    match role {
-        Role::Backup => "backup",
-        Role::Read => "read",
-        Role::Operate => "operate",
-        Role::Admin => "admin",
     }
 }
 

@@ -17,7 +17,6 @@ use crate::error::{RequestError, Result};
 use crate::journal::JournalReader;
 use crate::limits::WATCHERS_MAX;
 use crate::published::{Published, SnapshotStore};
-use crate::tasks::run_blocking;
 
 /// The settings that the replica and its users need.
 #[derive(Clone, Debug)]
@@ -184,7 +183,7 @@ impl Replica {
 
     /// Runs `work`, which may block or burn CPU, off the async threads.
     pub async fn blocking<T: Send + 'static>(&self, name: &'static str, work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
-        run_blocking(&*self.platform.spawner, name, work).await
+        self.platform.spawner.run_blocking(name, work).await.map_err(|_| RequestError::NotReady)
     }
 
     /// A request id for a caller that sent none.

@@ -1,12 +1,10 @@
-//! Background tasks that end with their node, and blocking work.
+//! Background tasks that end with their node.
 
 use std::sync::Arc;
 
 use tidegate_platform::Spawner;
 use tidegate_platform::spawn::Task;
-use tokio::sync::{oneshot, watch};
-
-use crate::error::{RequestError, Result};
+use tokio::sync::watch;
 
 /// Owns long-running tasks. Dropping it cancels them, which releases the handles that they hold.
 pub struct TaskGroup {
@@ -35,18 +33,10 @@ impl TaskGroup {
     }
 }
 
-pub(crate) async fn run_blocking<T: Send + 'static>(
-    spawner: &dyn Spawner,
-    name: &'static str,
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T> {
-    let (done, result) = oneshot::channel();
-    spawner.spawn_blocking(name, Box::new(move || drop(done.send(work()))));
-    result.await.map_err(|_| RequestError::NotReady)
-}
-
 #[cfg(test)]
 mod tests {
+    use tokio::sync::oneshot;
+
     use super::*;
 
     #[tokio::test(start_paused = true)]

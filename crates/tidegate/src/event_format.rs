@@ -1,24 +1,15 @@
 //! The representation of install events in command output and exports.
 
 use tidegate_client::admin::v1::RecordedEvent;
-use tidegate_client::device::v1::InstallEventKind;
 use tidegate_manifest::print::Value;
 
 use crate::output::{number, text};
 use crate::time::instant;
 
-/// Prefix of the protobuf names of event kinds.
-pub const KIND_PREFIX: &str = "INSTALL_EVENT_KIND_";
-
-/// The name of a kind in `POST /v1/events`.
-pub fn kind_name(kind: InstallEventKind) -> String {
-    kind.as_str_name().trim_start_matches(KIND_PREFIX).to_ascii_lowercase()
-}
-
 /// An event in the format of `POST /v1/events`, plus its log position and ingestion time.
 pub fn view(recorded: RecordedEvent) -> Value {
     let event = recorded.event.unwrap_or_default();
-    let kind = kind_name(event.kind());
+    let kind = event.kind().name();
     let fields = [
         ("position", number(recorded.position)),
         ("taken_in_at", instant(recorded.taken_in_at_ms)),

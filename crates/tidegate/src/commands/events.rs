@@ -8,7 +8,7 @@ use tidegate_manifest::print::Value;
 use super::export_events;
 use crate::cli::Output;
 use crate::cli::{self, events::Events};
-use crate::event_format::{KIND_PREFIX, view};
+use crate::event_format::view;
 use crate::exit::{Failure, Outcome};
 use crate::output::{print_documents, print_item};
 use crate::stdio;
@@ -70,10 +70,7 @@ fn parse_filter(filter: &cli::events::EventFilter) -> Outcome<EventFilter> {
 }
 
 fn parse_kind(name: &str) -> Outcome<InstallEventKind> {
-    let proto_name = format!("{KIND_PREFIX}{}", name.to_ascii_uppercase().replace('-', "_"));
-    let kind = InstallEventKind::from_str_name(&proto_name).filter(|kind| *kind != InstallEventKind::Unspecified);
-    let rule = "must be offered, downloading, installing, rebooting, succeeded, failed, rolled_back_locally, deferred, running, crashed or restarted";
-    kind.ok_or_else(|| Failure::usage(format!("--kind: {name:?} {rule}")))
+    InstallEventKind::from_name(name).ok_or_else(|| Failure::usage(format!("--kind: {name:?} {}", InstallEventKind::RULE)))
 }
 
 /// Prints one table or list, or one item per event when following.

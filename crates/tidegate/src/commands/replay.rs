@@ -11,7 +11,6 @@ use tidegate_simulator::{Replay, Stop};
 
 use super::simulate::policy_of;
 use crate::cli::Output;
-use crate::event_format::kind_name;
 use crate::exit::{Failure, Outcome};
 use crate::lookup;
 use crate::output::{map, note, number, print, print_line, text};
@@ -65,7 +64,7 @@ async fn events(client: &Client, product: &ProductId, release: &ReleaseId, since
 fn decode(recorded: RecordedEvent) -> Option<(Timestamp, Event)> {
     let at = Timestamp::from_millis(recorded.taken_in_at_ms);
     let event = recorded.event?;
-    let kind = EventKind::parse(&kind_name(event.kind()))?;
+    let kind = EventKind::parse(&event.kind().name())?;
     let event = Event {
         event_id: event.event_id,
         product: ProductId::new(&event.product).ok()?,

@@ -13,8 +13,6 @@ use parquet::schema::parser::parse_message_type;
 use tidegate_client::admin::v1::RecordedEvent;
 use tidegate_model::Timestamp;
 
-use crate::event_format::kind_name;
-
 /// The values of one column.
 enum Column {
     Number(Vec<Option<i64>>),
@@ -56,7 +54,7 @@ fn columns(events: &[RecordedEvent]) -> [(&'static str, bool, Column); 13] {
         ("event_id", true, always(|event| event.event_id)),
         ("product", true, always(|event| event.product)),
         ("device", true, always(|event| event.device)),
-        ("kind", true, always(|event| kind_name(event.kind()))),
+        ("kind", true, always(|event| event.kind().name())),
         ("release", false, text(|event| event.release)),
         ("bundle", false, text(|event| event.bundle)),
         ("version", false, text(|event| event.version)),

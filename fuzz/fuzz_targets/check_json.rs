@@ -16,7 +16,7 @@ fn check(request: &CheckRequest) {
 fuzz_target!(|bytes: &[u8]| {
     match request_from_json(bytes) {
         Ok(request) => check(&request),
-        Err(bad) => assert!(bad.to_problem().0 >= 400),
+        Err(bad) => assert!(!bad.to_string().is_empty(), "a rejection names its cause"),
     }
     if let Ok(query) = std::str::from_utf8(bytes)
         && let Ok(request) = request_from_query(query)

@@ -1,7 +1,6 @@
 //! Errors of the device API as `application/problem+json` (RFC 9457), with a stable `code`.
 
 use crate::json_writer as json;
-use crate::request::BadRequest;
 
 /// An error response.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,23 +54,5 @@ impl Problem<'_> {
         }
         out.push('}');
         out
-    }
-}
-
-impl BadRequest {
-    /// The refusal as an HTTP status with its problem document.
-    #[must_use]
-    pub fn to_problem(&self) -> (u16, String) {
-        let (status, title) = match self {
-            Self::TooLarge { .. } => (413, "the request is too large"),
-            Self::Malformed { .. } | Self::Field { .. } => (400, "invalid request"),
-        };
-        let detail = self.to_string();
-        let field = match self {
-            Self::Field { field, rule } => Some(ProblemField { field, rule }),
-            Self::TooLarge { .. } | Self::Malformed { .. } => None,
-        };
-        let problem = Problem { status, code: self.code(), title, detail: &detail, fields: field.as_slice() };
-        (status, problem.to_json())
     }
 }

@@ -316,11 +316,27 @@ fn answers_are_json_with_all_fields() {
 }
 
 #[test]
-fn refusals_are_problem_documents() {
-    let bad = request_from_json(br#"{"product":"os","group":9}"#).expect_err("no group 9");
-    expect![[r#"(400, "{\"type\":\"about:blank\",\"title\":\"invalid request\",\"status\":400,\"code\":\"INVALID_REQUEST\",\"detail\":\"group: must be 0 to 6\",\"errors\":[{\"field\":\"group\",\"rule\":\"must be 0 to 6\"}]}")"#]].assert_eq(&format!("{:?}", bad.to_problem()));
+fn a_problem_document_omits_what_it_does_not_have() {
+    let fields = [ProblemField { field: "group", rule: "must be 0 to 6" }];
+    let problem = Problem {
+        status: 400,
+        code: "INVALID_REQUEST",
+        title: "invalid request",
+        detail: "group: must be 0 to 6",
+        fields: &fields,
+    };
+    expect![[r#"{"type":"about:blank","title":"invalid request","status":400,"code":"INVALID_REQUEST","detail":"group: must be 0 to 6","errors":[{"field":"group","rule":"must be 0 to 6"}]}"#]].assert_eq(&problem.to_json());
+    expect![[r#"{"type":"about:blank","title":"invalid request","status":400,"code":"INVALID_REQUEST"}"#]]
+        .assert_eq(&Problem { detail: "", fields: &[], ..problem }.to_json());
+}
+
+#[test]
+fn an_oversized_request_is_rejected() {
     let large = request_from_json(&[b' '; 140_000]).expect_err("too large");
-    expect![[r#"(413, "{\"type\":\"about:blank\",\"title\":\"the request is too large\",\"status\":413,\"code\":\"BODY_TOO_LARGE\",\"detail\":\"request of 140000 bytes must have at most 131072\"}")"#]].assert_eq(&format!("{:?}", large.to_problem()));
+    assert_eq!(
+        (large.code(), large.to_string().as_str()),
+        ("BODY_TOO_LARGE", "request of 140000 bytes must have at most 131072")
+    );
 }
 
 proptest! {

@@ -59,8 +59,6 @@ impl StartupLog {
 pub struct Recovering {
     /// Last entry of its log when it was started.
     pub last_index: u64,
-    /// Whether its last entries are undecided, so that it cannot serve without its peers.
-    pub needs_others: bool,
 }
 
 impl Recovery {
@@ -83,7 +81,7 @@ impl Recovery {
             inner.is_done.store(true, Ordering::Release);
             return None;
         }
-        Some(Recovering { last_index: inner.log.last_index.unwrap_or(0), needs_others: !inner.log.is_decided() })
+        Some(Recovering { last_index: inner.log.last_index.unwrap_or(0) })
     }
 }
 
@@ -133,7 +131,7 @@ mod tests {
             [(9, Some(9), None, false), (9, Some(5), Some(9), false), (9, Some(8), Some(5), true), (0, None, None, true)]
         {
             let (manual, recovery) = started(Some(last), committed, snapshot);
-            let waits = Recovering { last_index: last, needs_others };
+            let waits = Recovering { last_index: last };
             assert_eq!(recovery.pending(), Some(waits), "the others may know more");
             *manual.0.lock().unwrap() += ALONE;
             assert_eq!(recovery.pending(), needs_others.then_some(waits), "last {last}, committed {committed:?}");

@@ -3,13 +3,10 @@
 use std::fmt;
 
 use tidegate_machine::{State, SubStatus, sub_status};
-use tidegate_model::{
-    Catalog, CellState, Gate, LATE_TROUBLE, Lack, Principal, ReleaseId, RolloutState, Stage, StageState, Timestamp,
-};
+use tidegate_model::{CellState, Gate, LATE_TROUBLE, Lack, Principal, ReleaseId, RolloutState, Stage, StageState, Timestamp};
 
 use crate::device_reports::{ClusterReports, DeviceReports as _};
 use crate::due::Round;
-use crate::fleet::Fleets;
 use crate::gate::{Failure, Verdict};
 use crate::gate_counts::{Counts, GateCounts, StageCounts};
 use crate::health::{CrashStats, Health};
@@ -290,16 +287,5 @@ impl fmt::Display for Verdict {
             Self::Lacks(Lack::Devices) => "no known devices",
             Self::Pass => "passes",
         })
-    }
-}
-
-impl Health {
-    /// The gate's counts for the current stage or one cell: all events ingested while it was open.
-    #[must_use]
-    pub fn counts(&self, catalog: &Catalog, release: &ReleaseId, domain: Option<&str>, now: Timestamp) -> Counts {
-        let Some(stored) = catalog.releases().get(release) else { return Counts::default() };
-        let view = RolloutView::of(catalog, stored);
-        let fleets = Fleets::new(catalog, self);
-        crate::counting::current(catalog, self, &fleets, &view, now).of(domain).all
     }
 }

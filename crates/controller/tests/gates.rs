@@ -139,7 +139,7 @@ fn what_was_acknowledged_fails_no_more_and_one_more_failure_does() {
     assert_eq!(runner.release("r1").rollout.state, tidegate_model::RolloutState::Active);
     // One more at the very instant of the acknowledgement comes after it.
     runner.reported(3..4, "r1", RolledBackLocally).expect("r1", "Paused canary - GATE_FAILED");
-    let counts = runner.health.counts(runner.state.catalog(), &crate::support::release_id("r1"), None, runner.now);
+    let counts = runner.explain("r1").counts;
     assert_eq!((counts.failed, counts.rolled_back, counts.attempted), (4, 1, 4));
 }
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use tidegate_model::exposure::Admission;
 use tidegate_model::{
-    Basis, Catalog, Cell, CellState, Created, Exposure, Lack, Policy, Position, Ppm, Release, ReleaseId, Rollout, RolloutState,
-    Selector, Stage, StageState, Stored, Timestamp, named_enum,
+    Basis, Cell, CellState, Created, Exposure, Lack, Policy, Position, Ppm, Release, ReleaseId, Rollout, RolloutState, Selector,
+    Stage, StageState, Stored, Timestamp, named_enum,
 };
 
 /// The reason of a rollout whose stage or cell has no known device.
@@ -73,12 +73,6 @@ pub(crate) fn status_of_cell(cell: &Cell) -> SubStatus {
         (CellState::Settled, None) => SubStatus::Baking,
         (CellState::Open, None) | (CellState::Failed | CellState::Passed, _) => SubStatus::Running,
     }
-}
-
-/// The policy that applies to a release: its own, or the implicit one, whose version is 0.
-#[must_use]
-pub fn policy_in(catalog: &Catalog, release: &ReleaseId) -> Arc<Stored<Policy>> {
-    catalog.policies().get(release).cloned().unwrap_or_else(|| implicit_policy(release))
 }
 
 /// The policy of a release that has none.

@@ -11,7 +11,6 @@ pub mod guards;
 mod tests;
 pub mod values;
 
-use serde_json::Value;
 use tidegate_model::Document;
 
 use self::context::{Context, Errors};
@@ -53,14 +52,6 @@ pub fn decode(source_name: &str, node: &Node) -> Result<Vec<Located<Document>>, 
     let (mut documents, mut errors) = (Vec::new(), Errors::default());
     decode_into(source_name, node, &mut documents, &mut errors);
     errors.into_result(documents)
-}
-
-/// Like [`decode`], for a JSON value. Errors have no line numbers.
-///
-/// # Errors
-/// All of them, at most [`limits::ERRORS_MAX`].
-pub fn from_value(value: &Value) -> Result<Vec<Located<Document>>, Vec<ManifestError>> {
-    decode("body", &tree::from_json(value))
 }
 
 fn decode_into(source_name: &str, node: &Node, documents: &mut Vec<Located<Document>>, errors: &mut Errors) {

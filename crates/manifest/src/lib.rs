@@ -22,7 +22,7 @@ pub mod tree;
 pub mod updaters;
 
 pub use decode::fields::suggestion;
-pub use decode::{decode, from_value, parse};
+pub use decode::{decode, parse};
 pub use error::ManifestError;
 pub use scalar::{instant, percent, span};
 

@@ -3,15 +3,14 @@
 //! This module knows nothing of kinds or fields. [`read`] is bounded in nodes, depth and documents, also when aliases
 //! are expanded.
 
-mod json;
 mod mark;
+mod printed;
 mod reader;
 mod surrogates;
 pub(crate) mod typos;
 
 use tidegate_model::Invalid;
 
-pub use json::from_json;
 pub use mark::Mark;
 pub use reader::{Budget, read};
 

@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn an_unready_node_reports_the_cause() {
-        let starting = |last_index| Some(Recovering { last_index, needs_others: true });
+        let starting = |last_index| Some(Recovering { last_index });
         let cases = [
             (status(None, 5, 5), starting(9), None, "starting: has applied 5 of 9 entries: no leader"),
             (

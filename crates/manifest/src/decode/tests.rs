@@ -329,10 +329,6 @@ fn json_is_yaml() {
     let json = "[\n\t{\"kind\": \"release\", \"id\": \"r\", \"product\": \"p\", \"cohort\": \"c\", \"bundle\": \"b\",\n\t \"notes\": \"\\ud83d\\ude00\", \"published_at\": null}]";
     let documents = read(json).expect("JSON is read");
     assert_eq!((documents[0].line, documents[0].column), (2, 2));
-    let value: Value = serde_json::from_str(json).expect("it is JSON");
-    let from_value = from_value(&value).expect("the value is read");
-    assert_eq!(documents[0].value, from_value[0].value);
-    assert_eq!(from_value[0].line, 0);
     let Spec::Release(release) = &documents[0].value.spec else { panic!("a release") };
     assert_eq!(release.notes, "😀");
 }
@@ -369,7 +365,7 @@ fn a_guard_without_a_value_is_refused() {
         assert_eq!(named, [(field, true)], "{text}");
     }
     let json = serde_json::json!({"kind": "policy", "release": "r", "stages": [{"name": "a", "exposure": null}]});
-    assert_eq!(from_value(&json).expect_err("null is no exposure")[0].field, "stages[0].exposure");
+    assert_eq!(read(&json.to_string()).expect_err("null is no exposure")[0].field, "stages[0].exposure");
     for said in ["selector: {}", "exposure: all", "selector: {}, exposure: {percent: 1}", "gate: {}"] {
         assert!(read(&stage(said)).is_ok(), "{said}");
     }

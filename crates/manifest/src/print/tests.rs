@@ -12,7 +12,7 @@ use tidegate_model::{
 };
 
 use super::*;
-use crate::{Source, from_value, parse};
+use crate::{Source, parse};
 
 fn read(text: String) -> Vec<Document> {
     let source = Source { name: "printed".to_owned(), text };
@@ -35,9 +35,7 @@ proptest! {
 
         prop_assert_eq!(&read(list.to_yaml()), &documents);
         let value: serde_json::Value = serde_json::from_str(&list.to_json()).expect("what is printed is JSON");
-prop_assert_eq!(&read(format!("{value:#}")), &documents);
-        let decoded: Vec<_> = from_value(&value).expect("it reads").into_iter().map(|located| located.value).collect();
-        prop_assert_eq!(&decoded, &documents);
+        prop_assert_eq!(&read(format!("{value:#}")), &documents);
     }
 }
 

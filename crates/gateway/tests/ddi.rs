@@ -187,6 +187,18 @@ async fn a_reported_version_above_the_installed_release_prevents_a_downgrade() {
 }
 
 #[tokio::test]
+async fn each_new_action_requests_the_attributes_again() {
+    let gateway = with_all_protocols(&Fake::new());
+    report_version(&gateway, "1.0.0").await;
+    let links = get(&gateway, DEVICE).await.json()["_links"].clone();
+    assert!(links["configData"].is_object() && links["deploymentBase"].is_object(), "{links}");
+    // The device was reflashed since its last report.
+    report_version(&gateway, "9.0.0").await;
+    assert_eq!(get(&gateway, &format!("{DEVICE}/deploymentBase/1")).await.status, 404);
+    assert_eq!(get(&gateway, DEVICE).await.json()["_links"].get("configData"), None);
+}
+
+#[tokio::test]
 async fn a_failure_keeps_its_code_and_is_not_repeated() {
     let fake = Fake::new();
     let gateway = with_all_protocols(&fake);

@@ -96,6 +96,8 @@ pub fn decide(device: &mut DdiDevice, wanted: Option<&CurrentOffer<'_>>) {
     let id = last.map_or(0, |last| last.id) % 0x7fff_ffff + 1;
     let (release, bundle) = (wanted.offer.release().unwrap_or_default().to_owned(), wanted.offer.bundle().to_owned());
     device.action = Some(DdiAction { id, release, bundle, state: state.into(), ..DdiAction::default() });
+    // Clients send `configData` only on request, and the device may have been reflashed. The fetch is decided with the reply.
+    device.has_told = false;
 }
 
 /// The device has fetched `deploymentBase`.

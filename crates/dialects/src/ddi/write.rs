@@ -166,9 +166,9 @@ mod tests {
 
     fn offered() -> DdiDevice {
         let wanted = CurrentOffer { offer: &offer(&[]), needs_consent: false, has_failed: false, is_retried: false };
-        let mut device = DdiDevice { has_told: true, ..DdiDevice::default() };
+        let mut device = DdiDevice::default();
         decide(&mut device, Some(&wanted));
-        device
+        DdiDevice { has_told: true, ..device }
     }
 
     fn read(text: &str) -> Value {

@@ -141,7 +141,7 @@ async fn production() {
     let may_repeat = |command: &str| {
         let retryable =
             ["tidegate cluster verify", "tidegate cluster join", "tidegate doctor", "tidegate cluster token create", "curl -s "];
-        is_read_only(command) || retryable.iter().any(|start| command.trim_start_matches("(umask 077; ").starts_with(start))
+        is_read_only(command) || retryable.iter().any(|start| command.starts_with(start))
     };
     let mut variables = Vec::new();
     let steps = console::steps(&text);
@@ -164,9 +164,12 @@ async fn production() {
 }
 
 /// Likely mistakes when following the production guide, and their error messages.
-const MISTAKES: [(&str, &str); 14] = [
+const MISTAKES: [(&str, &str); 17] = [
     ("tidegate --token-file '' get product", "a value is required for '--token-file <FILE>' but none was supplied"),
     ("echo tidegate_00 > old.token; tidegate --token-file old.token get product", "UNAUTHENTICATED: [..]"),
+    ("tidegate cluster token create --role admin ops --secret-file ops.token", "ALREADY_EXISTS: token ops already exists [..]"),
+    ("tidegate cluster token create --role read ci --secret-file ops.token", "--secret-file: cannot create ops.token: [..]"),
+    (": > empty.token; tidegate --token-file empty.token get product", "empty.token: the token file is empty[..]"),
     ("tidegate --token-file ca.pem get product", "ca.pem: token must be [..]"),
     ("tidegate cluster token create ops2 --role amdin", "--role: \"amdin\" must be [..]; did you mean admin?"),
     ("tidegate --endpoint http://10.0.0.1:7500 get product", "--endpoint: \"http://10.0.0.1:7500\" must begin with https://[..]"),

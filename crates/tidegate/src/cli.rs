@@ -427,7 +427,10 @@ pub enum Token {
         /// Role: read, operate, admin, or backup (may only take backups)
         #[arg(long)]
         role: String,
-        /// Replace an existing token without confirmation; its old secret stops working
+        /// Write the secret to this new private file instead of printing it. Refuses an existing token without --replace
+        #[arg(long, value_name = "FILE")]
+        secret_file: Option<PathBuf>,
+        /// Replace an existing token, whose old secret stops working. Without this flag a terminal prompts, and a script gets a warning
         #[arg(long)]
         replace: bool,
     },

@@ -30,6 +30,9 @@ pub fn token(global: &Global) -> Outcome<Option<Token>> {
     let Some(path) = &global.token_file else { return Ok(None) };
     let name = path.display().to_string();
     let text = text::read(&files::bytes(path, TOKEN_FILE_BYTES_MAX)?).map_err(|error| files::not_text(&name, &error))?;
+    if text.trim().is_empty() {
+        return Err(Failure::usage(format!("{name}: the token file is empty; see `tidegate explain UNAUTHENTICATED`")));
+    }
     Token::new(&text).map(Some).map_err(|error| Failure::usage(format!("{name}: {error}")))
 }
 

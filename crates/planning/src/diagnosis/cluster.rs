@@ -196,7 +196,7 @@ fn tokens_of(count: usize, nodes: &[NodeProbe]) -> Finding {
         return Finding::ok("tokens", format!("{count}"));
     }
     let found = "none: anyone who can reach an admin listener has full access";
-    let advice = "tidegate cluster token create ops --role admin > ops.token";
+    let advice = "tidegate cluster token create ops --role admin --secret-file ops.token";
     if nodes.iter().all(is_local) { Finding::warning("tokens", found, advice) } else { Finding::problem("tokens", found, advice) }
 }
 

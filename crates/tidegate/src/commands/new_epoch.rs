@@ -5,12 +5,11 @@ mod inventory;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use anyhow::Context as _;
 use tidegate_machine::{EpochError, Precautions};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Digest, Principal};
+use tidegate_model::Principal;
 use tidegate_planning::Inventory;
-use tidegate_platform::{OpenMode, Platform, causes};
+use tidegate_platform::{Platform, causes};
 use tidegate_server::Config;
 use tidegate_server::new_epoch::{self, NewCluster, NewEpochError, Options, StoppedNode};
 
@@ -64,6 +63,7 @@ fn begin(
     let revoked = flags.revoke_token.iter().map(|name| Principal::new(name)).collect::<Result<BTreeSet<_>, _>>();
     let revoked_tokens = revoked.map_err(Failure::flag("--revoke-token"))?.into_iter().collect();
     // Write the secret first, so that a write error cannot lock the operator out.
+    let write_secret = |path| token::write_secret("--new-admin-token", path);
     let admin_token = flags.new_admin_token.as_deref().map(write_secret).transpose()?.map(|hash| (admin_name(config), hash));
     let precautions = Precautions { pause_rollouts: flags.pause_rollouts, freeze: flags.freeze, admin_token, revoked_tokens };
     let mut progress = progress::reporter("copying files");
@@ -78,15 +78,6 @@ fn begin(
 
 fn admin_name(config: &Config) -> Principal {
     Principal::new(&format!("epoch-{}-admin", config.epoch)).expect("letters, digits and dashes")
-}
-
-/// Writes a new secret to a new private file, and returns its hash.
-fn write_secret(path: &Path) -> Outcome<Digest> {
-    let (secret, hash) = token::generate_secret();
-    let file = Platform::system().vfs.open(path, OpenMode::CreateNew);
-    file.and_then(|file| file.write_at(0, format!("{secret}\n").as_bytes()).and_then(|()| file.sync_data()))
-        .with_context(|| format!("--new-admin-token: cannot create {}", path.display()))?;
-    Ok(hash)
 }
 
 fn preview(output: Output, path: &Path) -> Outcome {

@@ -156,6 +156,10 @@ async fn production() {
             None => console::run(&format!("docs/guide/{PAGE}"), step, folder.path(), &variables, may_repeat).await,
         }
     }
+    // The Kubernetes page pipes the token, which can be read only once.
+    let command = "cat ops.token | tidegate --token-file /dev/stdin doctor".to_owned();
+    let piped = Step { line: 0, command, output: vec!["...".to_owned()] };
+    console::run("a piped token", &piped, folder.path(), &variables, |_| true).await;
     for (command, message) in MISTAKES {
         let output = vec![format!("error: {}", message.replace("10.0.0.", &network)), "...".to_owned()];
         let step = Step { line: 0, command: command.replace("10.0.0.", &network), output };

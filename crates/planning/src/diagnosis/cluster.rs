@@ -180,7 +180,9 @@ fn versions(nodes: &[NodeProbe]) -> Vec<Finding> {
 fn backups(nodes: &[NodeProbe], now: Timestamp) -> Finding {
     let advice = "schedule `tidegate cluster backup DIR --files`: tidegate explain restore";
     let newest = statuses(nodes).filter_map(|status| status.backup_sent_at_ms).max();
-    let Some(at_ms) = newest else { return Finding::warning("backup", "none was taken since the nodes started", advice) };
+    let Some(at_ms) = newest else {
+        return Finding::warning("backup", "no running node has served one since it started", advice);
+    };
     let at = Timestamp::from_secs(at_ms.div_euclid(1_000));
     if now.as_millis() - at_ms > BACKUP_DAYS * DAY_MS {
         Finding::warning("backup", format!("the last one was taken at {at}"), advice)
@@ -289,7 +291,7 @@ mod tests {
         let of_all = |alter: fn(&mut GetStatusResponse)| {
             found(|nodes| nodes.iter_mut().flat_map(|node| node.status.as_mut()).for_each(alter))
         };
-        assert!(of_all(|status| status.backup_sent_at_ms = None)[0].1.starts_with("backup: none was taken"));
+        assert!(of_all(|status| status.backup_sent_at_ms = None)[0].1.starts_with("backup: no running node has served one"));
         assert!(
             of_all(|status| status.backup_sent_at_ms = Some(NOW - 5 * DAY_MS))[0]
                 .1

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tidegate_client::admin::v1::Member;
-use tidegate_client::{Client, Consistency};
+use tidegate_client::{Client, Consistency, Endpoint, Options};
 use tidegate_manifest::print::Value;
 use tidegate_model::{Hold, ObjectKind, StoredBody as _};
 use tidegate_planning::diagnosis::{Finding, NodeProbe, START_NODES, Severity, of_cluster, of_discards, of_freeze, of_storage};
@@ -19,7 +19,7 @@ use crate::cli::{Global, Output};
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, print_documents, text};
 use crate::settings::NodeSettings;
-use crate::{connect, time};
+use crate::time;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Warn if the data directory has less free space.
@@ -32,11 +32,11 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
         Ok(status) => {
             let mut nodes = Vec::new();
             for member in status.members {
-                nodes.push(probe(global, member).await);
+                nodes.push(probe(client, member).await);
             }
             let tokens = client.tokens().await.ok().map(|response| response.tokens.len());
             findings.extend(of_cluster(&nodes, tokens, time::now()));
-            findings.extend(storage(global, &nodes).await);
+            findings.extend(storage(client, &nodes).await);
             findings.extend(status.discarded_reports.iter().map(of_discards));
             findings.extend(freezes(client).await);
             true
@@ -74,15 +74,17 @@ fn report(output: Output, findings: Vec<Finding>) {
     print_documents(output, rows, &[("", "severity"), ("about", "about"), ("found", "found"), ("what to do", "advice")]);
 }
 
-/// A client for one member, at its advertised address.
-fn client_of(global: &Global, member: &Member) -> Outcome<Client> {
-    connect::client(&Global { endpoint: vec![connect::endpoint_of(global, &member.admin_addr)], ..global.clone() })
+/// A client for one member, at its advertised address. It reuses the credentials, whose file may be a pipe.
+fn client_of(client: &Client, member: &Member) -> Outcome<Client> {
+    let scheme = if client.options().is_tls() { "https" } else { "http" };
+    let endpoint = Endpoint::parse(&format!("{scheme}://{}", member.admin_addr)).map_err(Failure::usage)?;
+    Ok(client.with_options(Options { endpoints: vec![endpoint], ..client.options().clone() }))
 }
 
 /// Checks the file storage through every reachable node: each has its own bucket credentials.
-async fn storage(global: &Global, nodes: &[NodeProbe]) -> Vec<Finding> {
+async fn storage(client: &Client, nodes: &[NodeProbe]) -> Vec<Finding> {
     let members = nodes.iter().filter(|node| node.status.is_ok()).map(|node| &node.member);
-    let probe = async |member: &Member| -> Outcome<_> { Ok(client_of(global, member)?.for_files().storage_status().await?) };
+    let probe = async |member: &Member| -> Outcome<_> { Ok(client_of(client, member)?.for_files().storage_status().await?) };
     let (mut statuses, mut findings) = (Vec::new(), Vec::new());
     for (member, response) in members.clone().zip(futures_util::future::join_all(members.map(&probe)).await) {
         match response {
@@ -104,8 +106,8 @@ async fn freezes(client: &Client) -> Vec<Finding> {
 }
 
 /// Probes a member at its advertised addresses.
-async fn probe(global: &Global, member: Member) -> NodeProbe {
-    let status = match client_of(global, &member) {
+async fn probe(client: &Client, member: Member) -> NodeProbe {
+    let status = match client_of(client, &member) {
         Ok(client) => client.cluster_status().await.map_err(|error| error.to_string()),
         Err(failure) => Err(failure.to_string()),
     };

@@ -156,7 +156,8 @@ fn clear(edit: &mut Edit, request: &TransitionRequest, device: &DeviceKey) -> Re
     if edit.get(&memory).is_some() {
         edit.remove(&memory);
     } else {
-        let text = format!("no rollback or backoff of bundle {} is recorded for {device}", release.bundle);
+        let text =
+            format!("{device} has no backoff hold for bundle {}: only its failed attempts, if any, were reset", release.bundle);
         edit.warn(WarningCode::NothingToClear, request.name(), text);
     }
     Ok(())

@@ -67,6 +67,10 @@ async fn execute(client: &Client, output: Output, transition: &Transition, reque
             ));
         }
         Verb::Withdraw { revert_to: Some(to), .. } => note(format!("devices that run it are offered {to}")),
+        Verb::Approve { device: None, .. } => {
+            let progress = fetch_status(client, &transition.release).await.and_then(|status| status.progress);
+            progress.unwrap_or_default().waits.iter().for_each(note);
+        }
         _ => {} // Other verbs need no hint.
     }
     Ok(())
@@ -120,11 +124,14 @@ async fn confirm_full_exposure(client: &Client, transition: &Transition) -> Outc
     reach::confirmation(&view(&status)?, transition).map_or(Ok(()), |prompt| confirm::ask(&prompt))
 }
 
-/// The rollout's current reach; `None` on an error or timeout.
-async fn fetch_reach(client: &Client, release: &ReleaseId) -> Option<Reach> {
+/// The rollout's current status; `None` on an error or timeout.
+async fn fetch_status(client: &Client, release: &ReleaseId) -> Option<RolloutStatus> {
     let status = client.rollout_status(release, Consistency::Linearizable);
-    let status = tokio::time::timeout(REACH_TIMEOUT, status).await.ok()?.ok()?;
-    Reach::of(&view(&status.value).ok()?)
+    Some(tokio::time::timeout(REACH_TIMEOUT, status).await.ok()?.ok()?.value)
+}
+
+async fn fetch_reach(client: &Client, release: &ReleaseId) -> Option<Reach> {
+    Reach::of(&view(&fetch_status(client, release).await?).ok()?)
 }
 
 fn view(status: &RolloutStatus) -> Outcome<RolloutView<'_>> {

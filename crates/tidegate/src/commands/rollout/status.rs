@@ -119,6 +119,9 @@ fn print_details(status: &RolloutStatus) {
         print_line(reach.summary);
     }
     stages::render(status).iter().for_each(print_line);
+    if super::view(status).is_ok_and(|view| !view.release.rollout.evidence.is_empty()) {
+        print_line("at the gate's verdict (the bars above include later reports):");
+    }
     match &status.progress {
         Some(progress) => progress_lines(progress).iter().for_each(print_line),
         None => print_line("device progress is unavailable: cannot reach the leader"),

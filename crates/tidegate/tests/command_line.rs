@@ -151,3 +151,11 @@ fn the_embedded_agent_accepts_a_log_level() {
     assert_eq!(code, Some(0), "{stderr}");
     assert!(run(&["agent", "--log-level", "loud"]).2.contains("invalid value 'loud' for '--log-level <LEVEL>'"));
 }
+
+#[test]
+fn a_malformed_peer_address_is_a_usage_error() {
+    for address in ["node-4", "https://node-4:7600", "node-4:7600/"] {
+        let (code, _, stderr) = run(&["--endpoint", "127.0.0.1:1", "cluster", "join", address]);
+        assert!(code == Some(2) && stderr.contains("must be the HOST:PORT of the node's peer listener"), "{address}: {stderr}");
+    }
+}

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tidegate_client::admin::v1 as admin;
 use tidegate_client::admin::v1::WebhookStatus;
-use tidegate_client::{Client, Consistency};
+use tidegate_client::{Client, Consistency, Endpoint};
 use tidegate_manifest::print::Value;
 use tidegate_model::SettingsChange;
 use tidegate_planning::diagnosis::{alarms, away_since, diverged_pair};
@@ -24,8 +24,10 @@ const VERIFY_RETRY_DELAY: Duration = Duration::from_millis(200);
 pub async fn cluster(client: &Client, output: Output, command: &Cluster) -> Outcome {
     match command {
         Cluster::Init { peers } => print_members(output, &client.cluster_init(peers).await?.members),
-        Cluster::Join { peer } => print_members(output, client.cluster_join(peer).await?.member.as_slice()),
-        Cluster::AddLearner { peer } => print_members(output, client.cluster_add_learner(peer).await?.member.as_slice()),
+        Cluster::Join { peer } => print_members(output, client.cluster_join(peer_address(peer)?).await?.member.as_slice()),
+        Cluster::AddLearner { peer } => {
+            print_members(output, client.cluster_add_learner(peer_address(peer)?).await?.member.as_slice())
+        }
         Cluster::Promote { node } => {
             client.cluster_promote(*node).await?;
             note(format!("promoted node {node} to voter"));
@@ -49,6 +51,14 @@ pub async fn cluster(client: &Client, output: Output, command: &Cluster) -> Outc
         Cluster::Recover(arguments) => new_epoch::recover(output, arguments)?,
     }
     Ok(())
+}
+
+/// Rejects a malformed address, which the cluster would report as an unreachable node.
+fn peer_address(address: &str) -> Outcome<&str> {
+    if Endpoint::parse(address).is_ok_and(|endpoint| endpoint.authority() == address) {
+        return Ok(address);
+    }
+    Err(Failure::usage(format!("{address:?} must be the HOST:PORT of the node's peer listener, e.g. node-4:7600")))
 }
 
 async fn status(client: &Client, output: Output) -> Outcome {

@@ -23,12 +23,14 @@ pub async fn token(client: &Client, output: Output, command: &Token) -> Outcome 
         }
         Token::Revoke { name } => {
             let mut result = client.revoke_token(&principal(name)?, &client.request_id()).await;
-            // The state machine reports an unknown token as an invalid `name`.
+            // The state machine reports an unknown token as an invalid `name`, and the last admin token as an invalid `role`.
             if let Err(Error::Refused(refusal)) = &mut result
-                && refusal.fields.iter().any(|violation| violation.field == "name")
+                && let Some(violation) = refusal.fields.pop()
             {
-                refusal.message = format!("token {name} does not exist or is already revoked; see `tidegate cluster token list`");
-                refusal.fields.clear();
+                refusal.message = match violation.field.as_str() {
+                    "role" => format!("{name} is the last admin token: create another one first"),
+                    _ => format!("token {name} does not exist or is already revoked; see `tidegate cluster token list`"),
+                };
             }
             result?;
             note(format!("revoked token {name}"));

@@ -16,8 +16,9 @@ mod pages {
 
 const LIFECYCLE: &str = include_str!("../../../../docs/reference/lifecycle.md");
 /// Tables whose rows explain codes: the page, the title of the first column, and the kind of topic.
-const TABLES: [(&str, &str, &str); 5] = [
+const TABLES: [(&str, &str, &str); 6] = [
     (include_str!("../../../../docs/reference/reasons.md"), "Code", "answer"),
+    (LIFECYCLE, "State", "rollout state"),
     (LIFECYCLE, "Sub-status", "sub-status"),
     (LIFECYCLE, "Reason", "rollout reason"),
     (include_str!("../../../../docs/reference/warnings.md"), "Warning", "warning"),
@@ -196,9 +197,12 @@ mod tests {
         }
         let rollout_reasons =
             ["GATE_FAILED", "NEW_PROBLEM", "LATE_TROUBLE", "MORE_CRASHES", "MORE_SILENT", "EMPTY_STAGE", "SUPERSEDED"];
-        for code in
-            WarningCode::ALL.map(WarningCode::as_str).into_iter().chain(rollout_reasons).chain(["WRONG_DIGEST", "CRASHED"])
-        {
+        for code in WarningCode::ALL.map(WarningCode::as_str).into_iter().chain(rollout_reasons).chain([
+            "WRONG_DIGEST",
+            "CRASHED",
+            "DRAFT",
+            "ROLLED_BACK",
+        ]) {
             assert!(!find(code).is_empty(), "{code}");
         }
     }

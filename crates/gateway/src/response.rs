@@ -38,12 +38,32 @@ pub(crate) fn respond(status: StatusCode, media_type: &'static str, body: impl I
 
 /// A response with an ETag, or 304 if the client has it already.
 pub(crate) fn tagged(headers: &HeaderMap, media_type: &'static str, body: String) -> Response<Body> {
-    let tag = etag(&body);
-    let is_cached = if_none_match(headers).any(|cached| cached == tag);
-    let mut response = if is_cached { respond(StatusCode::NOT_MODIFIED, media_type, "") } else { of_type(media_type, body) };
-    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
-    response.headers_mut().insert(ETAG, HeaderValue::from_str(&tag).expect("an ETag is ASCII"));
-    response
+    TaggedBody::new(body).into_response(headers, media_type)
+}
+
+/// A body with its ETag. Clones share the bytes.
+#[derive(Clone)]
+pub(crate) struct TaggedBody {
+    tag: HeaderValue,
+    bytes: Bytes,
+}
+
+impl TaggedBody {
+    pub(crate) fn new(body: String) -> Self {
+        Self { tag: HeaderValue::try_from(etag(&body)).expect("an ETag is ASCII"), bytes: body.into() }
+    }
+
+    /// See [`tagged`].
+    pub(crate) fn into_response(self, headers: &HeaderMap, media_type: &'static str) -> Response<Body> {
+        let mut response = if if_none_match(headers).any(|cached| self.tag == cached) {
+            respond(StatusCode::NOT_MODIFIED, media_type, "")
+        } else {
+            of_type(media_type, self.bytes)
+        };
+        response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-cache"));
+        response.headers_mut().insert(ETAG, self.tag);
+        response
+    }
 }
 
 /// A quoted hash of `content`, equal on all nodes.

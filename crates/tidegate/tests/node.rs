@@ -185,5 +185,5 @@ fn hints_match_what_the_node_accepts() {
     let revoke = |name: &str, code| run(&format!("--token-file root cluster token revoke {name}"), code).1;
     assert_eq!(revoke("pipeline", 0), "revoked token pipeline\n");
     assert!(revoke("pipeline", 1).contains("token pipeline does not exist or is already revoked"));
-    assert!(revoke("root", 1).contains("role admin"), "other rejections keep their message");
+    assert!(revoke("root", 1).contains("root is the last admin token"));
 }

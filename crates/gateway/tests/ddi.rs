@@ -187,14 +187,17 @@ async fn a_reported_version_above_the_installed_release_prevents_a_downgrade() {
 }
 
 #[tokio::test]
-async fn each_new_action_requests_the_attributes_again() {
+async fn a_new_action_requests_attributes_that_are_older_than_the_last_poll() {
     let gateway = with_all_protocols(&Fake::new());
     report_version(&gateway, "1.0.0").await;
-    let links = get(&gateway, DEVICE).await.json()["_links"].clone();
-    assert!(links["configData"].is_object() && links["deploymentBase"].is_object(), "{links}");
+    assert_eq!(get(&gateway, DEVICE).await.json()["_links"].get("configData"), None, "these attributes are current");
+    assert_eq!(send_feedback(&gateway, &format!("{DEVICE}/deploymentBase/1"), "canceled", "none").await, 200);
+    let poll = get(&gateway, DEVICE).await.json();
+    assert!(poll["_links"]["configData"].is_object() && poll["_links"]["deploymentBase"].is_object(), "{poll}");
+    assert_eq!(poll["config"]["polling"]["sleep"], "00:00:30", "SWUpdate installs only at its next poll");
     // The device was reflashed since its last report.
     report_version(&gateway, "9.0.0").await;
-    assert_eq!(get(&gateway, &format!("{DEVICE}/deploymentBase/1")).await.status, 404);
+    assert_eq!(get(&gateway, &format!("{DEVICE}/deploymentBase/2")).await.status, 404);
     assert_eq!(get(&gateway, DEVICE).await.json()["_links"].get("configData"), None);
 }
 

@@ -97,7 +97,8 @@ pub fn decide(device: &mut DdiDevice, wanted: Option<&CurrentOffer<'_>>) {
     let (release, bundle) = (wanted.offer.release().unwrap_or_default().to_owned(), wanted.offer.bundle().to_owned());
     device.action = Some(DdiAction { id, release, bundle, state: state.into(), ..DdiAction::default() });
     // Clients send `configData` only on request, and the device may have been reflashed. The fetch is decided with the reply.
-    device.has_told = false;
+    // Attributes sent just before this poll are current, and SWUpdate would wait for another poll after sending them again.
+    device.has_told &= !device.has_polled;
 }
 
 /// The device has fetched `deploymentBase`.

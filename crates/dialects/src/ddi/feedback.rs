@@ -148,7 +148,7 @@ impl ConfigData {
             }
         }
         device.attributes = known.into_iter().map(|(name, value)| Fact { name, value }).collect();
-        device.has_told = true;
+        (device.has_told, device.has_polled) = (true, false);
     }
 }
 

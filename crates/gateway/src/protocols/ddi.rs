@@ -25,7 +25,7 @@ use crate::routes::require_method;
 
 /// The default poll interval.
 const SLEEP_S: u64 = 300;
-/// The interval after a first poll that deferred an update.
+/// The interval after a poll whose update waits for `configData`.
 const DEFERRED_SLEEP_S: u64 = 30;
 /// Compare-and-set attempts per request; then 429.
 const ATTEMPTS_MAX: usize = 8;

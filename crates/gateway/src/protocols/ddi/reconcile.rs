@@ -30,7 +30,7 @@ pub(super) struct Reconciled {
     pub(super) device: DdiDevice,
     /// The requested action, if the device may read it.
     pub(super) deployment: Option<Deployment>,
-    /// This is the first poll, and an update may follow once the device has sent its attributes.
+    /// An update may follow once the device has sent its attributes.
     pub(super) is_deferred: bool,
 }
 
@@ -119,6 +119,8 @@ impl Device<'_, '_> {
             is_retried: product.retry.is_some(),
         });
         action::decide(&mut after.device, wanted.as_ref());
+        after.device.has_polled |= trigger == Trigger::Poll;
+        after.is_deferred = before.has_told && !after.device.has_told;
         if let Trigger::Retrieve(id) = trigger {
             action::retrieve(&mut after.device, id);
         }

@@ -466,7 +466,7 @@ pub struct DdiDevice {
     /// Its reported attributes, sorted by name.
     #[prost(message, repeated, tag = "5")]
     pub attributes: ::prost::alloc::vec::Vec<Fact>,
-    /// Set by the first poll, which only asks for the attributes. Any register that exists implies it.
+    /// Whether the device has polled since it last sent its attributes. The first poll sets it too, which creates the register.
     #[prost(bool, tag = "6")]
     pub has_polled: bool,
 }

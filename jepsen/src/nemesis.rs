@@ -255,7 +255,9 @@ impl Nemesis {
             if let Some(code) = node.has_ended()
                 && !is_kept_down
             {
-                let line = node.logged().lines().last().unwrap_or_default().to_owned();
+                let log = node.logged();
+                let is_backtrace = |line: &str| line.is_empty() || line.starts_with(' ') || line == "Stack backtrace:";
+                let line = log.lines().rfind(|line| !is_backtrace(line)).unwrap_or_default();
                 self.recorder.note(Other::Nemesis, "ended", json!({"node": name, "code": code, "said": line}));
                 self.ended.push(format!("{name} exited with {code:?}: {line}"));
             }

@@ -24,7 +24,13 @@ fn everything_promised_is_kept_under_faults() {
         .expect("the program starts");
     let printed = String::from_utf8_lossy(&output.stdout);
     report::line(&printed);
-    assert!(output.status.success(), "{printed}{}", String::from_utf8_lossy(&output.stderr));
+    if !output.status.success() {
+        // The history is deleted with the folder, and a violation cannot be understood without the faults around it.
+        let history = std::fs::read_to_string(store.path().join(SEED).join("history.jsonl")).unwrap_or_default();
+        let is_note = |line: &&str| line.contains(r#""process":"nemesis""#) || line.contains(r#""process":"harness""#);
+        let notes: Vec<&str> = history.lines().filter(is_note).collect();
+        panic!("{}\n{printed}{}", notes.join("\n"), String::from_utf8_lossy(&output.stderr));
+    }
 
     // The nemesis skips faults that it cannot inject. These need no privileges; `cargo xtask interop disks` covers those that do.
     let report = std::fs::read(store.path().join(SEED).join("report.json")).expect("the run wrote a report");

@@ -198,9 +198,9 @@ impl Nemesis {
                 self.with_node(hosts[0], |node| node.set_clock(0));
                 self.starting.insert(hosts[0]);
             }
-            Fault::DiskSlow | Fault::DiskFailing => {
-                hosts.iter().for_each(|host| self.with_node(*host, |node| node.set_disk_stalled(false)));
-            }
+            Fault::DiskSlow => hosts.iter().for_each(|host| self.with_node(*host, |node| node.set_disk_stalled(false))),
+            // A node exits after a failed sync, and may still be shutting down. A restart gives it a working disk.
+            Fault::DiskFailing => hosts.iter().for_each(|host| self.kill(*host, Fault::DiskFailing)),
             Fault::DiskFull => {
                 hosts.iter().filter_map(|host| self.cluster.disk(*host)).for_each(|disk| disk.empty());
             }

@@ -5,7 +5,9 @@
 
 use std::sync::Arc;
 
-use tidegate_model::{Catalog, CatalogChange, Digest, Entry, Operation, OperationStatus, ProductId};
+use tidegate_model::{
+    BundleState, Catalog, CatalogChange, DeviceState, Digest, Entry, Object, Operation, OperationStatus, ProductId,
+};
 
 use crate::audit::{AuditRecord, AuditResult, Description};
 use crate::commands;
@@ -39,6 +41,8 @@ pub struct Replaced {
     pub version: u64,
     /// Its product; `None` if it was cluster-wide or did not exist.
     pub product: Option<ProductId>,
+    /// Whether it was a recalled bundle or a decommissioned device.
+    pub is_retired: bool,
 }
 
 /// Applies the entry at `index`. Deterministic, and never panics. A rejection changes only log time, the request table and the
@@ -64,8 +68,8 @@ pub fn apply(state: &mut State, index: u64, entry: &Entry) -> Applied {
             (result, changes, false)
         }
     };
-    let (changes, replaced) = changes;
     let audit = write_audit(state, entry, digest, &result, &changes, replayed);
+    let (changes, replaced) = changes;
     Applied { result, changes: changes.into(), replaced, audit, replayed }
 }
 
@@ -153,9 +157,14 @@ pub(crate) fn execute(state: &mut State, index: u64, entry: &Entry) -> Result<(O
 }
 
 fn replaced_by(before: &Catalog, change: &CatalogChange) -> Replaced {
-    before
-        .get(&change.reference())
-        .map_or_else(Replaced::default, |object| Replaced { version: object.version(), product: before.product_of(&object) })
+    let Some(object) = before.get(&change.reference()) else { return Replaced::default() };
+    let is_retired = match &object {
+        Object::Bundle(bundle) => bundle.body.state == BundleState::Recalled,
+        Object::Device(device) => device.body.state == DeviceState::Decommissioned,
+        // No other kind has such a state.
+        _ => false,
+    };
+    Replaced { version: object.version(), product: before.product_of(&object), is_retired }
 }
 
 fn write_audit(
@@ -163,11 +172,11 @@ fn write_audit(
     entry: &Entry,
     command: Digest,
     result: &Result<Outcome, Rejection>,
-    changes: &[CatalogChange],
+    (changes, replaced): &Changes,
     replayed: bool,
 ) -> AuditRecord {
     let objects: Vec<_> = changes.iter().map(CatalogChange::reference).collect();
-    let Description { action, reason } = Description::of(entry, &objects, state.settings.cluster_version);
+    let Description { action, reason } = Description::of(entry, objects.iter().zip(replaced), state.settings.cluster_version);
     let mut record = AuditRecord {
         number: state.audit.count + 1,
         index: state.applied_index,

@@ -134,7 +134,7 @@ fn take_precautions(state: &mut State, commands: Vec<Command>, new: &NewEpoch) -
         // No precaution draws a random number.
         let entry = Entry { proposed_at: state.log_time, principal, auth_epoch: 0, request_id, seed: Seed([0; 32]), command };
         let (_, (changes, replaced)) = execute(state, state.applied_index, &entry).map_err(|cause| EpochError::Refused {
-            action: Description::of(&entry, &[], state.settings.cluster_version).action,
+            action: Description::of(&entry, [], state.settings.cluster_version).action,
             sentence: cause.into_rejection(|_| None).message,
         })?;
         all.0.extend(changes);

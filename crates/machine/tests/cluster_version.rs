@@ -3,8 +3,8 @@
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Applied, Code, State, apply};
 use tidegate_model::{
-    Bundle, BundleId, Command, Entry, Principal, Product, ProductId, RequestId, Seed, SettingsChange, Spec, Timestamp,
-    VersionScheme, VersionText,
+    Bundle, BundleId, Command, Device, DeviceKey, DeviceState, Entry, Principal, Product, ProductId, RequestId, Seed,
+    SettingsChange, Spec, Timestamp, VersionScheme, VersionText,
 };
 
 use crate::world::{GENESIS, START, document};
@@ -119,4 +119,16 @@ fn audit_records_name_changed_objects_from_version_6_and_keep_their_wording_belo
     let large = cluster.apply(products(100)).audit;
     assert!(large.action.ends_with("product p10 and 89 more"), "{}", large.action);
     assert_eq!(large.objects.len(), 97);
+}
+
+#[test]
+fn only_the_write_that_decommissions_a_device_is_audited_as_such() {
+    let device = |state, tag: &str| {
+        let device = Device::new(DeviceKey::new("d1").unwrap(), ProductId::new("app").unwrap());
+        Spec::Device(Device { state, tags: [tag.to_owned()].into(), ..device })
+    };
+    let mut cluster = Cluster::of_version(6);
+    cluster.apply(vec![product("app", VersionScheme::SemVer, None), device(DeviceState::Active, "a")]).result.unwrap();
+    assert_eq!(cluster.apply(vec![device(DeviceState::Decommissioned, "a")]).audit.action, "decommission device app/d1");
+    assert_eq!(cluster.apply(vec![device(DeviceState::Decommissioned, "b")]).audit.action, "apply device app/d1");
 }

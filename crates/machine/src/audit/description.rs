@@ -1,12 +1,13 @@
 //! The wording of audit records. It is hashed into the audit chain, so any change to it needs a new cluster version.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use tidegate_model::{
     BundleState, Command, DeviceState, Document, Entry, HoldKind, HoldScope, ObjectRef, Principal, SettingsChange, Spec,
     TokenChange, Transition, Verb,
 };
 
+use crate::apply::Replaced;
 use crate::lifecycle::Action;
 use crate::limits::{AUDIT_NAMES_MAX, AUDIT_REASON_CHARS_MAX};
 use crate::settings::DETAILED_AUDIT;
@@ -18,14 +19,18 @@ pub(crate) struct Description {
 }
 
 impl Description {
-    /// Describes an entry that changed the objects in `changed`.
-    pub(crate) fn of(entry: &Entry, changed: &[ObjectRef], cluster_version: u32) -> Self {
+    /// Describes an entry that changed the objects in `changed`, each with its previous state.
+    pub(crate) fn of<'a>(
+        entry: &'a Entry,
+        changed: impl IntoIterator<Item = (&'a ObjectRef, &'a Replaced)>,
+        cluster_version: u32,
+    ) -> Self {
         let command = &entry.command;
         if cluster_version < DETAILED_AUDIT {
             return Self { action: brief(command), reason: reason(command) };
         }
         let commands = if let Command::Batch(commands) = command { commands } else { std::slice::from_ref(command) };
-        let mut summary = Summary { author: &entry.principal, changed: changed.iter().collect(), verbs: Vec::new() };
+        let mut summary = Summary { author: &entry.principal, changed: changed.into_iter().collect(), verbs: Vec::new() };
         commands.iter().for_each(|command| summary.add_command(command));
         let action = if summary.verbs.is_empty() { brief(command) } else { summary.text() };
         Self { action, reason: commands.iter().find_map(reason) }
@@ -35,7 +40,7 @@ impl Description {
 /// Objects grouped by verb, so that one recall stays visible among a thousand other documents.
 struct Summary<'a> {
     author: &'a Principal,
-    changed: BTreeSet<&'a ObjectRef>,
+    changed: BTreeMap<&'a ObjectRef, &'a Replaced>,
     verbs: Vec<(&'static str, Vec<String>)>,
 }
 
@@ -59,10 +64,12 @@ impl Summary<'_> {
     /// Unchanged documents are left out, unless the entry changed nothing: then the record says what was attempted.
     fn add_document(&mut self, document: &Document) {
         let object = document.spec.reference(self.author);
-        if !self.changed.is_empty() && !self.changed.contains(&object) {
+        let before = self.changed.get(&object);
+        if before.is_none() && !self.changed.is_empty() {
             return;
         }
         match &document.spec {
+            _ if before.is_some_and(|before| before.is_retired) => self.add("apply", object.to_string()),
             Spec::Bundle(bundle) if bundle.state == BundleState::Recalled => self.add("recall", object.to_string()),
             Spec::Device(device) if device.state == DeviceState::Decommissioned => self.add("decommission", object.to_string()),
             Spec::Hold(hold) if hold.kind == HoldKind::Freeze => {

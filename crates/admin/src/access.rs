@@ -15,6 +15,7 @@ use tidegate_webhooks::Dispatcher;
 use crate::backup_state::Backups;
 use crate::caller::Caller;
 use crate::membership::Membership;
+use crate::repairs::Repairs;
 
 /// The operations of one node.
 pub struct Admin {
@@ -35,6 +36,8 @@ pub struct Backends {
     pub membership: Arc<Membership>,
     /// The backups that this node sends.
     pub backups: Arc<Backups>,
+    /// The uploads that are repairing a bundle.
+    pub repairs: Repairs,
     /// For the node's status.
     pub certificates: CertificateExpiries,
 }

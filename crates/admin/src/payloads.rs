@@ -1,21 +1,22 @@
 //! Uploads, and the state of hosted files.
 
-use tidegate_model::{Catalog, OperationStatus, missing_files};
 use tidegate_proto::admin::v1 as admin;
-use tidegate_replica::Result;
+use tidegate_replica::{RequestError, Result};
 
 use crate::access::{Action, Admin};
 use crate::caller::Caller;
+use crate::repairs;
 
 impl Admin {
     /// Returns the pieces of a file that have to be uploaded.
     pub async fn begin_upload(&self, caller: &Caller, request: admin::BeginUploadRequest) -> Result<admin::BeginUploadResponse> {
         let node = self.authorize(caller, Action::UploadFiles)?;
-        let sha256 = request.list.as_ref().map(|list| hex::encode(&list.sha256)).unwrap_or_default();
+        let sha256 = sha256_of(request.list.as_ref());
         let missing = node.payloads.begin_upload(request.list).await?;
-        let repair = describe_repair(node.replica.snapshots.load().state.catalog(), &sha256, !missing.is_empty());
+        let repair = repairs::describe(node.replica.snapshots.load().state.catalog(), &sha256, !missing.is_empty());
         if let Some(action) = repair {
-            node.replica.audit(&caller.principal, &action, OperationStatus::Started).await;
+            let started = node.replica.audit_start(&caller.principal, &action).await;
+            node.repairs.insert(sha256, started);
         }
         Ok(admin::BeginUploadResponse { missing })
     }
@@ -34,7 +35,14 @@ impl Admin {
         request: admin::FinishUploadRequest,
     ) -> Result<admin::FinishUploadResponse> {
         let node = self.authorize(caller, Action::UploadFiles)?;
-        node.payloads.finish_upload(request.list).await
+        let sha256 = sha256_of(request.list.as_ref());
+        let result = node.payloads.finish_upload(request.list).await;
+        // The client retries after any other error.
+        let is_final = result.as_ref().map_or_else(|error| matches!(error, RequestError::Invalid(_)), |response| response.ready);
+        if is_final && let Some(started) = node.repairs.remove(&sha256) {
+            node.replica.audit_result(started, result.as_ref().err()).await;
+        }
+        result
     }
 
     /// Returns the nodes that have a file.
@@ -62,11 +70,6 @@ impl Admin {
     }
 }
 
-/// The audit action of an upload that repairs a ready bundle. Other uploads are recorded by the write that adds their file.
-fn describe_repair(catalog: &Catalog, sha256: &str, lacks_pieces: bool) -> Option<String> {
-    catalog.bundles().values().map(|stored| &stored.body).find_map(|bundle| {
-        let file = missing_files::required(bundle).find(|file| file.sha256 == sha256)?;
-        let is_repair = lacks_pieces || missing_files::is_held(catalog, &bundle.id);
-        is_repair.then(|| format!("restore file {} of bundle {}", file.name, bundle.id))
-    })
+fn sha256_of(list: Option<&admin::PieceList>) -> String {
+    list.map(|list| hex::encode(&list.sha256)).unwrap_or_default()
 }

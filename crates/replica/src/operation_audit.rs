@@ -14,7 +14,7 @@ use tidegate_proto::types::v1 as types;
 use tokio::time::Instant;
 
 use crate::codec;
-use crate::error::Result;
+use crate::error::{RequestError, Result};
 use crate::limits::{PEER_TIMEOUT, WRITE_RETRY_DELAY};
 use crate::peer::invalid;
 use crate::replica::Replica;
@@ -22,15 +22,24 @@ use crate::replica::Replica;
 impl Replica {
     /// Runs `work` and records its start and result. `action` is a verb with its objects, such as `remove node 3`.
     pub async fn audited<T>(&self, principal: &Principal, action: &str, work: impl Future<Output = Result<T>>) -> Result<T> {
+        let started = self.audit_start(principal, action).await;
+        let result = work.await;
+        let error = result.as_ref().err();
+        self.audit_result(started, error).await;
+        result
+    }
+
+    /// Records the start of an action that spans several requests. Pass the record to [`Replica::audit_result`].
+    pub async fn audit_start(&self, principal: &Principal, action: &str) -> Operation {
         let started = self.operation(principal, action, OperationStatus::Started);
         self.record_operation(&started).await;
-        let result = work.await;
-        let status = match &result {
-            Ok(_) => OperationStatus::Done,
-            Err(error) => OperationStatus::Failed(error.code().to_owned()),
-        };
-        self.record_operation(&Operation { status, ..started }).await;
-        result
+        started
+    }
+
+    /// Records the result of an action, under the request id of its start.
+    pub async fn audit_result(&self, started: Operation, error: Option<&RequestError>) {
+        let status = error.map_or(OperationStatus::Done, |error| OperationStatus::Failed(error.code().to_owned()));
+        self.record_operation(&Operation { status, proposed_at: self.now(), ..started }).await;
     }
 
     /// Writes a single record, for an action of which this node knows only the start or only the end.

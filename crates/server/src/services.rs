@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tidegate_admin::{Admin, Backends, Backups, CertificateExpiries, Membership};
+use tidegate_admin::{Admin, Backends, Backups, CertificateExpiries, Membership, Repairs};
 use tidegate_consensus::{Service, Settings, StartError};
 use tidegate_events::{EventState, Events, EventsBuilder, EventsConfig, Records};
 use tidegate_payloads::{Payloads, PayloadsConfig};
@@ -118,6 +118,7 @@ impl Services {
             webhooks: Arc::clone(&webhooks),
             membership: Arc::clone(&membership),
             backups: Arc::clone(&backups),
+            repairs: Repairs::default(),
             certificates,
         }));
         replica.set_open(true);

@@ -65,8 +65,11 @@ async fn assert_held_until_pushed(cluster: &Cluster, edge: &Edge) {
     push(cluster).await;
     cluster.run(&["bundle", "verify", "pump-1.0.0"]).await;
     edge.wait_for_reason(&request(), "OFFER_LATEST", TIMEOUT).await;
-    let audit = cluster.run(&["audit", "tail", "--lines", "6"]).await;
-    assert!(audit.contains("restore file pump.bin of bundle pump-1.0.0"), "{audit}");
+    let audit = cluster.run(&["audit", "tail", "--lines", "8"]).await;
+    for result in ["started", "done"] {
+        let is_record = |line: &str| line.contains("restore file pump.bin of bundle pump-1.0.0") && line.contains(result);
+        assert!(audit.lines().any(is_record), "{audit}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

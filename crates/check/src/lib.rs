@@ -32,5 +32,5 @@ pub use problem::{Problem, ProblemField};
 pub use query::request_from_query;
 pub use request::{BadRequest, BorrowedRequest, CheckRequest};
 pub use response::CheckResponse;
-pub use tidegate_eligibility::{Mode, Query, RequiredReleases, is_newer};
+pub use tidegate_eligibility::{Mode, Query, Reason, RequiredReleases, is_newer};
 pub use trace::TraceLine;

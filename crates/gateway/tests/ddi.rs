@@ -198,7 +198,38 @@ async fn a_new_action_requests_attributes_that_are_older_than_the_last_poll() {
     // The device was reflashed since its last report.
     report_version(&gateway, "9.0.0").await;
     assert_eq!(get(&gateway, &format!("{DEVICE}/deploymentBase/2")).await.status, 404);
-    assert_eq!(get(&gateway, DEVICE).await.json()["_links"].get("configData"), None);
+}
+
+#[tokio::test]
+async fn a_device_that_its_attributes_exclude_is_asked_for_them_at_every_poll() {
+    let fake = Fake::new();
+    let gateway = with_all_protocols(&fake);
+    let is_asked = async || get(&gateway, DEVICE).await.json()["_links"]["configData"].is_object();
+    let registers = || fake.script.lock().unwrap().registers.clone();
+    report_version(&gateway, "9.0.0").await;
+    assert!(is_asked().await);
+    let stored = registers();
+    report_version(&gateway, "9.0.0").await;
+    assert!(is_asked().await);
+    assert_eq!(registers(), stored, "unchanged attributes cost no write");
+    // The device is reflashed.
+    report_version(&gateway, "1.0.0").await;
+    assert!(link(&gateway).await.is_some() && !is_asked().await);
+}
+
+#[tokio::test]
+async fn a_device_that_is_up_to_date_or_waiting_is_not_asked_for_its_attributes() {
+    for (version, is_paused) in [("2.0.0", false), ("1.0.0", true)] {
+        let fake = Fake::new();
+        let gateway = with_all_protocols(&fake);
+        if is_paused {
+            pause(&fake);
+        }
+        let installed = json!({"version": version}).to_string();
+        assert_eq!(send(&gateway, Method::PUT, &format!("{DEVICE}/installedBase"), installed).await.status, 200);
+        report_version(&gateway, version).await;
+        assert_eq!(get(&gateway, DEVICE).await.json()["_links"].get("configData"), None, "{version}");
+    }
 }
 
 #[tokio::test]

@@ -1,10 +1,32 @@
 //! Builds the check request of a device from its stored state: a poll carries nothing but the device's name.
 
-use tidegate_check::{BadRequest, CheckRequest, is_newer};
+use tidegate_check::{BadRequest, CheckRequest, Reason, is_newer};
 use tidegate_model::{Catalog, Product};
 
 use super::DdiDevice;
 use crate::version_of;
+
+/// Whether a device may get no update only because its stored attributes are out of date, and would stay excluded if nobody
+/// requested them again. Reasons that end by themselves, such as a pause or a stage, do not count.
+#[must_use]
+pub fn may_have_stale_attributes(product: &Product, reason: Reason) -> bool {
+    match reason {
+        Reason::HoldQuarantine
+        | Reason::HoldRepair
+        | Reason::HoldSafeguard
+        | Reason::HoldOptedOut
+        | Reason::NoCohort
+        | Reason::PositionUnknown
+        | Reason::DowngradeBlocked
+        | Reason::IncompatibleHardware
+        | Reason::IncompatibleOs
+        | Reason::IncompatibleFramework
+        | Reason::IncompatibleFromVersion => true,
+        // It may stand for any of the above.
+        Reason::UpToDate => product.flatten_reasons,
+        _ => false,
+    }
+}
 
 /// `last_seen_release` is what the device runs according to sources other than its actions.
 ///

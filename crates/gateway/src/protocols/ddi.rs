@@ -149,6 +149,7 @@ impl Device<'_, '_> {
     async fn poll(&self) -> Response<Body> {
         let (device, sleep_s) = match self.reconcile(Trigger::Poll).await {
             Ok(found) if found.is_deferred => (found.device, DEFERRED_SLEEP_S),
+            Ok(found) if found.needs_attributes => (DdiDevice { has_told: false, ..found.device }, self.sleep_s),
             Ok(found) => (found.device, self.sleep_s),
             Err(refusal) => {
                 tracing::debug!(%refusal, "cannot decide a DDI poll");

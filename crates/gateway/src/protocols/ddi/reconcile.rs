@@ -32,6 +32,8 @@ pub(super) struct Reconciled {
     pub(super) deployment: Option<Deployment>,
     /// An update may follow once the device has sent its attributes.
     pub(super) is_deferred: bool,
+    /// The stored attributes may be what excludes the device, so the response requests them again.
+    pub(super) needs_attributes: bool,
 }
 
 impl Device<'_, '_> {
@@ -71,7 +73,7 @@ impl Device<'_, '_> {
         trigger: Trigger,
     ) -> Result<Reconciled, Refusal> {
         let catalog = view.catalog();
-        let mut after = Reconciled { device: before.clone(), deployment: None, is_deferred: false };
+        let mut after = Reconciled { device: before.clone(), deployment: None, is_deferred: false, needs_attributes: false };
         if let Trigger::Start(id) = trigger {
             action::restart(&mut after.device, id);
         }
@@ -121,6 +123,7 @@ impl Device<'_, '_> {
         action::decide(&mut after.device, wanted.as_ref());
         after.device.has_polled |= trigger == Trigger::Poll;
         after.is_deferred = before.has_told && !after.device.has_told;
+        after.needs_attributes = action::open(&after.device).is_none() && ddi::may_have_stale_attributes(product, verdict.reason);
         if let Trigger::Retrieve(id) = trigger {
             action::retrieve(&mut after.device, id);
         }

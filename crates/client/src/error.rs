@@ -114,7 +114,7 @@ pub struct Refusal {
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.code, self.message)?;
-        if let Some(version) = self.current_version.filter(|_| self.code != "ALREADY_EXISTS") {
+        if let Some(version) = self.current_version.filter(|_| self.code == "CONFLICT") {
             write!(f, " (current version {version})")?;
         }
         for field in &self.fields {

@@ -269,10 +269,10 @@ impl Downloads {
     /// Requests the remaining range, or the entire file if the server rejects the range.
     async fn request_remainder(&self, part: &mut Part, artifact: &Artifact, upstream: &Url) -> Result<Response, FetchFailure> {
         let failed = |error: tidegate_http::Error| {
-            let (code, kind) = if error.kind == ErrorKind::Url {
-                ("BAD_URL", FailureKind::Retryable)
-            } else {
-                ("DOWNLOAD_FAILED", FailureKind::Transient)
+            let (code, kind) = match error.kind {
+                ErrorKind::Url => ("BAD_URL", FailureKind::Retryable),
+                ErrorKind::Redirect => ("DOWNLOAD_FAILED", FailureKind::Retryable),
+                _ => ("DOWNLOAD_FAILED", FailureKind::Transient),
             };
             failure(code, kind, error.to_string())
         };

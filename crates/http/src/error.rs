@@ -12,8 +12,10 @@ pub struct Error {
 /// The class of an [`Error`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorKind {
-    /// The URL is invalid, or a redirect cannot be followed.
+    /// The URL is invalid.
     Url,
+    /// A redirect must not be followed, or there are too many.
+    Redirect,
     /// No connection was established, so the request was not sent.
     Connect,
     /// A timeout expired.

@@ -76,6 +76,6 @@ impl Request {
             return Ok(Some(Self { url, ..self }));
         };
         let (from, to) = (self.url.host_port(), url.origin());
-        Err(Error::new(ErrorKind::Url, format!("{from}: refused a {} redirect to {to}: {cause}", status.as_u16())))
+        Err(Error::new(ErrorKind::Redirect, format!("{from}: refused a {} redirect to {to}: {cause}", status.as_u16())))
     }
 }

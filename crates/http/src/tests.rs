@@ -177,7 +177,7 @@ async fn a_redirect_to_another_origin_keeps_the_range_and_drops_credentials() {
 
 #[tokio::test]
 async fn redirects_are_bounded() {
-    for (redirects_max, expected) in [(0, Ok(302)), (3, Err(ErrorKind::Url))] {
+    for (redirects_max, expected) in [(0, Ok(302)), (3, Err(ErrorKind::Redirect))] {
         let server = Server::redirecting("/again").await;
         let request = Request { redirects_max, ..get(&server.url("http://a.test")) };
         assert_eq!(fetch(&client(Config::new(LONG), ""), request).await.map_err(|error| error.kind), expected);

@@ -84,7 +84,7 @@ fn convert(error: tidegate_http::Error) -> HttpError {
         ErrorKind::Connect => HttpErrorKind::Connect,
         ErrorKind::Timeout => HttpErrorKind::Timeout,
         ErrorKind::Interrupted => HttpErrorKind::Interrupted,
-        ErrorKind::Url | ErrorKind::TooLarge => HttpErrorKind::Unknown,
+        ErrorKind::Url | ErrorKind::Redirect | ErrorKind::TooLarge => HttpErrorKind::Unknown,
     };
     HttpError::new(kind, error)
 }

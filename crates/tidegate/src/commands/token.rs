@@ -100,9 +100,14 @@ async fn create(client: &Client, name: &Principal, role: Role, replace: bool, se
 /// Writes a new secret to a new private file, and returns its hash.
 pub(super) fn write_secret(flag: &str, path: &Path) -> Outcome<Digest> {
     let (secret, hash) = generate_secret();
-    let file = Platform::system().vfs.open(path, OpenMode::CreateNew);
-    file.and_then(|file| file.write_at(0, format!("{secret}\n").as_bytes()).and_then(|()| file.sync_data()))
-        .with_context(|| format!("{flag}: cannot create {}", path.display()))?;
+    let vfs = Platform::system().vfs;
+    let write = || {
+        let file = vfs.open(path, OpenMode::CreateNew)?;
+        file.write_at(0, format!("{secret}\n").as_bytes())?;
+        file.sync_data()?;
+        vfs.sync_dir(path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new(".")))
+    };
+    write().with_context(|| format!("{flag}: cannot create {}", path.display()))?;
     Ok(hash)
 }
 

@@ -41,7 +41,8 @@ END
 }
 finishes() { wait_for "SWUpdate is idle" grep -q 'Sleeping for' swupdate.log; }
 installs() {
-  wait_for "SWUpdate has installed" grep -q 'Update successful' swupdate.log
+  # A new device needs three polls, 30 s apart: two for configData, and one for the action.
+  TIMEOUT=120 wait_for "SWUpdate has installed" grep -q 'Update successful' swupdate.log
   expect "$1" "^firmware $2$" cat installed
 }
 # The second boot makes sure that a poll after the first contact was decided.

@@ -187,17 +187,15 @@ async fn a_reported_version_above_the_installed_release_prevents_a_downgrade() {
 }
 
 #[tokio::test]
-async fn a_new_action_requests_attributes_that_are_older_than_the_last_poll() {
+async fn each_new_action_requests_the_attributes_again() {
     let gateway = with_all_protocols(&Fake::new());
     report_version(&gateway, "1.0.0").await;
-    assert_eq!(get(&gateway, DEVICE).await.json()["_links"].get("configData"), None, "these attributes are current");
-    assert_eq!(send_feedback(&gateway, &format!("{DEVICE}/deploymentBase/1"), "canceled", "none").await, 200);
     let poll = get(&gateway, DEVICE).await.json();
     assert!(poll["_links"]["configData"].is_object() && poll["_links"]["deploymentBase"].is_object(), "{poll}");
     assert_eq!(poll["config"]["polling"]["sleep"], "00:00:30", "SWUpdate installs only at its next poll");
     // The device was reflashed since its last report.
     report_version(&gateway, "9.0.0").await;
-    assert_eq!(get(&gateway, &format!("{DEVICE}/deploymentBase/2")).await.status, 404);
+    assert_eq!(get(&gateway, &format!("{DEVICE}/deploymentBase/1")).await.status, 404);
 }
 
 #[tokio::test]
@@ -214,7 +212,9 @@ async fn a_device_that_its_attributes_exclude_is_asked_for_them_at_every_poll() 
     assert_eq!(registers(), stored, "unchanged attributes cost no write");
     // The device is reflashed.
     report_version(&gateway, "1.0.0").await;
-    assert!(link(&gateway).await.is_some() && !is_asked().await);
+    assert!(link(&gateway).await.is_some());
+    report_version(&gateway, "1.0.0").await;
+    assert!(!is_asked().await);
 }
 
 #[tokio::test]

@@ -97,8 +97,7 @@ pub fn decide(device: &mut DdiDevice, wanted: Option<&CurrentOffer<'_>>) {
     let (release, bundle) = (wanted.offer.release().unwrap_or_default().to_owned(), wanted.offer.bundle().to_owned());
     device.action = Some(DdiAction { id, release, bundle, state: state.into(), ..DdiAction::default() });
     // Clients send `configData` only on request, and the device may have been reflashed. The fetch is decided with the reply.
-    // Attributes sent just before this poll are current, and SWUpdate would wait for another poll after sending them again.
-    device.has_told &= !device.has_polled;
+    device.has_told = false;
 }
 
 /// The device has fetched `deploymentBase`.

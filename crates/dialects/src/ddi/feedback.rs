@@ -138,7 +138,7 @@ impl ConfigData {
 
     /// Updates the device's attributes.
     pub fn apply(self, device: &mut DdiDevice) {
-        let before = device.attributes.iter().filter(|_| self.mode != Mode::Replace).cloned();
+        let before = std::mem::take(&mut device.attributes).into_iter().filter(|_| self.mode != Mode::Replace);
         let mut known: BTreeMap<String, String> = before.map(|fact| (fact.name, fact.value)).collect();
         for (name, value) in self.data {
             if self.mode == Mode::Remove || value.is_empty() || name.is_empty() {
@@ -147,11 +147,8 @@ impl ConfigData {
                 known.insert(name, value);
             }
         }
-        let attributes: Vec<Fact> = known.into_iter().map(|(name, value)| Fact { name, value }).collect();
-        // An excluded device repeats its attributes after every poll, which must not cost a write.
-        if !device.has_told || device.attributes != attributes {
-            (device.attributes, device.has_told, device.has_polled) = (attributes, true, false);
-        }
+        device.attributes = known.into_iter().map(|(name, value)| Fact { name, value }).collect();
+        device.has_told = true;
     }
 }
 

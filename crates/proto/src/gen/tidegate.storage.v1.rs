@@ -171,10 +171,7 @@ pub struct FinishedRelease {
 /// One record of a snapshot of the event log: the meta record first, a release before its codes and attempts.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EventStateRecord {
-    #[prost(
-        oneof = "event_state_record::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12"
-    )]
+    #[prost(oneof = "event_state_record::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
     pub kind: ::core::option::Option<event_state_record::Kind>,
 }
 /// Nested message and enum types in `EventStateRecord`.
@@ -466,7 +463,7 @@ pub struct DdiDevice {
     /// Its reported attributes, sorted by name.
     #[prost(message, repeated, tag = "5")]
     pub attributes: ::prost::alloc::vec::Vec<Fact>,
-    /// Whether the device has polled since it last sent its attributes. The first poll sets it too, which creates the register.
+    /// Set by the first poll, which only asks for the attributes. Any register that exists implies it.
     #[prost(bool, tag = "6")]
     pub has_polled: bool,
 }

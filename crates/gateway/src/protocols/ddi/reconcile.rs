@@ -121,7 +121,6 @@ impl Device<'_, '_> {
             is_retried: product.retry.is_some(),
         });
         action::decide(&mut after.device, wanted.as_ref());
-        after.device.has_polled |= trigger == Trigger::Poll;
         after.is_deferred = before.has_told && !after.device.has_told;
         after.needs_attributes = action::open(&after.device).is_none() && ddi::may_have_stale_attributes(product, verdict.reason);
         if let Trigger::Retrieve(id) = trigger {

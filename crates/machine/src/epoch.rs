@@ -48,7 +48,7 @@ pub struct NewEpoch {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum EpochError {
     /// The number is not above that of the state.
-    #[error("epoch {wanted} must be > {present}, that of the state")]
+    #[error("it is {wanted}, and must be above the stored epoch, {present}")]
     NotRaised {
         /// The number wanted.
         wanted: u64,

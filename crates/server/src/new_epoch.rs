@@ -75,7 +75,7 @@ pub enum NewEpochError {
         node: u64,
     },
     /// The configured epoch is not above the old one, or is too large.
-    #[error("cluster.epoch does not begin a new epoch")]
+    #[error("cluster.epoch is not a valid new epoch")]
     Epoch(#[from] EpochError),
     /// The log holds an entry of a newer build.
     #[error("{reason}")]

@@ -53,7 +53,7 @@ pub struct ReleaseCreate {
     /// Device reports required to evaluate the failure rate; a smaller stage requires all its devices
     #[arg(long, value_name = "N", default_value_t = 20, requires = "bake")]
     pub min_sample: u32,
-    /// Target only devices with all these attributes, e.g. env=prod,mf=web; repeat a key to allow several values
+    /// Target only devices with all these attributes, e.g. env=prod,mf=web; repeat a key to allow several values. Needs --stages
     #[arg(long, value_name = "KEY=VALUE,...", value_delimiter = ',', requires = "stages")]
     pub to: Vec<String>,
     /// Release ID; defaults to PRODUCT-VERSION

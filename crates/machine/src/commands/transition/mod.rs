@@ -156,8 +156,7 @@ fn clear(edit: &mut Edit, request: &TransitionRequest, device: &DeviceKey) -> Re
     if edit.get(&memory).is_some() {
         edit.remove(&memory);
     } else {
-        let text =
-            format!("{device} has no backoff hold for bundle {}: only its failed attempts, if any, were reset", release.bundle);
+        let text = format!("reset any failed attempts of {device}; it had no backoff hold for bundle {}", release.bundle);
         edit.warn(WarningCode::NothingToClear, request.name(), text);
     }
     Ok(())

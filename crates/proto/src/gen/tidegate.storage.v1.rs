@@ -171,7 +171,10 @@ pub struct FinishedRelease {
 /// One record of a snapshot of the event log: the meta record first, a release before its codes and attempts.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EventStateRecord {
-    #[prost(oneof = "event_state_record::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
+    #[prost(
+        oneof = "event_state_record::Kind",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12"
+    )]
     pub kind: ::core::option::Option<event_state_record::Kind>,
 }
 /// Nested message and enum types in `EventStateRecord`.

@@ -5,9 +5,7 @@
 
 use std::sync::Arc;
 
-use tidegate_model::{
-    BundleState, Catalog, CatalogChange, DeviceState, Digest, Entry, Object, Operation, OperationStatus, ProductId,
-};
+use tidegate_model::{CatalogChange, Digest, Entry, Operation, OperationStatus};
 
 use crate::audit::{AuditRecord, AuditResult, Description};
 use crate::commands;
@@ -15,6 +13,7 @@ use crate::edit::Edit;
 use crate::limits;
 use crate::outcome::Outcome;
 use crate::rejection::{Cause, Rejection};
+use crate::replaced::Replaced;
 use crate::requests::RequestRecord;
 use crate::settings::{CONTROLLER, is_for_the_controller, role_needed};
 use crate::state::State;
@@ -32,17 +31,6 @@ pub struct Applied {
     pub audit: AuditRecord,
     /// Whether the entry was a retry, served from the request table.
     pub replayed: bool,
-}
-
-/// An object's state before a change. It saves callers from retaining the old catalog, which would force copy-on-write.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Replaced {
-    /// Its revision; 0 if it did not exist.
-    pub version: u64,
-    /// Its product; `None` if it was cluster-wide or did not exist.
-    pub product: Option<ProductId>,
-    /// Whether it was a recalled bundle or a decommissioned device.
-    pub is_retired: bool,
 }
 
 /// Applies the entry at `index`. Deterministic, and never panics. A rejection changes only log time, the request table and the
@@ -140,7 +128,7 @@ pub(crate) fn execute(state: &mut State, index: u64, entry: &Entry) -> Result<(O
     let mut edit = Edit::new(state, config_version, entry);
     commands::execute(&mut edit, &entry.command)?;
     let done = edit.finish();
-    let replaced = done.changes.iter().map(|change| replaced_by(&state.catalog, change)).collect();
+    let replaced = done.changes.iter().map(|change| Replaced::by(&state.catalog, change)).collect();
     if !done.changes.is_empty() {
         state.config_version = config_version;
         for change in &done.changes {
@@ -154,17 +142,6 @@ pub(crate) fn execute(state: &mut State, index: u64, entry: &Entry) -> Result<(O
     state.auth_epoch = done.auth_epoch;
     let outcome = Outcome { config_version: state.config_version, objects: done.objects, warnings: done.warnings };
     Ok((outcome, (done.changes, replaced)))
-}
-
-fn replaced_by(before: &Catalog, change: &CatalogChange) -> Replaced {
-    let Some(object) = before.get(&change.reference()) else { return Replaced::default() };
-    let is_retired = match &object {
-        Object::Bundle(bundle) => bundle.body.state == BundleState::Recalled,
-        Object::Device(device) => device.body.state == DeviceState::Decommissioned,
-        // No other kind has such a state.
-        _ => false,
-    };
-    Replaced { version: object.version(), product: before.product_of(&object), is_retired }
 }
 
 fn write_audit(

@@ -22,6 +22,7 @@ pub mod outcome;
 pub mod precautions;
 mod readiness;
 pub mod rejection;
+mod replaced;
 pub mod requests;
 mod roster;
 #[cfg(test)]
@@ -31,13 +32,14 @@ pub mod stages;
 mod state;
 pub mod state_parts;
 
-pub use apply::{Applied, Replaced, apply, record_operation, skip};
+pub use apply::{Applied, apply, record_operation, skip};
 pub use audit::{AuditHead, AuditRecord, AuditResult};
 pub use changes::{ChangeTable, Compacted};
 pub use epoch::{EpochError, NewEpoch, Origin, begin_epoch};
 pub use outcome::{Effect, ObjectOutcome, Outcome, Warning, WarningCode};
 pub use precautions::Precautions;
 pub use rejection::{Code, FieldError, Rejection};
+pub use replaced::Replaced;
 pub use requests::{RequestEntry, RequestKey, RequestRecord, RequestTable};
 pub use settings::{Settings, Token, role_needed};
 pub use stages::{SubStatus, sub_status};

@@ -7,9 +7,9 @@ use tidegate_model::{
     TokenChange, Transition, Verb,
 };
 
-use crate::apply::Replaced;
 use crate::lifecycle::Action;
 use crate::limits::{AUDIT_NAMES_MAX, AUDIT_REASON_CHARS_MAX};
+use crate::replaced::Replaced;
 use crate::settings::DETAILED_AUDIT;
 
 /// What an audit record says about a command.

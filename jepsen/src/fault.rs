@@ -6,6 +6,9 @@ use rand::{RngExt as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 
+/// Microseconds per second that a wall clock gains or loses under [`Fault::ClockDrift`].
+pub const DRIFT_PPM: u32 = 50_000;
+
 /// Fault kinds, as named in `--nemesis`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]

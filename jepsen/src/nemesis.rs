@@ -52,7 +52,8 @@ pub struct Nemesis {
     starting: BTreeSet<Host>,
     /// When each node was last restarted.
     restarted: BTreeMap<Host, Instant>,
-    last_recorded: (BTreeSet<Host>, BTreeSet<Host>),
+    /// The healthy, the answering and the drifting hosts.
+    last_recorded: [BTreeSet<Host>; 3],
     /// Descriptions of unexpected exits.
     ended: Vec<String>,
 }
@@ -330,11 +331,13 @@ impl Nemesis {
             is_up && health::are_linked(&all, CLIENTS, *host)
         };
         let answering = nodes.iter().copied().chain(self.cluster.edge_hosts()).filter(does_answer).collect();
-        let state = (healthy, answering);
+        let drifting = nodes.iter().copied().filter(|host| self.is_affected(*host, Fault::ClockDrift)).collect();
+        let state = [healthy, answering, drifting];
         if state != self.last_recorded {
             let names =
                 |hosts: &BTreeSet<Host>| hosts.iter().map(|host| self.cluster.place(*host).name.clone()).collect::<Vec<_>>();
-            let value = json!({"healthy": names(&state.0), "answering": names(&state.1)});
+            let [healthy, answering, drifting] = state.each_ref().map(names);
+            let value = json!({"healthy": healthy, "answering": answering, "drifting": drifting});
             self.recorder.note(Other::Nemesis, "left-alone", value);
             self.last_recorded = state;
         }

@@ -14,7 +14,7 @@ use super::rolling::Rolling;
 use super::votes::Votes;
 use super::{Active, Nemesis, Skipped, Work, filling, links};
 use crate::cluster;
-use crate::fault::{Fault, Step, Target};
+use crate::fault::{DRIFT_PPM, Fault, Step, Target};
 use crate::history::Other;
 use crate::network::{Conditions, Host};
 
@@ -73,7 +73,8 @@ impl Nemesis {
     fn inject_clock(&mut self, step: Step, host: Host) {
         let is_ahead = step.seed & 1 == 0;
         if step.fault == Fault::ClockDrift {
-            self.with_node(host, |node| node.set_clock_drift(if is_ahead { 50_000 } else { -50_000 }));
+            let ppm = i64::from(DRIFT_PPM);
+            self.with_node(host, |node| node.set_clock_drift(if is_ahead { ppm } else { -ppm }));
             return;
         }
         // From 100 ms to 30 years.

@@ -9,11 +9,13 @@ use std::sync::Arc;
 use serde_json::json;
 use tidegate_harness::http::Device;
 use tidegate_model::Verb;
+use tidegate_platform::limits::CLOCK_STEP_MAX;
 use tokio::task::JoinSet;
 
 use super::pauses::{BOUND, transition};
 use super::{Workload, World};
 use crate::checker::Verdict;
+use crate::fault::DRIFT_PPM;
 use crate::history::{Event, Operation, Outcome, Process, operations};
 
 /// The `availability` workload.
@@ -36,6 +38,8 @@ struct State {
     healthy: BTreeSet<String>,
     /// Running and reachable by clients.
     answering: BTreeSet<String>,
+    /// Nodes whose wall clock drifts.
+    drifting: BTreeSet<String>,
 }
 
 impl Workload for Availability {
@@ -116,9 +120,21 @@ fn unexcused_failure(states: &[State], node: &str, check: &Operation) -> Option<
     answers(check.invoked.saturating_sub(MARGIN)).then_some(response)
 }
 
-/// Whether the node could have obtained a freshness proof within the staleness bound before the response, and has been up since.
+/// How long the node can answer the check from one freshness proof. A node drops its proof once its wall clock has drifted by
+/// [`CLOCK_STEP_MAX`] since the probe, because it cannot tell that from a suspend.
+fn proof_lifetime(states: &[State], node: &str, check: &Operation) -> u64 {
+    let mut recent = during(states, check.invoked.saturating_sub(BOUND_NS), check.completed + MARGIN);
+    if !recent.any(|state| state.drifting.contains(node)) {
+        return BOUND_NS;
+    }
+    let lifetime = CLOCK_STEP_MAX * 1_000_000 / DRIFT_PPM;
+    u64::try_from(lifetime.as_nanos()).expect("seconds fit")
+}
+
+/// Whether the node could have obtained a freshness proof that was still valid at the response, and has been up since.
 fn was_settled(states: &[State], node: &str, check: &Operation) -> bool {
     let (at, is_edge) = (check.invoked, node.starts_with('e'));
+    let lifetime = proof_lifetime(states, node, check);
     let (mut well_since, mut was_settled) = (None, false);
     for (place, state) in states.iter().enumerate().take_while(|(_, state)| state.since < at) {
         let until = states.get(place + 1).map_or(at, |next| next.since.min(at));
@@ -135,7 +151,7 @@ fn was_settled(states: &[State], node: &str, check: &Operation) -> bool {
         // The next fault may have started before it was recorded.
         let needed = MARGIN + if is_edge { ATTACHED } else { ELECTION };
         let settles = well_since.map_or(u64::MAX, |since| since + needed);
-        let is_recent = until + BOUND_NS > check.completed + MARGIN;
+        let is_recent = until + lifetime > check.completed + MARGIN;
         was_settled = is_up && (was_settled || (settles < until && is_recent));
     }
     was_settled
@@ -156,9 +172,10 @@ fn states(history: &[Event]) -> Vec<State> {
         since: event.time,
         healthy: names(&event.value["healthy"]),
         answering: names(&event.value["answering"]),
+        drifting: names(&event.value["drifting"]),
     };
     // No host counts as healthy before the first record.
-    let initial = State { since: 0, healthy: BTreeSet::new(), answering: BTreeSet::new() };
+    let initial = State { since: 0, healthy: BTreeSet::new(), answering: BTreeSet::new(), drifting: BTreeSet::new() };
     [initial].into_iter().chain(records.map(state)).collect()
 }
 

@@ -208,6 +208,28 @@ fn a_stale_answer_without_a_majority_is_fine_once_the_bound_is_over() {
     CHECKER.accepts(|ops, rng| is_stale(ops, &["n1"], (25_500, 32_000), rng));
 }
 
+/// Makes the clock of `node` drift during the whole history.
+fn drift(ops: &mut [Op], node: &str) {
+    ops.iter_mut().filter(|op| op.f == "left-alone").for_each(|op| op.input["drifting"] = json!([node]));
+}
+
+#[test]
+fn a_drifting_node_may_be_stale_early_in_an_election() {
+    CHECKER.accepts(|ops, rng| {
+        drift(ops, "n2");
+        is_stale(ops, &["n2"], (21_500, 23_000), rng)
+    });
+}
+
+#[test]
+fn drift_excuses_no_stale_answer_under_a_stable_leader_or_on_another_node() {
+    CHECKER.detects("answered SNAPSHOT_STALE", |ops, rng| {
+        drift(ops, "n2");
+        let (node, time) = any([("n2", (12_000, 12_900)), ("n3", (21_500, 23_000))], rng)?;
+        is_stale(ops, &[node], time, rng)
+    });
+}
+
 #[test]
 fn a_stall_of_the_test_machine_is_no_violation() {
     CHECKER.accepts(|ops, rng| {

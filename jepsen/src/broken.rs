@@ -21,7 +21,7 @@ pub struct Broken {
 pub enum Detector {
     /// A run with these workloads and faults.
     Run {
-        /// Names of workloads.
+        /// Names of workloads. The checker of the first must find the violation.
         workloads: &'static str,
         /// Names of faults.
         faults: &'static str,
@@ -91,13 +91,23 @@ pub struct Caught {
     pub took: Duration,
 }
 
-/// Runs the build with successive seeds until a run reports a violation. Passes each run's output to `log`.
+/// Whether the report in `store` has a violation of the first of `workloads`. A crash or another checker's finding does not count.
+fn is_violated(store: &Path, workloads: &str) -> anyhow::Result<bool> {
+    let path = store.join("report.json");
+    let report = std::fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
+    let report: serde_json::Value = serde_json::from_slice(&report).with_context(|| format!("{}", path.display()))?;
+    let checker = workloads.split_once(',').map_or(workloads, |(first, _)| first);
+    Ok(report["workloads"][checker]["verdict"] == "invalid")
+}
+
+/// Runs the build with successive seeds until its detector reports a violation. Passes each run's output to `log`.
 ///
 /// # Errors
-/// A binary cannot be started.
+/// A binary cannot be started, or a report cannot be read.
 pub fn catch(broken: &Broken, store: &Path, log: fn(&str)) -> anyhow::Result<Caught> {
     let began = Instant::now();
     let folder = tidegate_harness::binary::own_folder()?;
+    let store = store.join(broken.name);
     for seed in 1.. {
         if began.elapsed() >= CAUGHT_WITHIN {
             break;
@@ -107,7 +117,7 @@ pub fn catch(broken: &Broken, store: &Path, log: fn(&str)) -> anyhow::Result<Cau
                 let mut command = Command::new(folder.join("tidegate-jepsen"));
                 command.args(["run", "--broken", broken.name, "--workload", workloads, "--nemesis", faults]);
                 command.args(["--minutes", RUN_MINUTES, "--programs"]).arg(&folder);
-                command.arg("--store").arg(store.join(broken.name));
+                command.arg("--store").arg(&store);
                 if is_together {
                     command.arg("--together");
                 }
@@ -122,7 +132,12 @@ pub fn catch(broken: &Broken, store: &Path, log: fn(&str)) -> anyhow::Result<Cau
         let output = command.args(["--seed", &seed.to_string()]).output().context("cannot start a program")?;
         let stdout = String::from_utf8_lossy(&output.stdout);
         log(&format!("{} with seed {seed}:\n{stdout}\n", broken.name));
-        if output.status.code() == Some(1) {
+        let is_caught = output.status.code() == Some(1)
+            && match broken.by {
+                Detector::Run { workloads, .. } => is_violated(&store.join(seed.to_string()), workloads)?,
+                Detector::Simulation => true,
+            };
+        if is_caught {
             return Ok(Caught { seed: Some(seed), took: began.elapsed() });
         }
     }

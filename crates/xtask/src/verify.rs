@@ -47,9 +47,10 @@ pub fn run(root: &Path, extent: Extent) -> Result<()> {
         ("format", |root| cargo(root, &["fmt", "--all", "--check"], &[])),
     ];
     if extent >= Extent::NoTests {
+        // Its build uses mostly one core, so in CI it comes first and shares the machine with the tests.
+        steps.push(("instructions", |root| cargo(root, &INSTRUCTIONS, &[])));
         steps.push(("clippy", |root| cargo(root, &CLIPPY, &[])));
         steps.push(("docs", |root| cargo(root, &Vec::from_iter(DOC.split(' ')), &[("RUSTDOCFLAGS", "-D warnings")])));
-        steps.push(("instructions", |root| cargo(root, &INSTRUCTIONS, &[])));
     }
     if extent >= Extent::Full {
         steps.push(("tests", |root| cargo(root, &["test", "--workspace", "--locked"], &[])));

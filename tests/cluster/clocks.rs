@@ -153,8 +153,8 @@ async fn p_43_a_wrong_clock_opens_nothing_early_and_stops_no_writes() {
         for role in ["follower", "leader"] {
             let leader = cluster.leader().await;
             let victim = if role == "leader" { leader } else { (leader + 1) % 3 };
-            cluster.nodes[victim].set_clock(ahead_ms);
             let set = Instant::now();
+            cluster.nodes[victim].set_clock(ahead_ms);
             let answers = until_alarmed(&cluster, victim).await;
             load.written(set, 10).await;
             let has_handed_over = || async { (cluster.leader().await != victim).then_some(()) };

@@ -85,6 +85,8 @@ impl Device {
         let (control, agent) = self.agent.take().unwrap();
         control.send(Control::Stop).await.unwrap();
         agent.await.unwrap().unwrap();
+        // A process that another test has just forked shares the lock until it calls exec.
+        self.until("the lock is released", |device| device.status().is_none_or(|status| !status.agent_runs)).await;
     }
 
     fn dir(&self) -> DataDir {

@@ -1,13 +1,14 @@
 //! The controller's source of device reports: a cluster's evidence, or a simulated fleet.
 
-use tidegate_model::{Catalog, Exposure, StepAction, Timestamp};
+use tidegate_model::{Catalog, StepAction, Timestamp};
 
-use crate::fleet::Fleets;
+use crate::fleet::Known;
 use crate::gate_counts::StageCounts;
 use crate::health::Health;
+use crate::ledger::Rules;
+use crate::ledgers::Ledgers;
 use crate::rollout_view::RolloutView;
-use crate::silence::Silence;
-use crate::{counting, proven, roster};
+use crate::roster;
 
 /// Device reports at one instant.
 pub trait DeviceReports {
@@ -21,44 +22,42 @@ pub trait DeviceReports {
     fn next_at(&self, rollout: &RolloutView<'_>) -> Option<Timestamp>;
 }
 
-/// The evidence of a cluster.
+/// The evidence of a cluster. `ledgers` must be up to date with the other two.
 pub(crate) struct ClusterReports<'a> {
-    catalog: &'a Catalog,
-    health: &'a Health,
-    fleets: Fleets<'a>,
-    now: Timestamp,
-}
-
-impl<'a> ClusterReports<'a> {
-    pub(crate) fn new(catalog: &'a Catalog, health: &'a Health, now: Timestamp) -> Self {
-        Self { catalog, health, fleets: Fleets::new(catalog, health), now }
-    }
+    pub(crate) catalog: &'a Catalog,
+    pub(crate) health: &'a Health,
+    pub(crate) ledgers: &'a Ledgers,
 }
 
 impl DeviceReports for ClusterReports<'_> {
     fn counted(&self, rollout: &RolloutView<'_>) -> StageCounts {
-        counting::current(self.catalog, self.health, &self.fleets, rollout, self.now)
+        let Some(ledger) = self.ledgers.get(rollout.release()) else { return StageCounts::default() };
+        let mut counted = ledger.summary().counts.clone();
+        self.count_new_problems(rollout, ledger.rules(), &mut counted);
+        counted.stage.is_worse = self.health.is_worse(&rollout.release().id, rollout.rollout().acknowledged_at);
+        counted
     }
 
     fn joining(&self, rollout: &RolloutView<'_>) -> Option<StepAction> {
-        let release = rollout.release();
-        let window = self.catalog.products().get(&release.product)?.body.active_window;
-        let fleets = self.fleets.of(&release.product);
-        roster::growth(rollout, fleets.get(&release.cohort)?, self.health, window, self.now)
+        roster::growth(rollout, self.ledgers.get(rollout.release())?)
     }
 
     fn next_at(&self, rollout: &RolloutView<'_>) -> Option<Timestamp> {
-        let (release, stage) = (rollout.release(), rollout.stage()?);
-        let healthy_at = match stage.exposure {
-            Exposure::Proven(proven) => proven::next_at(self.health, release, proven, self.now),
-            Exposure::All | Exposure::Percent { .. } | Exposure::Count(_) | Exposure::Tags(_) | Exposure::Ramp(_) => None,
-        };
-        let overdue_at = stage.gate.as_ref().and_then(|gate| {
-            let deadline = gate.deadline?;
-            let trials = self.health.trials(&release.id)?.devices.values();
-            trials.filter_map(|trial| trial.overdue_at(self.catalog, release, deadline)).filter(|at| *at > self.now).min()
-        });
-        let silent_at = Silence::of(self.catalog, rollout).and_then(|silence| silence.next_at(self.health, self.now));
-        healthy_at.into_iter().chain(overdue_at).chain(silent_at).min()
+        self.ledgers.get(rollout.release())?.next_at()
+    }
+}
+
+impl ClusterReports<'_> {
+    /// Counts the new problems, if the gate fails on them. Codes and their stored reporters are bounded, so this needs no ledger.
+    fn count_new_problems(&self, rollout: &RolloutView<'_>, rules: &Rules, counted: &mut StageCounts) {
+        if !rollout.stage().and_then(|stage| stage.gate.as_ref()).is_some_and(|gate| gate.fail_on_new_problem) {
+            return;
+        }
+        let release = rollout.release();
+        for (_, reported) in self.health.new_codes(&release.id).filter(|(_, code)| !code.is_acknowledged(rules.baseline())) {
+            let reporters = reported.reporters_in(release.rollout.stage_index);
+            let reporters = reporters.map(|key| Known::find(self.catalog, self.health, &release.product, key));
+            counted.record_problem(reporters.filter(|known| !rules.is_isolated(known)).map(|known| rules.cell_of(&known)));
+        }
     }
 }

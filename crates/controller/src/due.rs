@@ -1,6 +1,6 @@
 //! Computes the commands that are due.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_machine::State;
 use tidegate_machine::settings::STORED_EVIDENCE;
@@ -8,33 +8,22 @@ use tidegate_model::{
     Catalog, CohortId, Command, ProductId, Release, RolloutState, StageState, StepAction, Stored, Timestamp, Version,
 };
 
-use crate::device_reports::{ClusterReports, DeviceReports};
+use crate::device_reports::DeviceReports;
 use crate::domains::Tokens;
 use crate::freeze::Freezes;
 use crate::gate_counts::StageCounts;
-use crate::health::Health;
 use crate::judge::GATE_FAILED;
 use crate::rollout_view::RolloutView;
-use crate::{after, backoff_holds, domains, isolation, judge, late, limits};
+use crate::{after, domains, isolation, judge, late, limits};
 
-/// The commands due at `now`, in order: one per log entry, at most one per release. Apply them and call again until the result is
-/// empty, which takes a bounded number of rounds. A `CONFLICT` means a concurrent write: call again.
-#[must_use]
-pub fn due(state: &State, health: &Health, now: Timestamp) -> Vec<Command> {
-    let mut commands = backoff_holds::due(state.catalog(), health, now);
-    commands.extend(due_by(state, &ClusterReports::new(state.catalog(), health, now), now));
-    commands.truncate(limits::COMMANDS_MAX);
-    commands
-}
-
-/// The rollout commands of [`due`], for any source of reports.
+/// The rollout commands of [`Controller::due`](crate::Controller::due), for any source of reports.
 #[must_use]
 pub fn due_by(state: &State, reports: &dyn DeviceReports, now: Timestamp) -> Vec<Command> {
     let catalog = state.catalog();
     let round = Round::new(state, reports, now);
     let mut tokens = Tokens::of(catalog);
     let mut commands = Vec::new();
-    for stored in catalog.releases().values() {
+    for stored in catalog.releases().values().filter(|stored| stored.body.rollout.state == RolloutState::Active) {
         commands.extend(round.step(&RolloutView::of(catalog, stored), &mut tokens));
     }
     for release in after::awaited(catalog) {
@@ -46,29 +35,19 @@ pub fn due_by(state: &State, reports: &dyn DeviceReports, now: Timestamp) -> Vec
     commands
 }
 
-/// The next time after `now` at which a command may become due without new input.
-#[must_use]
-pub fn next_due(state: &State, health: &Health, now: Timestamp) -> Option<Timestamp> {
-    next_due_by(state, &ClusterReports::new(state.catalog(), health, now), now)
-}
-
-/// Like [`next_due`], for any source of reports.
+/// Like [`Controller::next_due`](crate::Controller::next_due), for any source of reports.
 #[must_use]
 pub fn next_due_by(state: &State, reports: &dyn DeviceReports, now: Timestamp) -> Option<Timestamp> {
     let catalog = state.catalog();
-    let freezes = Freezes::of(catalog, state.log_time());
-    let mut instants = Vec::new();
-    for stored in catalog.releases().values().filter(|stored| stored.body.rollout.state == RolloutState::Active) {
-        let view = RolloutView::of(catalog, stored);
-        instants.extend(freezes.edges(view.release(), now));
-        instants.extend(view.rollout().stage_opened_at.filter(|_| !view.is_running(now)));
-        instants.extend(reports.next_at(&view).filter(|_| view.is_stage_open()));
-        if view.rollout().frozen_since.is_none() {
-            instants.extend(judge::targets(&view).iter().flat_map(|target| target.edges(&view)));
-            instants.extend(after::completes_at(&view));
-        }
-    }
-    instants.into_iter().filter(|at| *at > now).min()
+    let round = Round::new(state, reports, now);
+    let active = catalog.releases().values().filter(|stored| stored.body.rollout.state == RolloutState::Active);
+    active.filter_map(|stored| round.next_at(&RolloutView::of(catalog, stored))).min()
+}
+
+/// Whether a gate or the order of domains depends on the counts of the rollout's current stage.
+pub(crate) fn needs_counts(view: &RolloutView<'_>) -> bool {
+    let has_gate = view.stage().is_some_and(|stage| stage.gate.is_some() || stage.domains.is_some());
+    view.rollout().stage_state != StageState::Pending && (has_gate || late::tests(view).next().is_some())
 }
 
 /// The inputs of one controller round.
@@ -120,6 +99,18 @@ impl<'a> Round<'a> {
         step.map(|step| view.command(step))
     }
 
+    /// The next time at which a command for this active rollout may become due without new input.
+    pub(crate) fn next_at(&self, view: &RolloutView<'_>) -> Option<Timestamp> {
+        let mut instants: Vec<Timestamp> = self.freezes.edges(view.release(), self.now).collect();
+        instants.extend(view.rollout().stage_opened_at.filter(|_| !view.is_running(self.now)));
+        instants.extend(self.reports.next_at(view).filter(|_| view.is_stage_open()));
+        if view.rollout().frozen_since.is_none() {
+            instants.extend(judge::targets(view).iter().flat_map(|target| target.edges(view)));
+            instants.extend(after::completes_at(view));
+        }
+        instants.into_iter().filter(|at| *at > self.now).min()
+    }
+
     /// Attaches the evidence to a verdict, if the cluster version supports it.
     fn with_evidence(&self, mut step: StepAction, counted: &StageCounts) -> StepAction {
         if let StepAction::Fail { evidence, .. } | StepAction::Pass { evidence, .. } = &mut step
@@ -139,10 +130,7 @@ impl<'a> Round<'a> {
 
     /// The counts for the current stage, even after its verdict.
     pub(crate) fn counted(&self, view: &RolloutView<'_>) -> StageCounts {
-        let has_gate = view.stage().is_some_and(|stage| stage.gate.is_some() || stage.domains.is_some());
-        let is_needed = has_gate || late::tests(view).next().is_some();
-        let has_begun = view.rollout().stage_state != StageState::Pending;
-        if is_needed && has_begun { self.reports.counted(view) } else { StageCounts::default() }
+        if needs_counts(view) { self.reports.counted(view) } else { StageCounts::default() }
     }
 
     fn admit(&self, view: &RolloutView<'_>) -> Option<StepAction> {
@@ -167,7 +155,9 @@ impl<'a> Round<'a> {
 /// For each follower the lowest version that it lacks: the others come after it, in the next rounds.
 fn follow(catalog: &Catalog) -> Vec<Command> {
     let mut lowest: BTreeMap<(ProductId, CohortId), (Version, &Stored<Release>, StepAction)> = BTreeMap::new();
-    for stored in catalog.releases().values() {
+    let followed: BTreeSet<(&ProductId, &CohortId)> =
+        catalog.cohorts().values().filter_map(|stored| Some((&stored.body.product, stored.body.follows.as_ref()?))).collect();
+    for stored in catalog.releases().values().filter(|stored| followed.contains(&(&stored.body.product, &stored.body.cohort))) {
         let release = &stored.body;
         let Some(product) = catalog.products().get(&release.product) else { continue };
         for step in after::followers(catalog, release) {

@@ -12,6 +12,7 @@ use crate::gate_counts::{Counts, GateCounts, StageCounts};
 use crate::health::{CrashStats, Health};
 use crate::isolation;
 use crate::judge::{self, MORE_CRASHES, MORE_SILENT, NEW_PROBLEM};
+use crate::ledgers::Ledgers;
 use crate::rollout_view::RolloutView;
 use crate::sequential::{Weights, excluded_percent};
 
@@ -70,21 +71,29 @@ pub struct CellProgress {
     pub verdict: Option<Verdict>,
 }
 
-/// The progress of a rollout at `now`; `None` if there is no such release.
+/// The progress of a rollout at `now`; `None` if there is no such release. Reads all devices of its product.
 #[must_use]
 pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timestamp) -> Option<Progress> {
     let catalog = state.catalog();
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
-    let reports = ClusterReports::new(catalog, health, now);
-    let round = Round::new(state, &reports, now);
-    let counted = counted(&round, &reports, &view);
+    let mut ledgers = Ledgers::default();
+    ledgers.update(catalog, health, std::iter::once(view), now);
+    progress(state, &ClusterReports { catalog, health, ledgers: &ledgers }, release, now)
+}
+
+/// Like [`explain`], from a ledger that is up to date.
+pub(crate) fn progress(state: &State, reports: &ClusterReports<'_>, release: &ReleaseId, now: Timestamp) -> Option<Progress> {
+    let (catalog, health) = (reports.catalog, reports.health);
+    let view = RolloutView::of(catalog, catalog.releases().get(release)?);
+    let round = Round::new(state, reports, now);
+    let counted = counted(&round, reports, &view);
     let targets = judge::targets(&view);
     let verdict_of = |domain: Option<&str>| {
         let target = targets.iter().find(|target| target.domain == domain)?;
         Some(target.verdict(&view, &counted.of(domain), now))
     };
     let cells = cells(&view, &counted, &verdict_of);
-    let next_at = crate::next_due(state, health, now).filter(|_| view.rollout().state == RolloutState::Active);
+    let next_at = round.next_at(&view).filter(|_| view.rollout().state == RolloutState::Active);
     let mut progress = Progress {
         state: view.rollout().state,
         sub_status: sub_status(view.release(), now),

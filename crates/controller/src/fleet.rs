@@ -1,13 +1,9 @@
 //! Known devices: registered or seen. Cohort membership is computed from the current catalog, so it does not depend on whether a
 //! sighting came before or after a rule.
 
-use std::cell::RefCell;
-use std::collections::BTreeMap;
-use std::rc::Rc;
-
 use tidegate_eligibility::Membership;
 use tidegate_model::device::AUTHORITATIVE_ATTRIBUTES;
-use tidegate_model::{Catalog, CohortId, Device, DeviceFacts, DeviceKey, DeviceState, Product, ProductId, Span, Timestamp};
+use tidegate_model::{Catalog, CohortId, Device, DeviceFacts, DeviceKey, Product, ProductId, Release, ReleaseId};
 
 use crate::health::{Health, Seen};
 
@@ -41,11 +37,6 @@ impl<'a> Known<'a> {
         }
         if AUTHORITATIVE_ATTRIBUTES.contains(&name) { recorded() } else { self.reported(name).or_else(recorded) }
     }
-
-    /// True if it was seen within `window`, or is registered and has no sighting.
-    pub(crate) fn is_current(&self, now: Timestamp, window: Span) -> bool {
-        self.seen.is_none_or(|seen| now.since(seen.at) <= window)
-    }
 }
 
 impl DeviceFacts for Known<'_> {
@@ -65,55 +56,50 @@ impl DeviceFacts for Known<'_> {
     }
 }
 
-/// The known devices of one cohort.
-#[derive(Default)]
+/// The devices of one product, as one version of the catalog and the evidence has them.
 pub(crate) struct Fleet<'a> {
-    /// Devices that are in service.
-    pub(crate) devices: Vec<Known<'a>>,
-    /// Whether the cohort has registered devices, active or not. If so, only they can join a roster.
-    pub(crate) has_registered: bool,
-}
-
-/// The fleets of a cluster, built lazily.
-pub(crate) struct Fleets<'a> {
     catalog: &'a Catalog,
-    health: &'a Health,
-    by_product: RefCell<BTreeMap<ProductId, Rc<BTreeMap<CohortId, Fleet<'a>>>>>,
+    pub(crate) health: &'a Health,
+    pub(crate) product: &'a Product,
+    membership: Membership<'a>,
 }
 
-impl<'a> Fleets<'a> {
-    pub(crate) fn new(catalog: &'a Catalog, health: &'a Health) -> Self {
-        Self { catalog, health, by_product: RefCell::default() }
+impl<'a> Fleet<'a> {
+    /// `None` if the product does not exist.
+    pub(crate) fn of(catalog: &'a Catalog, health: &'a Health, product: &ProductId) -> Option<Self> {
+        let product = &catalog.products().get(product)?.body;
+        Some(Self { catalog, health, product, membership: Membership::of(catalog, product) })
     }
 
-    /// The fleets of one product, by cohort.
-    pub(crate) fn of(&self, product: &ProductId) -> Rc<BTreeMap<CohortId, Fleet<'a>>> {
-        let mut by_product = self.by_product.borrow_mut();
-        by_product.entry(product.clone()).or_insert_with(|| Rc::new(gather(self.catalog, self.health, product))).clone()
+    /// Whether an unchanged device has the same cohort in both.
+    pub(crate) fn has_same_cohorts(&self, other: &Self) -> bool {
+        self.membership == other.membership && self.product.allow_unregistered == other.product.allow_unregistered
     }
-}
 
-fn gather<'a>(catalog: &'a Catalog, health: &'a Health, product: &ProductId) -> BTreeMap<CohortId, Fleet<'a>> {
-    let mut fleets: BTreeMap<CohortId, Fleet<'a>> = BTreeMap::new();
-    let Some(stored) = catalog.products().get(product) else { return fleets };
-    let membership = Membership::of(catalog, &stored.body);
-    let seen = health.seen(product);
-    for (_, device) in registered(catalog, product) {
-        let record = &device.body;
-        let known = Known { key: &record.key, record: Some(record), seen: seen.and_then(|seen| seen.get(&record.key)) };
-        let Some(cohort) = membership.cohort(Some(record), &known) else { continue };
-        let fleet = fleets.entry(cohort.clone()).or_default();
-        fleet.has_registered = true;
-        if record.state == DeviceState::Active {
-            fleet.devices.push(known);
-        }
+    pub(crate) fn release(&self, id: &ReleaseId) -> &'a Release {
+        &self.catalog.releases().get(id).expect("ledgers exist only for releases of their catalog").body
     }
-    for known in unregistered(catalog, health, &stored.body) {
-        if let Some(cohort) = membership.cohort(None, &known) {
-            fleets.entry(cohort.clone()).or_default().devices.push(known);
-        }
+
+    pub(crate) fn find(&self, key: &'a DeviceKey) -> Known<'a> {
+        Known::find(self.catalog, self.health, &self.product.id, key)
     }
-    fleets
+
+    /// `None` if the device is unknown, or the product does not serve it.
+    pub(crate) fn cohort_of(&self, known: &Known<'_>) -> Option<&'a CohortId> {
+        let is_served = known.record.is_some() || (known.seen.is_some() && self.product.allow_unregistered);
+        if is_served { self.membership.cohort(known.record, known) } else { None }
+    }
+
+    /// The registered devices, then the unregistered ones that the product serves.
+    pub(crate) fn devices(&self) -> impl Iterator<Item = Known<'a>> {
+        let seen = self.health.seen(&self.product.id);
+        let registered = registered(self.catalog, &self.product.id).map(move |((_, key), device)| Known {
+            key,
+            record: Some(&device.body),
+            seen: seen.and_then(|seen| seen.get(key)),
+        });
+        registered.chain(unregistered(self.catalog, self.health, self.product))
+    }
 }
 
 pub(crate) type Row<'a> = (&'a (ProductId, DeviceKey), &'a std::sync::Arc<tidegate_model::Stored<Device>>);

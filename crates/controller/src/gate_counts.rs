@@ -1,4 +1,4 @@
-//! The device counts that gates evaluate; `counting` computes them.
+//! The device counts that gates evaluate; `ledger` computes them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,17 +46,17 @@ pub struct Tally {
 }
 
 impl Tally {
-    pub(crate) fn add(&mut self, ending: Option<Ending>) {
+    pub(crate) fn add(&mut self, ending: Option<Ending>, devices: u64) {
         match ending {
-            Some(ending) if ending.is_failure() => self.failed += 1,
-            Some(_) => self.healthy += 1,
+            Some(ending) if ending.is_failure() => self.failed += devices,
+            Some(_) => self.healthy += devices,
             None => {}
         }
     }
 }
 
 /// The counts of a stage.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StageCounts {
     /// Of the whole stage.
     pub stage: GateCounts,

@@ -1,15 +1,16 @@
 //! The rollout controller. From the replicated state and the device evidence ([`Health`]) it computes the commands that fire
 //! triggers, advance or fail stages, grow rosters, record freezes and promote releases to following cohorts.
 //!
-//! It is pure: no I/O, clock or randomness. The leader and rollout tests propose what [`due`] returns until nothing is left. The
+//! It is pure: no I/O, clock or randomness. The leader and rollout tests propose what [`Controller::due`] returns until nothing is left. The
 //! state machine rejects stale commands by compare-and-set.
 //!
 //! It must not decide what a device is offered (`tidegate-eligibility`) or what a command does (`tidegate-machine`). Start with
-//! [`due()`]; [`health`] is the evidence and [`gate`] evaluates it.
+//! [`Controller`]; [`health`] is the evidence and [`gate`] evaluates it.
 
 mod after;
 mod backoff_holds;
-mod counting;
+mod bucket;
+mod controller;
 mod device_outcomes;
 mod device_reports;
 mod domains;
@@ -25,6 +26,8 @@ mod isolation;
 mod judge;
 mod known_devices;
 mod late;
+mod ledger;
+mod ledgers;
 pub mod limits;
 mod missing_files;
 mod proven;
@@ -33,9 +36,10 @@ mod roster;
 mod sequential;
 mod silence;
 
+pub use controller::Controller;
 pub use device_outcomes::{DeviceOutcomes, OutcomeCounts, count_outcomes};
 pub use device_reports::DeviceReports;
-pub use due::{due, due_by, next_due, next_due_by};
+pub use due::{due_by, next_due_by};
 pub use event::{Ending, Event, EventKind, IngestResult, Sighting};
 pub use explain::{CellProgress, Progress, StageProgress, explain};
 pub use gate::Verdict;

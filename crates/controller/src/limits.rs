@@ -60,3 +60,9 @@ pub const SITE_FAILURES_MAX: u32 = 3;
 pub const ISOLATED_VALUES_MAX: usize = 3;
 /// A value can be isolated if at most one in this many known devices has it.
 pub const ISOLATED_KNOWN_PART: u64 = 4;
+/// Deadlines and soaks end at a multiple of this time, so that devices share a counter.
+pub const DEADLINE_BUCKET: tidegate_model::Span = tidegate_model::Span::from_secs(1);
+/// Shorter deadlines and soaks are not rounded.
+pub const DEADLINE_EXACT_BELOW: tidegate_model::Span = tidegate_model::Span::from_secs(100);
+/// Buckets per time until a device is silent. A device counts as silent up to one bucket late.
+pub const SILENCE_BUCKETS: u64 = 96;

@@ -3,13 +3,11 @@
 //! The test is that of `health::crashes`, with w the share of the group that was offered the release. Nights, holidays and
 //! outages silence both sides and cancel out.
 
-use std::collections::BTreeMap;
+use tidegate_model::{Exposure, Product, ReleaseId, Span, Stage, Timestamp};
 
-use tidegate_model::{Catalog, Exposure, Product, Release, Span, Stage, Timestamp};
-
-use crate::fleet::Known;
-use crate::health::{Health, Seen};
-use crate::limits::{COMPARISON_ATTRIBUTES, COMPARISON_FALSE_ALARMS, SILENT_AFTER_MAX};
+use crate::bucket::round_up;
+use crate::health::Seen;
+use crate::limits::{COMPARISON_FALSE_ALARMS, SILENCE_BUCKETS, SILENT_AFTER_MAX};
 use crate::rollout_view::RolloutView;
 
 /// After how long a device of a product counts as silent.
@@ -17,15 +15,18 @@ pub(crate) fn silent_after(product: &Product) -> Span {
     product.active_window.min(SILENT_AFTER_MAX)
 }
 
-/// The silence test for one release.
-pub(crate) struct Silence<'a> {
-    release: &'a Release,
+/// Which devices the silence test of one release compares.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Silence {
+    release: ReleaseId,
     after: Span,
+    activated_at: Timestamp,
+    acknowledged_at: Option<Timestamp>,
 }
 
 /// A comparison group.
 #[derive(Clone, Copy, Default)]
-struct Group {
+pub(crate) struct Group {
     /// All, and those that were offered the release.
     devices: [u64; 2],
     /// Of these, silent ones.
@@ -33,6 +34,13 @@ struct Group {
 }
 
 impl Group {
+    pub(crate) fn add(&mut self, was_offered: bool, is_silent: bool, devices: u64) {
+        for (counted, devices) in [(&mut self.devices, devices), (&mut self.silent, devices * u64::from(is_silent))] {
+            counted[0] += devices;
+            counted[1] += devices * u64::from(was_offered);
+        }
+    }
+
     /// The group's log-likelihood ratio.
     fn weight(self) -> f64 {
         let [all, offered] = self.devices;
@@ -45,58 +53,35 @@ impl Group {
     }
 }
 
-impl<'a> Silence<'a> {
+impl Silence {
     /// `None` without a sequential test, or if admission was not random: testers or a fault domain may go offline together.
-    pub(crate) fn of(catalog: &Catalog, view: &'a RolloutView<'_>) -> Option<Self> {
+    pub(crate) fn of(product: &Product, view: &RolloutView<'_>) -> Option<Self> {
         let is_tested = view.stage()?.gate.as_ref()?.sequential_test.is_some();
         let is_randomized = |stage: &Stage| {
             stage.selector.is_everybody() && stage.domains.is_none() && !matches!(stage.exposure, Exposure::Tags(_))
         };
         let reached = usize::try_from(view.rollout().stage_index).ok()?.saturating_add(1);
         let is_comparable = view.policy.stages.iter().take(reached).all(is_randomized);
-        let product = &catalog.products().get(&view.release().product)?.body;
-        (is_tested && is_comparable).then(|| Self { release: view.release(), after: silent_after(product) })
+        let (activated_at, acknowledged_at) = (view.rollout().activated_at?, view.rollout().acknowledged_at);
+        let release = view.release().id.clone();
+        (is_tested && is_comparable).then(|| Self { release, after: silent_after(product), activated_at, acknowledged_at })
     }
 
-    fn was_offered(&self, seen: &Seen) -> bool {
-        [&seen.offered, &seen.runs].into_iter().any(|release| release.as_ref() == Some(&self.release.id))
+    pub(crate) fn was_offered(&self, seen: &Seen) -> bool {
+        [&seen.offered, &seen.runs].into_iter().any(|release| release.as_ref() == Some(&self.release))
     }
 
-    /// True if the device was seen during the rollout and did not go silent before the last acknowledgement.
-    fn counts(&self, seen: &Seen) -> bool {
-        let was_seen = self.release.rollout.activated_at.is_some_and(|activated| seen.at >= activated);
-        was_seen && self.release.rollout.acknowledged_at.is_none_or(|acknowledged| self.silent_at(seen) > acknowledged)
+    /// When the device becomes silent, barring new contact. `None` if it was not seen during the rollout, or went silent before the
+    /// last acknowledgement.
+    pub(crate) fn silent_at(&self, seen: &Seen) -> Option<Timestamp> {
+        let at = round_up(seen.at.plus(self.after), Span::from_millis(self.after.as_millis() / SILENCE_BUCKETS));
+        (seen.at >= self.activated_at && self.acknowledged_at.is_none_or(|acknowledged| at > acknowledged)).then_some(at)
     }
+}
 
-    fn silent_at(&self, seen: &Seen) -> Timestamp {
-        seen.at.plus(self.after)
-    }
-
-    /// True if clearly more devices fell silent with the release than without it.
-    pub(crate) fn is_worse(&self, devices: &[Known<'_>], now: Timestamp) -> bool {
-        let counting = || devices.iter().filter_map(|known| Some((known, known.seen.filter(|seen| self.counts(seen))?)));
-        // Fast path: most releases have no silent device.
-        if !counting().any(|(_, seen)| self.silent_at(seen) <= now && self.was_offered(seen)) {
-            return false;
-        }
-        let mut groups: BTreeMap<[Option<&str>; 2], Group> = BTreeMap::new();
-        for (known, seen) in counting() {
-            let group = groups.entry(COMPARISON_ATTRIBUTES.map(|name| known.resolved_attribute(name))).or_default();
-            let (is_silent, was_offered) = (u64::from(self.silent_at(seen) <= now), u64::from(self.was_offered(seen)));
-            for (counted, is_one) in [(&mut group.devices, 1), (&mut group.silent, is_silent)] {
-                counted[0] += is_one;
-                counted[1] += is_one * was_offered;
-            }
-        }
-        groups.into_values().map(Group::weight).sum::<f64>() >= -libm::log(COMPARISON_FALSE_ALARMS)
-    }
-
-    /// When the next device that was offered the release becomes silent, barring new contact.
-    pub(crate) fn next_at(&self, health: &Health, now: Timestamp) -> Option<Timestamp> {
-        let seen = health.seen(&self.release.product).into_iter().flat_map(|devices| devices.values());
-        let counting = seen.filter(|seen| self.was_offered(seen) && self.counts(seen));
-        counting.map(|seen| self.silent_at(seen)).filter(|at| *at > now).min()
-    }
+/// True if clearly more devices fell silent with the release than without it.
+pub(crate) fn is_worse(groups: impl Iterator<Item = Group>) -> bool {
+    groups.map(Group::weight).sum::<f64>() >= -libm::log(COMPARISON_FALSE_ALARMS)
 }
 
 #[cfg(test)]

@@ -63,7 +63,7 @@ proptest! {
             }
         }
         prop_assert_eq!(rows(&other), rows(&health));
-        let failed_trials = |health: &Health| tidegate_controller::due(&runner.state, health, after(100));
+        let failed_trials = |health: &Health| tidegate_controller::Controller::default().due(&runner.state, health, after(100));
         prop_assert_eq!(failed_trials(&other), failed_trials(&health));
     }
 }

@@ -4,8 +4,8 @@
 use proptest::prelude::*;
 use tidegate_controller::EventKind;
 use tidegate_model::{
-    Basis, Cohort, Domains, ExclusionScope, Exposure, Gate, HoldKind, HoldScope, OnGateFail, Policy, Proven, Ramp,
-    SequentialTest, Span, Spec, Stage, Trigger, Verb,
+    Basis, Cohort, Device, DeviceState, Domains, ExclusionScope, Exposure, Gate, HoldKind, HoldScope, OnGateFail, Policy, Proven,
+    Ramp, Selector, SequentialTest, Span, Spec, Stage, Trigger, Verb,
 };
 
 use crate::support::{
@@ -17,12 +17,17 @@ enum Act {
     Policy(usize, Box<Policy>),
     Verb(usize, Verb),
     Check(usize, usize),
+    Offer(usize, usize),
+    Register(usize, Option<&'static str>, usize, DeviceState),
+    /// Moves the devices of a domain to another cohort.
+    Rule(usize),
     Event(usize, usize, usize),
     Freeze(u64),
     Wait(u64),
     Forget,
 }
 
+const DOMAINS: [&str; 4] = ["fd0", "fd1", "fd2", "fd9"];
 const RELEASES: [&str; 2] = ["r1", "r2"];
 
 fn gates() -> impl Strategy<Value = Option<Gate>> {
@@ -104,6 +109,10 @@ fn acts() -> impl Strategy<Value = Vec<Act>> {
         8 => (0..2usize, verb).prop_map(|(release, verb)| Act::Verb(release, verb)),
         5 => (0..12usize, 0..4usize).prop_map(|(device, domain)| Act::Check(device, domain)),
         8 => (0..12usize, 0..2usize, 0..9usize).prop_map(|(device, release, kind)| Act::Event(device, release, kind)),
+        2 => (0..12usize, 0..2usize).prop_map(|(device, release)| Act::Offer(device, release)),
+        1 => (0..12usize, proptest::option::of(Just("beta")), 0..4usize, proptest::sample::select(&[DeviceState::Active, DeviceState::Decommissioned]))
+            .prop_map(|(device, cohort, domain, state)| Act::Register(device, cohort, domain, state)),
+        1 => (0..4usize).prop_map(Act::Rule),
         1 => (1..4_000u64).prop_map(Act::Freeze),
         6 => (1..4_000u64).prop_map(Act::Wait),
         1 => Just(Act::Forget),
@@ -122,7 +131,7 @@ proptest! {
         let mut runner = Runner::new();
         runner.apply(vec![
             Spec::Exclusion(exclusion("pair", &["fd0", "fd1"], ExclusionScope::Global)),
-            Spec::Product(crate::support::retrying(2, 1)),
+            Spec::Product(tidegate_model::Product { active_window: Span::from_secs(6_000), ..crate::support::retrying(2, 1) }),
             Spec::Cohort(Cohort { follows: Some(cohort_id("stable")), ..crate::support::cohort("beta") }),
             Spec::Policy(Policy { trigger: Trigger::Now, ..start }),
         ]);
@@ -139,8 +148,19 @@ proptest! {
                     let _may_be_refused = runner.try_act(RELEASES[release], verb, Some("because"));
                 }
                 Act::Check(device, domain) => {
-                    let value = ["fd0", "fd1", "fd2", "fd9"][domain];
-                    runner.sees(device..device + 1, &[("fd", value)]);
+                    runner.sees(device..device + 1, &[("fd", DOMAINS[domain])]);
+                }
+                Act::Offer(device, release) => {
+                    runner.offers(device..device + 1, &[("fd", DOMAINS[device % 4])], Some(RELEASES[release]));
+                }
+                Act::Register(device, cohort, domain, state) => {
+                    let record = crate::support::device(&format!("d{device}"), cohort, &[("fd", DOMAINS[domain])]);
+                    let _may_be_refused = runner.try_apply(vec![Spec::Device(Device { state, ..record })]);
+                }
+                Act::Rule(domain) => {
+                    let attributes = [("fd".to_owned(), crate::support::texts(&[DOMAINS[domain]]))].into();
+                    let rules = vec![Selector { attributes, ..Selector::default() }];
+                    runner.apply(vec![Spec::Cohort(Cohort { rules, ..crate::support::cohort("lab") })]);
                 }
                 Act::Event(device, release, kind) => {
                     runner.reports(device, RELEASES[release], EventKind::ALL[kind], ["", "", "c1", "c2"][device % 4]);

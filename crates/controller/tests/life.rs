@@ -1,7 +1,7 @@
 //! The automatic lifecycle of rollouts: triggers, completion, followers, freezes and backoff holds.
 
+use tidegate_controller::Controller;
 use tidegate_controller::EventKind::{Failed, RolledBackLocally, Succeeded};
-use tidegate_controller::{due, next_due};
 use tidegate_machine::Code;
 use tidegate_model::{
     Cohort, Command, ControllerStep, Exposure, Gate, HoldId, HoldKind, HoldScope, ObjectRef, Policy, Ramp, ReleaseSpec,
@@ -65,7 +65,7 @@ fn p_40_a_trigger_fires_once_and_only_on_completion() {
     assert_eq!(state(&runner, "r2"), RolloutState::Draft);
     assert_eq!(runner.release("r2").rollout.flag.as_deref(), Some("AFTER_WITHDRAWN"));
     // A new leader knows nothing of devices, and fires nothing again.
-    assert!(due(&runner.state, &tidegate_controller::Health::new(), runner.now).is_empty());
+    assert!(Controller::default().due(&runner.state, &tidegate_controller::Health::new(), runner.now).is_empty());
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn g_71_concurrent_advances_by_operator_and_controller_conflict() {
     let mut runner = runner.clone();
     runner.at(HOUR - 1);
     runner.now = after(HOUR);
-    let commands = due(&runner.state, &runner.health, runner.now);
+    let commands = runner.due();
     assert!(matches!(commands[..], [Command::ControllerStep(ControllerStep { expected_version: 2, .. })]), "{commands:?}");
     // The operator's advance commits first.
     let advance = Command::Transition(tidegate_model::Transition {
@@ -239,7 +239,7 @@ fn a_local_rollback_overrides_a_backoff() {
 
 #[test]
 fn nothing_is_due_where_nothing_happens() {
-    let runner = Runner::new();
-    assert!(due(&runner.state, &runner.health, runner.now).is_empty());
-    assert_eq!(next_due(&runner.state, &runner.health, runner.now), None);
+    let mut runner = Runner::new();
+    assert!(runner.due().is_empty());
+    assert_eq!(runner.next_due(), None);
 }

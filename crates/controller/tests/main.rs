@@ -5,6 +5,7 @@ mod domains;
 mod evidence;
 mod fixed_point;
 mod gates;
+mod incremental;
 mod judge;
 mod life;
 mod missing_files;

@@ -7,7 +7,7 @@ use tidegate_model::{Catalog, Cohort, CohortId, Created, Device, DeviceFacts, Pr
 use crate::spelling::Tidy as _;
 
 /// The cohort rules of one product.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Membership<'c> {
     /// Rules, of the earliest created cohort first.
     rules: Vec<(Created, &'c CohortId, Cow<'c, [Selector]>)>,

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidegate_controller::Controller;
 use tidegate_machine::Code;
 use tidegate_model::Command;
 use tidegate_platform::Backoff;
@@ -18,8 +19,11 @@ use crate::limits::{
 pub(crate) async fn run(service: Arc<Events>) {
     let (mut leadership, mut versions) = (service.replica.consensus.leadership(), service.replica.snapshots.versions());
     let mut backoff = Backoff::new(STEP_BACKOFF_MIN, STEP_BACKOFF_MAX);
+    let mut controller = Controller::default();
     loop {
         if !leadership.borrow_and_update().is_local {
+            // Its counters hold on to old versions of the evidence.
+            controller = Controller::default();
             if leadership.changed().await.is_err() {
                 return;
             }
@@ -27,7 +31,7 @@ pub(crate) async fn run(service: Arc<Events>) {
         }
         versions.mark_unchanged();
         let began_at = Instant::now();
-        let next = service.run_pass().await;
+        let next = service.run_pass(&mut controller).await;
         let took = began_at.elapsed();
         let wake_at = match next {
             Next::After(delay) => {
@@ -77,18 +81,19 @@ enum StepResult {
 
 impl Events {
     /// Proposes due steps until none is left or a round makes no progress.
-    async fn run_pass(&self) -> Next {
+    async fn run_pass(&self, controller: &mut Controller) -> Next {
         for _ in 0..CONTROLLER_ROUNDS_MAX {
             let Ok(published) = self.replica.published() else { return Next::Retry };
             let health = self.evidence();
             let now = self.replica.now();
-            let input = Arc::clone(&published);
+            let (input, mut owned) = (Arc::clone(&published), std::mem::take(controller));
             let evaluate = move || {
-                let due = tidegate_controller::due(&input.state, &health, now);
-                let next = tidegate_controller::next_due(&input.state, &health, now);
-                (due, next)
+                let due = owned.due(&input.state, &health, now);
+                let next = if due.is_empty() { owned.next_due(&input.state, &health, now) } else { None };
+                (owned, due, next)
             };
-            let Ok((due, next)) = self.replica.blocking("controller pass", evaluate).await else { return Next::Retry };
+            let Ok((owned, due, next)) = self.replica.blocking("controller pass", evaluate).await else { return Next::Retry };
+            *controller = owned;
             if due.is_empty() {
                 let wait = next.map_or(CONTROLLER_INTERVAL_MAX, |at| Duration::from_millis(at.since(now).as_millis()));
                 return Next::After(wait.clamp(Duration::from_millis(1), CONTROLLER_INTERVAL_MAX));

@@ -4,7 +4,7 @@
 //! each step and at every instant at which a command is due.
 
 use thiserror::Error;
-use tidegate_controller::{Event, Health, Sighting, due, next_due};
+use tidegate_controller::{Controller, Event, Health, Sighting};
 use tidegate_eligibility::{Snapshot, Stamp, compile};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::settings::CONTROLLER;
@@ -37,6 +37,7 @@ pub(crate) struct World {
     /// Event ids generated so far.
     event_ids: u64,
     health: Health,
+    controller: Controller,
     /// Controller actions since the last `take_actions`.
     actions: Vec<String>,
     actions_omitted: usize,
@@ -53,6 +54,7 @@ impl World {
             entries: 0,
             event_ids: 0,
             health: Health::default(),
+            controller: Controller::default(),
             actions: Vec::new(),
             actions_omitted: 0,
         }
@@ -131,7 +133,7 @@ impl World {
     /// Advances the clock to `at`, running the controller at each intermediate due time and at `at`.
     pub(crate) fn advance_to(&mut self, at: Timestamp) -> Result<(), NoConvergence> {
         let mut instants = 0;
-        while let Some(next) = next_due(&self.state, &self.health, self.now).filter(|next| *next <= at) {
+        while let Some(next) = self.controller.next_due(&self.state, &self.health, self.now).filter(|next| *next <= at) {
             if instants >= limits::INSTANTS_PER_STEP_MAX || next <= self.now {
                 return Err(NoConvergence::Instants { at: self.now, count: instants });
             }
@@ -147,7 +149,7 @@ impl World {
     pub(crate) fn settle(&mut self) -> Result<(), NoConvergence> {
         let mut entries = 0;
         loop {
-            let due = due(&self.state, &self.health, self.now);
+            let due = self.controller.due(&self.state, &self.health, self.now);
             if due.is_empty() {
                 return Ok(());
             }

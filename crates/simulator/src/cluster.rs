@@ -78,7 +78,11 @@ impl Cluster {
     }
 
     /// Applies due commands until none is left.
-    pub(crate) fn apply_due(&mut self, now: Timestamp, due: impl Fn(&State) -> Vec<Command>) -> Result<(), SimulationError> {
+    pub(crate) fn apply_due(
+        &mut self,
+        now: Timestamp,
+        mut due: impl FnMut(&State) -> Vec<Command>,
+    ) -> Result<(), SimulationError> {
         let mut written = 0;
         loop {
             let due = due(&self.state);

@@ -1,6 +1,6 @@
 //! Replays the events of a past rollout under another policy.
 
-use tidegate_controller::{Event, Health, Sighting, due, next_due};
+use tidegate_controller::{Controller, Event, Health, Sighting};
 use tidegate_model::{Policy, ProductId, RolloutState, Timestamp, Verb};
 
 use crate::cluster::{Cluster, PRODUCT, SimulationError};
@@ -44,7 +44,7 @@ pub fn replay(
     let mut cluster = Cluster::new(policy, 0, published_at)?;
     cluster.act("operator", Verb::Publish { supersede: false, insert_unphased: false }, None, published_at)?;
     let product = ProductId::new(PRODUCT).expect("a plain word is an id");
-    let mut health = Health::new();
+    let (mut health, mut controller) = (Health::new(), Controller::default());
     for device in devices {
         health.record_sighting(&Sighting { product: product.clone(), runs: None, ..device.clone() }, published_at);
     }
@@ -52,26 +52,23 @@ pub fn replay(
     for (at, event) in events {
         // Reports from before the publication are those of other attempts.
         let at = (*at).max(now);
-        while let Some(next) = next_due(&cluster.state, &health, now).filter(|next| *next > now && *next <= at && stop.is_none())
+        while let Some(next) =
+            controller.next_due(&cluster.state, &health, now).filter(|next| *next > now && *next <= at && stop.is_none())
         {
             now = next;
-            run_controller(&mut cluster, &health, now)?;
+            cluster.apply_due(now, |state| controller.due(state, &health, now))?;
             stop = stop_of(&cluster, &health, now);
         }
         now = at;
         let own = Event { product: product.clone(), release: Some(policy.release.clone()), bundle: None, ..event.clone() };
         health.ingest(cluster.state.catalog(), &own, now);
         if stop.is_none() {
-            run_controller(&mut cluster, &health, now)?;
+            cluster.apply_due(now, |state| controller.due(state, &health, now))?;
             stop = stop_of(&cluster, &health, now);
         }
     }
     let (attempted, failed) = count(&cluster, &health);
     Ok(Replay { stop, attempted, failed })
-}
-
-fn run_controller(cluster: &mut Cluster, health: &Health, now: Timestamp) -> Result<(), SimulationError> {
-    cluster.apply_due(now, |state| due(state, health, now))
 }
 
 fn stop_of(cluster: &Cluster, health: &Health, now: Timestamp) -> Option<Stop> {

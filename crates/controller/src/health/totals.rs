@@ -34,7 +34,8 @@ impl Totals {
         }
         for (standing, is_present) in [(before, false), (now, true)] {
             let Some(Standing { stage, ending }) = standing else { continue };
-            update_counters(self.0.entry(stage).or_default(), ending, is_present);
+            let change = |count: &mut u64| *count = if is_present { *count + 1 } else { count.saturating_sub(1) };
+            each_counter(self.0.entry(stage).or_default(), ending, change);
         }
     }
 
@@ -53,9 +54,13 @@ impl Totals {
     }
 }
 
-/// Adds an attempt with this ending to `outcomes`, or removes it.
-pub(crate) fn update_counters(outcomes: &mut Outcomes, ending: Option<Ending>, is_present: bool) {
-    let change = |count: &mut u64| *count = if is_present { *count + 1 } else { count.saturating_sub(1) };
+/// Adds attempts with this ending to `outcomes`.
+pub(crate) fn add_outcomes(outcomes: &mut Outcomes, ending: Option<Ending>, devices: u64) {
+    each_counter(outcomes, ending, |count| *count += devices);
+}
+
+/// Calls `change` on each counter that includes an attempt with this ending.
+fn each_counter(outcomes: &mut Outcomes, ending: Option<Ending>, change: impl Fn(&mut u64)) {
     change(&mut outcomes.attempted);
     match ending {
         None => change(&mut outcomes.running),

@@ -1,7 +1,6 @@
 //! One device's reports about one release.
 
-use tidegate_model::missing_files::required;
-use tidegate_model::{Catalog, Release, ReleaseId, Span, Timestamp};
+use tidegate_model::{ReleaseId, Timestamp};
 
 use crate::event::{Ending, EventKind};
 use crate::limits;
@@ -127,28 +126,11 @@ impl Trial {
         self.outcomes.last().filter(|outcome| !outcome.ending.is_failure()).map(|outcome| outcome.ingested.at)
     }
 
-    /// When an attempt in the current stage without an outcome times out.
-    pub(crate) fn overdue_at(&self, catalog: &Catalog, release: &Release, deadline: Span) -> Option<Timestamp> {
-        let stage = release.rollout.stage_index;
-        let deadline = if self.is_downloading { download_deadline(catalog, release, deadline)? } else { deadline };
-        let is_running = self.attempted(stage) && self.ending_in(stage).is_none();
-        self.reported_at.filter(|_| is_running).map(|at| at.plus(deadline))
-    }
-
     /// Like [`Trial::ending_in`], for events ingested up to `until`.
     pub(crate) fn ending_in_as_of(&self, stage: u32, until: Baseline) -> Option<Ending> {
         let known = self.outcomes.iter().rev().find(|outcome| until.covers(outcome.ingested));
         known.filter(|outcome| outcome.stage == Some(stage)).map(|outcome| outcome.ending)
     }
-}
-
-/// The gate deadline for devices that are still downloading. If the cluster serves the files, time in which the rollout stood still does
-/// not count, because the files may have been missing; `None` while it is frozen.
-fn download_deadline(catalog: &Catalog, release: &Release, deadline: Span) -> Option<Span> {
-    if catalog.bundles().get(&release.bundle).is_none_or(|bundle| required(&bundle.body).next().is_none()) {
-        return Some(deadline);
-    }
-    release.rollout.frozen_since.is_none().then(|| deadline.plus(release.rollout.stage_paused))
 }
 
 #[cfg(test)]

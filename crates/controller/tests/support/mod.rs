@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_controller::{Event, EventKind, Health, IngestResult, Progress, Sighting, due, explain, next_due};
+use tidegate_controller::{Controller, Event, EventKind, Health, IngestResult, Progress, Sighting, explain};
 use tidegate_eligibility::{Request, Snapshot, Stamp, decide};
 use tidegate_machine::settings::CLUSTER_VERSION_MAX;
 use tidegate_machine::{Code, Genesis, State, apply, sub_status};
@@ -128,6 +128,7 @@ pub struct Runner {
     pub state: State,
     pub health: Health,
     pub now: Timestamp,
+    pub controller: Controller,
     index: u64,
     events: u64,
     /// Config versions at which the controller changed something.
@@ -139,7 +140,15 @@ impl Runner {
     pub fn new() -> Self {
         let genesis = Genesis { version_base: 0, epoch: 1, bare_signatures: true };
         let state = State::new(genesis).at_cluster_version(CLUSTER_VERSION_MAX);
-        let mut runner = Self { state, health: Health::new(), now: START, index: 0, events: 0, steered: Vec::new() };
+        let mut runner = Self {
+            state,
+            health: Health::new(),
+            now: START,
+            controller: Controller::default(),
+            index: 0,
+            events: 0,
+            steered: Vec::new(),
+        };
         let mut specs = vec![Spec::Product(product()), Spec::Cohort(cohort("stable"))];
         specs.extend((0..3).map(|number| Spec::Bundle(bundle(&format!("b{number}")))));
         specs.extend((0..3).map(|number| Spec::Release(Box::new(release(number)))));
@@ -186,10 +195,26 @@ impl Runner {
         })
     }
 
+    /// The commands that are due. Asserts that a new controller, which reads every device, agrees with the running one.
+    pub fn due(&mut self) -> Vec<Command> {
+        let (state, health, now) = (&self.state, &self.health, self.now);
+        let mut new = Controller::default();
+        let commands = self.controller.due(state, health, now);
+        assert_eq!(commands, new.due(state, health, now));
+        for release in state.catalog().releases().keys() {
+            assert_eq!(self.controller.explain(state, health, release, now), new.explain(state, health, release, now));
+        }
+        commands
+    }
+
+    pub fn next_due(&mut self) -> Option<Timestamp> {
+        self.controller.next_due(&self.state, &self.health, self.now)
+    }
+
     /// Runs the controller until it converges, and asserts that no command is rejected.
     pub fn settle(&mut self) {
         for _ in 0..200 {
-            let commands = due(&self.state, &self.health, self.now);
+            let commands = self.due();
             if commands.is_empty() {
                 return;
             }
@@ -202,7 +227,7 @@ impl Runner {
                 }
             }
         }
-        panic!("no fixed point: {:?}", due(&self.state, &self.health, self.now));
+        panic!("no fixed point: {:?}", self.due());
     }
 
     /// Time passes; the controller acts at each instant at which something falls due.
@@ -210,7 +235,7 @@ impl Runner {
         let goal = after(secs);
         assert!(goal >= self.now, "time never goes back");
         for _ in 0..10_000 {
-            match next_due(&self.state, &self.health, self.now).filter(|at| *at <= goal) {
+            match self.next_due().filter(|at| *at <= goal) {
                 Some(at) => {
                     assert!(at > self.now, "the next instant lies ahead");
                     self.now = at;

@@ -1,0 +1,159 @@
+//! The counters behind one rollout's gate and roster, updated one device at a time.
+//!
+//! [`Rules`] turns a device into [`Entry`] values, and the ledger counts equal entries. To update a device, the caller removes its
+//! old row and adds the new one. An entry that starts or ends at a deadline is scheduled, so time passing needs no device rows.
+
+mod candidates;
+mod entry;
+mod rules;
+mod summary;
+
+use std::collections::BTreeMap;
+
+use tidegate_model::{DeviceKey, Timestamp};
+
+use self::candidates::Candidates;
+use self::entry::{Entry, Labels, Period};
+pub(crate) use self::rules::{DeviceRow, Rules};
+use crate::gate_counts::StageCounts;
+
+/// Whether a row is added or removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Change {
+    Add,
+    Remove,
+}
+
+/// The counters of one rollout under fixed [`Rules`].
+#[derive(Clone, Debug)]
+pub(crate) struct Ledger {
+    rules: Rules,
+    labels: Labels,
+    entries: Entries,
+    candidates: Candidates,
+    /// `None` after a change, until the next [`Ledger::advance`].
+    summary: Option<Summary>,
+}
+
+/// The totals of the current entries.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Summary {
+    pub(crate) counts: StageCounts,
+    /// Devices that may be on the roster, whether or not they are.
+    pub(crate) roster_members: u64,
+    /// Devices on the roster that have been healthy for the soak.
+    pub(crate) proven: u64,
+    /// Whether the cohort has registered devices, active or not. If so, only they can join a roster.
+    pub(crate) has_registered: bool,
+}
+
+/// How many devices have each entry, now and later. No map stores a zero.
+#[derive(Clone, Debug)]
+struct Entries {
+    now: Timestamp,
+    current: BTreeMap<Entry, i64>,
+    scheduled: BTreeMap<(Timestamp, Entry), i64>,
+    /// The scheduled times at which a step may become due.
+    wakeups: BTreeMap<Timestamp, i64>,
+    /// The latest deadline that `current` treats as past.
+    latest_past: Option<Timestamp>,
+}
+
+impl Ledger {
+    pub(crate) fn new(rules: Rules, now: Timestamp) -> Self {
+        let entries =
+            Entries { now, current: BTreeMap::new(), scheduled: BTreeMap::new(), wakeups: BTreeMap::new(), latest_past: None };
+        Self { rules, labels: Labels::default(), entries, candidates: Candidates::default(), summary: None }
+    }
+
+    pub(crate) fn rules(&self) -> &Rules {
+        &self.rules
+    }
+
+    /// False if the ledger must be rebuilt: the clock went back past a deadline, or the roster needs candidates that were dropped.
+    pub(crate) fn is_usable_at(&self, now: Timestamp) -> bool {
+        self.entries.latest_past.is_none_or(|past| past <= now) && !self.candidates.needs_refill()
+    }
+
+    /// Adds a device, or removes it. The row to remove must equal the row that was added.
+    pub(crate) fn apply(&mut self, row: &DeviceRow<'_>, change: Change) {
+        let delta = if change == Change::Add { 1 } else { -1 };
+        self.rules.entries(row, &mut self.labels, |entry, period| self.entries.add(entry, period, delta));
+        if let Some(candidate) = self.rules.candidate(row) {
+            self.candidates.apply(candidate, change);
+        }
+        self.summary = None;
+    }
+
+    /// Moves to `now` and brings the summary up to date.
+    pub(crate) fn advance(&mut self, now: Timestamp) {
+        self.candidates.expire(now);
+        if self.entries.advance(now) || self.summary.is_none() {
+            let current = self
+                .entries
+                .current
+                .iter()
+                .map(|(entry, count)| (*entry, u64::try_from(*count).expect("only rows that were added are removed")));
+            self.summary = Some(summary::of(&self.rules, &self.labels, current));
+        }
+    }
+
+    pub(crate) fn summary(&self) -> &Summary {
+        self.summary.as_ref().expect("every update ends with `advance`")
+    }
+
+    /// The devices that join the roster next, in order. The flag is false for a dismissed device, which still has its slot.
+    pub(crate) fn candidates(&self) -> impl Iterator<Item = (&DeviceKey, bool)> {
+        self.candidates.in_order(self.summary().has_registered, self.entries.now)
+    }
+
+    /// When a step may next become due without a new report.
+    pub(crate) fn next_at(&self) -> Option<Timestamp> {
+        self.entries.wakeups.keys().next().copied()
+    }
+}
+
+impl Entries {
+    fn add(&mut self, entry: Entry, period: Period, delta: i64) {
+        match period.from {
+            Some(from) => self.add_at(from, entry, delta),
+            None => add(&mut self.current, entry, delta),
+        }
+        if let Some(until) = period.until {
+            self.add_at(until, entry, -delta);
+        }
+        if let Some(from) = period.from.filter(|from| *from > self.now && entry.can_make_a_step_due()) {
+            add(&mut self.wakeups, from, delta);
+        }
+    }
+
+    fn add_at(&mut self, at: Timestamp, entry: Entry, delta: i64) {
+        if at > self.now {
+            return add(&mut self.scheduled, (at, entry), delta);
+        }
+        self.latest_past = self.latest_past.max(Some(at));
+        add(&mut self.current, entry, delta);
+    }
+
+    /// Returns whether any count changed.
+    fn advance(&mut self, now: Timestamp) -> bool {
+        self.now = now;
+        let scheduled = self.scheduled.len();
+        while let Some(first) = self.scheduled.first_entry().filter(|first| first.key().0 <= now) {
+            let ((at, entry), delta) = first.remove_entry();
+            self.add_at(at, entry, delta);
+        }
+        while let Some(first) = self.wakeups.first_entry().filter(|first| *first.key() <= now) {
+            self.latest_past = self.latest_past.max(Some(first.remove_entry().0));
+        }
+        self.scheduled.len() < scheduled
+    }
+}
+
+fn add<K: Ord + Copy>(counts: &mut BTreeMap<K, i64>, key: K, delta: i64) {
+    let count = counts.entry(key).or_default();
+    *count += delta;
+    if *count == 0 {
+        counts.remove(&key);
+    }
+}

@@ -1,0 +1,93 @@
+//! The queue of devices that may join a roster.
+
+use std::collections::BTreeMap;
+
+use tidegate_model::{DeviceKey, Position, Timestamp};
+
+use super::Change;
+use crate::limits::{ADMIT_KEYS_MAX, ROSTER_KEYS_MAX};
+
+/// A device's place in the queue. The order of the fields is the order of admission.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Rank {
+    pub(super) is_unregistered: bool,
+    /// False for a dismissed device.
+    pub(super) is_new: bool,
+    pub(super) position: Position,
+    pub(super) key: DeviceKey,
+}
+
+/// A device that matches the stage and is not on its roster.
+pub(super) struct Candidate {
+    pub(super) rank: Rank,
+    /// When it leaves the active window; `None` if it is registered and has no sighting.
+    pub(super) expires_at: Option<Timestamp>,
+}
+
+/// The first [`ROSTER_KEYS_MAX`] candidates.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Candidates {
+    queue: BTreeMap<Rank, Option<Timestamp>>,
+    /// The lowest rank that did not fit. The queue is complete below it.
+    dropped_from: Option<Rank>,
+}
+
+impl Candidates {
+    pub(super) fn apply(&mut self, Candidate { rank, expires_at }: Candidate, change: Change) {
+        if change == Change::Remove {
+            self.queue.remove(&rank);
+        } else if self.dropped_from.as_ref().is_none_or(|dropped| rank < *dropped) {
+            self.queue.insert(rank, expires_at);
+        }
+        if self.queue.len() > ROSTER_KEYS_MAX {
+            self.dropped_from = self.queue.pop_last().map(|(rank, _)| rank);
+        }
+    }
+
+    /// Removes expired devices from the front, where they would accumulate. A new sighting adds them again.
+    pub(super) fn expire(&mut self, now: Timestamp) {
+        while let Some(first) = self.queue.first_entry().filter(|first| has_expired(*first.get(), now)) {
+            first.remove();
+        }
+    }
+
+    pub(super) fn needs_refill(&self) -> bool {
+        self.dropped_from.is_some() && self.queue.len() < ADMIT_KEYS_MAX
+    }
+
+    pub(super) fn in_order(&self, only_registered: bool, now: Timestamp) -> impl Iterator<Item = (&DeviceKey, bool)> {
+        let allowed = self.queue.iter().take_while(move |(rank, _)| !(only_registered && rank.is_unregistered));
+        allowed.filter(move |(_, expires_at)| !has_expired(**expires_at, now)).map(|(rank, _)| (&rank.key, rank.is_new))
+    }
+}
+
+fn has_expired(expires_at: Option<Timestamp>, now: Timestamp) -> bool {
+    expires_at.is_some_and(|at| at <= now)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use super::*;
+
+    fn candidate(position: usize) -> Candidate {
+        let key = DeviceKey::new(&position.to_string()).unwrap();
+        Candidate {
+            rank: Rank { is_unregistered: true, is_new: true, position: Position(position as u64), key },
+            expires_at: None,
+        }
+    }
+
+    #[test]
+    fn a_full_queue_admits_nobody_ahead_of_a_dropped_device() {
+        let mut candidates = Candidates::default();
+        (0..=ROSTER_KEYS_MAX).for_each(|position| candidates.apply(candidate(position), Change::Add));
+        (0..ROSTER_KEYS_MAX - ADMIT_KEYS_MAX).for_each(|position| candidates.apply(candidate(position), Change::Remove));
+        candidates.apply(candidate(ROSTER_KEYS_MAX + 1), Change::Add);
+        let last = candidates.in_order(false, Timestamp::from_secs(0)).last().unwrap().0;
+        assert_eq!(last.as_str(), (ROSTER_KEYS_MAX - 1).to_string());
+        assert!(!candidates.needs_refill());
+        candidates.apply(candidate(ROSTER_KEYS_MAX - 1), Change::Remove);
+        assert!(candidates.needs_refill());
+    }
+}

@@ -1,0 +1,104 @@
+//! What a ledger counts. Entries contain no device key and no text, so that many devices share each of them.
+
+use std::collections::BTreeMap;
+
+use tidegate_model::Timestamp;
+use tidegate_model::limits::ISOLATING_ATTRIBUTES_MAX;
+
+use crate::event::Ending;
+use crate::limits::COMPARISON_ATTRIBUTES;
+
+/// One fact about a device.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Entry {
+    /// It has a record and belongs to the cohort.
+    Registered,
+    /// It matches the stage and was seen within the active window.
+    RosterMember { is_registered: bool },
+    /// It is in service, belongs to the cohort and matches the stage.
+    Member { group: Group, is_untried: bool, is_awaited: bool },
+    /// It reported an attempt while the stage was open.
+    Attempt(Attempt),
+    /// It started in a stage that has passed and had a sequential test.
+    Earlier { stage: u32, ending: Option<Ending> },
+    /// It is on the roster and has been healthy for the soak.
+    Proven,
+    /// It takes part in the comparison of silent devices.
+    Contact { group: [Option<Label>; COMPARISON_ATTRIBUTES.len()], was_offered: bool, is_silent: bool },
+}
+
+/// A device's attempt in the current stage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Attempt {
+    pub(super) group: Group,
+    pub(super) ending: Option<Ending>,
+    /// Whether it counts as failed because it missed the deadline.
+    pub(super) is_overdue: bool,
+    /// Whether the device matches the stage and started in it.
+    pub(super) is_own: bool,
+    /// Whether it had failed when the gate was last acknowledged.
+    pub(super) had_failed: bool,
+    /// For a failure under a gate with `site`: the site, and the hour since 1970.
+    pub(super) site_hour: Option<(Label, u64)>,
+}
+
+/// The parts of the stage in which a device is also counted separately.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Group {
+    pub(super) cell: Option<Label>,
+    /// Its value of each attribute in the gate's `isolate`.
+    pub(super) values: [Option<Label>; ISOLATING_ATTRIBUTES_MAX],
+}
+
+impl Entry {
+    /// False if the start of this entry can only make a verdict or an admission less likely.
+    pub(super) fn can_make_a_step_due(self) -> bool {
+        !matches!(self, Self::Contact { was_offered: false, .. })
+    }
+}
+
+/// When an entry counts: `from` is inclusive, `until` exclusive, and `None` is unbounded.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Period {
+    pub(super) from: Option<Timestamp>,
+    pub(super) until: Option<Timestamp>,
+}
+
+impl Period {
+    pub(super) const ALWAYS: Self = Self { from: None, until: None };
+
+    pub(super) fn from(at: Timestamp) -> Self {
+        Self { from: Some(at), until: None }
+    }
+
+    pub(super) fn until(at: Option<Timestamp>) -> Self {
+        Self { from: None, until: at }
+    }
+}
+
+/// An interned attribute value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Label(u32);
+
+/// The attribute values that a ledger has seen.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Labels {
+    by_text: BTreeMap<String, Label>,
+    texts: Vec<String>,
+}
+
+impl Labels {
+    pub(super) fn intern(&mut self, text: &str) -> Label {
+        if let Some(label) = self.by_text.get(text) {
+            return *label;
+        }
+        let label = Label(u32::try_from(self.texts.len()).expect("devices and their attributes are bounded"));
+        self.by_text.insert(text.to_owned(), label);
+        self.texts.push(text.to_owned());
+        label
+    }
+
+    pub(super) fn text(&self, label: Label) -> &str {
+        &self.texts[label.0 as usize]
+    }
+}

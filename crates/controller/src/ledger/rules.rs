@@ -1,0 +1,241 @@
+//! How one device counts for a rollout.
+//!
+//! Every event ingested while the stage is open counts towards *failing*, so a late failure stops the current stage. Only devices
+//! that match the stage and first reported in it count towards *settling and passing*.
+
+use std::collections::BTreeSet;
+
+use tidegate_model::missing_files::required;
+use tidegate_model::{
+    Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, Salt, Span, Stage, Timestamp,
+};
+
+use super::candidates::{Candidate, Rank};
+use super::entry::{Attempt, Entry, Group, Labels, Period};
+use crate::event::Ending;
+use crate::fleet::Known;
+use crate::health::Health;
+use crate::health::trial::{Baseline, Trial};
+use crate::limits::{COMPARISON_ATTRIBUTES, DEADLINE_BUCKET, DEADLINE_EXACT_BELOW};
+use crate::rollout_view::RolloutView;
+use crate::silence::Silence;
+use crate::{isolation, late};
+
+/// Everything that is known about one device and one release.
+pub(crate) struct DeviceRow<'a> {
+    pub(crate) known: Known<'a>,
+    pub(crate) is_in_cohort: bool,
+    pub(crate) trial: Option<&'a Trial>,
+    pub(crate) is_on_roster: bool,
+    pub(crate) is_dismissed: bool,
+}
+
+/// The parts of the catalog that decide how a device counts. If they change, the ledger is rebuilt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Rules {
+    pub(crate) product: ProductId,
+    pub(crate) cohort: CohortId,
+    pub(super) stage: Stage,
+    index: u32,
+    salt: Option<Salt>,
+    active_window: Span,
+    acknowledged: Option<(Timestamp, Baseline)>,
+    /// The gate's deadline for devices that are still downloading.
+    download_deadline: Option<Span>,
+    /// Stages that have passed and had a test.
+    tested: BTreeSet<u32>,
+    /// Attribute values that are held from the release.
+    isolated: Vec<(String, String)>,
+    silence: Option<Silence>,
+}
+
+impl Rules {
+    /// The rules of the rollout's current stage; `None` if the stage or the product does not exist.
+    pub(crate) fn of(catalog: &Catalog, health: &Health, view: &RolloutView<'_>) -> Option<Self> {
+        let (release, rollout, stage) = (view.release(), view.rollout(), view.stage()?);
+        let product = &catalog.products().get(&release.product)?.body;
+        let deadline = stage.gate.as_ref().and_then(|gate| gate.deadline);
+        Some(Self {
+            product: release.product.clone(),
+            cohort: release.cohort.clone(),
+            stage: stage.clone(),
+            index: rollout.stage_index,
+            salt: rollout.salt,
+            active_window: product.active_window,
+            acknowledged: rollout.acknowledged_at.map(|at| (at, health.baseline(&release.id, at))),
+            download_deadline: deadline.and_then(|deadline| download_deadline(catalog, release, deadline)),
+            tested: late::tests(view).map(|(index, _)| index).collect(),
+            isolated: isolation::held(catalog, &release.id),
+            silence: Silence::of(product, view),
+        })
+    }
+
+    pub(super) fn gate(&self) -> Option<&Gate> {
+        self.stage.gate.as_ref()
+    }
+
+    pub(crate) fn baseline(&self) -> Option<Baseline> {
+        self.acknowledged.map(|(_, baseline)| baseline)
+    }
+
+    pub(crate) fn is_isolated(&self, known: &Known<'_>) -> bool {
+        self.isolated.iter().any(|(name, value)| known.attribute(name) == Some(value))
+    }
+
+    pub(crate) fn cell_of<'a>(&self, known: &Known<'a>) -> Option<&'a str> {
+        let domains = self.stage.domains.as_ref()?;
+        known.resolved_attribute(&domains.key).filter(|value| domains.values.iter().any(|listed| listed == value))
+    }
+
+    /// Passes each entry of the device to `emit`.
+    pub(super) fn entries(&self, row: &DeviceRow<'_>, labels: &mut Labels, mut emit: impl FnMut(Entry, Period)) {
+        self.roster_entries(row, &mut emit);
+        self.contact_entries(row, labels, &mut emit);
+        if self.is_isolated(&row.known) {
+            return;
+        }
+        let group = self.group_of(&row.known, labels);
+        let overdue_at = row.trial.and_then(|trial| self.overdue_at(trial));
+        if self.is_member(row) {
+            let is_expected = self.admits_at_end(row) && row.trial.is_none_or(|trial| trial.began_in(self.index));
+            let is_untried = is_expected && row.trial.is_none_or(|trial| !trial.attempted(self.index));
+            let is_awaited = is_expected && row.trial.is_none_or(|trial| trial.ending_in(self.index).is_none());
+            emit(Entry::Member { group, is_untried, is_awaited }, Period::until(overdue_at));
+            if let Some(at) = overdue_at {
+                emit(Entry::Member { group, is_untried, is_awaited: false }, Period::from(at));
+            }
+        }
+        let Some(trial) = row.trial else { return };
+        if let Some(stage) = trial.first_in.filter(|stage| self.tested.contains(stage)) {
+            emit(Entry::Earlier { stage, ending: trial.ending_since(self.baseline()) }, Period::ALWAYS);
+        }
+        if trial.attempted(self.index) {
+            let mut attempt = |ending, is_overdue| Attempt {
+                group,
+                ending,
+                is_overdue,
+                is_own: trial.began_in(self.index) && self.stage.selector.matches(&row.known),
+                had_failed: self.had_failed(trial, overdue_at),
+                site_hour: self
+                    .site_hour(&row.known, trial)
+                    .filter(|_| ending.is_some_and(Ending::is_failure))
+                    .map(|(site, hour)| (labels.intern(site), hour)),
+            };
+            emit(Entry::Attempt(attempt(trial.ending_in(self.index), false)), Period::until(overdue_at));
+            if let Some(at) = overdue_at {
+                emit(Entry::Attempt(attempt(Some(Ending::Failed), true)), Period::from(at));
+            }
+        }
+    }
+
+    /// The device's place in the queue for the roster, if it may join.
+    pub(super) fn candidate(&self, row: &DeviceRow<'_>) -> Option<Candidate> {
+        if !self.stage.exposure.needs_roster() || row.is_on_roster || !self.is_member(row) {
+            return None;
+        }
+        let Known { key, record, .. } = row.known;
+        let position = self.salt?.position(key.as_str());
+        let rank = Rank { is_unregistered: record.is_none(), is_new: !row.is_dismissed, position, key: key.clone() };
+        Some(Candidate { rank, expires_at: self.inactive_at(&row.known) })
+    }
+
+    fn roster_entries(&self, row: &DeviceRow<'_>, emit: &mut impl FnMut(Entry, Period)) {
+        let is_registered = row.known.record.is_some();
+        if row.is_in_cohort && is_registered {
+            emit(Entry::Registered, Period::ALWAYS);
+        }
+        match self.stage.exposure {
+            Exposure::Percent { basis: Basis::Roster, .. } if self.is_member(row) => {
+                emit(Entry::RosterMember { is_registered }, Period::until(self.inactive_at(&row.known)));
+            }
+            Exposure::Proven(proven) if row.is_on_roster => {
+                if let Some(since) = row.trial.and_then(Trial::healthy_since) {
+                    emit(Entry::Proven, Period::from(after(since, proven.soak)));
+                }
+            }
+            // No other exposure depends on a count of devices.
+            _ => {}
+        }
+    }
+
+    fn contact_entries(&self, row: &DeviceRow<'_>, labels: &mut Labels, emit: &mut impl FnMut(Entry, Period)) {
+        let Some((silence, seen)) = self.silence.as_ref().zip(row.known.seen).filter(|_| is_in_service(row)) else { return };
+        let Some(silent_at) = silence.silent_at(seen) else { return };
+        let group = COMPARISON_ATTRIBUTES.map(|name| row.known.attribute(name).map(|value| labels.intern(value)));
+        let was_offered = silence.was_offered(seen);
+        emit(Entry::Contact { group, was_offered, is_silent: false }, Period::until(Some(silent_at)));
+        emit(Entry::Contact { group, was_offered, is_silent: true }, Period::from(silent_at));
+    }
+
+    fn is_member(&self, row: &DeviceRow<'_>) -> bool {
+        is_in_service(row) && self.stage.selector.matches(&row.known)
+    }
+
+    fn inactive_at(&self, known: &Known<'_>) -> Option<Timestamp> {
+        known.seen.map(|seen| after(seen.at, self.active_window).plus(Span::from_millis(1)))
+    }
+
+    fn group_of(&self, known: &Known<'_>, labels: &mut Labels) -> Group {
+        let mut group = Group { cell: self.cell_of(known).map(|cell| labels.intern(cell)), ..Group::default() };
+        for (label, name) in group.values.iter_mut().zip(self.gate().iter().flat_map(|gate| &gate.isolate)) {
+            *label = known.attribute(name).map(|value| labels.intern(value));
+        }
+        group
+    }
+
+    fn site_hour<'a>(&self, known: &Known<'a>, trial: &Trial) -> Option<(&'a str, u64)> {
+        let site = known.resolved_attribute(self.gate()?.site.as_deref()?)?;
+        Some((site, trial.reported_at?.since(Timestamp::from_millis(0)).as_millis() / 3_600_000))
+    }
+
+    /// When an attempt in the current stage without an outcome times out.
+    fn overdue_at(&self, trial: &Trial) -> Option<Timestamp> {
+        let deadline = if trial.is_downloading { self.download_deadline } else { self.gate()?.deadline }?;
+        let is_running = trial.attempted(self.index) && trial.ending_in(self.index).is_none();
+        trial.reported_at.filter(|_| is_running).map(|at| after(at, deadline))
+    }
+
+    /// Whether the device had failed, or was overdue, at the last acknowledgement.
+    fn had_failed(&self, trial: &Trial, overdue_at: Option<Timestamp>) -> bool {
+        let Some((acknowledged_at, baseline)) = self.acknowledged else { return false };
+        match trial.ending_in_as_of(self.index, baseline) {
+            Some(ending) => ending.is_failure(),
+            None => overdue_at.is_some_and(|at| at <= acknowledged_at),
+        }
+    }
+
+    /// True if the exposure of the stage, once it has reached its end, admits the device.
+    fn admits_at_end(&self, row: &DeviceRow<'_>) -> bool {
+        let position = || self.salt.map(|salt| salt.position(row.known.key.as_str()));
+        match &self.stage.exposure {
+            Exposure::All => true,
+            Exposure::Percent { share, basis: Basis::Hash } => position().is_some_and(|position| share.admits(position)),
+            Exposure::Percent { share, basis: Basis::Roster } => *share == Ppm::EVERYBODY || row.is_on_roster,
+            Exposure::Count(_) | Exposure::Proven(_) => row.is_on_roster,
+            Exposure::Tags(any_of) => any_of.iter().any(|tag| row.known.has_tag(tag)),
+            Exposure::Ramp(ramp) => {
+                let origin = Timestamp::from_millis(0);
+                ramp.admission(origin, origin.plus(ramp.length())).admits(position())
+            }
+        }
+    }
+}
+
+fn is_in_service(row: &DeviceRow<'_>) -> bool {
+    row.is_in_cohort && row.known.record.is_none_or(|record| record.state == DeviceState::Active)
+}
+
+/// The end of `span`, rounded up so that devices share their scheduled entries.
+fn after(start: Timestamp, span: Span) -> Timestamp {
+    let end = start.plus(span);
+    if span < DEADLINE_EXACT_BELOW { end } else { crate::bucket::round_up(end, DEADLINE_BUCKET) }
+}
+
+/// The gate deadline for devices that are still downloading. If the cluster serves the files, time in which the rollout stood still does
+/// not count, because the files may have been missing; `None` while it is frozen.
+fn download_deadline(catalog: &Catalog, release: &Release, deadline: Span) -> Option<Span> {
+    if catalog.bundles().get(&release.bundle).is_none_or(|bundle| required(&bundle.body).next().is_none()) {
+        return Some(deadline);
+    }
+    release.rollout.frozen_since.is_none().then(|| deadline.plus(release.rollout.stage_paused))
+}

@@ -1,0 +1,90 @@
+//! Sums a ledger's entries into the counts that a gate evaluates.
+
+use std::collections::BTreeMap;
+
+use tidegate_model::Exposure;
+
+use super::entry::{Attempt, Entry, Group, Labels};
+use super::{Rules, Summary};
+use crate::gate_counts::{GateCounts, Tally};
+use crate::health::totals::add_outcomes;
+use crate::limits::SITE_FAILURES_MAX;
+use crate::{proven, silence};
+
+pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (Entry, u64)>) -> Summary {
+    let mut sums = Sums { rules, labels, summary: Summary::default() };
+    let mut site_failures = BTreeMap::new();
+    let mut comparison: BTreeMap<_, silence::Group> = BTreeMap::new();
+    let (mut registered_members, mut members) = (0, 0);
+    for (entry, devices) in entries {
+        match entry {
+            Entry::Registered => sums.summary.has_registered = true,
+            Entry::RosterMember { is_registered } => {
+                members += devices;
+                registered_members += devices * u64::from(is_registered);
+            }
+            Entry::Member { group, is_untried, is_awaited } => {
+                sums.each_value(group, |tally| tally.known += devices);
+                sums.each_target(group, |counts| {
+                    counts.known += devices;
+                    counts.all.silent += devices * u64::from(is_untried);
+                    counts.own.silent += devices * u64::from(is_untried);
+                    counts.awaited += devices * u64::from(is_awaited);
+                });
+            }
+            Entry::Attempt(attempt) => {
+                let counted = attempt.site_hour.map_or(devices, |site_hour| {
+                    let left = site_failures.entry(site_hour).or_insert(u64::from(SITE_FAILURES_MAX));
+                    let counted = devices.min(*left);
+                    *left -= counted;
+                    counted
+                });
+                sums.attempt(attempt, counted);
+            }
+            Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
+            Entry::Proven => sums.summary.proven = devices,
+            Entry::Contact { group, was_offered, is_silent } => {
+                comparison.entry(group).or_default().add(was_offered, is_silent, devices);
+            }
+        }
+    }
+    let mut summary = sums.summary;
+    summary.roster_members = if summary.has_registered { registered_members } else { members };
+    summary.counts.stage.is_silent = silence::is_worse(comparison.into_values());
+    if let Exposure::Proven(exposure) = rules.stage.exposure {
+        let is_growing = proven::is_growing(exposure, summary.counts.stage.known, summary.proven);
+        let targets = std::iter::once(&mut summary.counts.stage).chain(summary.counts.cells.values_mut());
+        targets.for_each(|counts| counts.is_growing = is_growing);
+    }
+    summary
+}
+
+struct Sums<'a> {
+    rules: &'a Rules,
+    labels: &'a Labels,
+    summary: Summary,
+}
+
+impl Sums<'_> {
+    fn attempt(&mut self, attempt: Attempt, devices: u64) {
+        self.each_value(attempt.group, |tally| tally.add(attempt.ending, devices));
+        self.each_target(attempt.group, |counts| {
+            add_outcomes(&mut counts.all, attempt.ending, devices);
+            add_outcomes(&mut counts.own, attempt.ending, devices * u64::from(attempt.is_own));
+            counts.overdue += devices * u64::from(attempt.is_overdue);
+            counts.failed_at_acknowledgement += devices * u64::from(attempt.had_failed);
+        });
+    }
+
+    /// The stage, and the group's cell.
+    fn each_target(&mut self, group: Group, count: impl FnMut(&mut GateCounts)) {
+        self.summary.counts.each(group.cell.map(|cell| self.labels.text(cell)), count);
+    }
+
+    fn each_value(&mut self, group: Group, mut count: impl FnMut(&mut Tally)) {
+        for (name, value) in self.rules.gate().iter().flat_map(|gate| &gate.isolate).zip(group.values) {
+            let Some(value) = value else { continue };
+            count(self.summary.counts.values.entry((name.clone(), self.labels.text(value).to_owned())).or_default());
+        }
+    }
+}

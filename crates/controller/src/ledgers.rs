@@ -1,0 +1,188 @@
+//! Keeps a [`Ledger`] for each rollout in step with the catalog and the evidence.
+//!
+//! Both are persistent maps, so comparing them with their previous versions costs only as much as has changed. A ledger is rebuilt
+//! when its rules change, such as when a stage opens. All rebuilds of a product share one scan of its devices.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use imbl::{OrdMap, OrdSet, ordmap, ordset};
+use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId, Timestamp};
+
+use crate::fleet::{Fleet, Known};
+use crate::health::Health;
+use crate::ledger::{Change, DeviceRow, Ledger, Rules};
+use crate::rollout_view::RolloutView;
+
+/// The ledgers, and the inputs that they reflect.
+#[derive(Clone, Default)]
+pub(crate) struct Ledgers {
+    catalog: Catalog,
+    health: Health,
+    by_product: BTreeMap<ProductId, BTreeMap<ReleaseId, Tracked>>,
+    /// Device rows read so far.
+    pub(crate) rows_read: u64,
+}
+
+#[derive(Clone)]
+struct Tracked {
+    ledger: Ledger,
+    /// Devices outside the cohort that tried the release. A change to them is not found through the cohort.
+    outsiders: BTreeSet<DeviceKey>,
+}
+
+impl Ledgers {
+    pub(crate) fn get(&self, release: &Release) -> Option<&Ledger> {
+        Some(&self.by_product.get(&release.product)?.get(&release.id)?.ledger)
+    }
+
+    /// Brings the ledgers of `rollouts` up to date, and drops all others.
+    pub(crate) fn update<'a>(
+        &mut self,
+        catalog: &Catalog,
+        health: &Health,
+        rollouts: impl Iterator<Item = RolloutView<'a>>,
+        now: Timestamp,
+    ) {
+        let mut wanted: BTreeMap<&ProductId, Vec<(&Release, Rules)>> = BTreeMap::new();
+        for view in rollouts {
+            let release = view.release();
+            wanted.entry(&release.product).or_default().extend(Rules::of(catalog, health, &view).map(|rules| (release, rules)));
+        }
+        let previous = std::mem::take(self);
+        let (mut by_product, mut rows_read) = (previous.by_product, previous.rows_read);
+        let records: Vec<_> = changed_keys(previous.catalog.devices(), catalog.devices()).collect();
+        for (product, rollouts) in wanted {
+            let Some(new) = Fleet::of(catalog, health, product) else { continue };
+            let old = Fleet::of(&previous.catalog, &previous.health, product).filter(|old| old.has_same_cohorts(&new));
+            let mut before = by_product.remove(product).filter(|_| old.is_some()).unwrap_or_default();
+            let (mut kept, mut built) = (BTreeMap::new(), BTreeMap::new());
+            for (release, rules) in rollouts {
+                match before.remove(&release.id).filter(|one| *one.ledger.rules() == rules && one.ledger.is_usable_at(now)) {
+                    Some(tracked) => kept.insert(release.id.clone(), tracked),
+                    None => {
+                        built.insert(release.id.clone(), Tracked { ledger: Ledger::new(rules, now), outsiders: BTreeSet::new() })
+                    }
+                };
+            }
+            if let Some(old) = old.filter(|_| !kept.is_empty()) {
+                let records = records.iter().filter(|(of, _)| of == product).map(|(_, key)| key);
+                rows_read += apply_changes(&mut kept, &old, &new, records);
+            }
+            rows_read += build(&mut built, &new);
+            kept.append(&mut built);
+            kept.values_mut().for_each(|tracked| tracked.ledger.advance(now));
+            self.by_product.insert(product.clone(), kept);
+        }
+        (self.catalog, self.health, self.rows_read) = (catalog.clone(), health.clone(), rows_read);
+    }
+}
+
+impl Tracked {
+    /// Adds or removes the device as `fleet` has it. `cohort` is its cohort there.
+    fn apply(&mut self, fleet: &Fleet<'_>, release: &Release, known: Known<'_>, cohort: Option<&CohortId>, change: Change) {
+        let row = DeviceRow {
+            known,
+            is_in_cohort: cohort == Some(&release.cohort),
+            trial: fleet.health.trials(&release.id).and_then(|trials| trials.devices.get(known.key)),
+            is_on_roster: release.rollout.admitted.contains(known.key),
+            is_dismissed: release.rollout.dismissed.contains(known.key),
+        };
+        self.ledger.apply(&row, change);
+        if !row.is_in_cohort && row.trial.is_some() {
+            match change {
+                Change::Add => self.outsiders.insert(known.key.clone()),
+                Change::Remove => self.outsiders.remove(known.key),
+            };
+        }
+    }
+}
+
+/// Fills empty ledgers. Returns the number of rows read.
+fn build(ledgers: &mut BTreeMap<ReleaseId, Tracked>, fleet: &Fleet<'_>) -> u64 {
+    if ledgers.is_empty() {
+        return 0;
+    }
+    let mut rows = 0;
+    let mut by_cohort: BTreeMap<&CohortId, Vec<(&Release, &mut Tracked)>> = BTreeMap::new();
+    for (id, tracked) in ledgers {
+        let release = fleet.release(id);
+        for key in fleet.health.trials(id).into_iter().flat_map(|trials| trials.devices.keys()) {
+            let known = fleet.find(key);
+            let cohort = fleet.cohort_of(&known);
+            if cohort != Some(&release.cohort) {
+                tracked.apply(fleet, release, known, cohort, Change::Add);
+            }
+            rows += 1;
+        }
+        by_cohort.entry(&release.cohort).or_default().push((release, tracked));
+    }
+    for known in fleet.devices() {
+        let cohort = fleet.cohort_of(&known);
+        for (release, tracked) in cohort.and_then(|cohort| by_cohort.get_mut(cohort)).into_iter().flatten() {
+            tracked.apply(fleet, release, known, cohort, Change::Add);
+        }
+        rows += 1;
+    }
+    rows
+}
+
+/// Replaces each device that differs between two versions of a fleet. `records` are the keys of the changed device records.
+/// Returns the number of rows read.
+fn apply_changes<'a>(
+    ledgers: &mut BTreeMap<ReleaseId, Tracked>,
+    old: &Fleet<'a>,
+    new: &Fleet<'a>,
+    records: impl Iterator<Item = &'a DeviceKey>,
+) -> u64 {
+    let product = &new.product.id;
+    let changed: BTreeSet<&DeviceKey> = changed_rows(old.health.seen(product), new.health.seen(product)).chain(records).collect();
+    let mut by_cohort: BTreeMap<&CohortId, BTreeSet<&DeviceKey>> = BTreeMap::new();
+    for (key, fleet) in changed.iter().flat_map(|key| [(*key, old), (*key, new)]) {
+        if let Some(cohort) = fleet.cohort_of(&fleet.find(key)) {
+            by_cohort.entry(cohort).or_default().insert(key);
+        }
+    }
+    let mut rows = changed.len() as u64;
+    for (id, tracked) in ledgers {
+        let (before, after) = (old.release(id), new.release(id));
+        let trials = |fleet: &Fleet<'a>| fleet.health.trials(id).map(|trials| &trials.devices);
+        let mut keys = by_cohort.get(&after.cohort).cloned().unwrap_or_default();
+        keys.extend(changed_rows(trials(old), trials(new)));
+        keys.extend(changed_members(&before.rollout.admitted, &after.rollout.admitted));
+        keys.extend(changed_members(&before.rollout.dismissed, &after.rollout.dismissed));
+        if tracked.outsiders.len() < changed.len() {
+            keys.extend(tracked.outsiders.iter().filter_map(|key| changed.get(key)));
+        } else {
+            keys.extend(changed.iter().filter(|key| tracked.outsiders.contains(**key)));
+        }
+        for key in &keys {
+            for (fleet, release, change) in [(old, before, Change::Remove), (new, after, Change::Add)] {
+                let known = fleet.find(key);
+                tracked.apply(fleet, release, known, fleet.cohort_of(&known), change);
+            }
+        }
+        rows += keys.len() as u64;
+    }
+    rows
+}
+
+fn changed_keys<'a, K: Ord, V: PartialEq>(old: &'a OrdMap<K, V>, new: &'a OrdMap<K, V>) -> impl Iterator<Item = &'a K> {
+    old.diff(new).map(|item| match item {
+        ordmap::DiffItem::Add(key, _) | ordmap::DiffItem::Remove(key, _) | ordmap::DiffItem::Update { new: (key, _), .. } => key,
+    })
+}
+
+/// Like [`changed_keys`], where an absent map is empty.
+fn changed_rows<'a, V: PartialEq>(
+    old: Option<&'a OrdMap<DeviceKey, V>>,
+    new: Option<&'a OrdMap<DeviceKey, V>>,
+) -> impl Iterator<Item = &'a DeviceKey> {
+    let in_both = old.zip(new).into_iter().flat_map(|(old, new)| changed_keys(old, new));
+    in_both.chain(old.xor(new).into_iter().flat_map(OrdMap::keys))
+}
+
+fn changed_members<'a>(old: &'a OrdSet<DeviceKey>, new: &'a OrdSet<DeviceKey>) -> impl Iterator<Item = &'a DeviceKey> {
+    old.diff(new).map(|item| match item {
+        ordset::DiffItem::Add(key) | ordset::DiffItem::Remove(key) => key,
+    })
+}

@@ -62,7 +62,7 @@ pub fn verdict(gate: &Gate, counts: &GateCounts, bake_state: BakeState, approval
     }
 }
 
-/// The exceeded limit, if any. After an acknowledgement only additional failures or another new problem count. A new problem
+/// The exceeded limit, if any. After an acknowledgement only a new failure or another new problem count. A new problem
 /// needs no sample and comes first, as the most specific cause.
 fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
     if gate.fail_on_new_problem && counts.new_problems > 0 {
@@ -75,7 +75,7 @@ fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
         return Some(Failure::Silence);
     }
     let Counts { attempted, failed, succeeded, .. } = counts.all;
-    if failed <= counts.failed_at_acknowledgement {
+    if failed <= counts.acknowledged {
         return None;
     }
     let is_sample = attempted >= u64::from(gate.min_sample);
@@ -180,11 +180,11 @@ mod tests {
     #[test]
     fn an_acknowledged_failure_fails_again_only_with_more_failures() {
         let gate = Gate { min_sample: 10, max_failure_share: share(20), ..Gate::default() };
-        let acknowledged = |failed| GateCounts { failed_at_acknowledgement: 3, ..counted(10, 5, failed) };
+        let acknowledged = |failed| GateCounts { acknowledged: 3, ..counted(10, 5, failed) };
         assert_eq!(baked(&gate, &acknowledged(3)), Verdict::Pass);
         assert_eq!(baked(&gate, &acknowledged(4)), Verdict::Fail(Failure::Share));
         // The condition must hold, too.
-        assert_eq!(baked(&gate, &GateCounts { failed_at_acknowledgement: 3, ..counted(40, 36, 4) }), Verdict::Pass);
+        assert_eq!(baked(&gate, &GateCounts { acknowledged: 3, ..counted(40, 36, 4) }), Verdict::Pass);
     }
 
     #[test]
@@ -196,7 +196,7 @@ mod tests {
         let blind = Gate { fail_on_new_problem: false, max_failures: None, ..gate.clone() };
         assert_eq!(verdict(&blind, &counts(1), BakeState::Open, 0), Verdict::Unsettled, "it was not asked to");
         // What was acknowledged is counted by the limits alone; a further problem fails again with no more failed devices.
-        let acknowledged = |new_problems| GateCounts { failed_at_acknowledgement: 1, ..counts(new_problems) };
+        let acknowledged = |new_problems| GateCounts { acknowledged: 1, ..counts(new_problems) };
         assert_eq!(verdict(&gate, &acknowledged(0), BakeState::Open, 0), Verdict::Unsettled);
         assert_eq!(verdict(&gate, &acknowledged(1), BakeState::Open, 0), Verdict::Fail(Failure::NewProblem));
     }
@@ -289,7 +289,7 @@ mod tests {
             let failed = a % attempted;
             let succeeded = b % (attempted - failed);
             let judge = |succeeded, failed| {
-                let counts = GateCounts { failed_at_acknowledgement: acknowledged, new_problems, ..counted(attempted, succeeded, failed) };
+                let counts = GateCounts { acknowledged, new_problems, ..counted(attempted, succeeded, failed) };
                 verdict(&gate, &counts, BakeState::Baked, approvals)
             };
             if let Verdict::Fail(_) = judge(succeeded, failed) {

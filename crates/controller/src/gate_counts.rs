@@ -18,8 +18,8 @@ pub struct GateCounts {
     pub own: Counts,
     /// Failures that are due to a missed deadline.
     pub overdue: u64,
-    /// Failures at the moment at which a failed gate was last acknowledged.
-    pub failed_at_acknowledgement: u64,
+    /// Failed devices that have reported no outcome since a failed gate was last acknowledged.
+    pub acknowledged: u64,
     /// Unacknowledged new problems reported in this stage; counted only with `fail_on_new_problem`.
     pub new_problems: u64,
     /// Known devices of the cohort that match.

@@ -13,3 +13,4 @@ mod outcomes;
 mod problems;
 mod rosters;
 mod support;
+mod verdicts;

@@ -125,12 +125,6 @@ impl Trial {
     pub(crate) fn healthy_since(&self) -> Option<Timestamp> {
         self.outcomes.last().filter(|outcome| !outcome.ending.is_failure()).map(|outcome| outcome.ingested.at)
     }
-
-    /// Like [`Trial::ending_in`], for events ingested up to `until`.
-    pub(crate) fn ending_in_as_of(&self, stage: u32, until: Baseline) -> Option<Ending> {
-        let known = self.outcomes.iter().rev().find(|outcome| until.covers(outcome.ingested));
-        known.filter(|outcome| outcome.stage == Some(stage)).map(|outcome| outcome.ending)
-    }
 }
 
 #[cfg(test)]
@@ -153,10 +147,14 @@ mod tests {
         assert_eq!(trial.ending_in(0), Some(Ending::Succeeded));
         trial.ingest(EventKind::Failed, at(10), moment(3), Some(0));
         assert_eq!(trial.ending_in(0), Some(Ending::Failed));
-        assert_eq!(trial.ending_in_as_of(0, Baseline::Arrival(2)), Some(Ending::Succeeded));
-        assert_eq!(trial.ending_in_as_of(0, Baseline::Arrival(0)), None);
-        assert_eq!(trial.ending_in_as_of(0, Baseline::Time(at(20))), Some(Ending::Failed));
-        assert_eq!(trial.ending_in_as_of(0, Baseline::Time(at(19))), None);
+        for (baseline, is_covered) in [
+            (Baseline::Arrival(2), false),
+            (Baseline::Arrival(3), true),
+            (Baseline::Time(at(19)), false),
+            (Baseline::Time(at(20)), true),
+        ] {
+            assert_eq!(trial.ending_since(Some(baseline)).is_none(), is_covered, "{baseline:?}");
+        }
         assert_eq!(trial.failures.len(), 2);
     }
 

@@ -36,8 +36,8 @@ pub(super) struct Attempt {
     pub(super) is_overdue: bool,
     /// Whether the device matches the stage and started in it.
     pub(super) is_own: bool,
-    /// Whether it had failed when the gate was last acknowledged.
-    pub(super) had_failed: bool,
+    /// Whether it has failed since the gate was last acknowledged, even if it had failed before too.
+    pub(super) is_new_failure: bool,
     /// For a failure under a gate with `site`: the site, and the hour since 1970.
     pub(super) site_hour: Option<(Label, u64)>,
 }
@@ -48,6 +48,12 @@ pub(super) struct Group {
     pub(super) cell: Option<Label>,
     /// Its value of each attribute in the gate's `isolate`.
     pub(super) values: [Option<Label>; ISOLATING_ATTRIBUTES_MAX],
+}
+
+impl Attempt {
+    pub(super) fn is_acknowledged_failure(self) -> bool {
+        self.ending.is_some_and(Ending::is_failure) && !self.is_new_failure
+    }
 }
 
 impl Entry {

@@ -110,12 +110,12 @@ impl Rules {
             emit(Entry::Earlier { stage, ending: trial.ending_since(self.baseline()) }, Period::ALWAYS);
         }
         if trial.attempted(self.index) {
-            let mut attempt = |ending, is_overdue| Attempt {
+            let mut attempt = |ending: Option<Ending>, is_overdue| Attempt {
                 group,
                 ending,
                 is_overdue,
                 is_own: trial.began_in(self.index) && self.stage.selector.matches(&row.known),
-                had_failed: self.had_failed(trial, overdue_at),
+                is_new_failure: ending.is_some_and(Ending::is_failure) && !self.is_acknowledged(trial, overdue_at),
                 site_hour: self
                     .site_hour(&row.known, trial)
                     .filter(|_| ending.is_some_and(Ending::is_failure))
@@ -195,13 +195,10 @@ impl Rules {
         trial.reported_at.filter(|_| is_running).map(|at| after(at, deadline))
     }
 
-    /// Whether the device had failed, or was overdue, at the last acknowledgement.
-    fn had_failed(&self, trial: &Trial, overdue_at: Option<Timestamp>) -> bool {
+    /// Whether the last acknowledgement covers the device's latest outcome, or its timeout at `overdue_at`.
+    fn is_acknowledged(&self, trial: &Trial, overdue_at: Option<Timestamp>) -> bool {
         let Some((acknowledged_at, baseline)) = self.acknowledged else { return false };
-        match trial.ending_in_as_of(self.index, baseline) {
-            Some(ending) => ending.is_failure(),
-            None => overdue_at.is_some_and(|at| at <= acknowledged_at),
-        }
+        overdue_at.map_or_else(|| trial.ending_since(Some(baseline)).is_none(), |at| at <= acknowledged_at)
     }
 
     /// True if the exposure of the stage, once it has reached its end, admits the device.

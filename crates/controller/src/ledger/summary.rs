@@ -72,7 +72,7 @@ impl Sums<'_> {
             add_outcomes(&mut counts.all, attempt.ending, devices);
             add_outcomes(&mut counts.own, attempt.ending, devices * u64::from(attempt.is_own));
             counts.overdue += devices * u64::from(attempt.is_overdue);
-            counts.failed_at_acknowledgement += devices * u64::from(attempt.had_failed);
+            counts.acknowledged += devices * u64::from(attempt.is_acknowledged_failure());
         });
     }
 

@@ -1,0 +1,33 @@
+//! Verdicts that must not depend on the order of reports, on an earlier acknowledgement, or on how many other devices are healthy.
+
+use tidegate_controller::EventKind::{Failed, Installing, RolledBackLocally, Succeeded};
+use tidegate_model::{Gate, Span, Verb};
+
+use crate::support::{HOUR, Runner, canary, share};
+
+const ACKNOWLEDGE: Verb = Verb::Resume { acknowledge: true };
+
+fn limited() -> Gate {
+    Gate { bake: Span::from_secs(HOUR), min_sample: 20, max_failure_share: Some(share(2)), ..Gate::default() }
+}
+
+/// 60 of 300 devices have failed, and an operator has acknowledged that.
+fn acknowledged() -> Runner {
+    let mut runner = Runner::with(canary("r1", limited()));
+    runner.sees(0..300, &[]).reported(0..60, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
+    runner.at(60).act_because("r1", ACKNOWLEDGE, "mirror fixed").at(120);
+    runner
+}
+
+#[test]
+fn devices_that_fail_again_after_an_acknowledgement_stop_the_release_again() {
+    let mut runner = acknowledged();
+    runner.reported(0..60, "r1", Installing).expect("r1", "Active canary BAKING mirror fixed");
+    runner.reported(0..60, "r1", RolledBackLocally).expect("r1", "Paused canary - GATE_FAILED");
+}
+
+#[test]
+fn recovered_devices_hide_no_new_failures() {
+    let mut runner = acknowledged();
+    runner.reported(0..30, "r1", Succeeded).reported(60..70, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
+}

@@ -225,7 +225,7 @@ fn waits(round: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &
     waits.extend(
         progress.verdict.map(|verdict| format!("stage {}: {}{}", stage.name, describe(verdict, counts), until(None, verdict))),
     );
-    waits.extend(stage.gate.as_ref().and_then(|gate| test_summary(gate, &counts.all)));
+    waits.extend(stage.gate.as_ref().and_then(|gate| test_summary(gate, counts)));
     waits.extend(stage.gate.as_ref().and_then(|gate| missing_approvals(gate, view)));
     for cell in &progress.cells {
         waits.push(match cell.verdict {
@@ -245,9 +245,11 @@ fn missing_approvals(gate: &Gate, view: &RolloutView<'_>) -> Option<String> {
 }
 
 /// How many more devices the sequential test needs for a decision.
-fn test_summary(gate: &Gate, counts: &Counts) -> Option<String> {
-    let Counts { succeeded, failed, .. } = *counts;
-    let (to_stop, to_pass) = Weights::of(gate.sequential_test?).distances(failed, succeeded);
+fn test_summary(gate: &Gate, counts: &GateCounts) -> Option<String> {
+    let Counts { succeeded, failed, .. } = counts.all;
+    let weights = Weights::of(gate.sequential_test?);
+    let (to_stop, _) = weights.distances(failed, succeeded + counts.in_progress);
+    let (_, to_pass) = weights.distances(failed, succeeded);
     let stops = if to_stop == 1 { "one more failure stops it".to_owned() } else { format!("{to_stop} more failures stop it") };
     let passes = match to_pass {
         0 => "enough are healthy to pass".to_owned(),

@@ -85,7 +85,9 @@ fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
     if gate.max_failures.is_some_and(|cap| failed >= u64::from(cap)) {
         return Some(Failure::Number);
     }
-    gate.sequential_test.is_some_and(|test| Weights::of(test).stop(failed, succeeded, FALSE_ALARMS)).then_some(Failure::Test)
+    gate.sequential_test
+        .is_some_and(|test| Weights::of(test).stop(failed, succeeded + counts.in_progress, FALSE_ALARMS))
+        .then_some(Failure::Test)
 }
 
 /// The first unmet condition after the bake. Approvals come last.

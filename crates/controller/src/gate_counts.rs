@@ -18,6 +18,9 @@ pub struct GateCounts {
     pub own: Counts,
     /// Failures that are due to a missed deadline.
     pub overdue: u64,
+    /// Devices without an outcome that reported progress recently. Failures are reported sooner than successes, so these count
+    /// as healthy when a test decides whether to stop.
+    pub in_progress: u64,
     /// Failed devices that have reported no outcome since a failed gate was last acknowledged.
     pub acknowledged: u64,
     /// Unacknowledged new problems reported in this stage; counted only with `fail_on_new_problem`.

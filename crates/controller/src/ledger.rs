@@ -122,8 +122,8 @@ impl Entries {
         if let Some(until) = period.until {
             self.add_at(until, entry, -delta);
         }
-        if let Some(from) = period.from.filter(|from| *from > self.now && entry.can_make_a_step_due()) {
-            add(&mut self.wakeups, from, delta);
+        if let Some(at) = entry.wakeup(period).filter(|at| *at > self.now) {
+            add(&mut self.wakeups, at, delta);
         }
     }
 

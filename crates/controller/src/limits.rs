@@ -66,3 +66,5 @@ pub const DEADLINE_BUCKET: tidegate_model::Span = tidegate_model::Span::from_sec
 pub const DEADLINE_EXACT_BELOW: tidegate_model::Span = tidegate_model::Span::from_secs(100);
 /// Buckets per time until a device is silent. A device counts as silent up to one bucket late.
 pub const SILENCE_BUCKETS: u64 = 96;
+/// How long a progress report makes a device count as healthy, if the gate has no deadline and no shorter bake.
+pub const IN_PROGRESS_MAX: tidegate_model::Span = tidegate_model::Span::from_secs(60 * 60);

@@ -1,7 +1,7 @@
 //! Verdicts that must not depend on the order of reports, on an earlier acknowledgement, or on how many other devices are healthy.
 
-use tidegate_controller::EventKind::{Failed, Installing, RolledBackLocally, Succeeded};
-use tidegate_model::{Gate, Span, Verb};
+use tidegate_controller::EventKind::{Downloading, Failed, Installing, RolledBackLocally, Succeeded};
+use tidegate_model::{Gate, SequentialTest, Span, Verb};
 
 use crate::support::{HOUR, Runner, canary, share};
 
@@ -9,6 +9,11 @@ const ACKNOWLEDGE: Verb = Verb::Resume { acknowledge: true };
 
 fn limited() -> Gate {
     Gate { bake: Span::from_secs(HOUR), min_sample: 20, max_failure_share: Some(share(2)), ..Gate::default() }
+}
+
+fn tested() -> Gate {
+    let sequential_test = Some(SequentialTest { tolerate: share(1), stop: share(5) });
+    Gate { bake: Span::from_secs(24 * HOUR), sequential_test, ..Gate::default() }
 }
 
 /// 60 of 300 devices have failed, and an operator has acknowledged that.
@@ -30,4 +35,18 @@ fn devices_that_fail_again_after_an_acknowledgement_stop_the_release_again() {
 fn recovered_devices_hide_no_new_failures() {
     let mut runner = acknowledged();
     runner.reported(0..30, "r1", Succeeded).reported(60..70, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
+}
+
+#[test]
+fn failures_that_arrive_before_the_successes_do_not_stop_a_good_release() {
+    let mut runner = Runner::with(canary("r1", tested()));
+    runner.sees(0..2_000, &[]).reported(0..2_000, "r1", Downloading).at(60).reported(0..5, "r1", Failed);
+    runner.at(600).reported(5..2_000, "r1", Succeeded).at(2 * HOUR).expect("r1", "Active canary BAKING");
+}
+
+#[test]
+fn devices_that_never_finish_dilute_failures_only_for_an_hour() {
+    let mut runner = Runner::with(canary("r1", tested()));
+    runner.sees(0..2_000, &[]).reported(0..2_000, "r1", Downloading).reported(0..20, "r1", Failed);
+    runner.at(HOUR - 1).expect("r1", "Active canary BAKING").at(HOUR).expect("r1", "Paused canary - GATE_FAILED");
 }

@@ -46,6 +46,7 @@ impl FleetReports<'_> {
             counted.attempted += running;
             counted.running = running;
         }
+        counts.in_progress = devices.installing(index);
         let reported = counts.own.succeeded + counts.own.failed;
         counts.awaited = devices.admitted.saturating_sub(began_earlier + reported);
         counts
@@ -64,6 +65,7 @@ fn join(sum: &mut GateCounts, part: &GateCounts) {
         sum.failed += part.failed;
         sum.running += part.running;
     }
+    sum.in_progress += part.in_progress;
     sum.overdue += part.overdue;
     sum.known += part.known;
     sum.awaited += part.awaited;

@@ -19,6 +19,8 @@ pub(super) enum Entry {
     Member { group: Group, is_untried: bool, is_awaited: bool },
     /// It reported an attempt while the stage was open.
     Attempt(Attempt),
+    /// Its attempt has no outcome, and it reported progress recently.
+    InProgress { group: Group },
     /// It started in a stage that has passed and had a sequential test.
     Earlier { stage: u32, ending: Option<Ending> },
     /// It is on the roster and has been healthy for the soak.
@@ -57,9 +59,20 @@ impl Attempt {
 }
 
 impl Entry {
-    /// False if the start of this entry can only make a verdict or an admission less likely.
-    pub(super) fn can_make_a_step_due(self) -> bool {
-        !matches!(self, Self::Contact { was_offered: false, .. })
+    /// The end of the period at which a step may become due.
+    pub(super) fn wakeup(self, period: Period) -> Option<Timestamp> {
+        match self {
+            // A silent device of the control group only makes a failure less likely.
+            Self::Contact { was_offered: false, .. } => None,
+            Self::InProgress { .. } => period.until,
+            Self::Registered
+            | Self::RosterMember { .. }
+            | Self::Member { .. }
+            | Self::Attempt(_)
+            | Self::Earlier { .. }
+            | Self::Proven
+            | Self::Contact { .. } => period.from,
+        }
     }
 }
 

@@ -16,7 +16,7 @@ use crate::event::Ending;
 use crate::fleet::Known;
 use crate::health::Health;
 use crate::health::trial::{Baseline, Trial};
-use crate::limits::{COMPARISON_ATTRIBUTES, DEADLINE_BUCKET, DEADLINE_EXACT_BELOW};
+use crate::limits::{COMPARISON_ATTRIBUTES, DEADLINE_BUCKET, DEADLINE_EXACT_BELOW, IN_PROGRESS_MAX};
 use crate::rollout_view::RolloutView;
 use crate::silence::Silence;
 use crate::{isolation, late};
@@ -109,6 +109,9 @@ impl Rules {
         if let Some(stage) = trial.first_in.filter(|stage| self.tested.contains(stage)) {
             emit(Entry::Earlier { stage, ending: trial.ending_since(self.baseline()) }, Period::ALWAYS);
         }
+        if let Some(until) = self.in_progress_until(trial) {
+            emit(Entry::InProgress { group }, Period::until(Some(until)));
+        }
         if trial.attempted(self.index) {
             let mut attempt = |ending: Option<Ending>, is_overdue| Attempt {
                 group,
@@ -191,8 +194,19 @@ impl Rules {
     /// When an attempt in the current stage without an outcome times out.
     fn overdue_at(&self, trial: &Trial) -> Option<Timestamp> {
         let deadline = if trial.is_downloading { self.download_deadline } else { self.gate()?.deadline }?;
-        let is_running = trial.attempted(self.index) && trial.ending_in(self.index).is_none();
-        trial.reported_at.filter(|_| is_running).map(|at| after(at, deadline))
+        self.running_since(trial).map(|at| after(at, deadline))
+    }
+
+    /// Until when an attempt without an outcome is presumed to succeed. Devices that stay silent must not dilute failures forever.
+    fn in_progress_until(&self, trial: &Trial) -> Option<Timestamp> {
+        let gate = self.gate().filter(|gate| gate.sequential_test.is_some() || !gate.isolate.is_empty())?;
+        let without_deadline = if gate.bake == Span::ZERO { IN_PROGRESS_MAX } else { gate.bake.min(IN_PROGRESS_MAX) };
+        self.running_since(trial).map(|at| after(at, gate.deadline.unwrap_or(without_deadline)))
+    }
+
+    /// The last progress report of an attempt in the current stage that has no outcome.
+    fn running_since(&self, trial: &Trial) -> Option<Timestamp> {
+        trial.reported_at.filter(|_| trial.attempted(self.index) && trial.ending_in(self.index).is_none())
     }
 
     /// Whether the last acknowledgement covers the device's latest outcome, or its timeout at `overdue_at`.

@@ -41,6 +41,7 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
                 });
                 sums.attempt(attempt, counted);
             }
+            Entry::InProgress { group } => sums.each_target(group, |counts| counts.in_progress += devices),
             Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
             Entry::Proven => sums.summary.proven = devices,
             Entry::Contact { group, was_offered, is_silent } => {

@@ -1,4 +1,6 @@
-//! Time buckets.
+//! Counts in buckets.
+
+use std::collections::BTreeMap;
 
 use tidegate_model::{Span, Timestamp};
 
@@ -6,4 +8,19 @@ use tidegate_model::{Span, Timestamp};
 pub(crate) fn round_up(at: Timestamp, width: Span) -> Timestamp {
     let (epoch, width) = (Timestamp::from_millis(0), width.as_millis().max(1));
     epoch.plus(Span::from_millis(at.since(epoch).as_millis().div_ceil(width).saturating_mul(width)))
+}
+
+/// The last multiple of `width` since 1970 that is not after `at`.
+pub(crate) fn round_down(at: Timestamp, width: Span) -> Timestamp {
+    let (epoch, width) = (Timestamp::from_millis(0), width.as_millis().max(1));
+    epoch.plus(Span::from_millis(at.since(epoch).as_millis() / width * width))
+}
+
+/// Changes the count of a bucket, and removes the bucket if it is then empty.
+pub(crate) fn add<K: Ord + Copy>(counts: &mut BTreeMap<K, i64>, key: K, delta: i64) {
+    let count = counts.entry(key).or_default();
+    *count += delta;
+    if *count == 0 {
+        counts.remove(&key);
+    }
 }

@@ -62,6 +62,6 @@ impl Controller {
         let rollouts =
             under_way.map(|stored| RolloutView::of(catalog, stored)).filter(|view| has_roster(view) || needs_counts(view));
         self.ledgers.update(catalog, health, rollouts, now);
-        ClusterReports { catalog, health, ledgers: &self.ledgers }
+        ClusterReports { catalog, health, ledgers: &self.ledgers, now }
     }
 }

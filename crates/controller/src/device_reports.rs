@@ -22,11 +22,12 @@ pub trait DeviceReports {
     fn next_at(&self, rollout: &RolloutView<'_>) -> Option<Timestamp>;
 }
 
-/// The evidence of a cluster. `ledgers` must be up to date with the other two.
+/// The evidence of a cluster. `ledgers` must be up to date with the other fields.
 pub(crate) struct ClusterReports<'a> {
     pub(crate) catalog: &'a Catalog,
     pub(crate) health: &'a Health,
     pub(crate) ledgers: &'a Ledgers,
+    pub(crate) now: Timestamp,
 }
 
 impl DeviceReports for ClusterReports<'_> {
@@ -35,6 +36,7 @@ impl DeviceReports for ClusterReports<'_> {
         let mut counted = ledger.summary().counts.clone();
         self.count_new_problems(rollout, ledger.rules(), &mut counted);
         counted.stage.is_worse = self.health.is_worse(&rollout.release().id, rollout.rollout().acknowledged_at);
+        ledger.ages().count(rollout, self.now, &mut counted);
         counted
     }
 

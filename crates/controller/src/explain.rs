@@ -78,7 +78,7 @@ pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timesta
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let mut ledgers = Ledgers::default();
     ledgers.update(catalog, health, std::iter::once(view), now);
-    progress(state, &ClusterReports { catalog, health, ledgers: &ledgers }, release, now)
+    progress(state, &ClusterReports { catalog, health, ledgers: &ledgers, now }, release, now)
 }
 
 /// Like [`explain`], from a ledger that is up to date.
@@ -290,6 +290,7 @@ impl fmt::Display for Verdict {
             Self::Fail(Failure::Crashes) => "more crashes and restarts than similar devices on other releases",
             Self::Fail(Failure::Silence) => "more silent devices than among similar devices on other releases",
             Self::Fail(Failure::Test) => "failure rate significantly above tolerate_percent",
+            Self::Fail(Failure::Age) => "too many devices fail some time after installing",
             Self::Unsettled => "waiting for more outcomes",
             Self::Baking => "baking",
             Self::Lacks(Lack::Sample) => "too few devices have tried",

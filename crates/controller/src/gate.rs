@@ -32,6 +32,8 @@ pub enum Failure {
     Number,
     /// The sequential test rejected the tolerated failure rate.
     Test,
+    /// Too many devices fail some time after their installation.
+    Age,
     /// More crashes and restarts than similar devices on other releases.
     Crashes,
     /// More silent devices than among similar devices on other releases.
@@ -75,8 +77,9 @@ fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
         return Some(Failure::Silence);
     }
     let Counts { attempted, failed, succeeded, .. } = counts.all;
+    let by_age = counts.fails_with_age.then_some(Failure::Age);
     if failed <= counts.acknowledged {
-        return None;
+        return by_age;
     }
     let is_sample = attempted >= u64::from(gate.min_sample);
     if is_sample && gate.max_failure_share.is_some_and(|share| parts(failed) > at_most(share, attempted)) {
@@ -88,6 +91,7 @@ fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
     gate.sequential_test
         .is_some_and(|test| Weights::of(test).stop(failed, succeeded + counts.in_progress, FALSE_ALARMS))
         .then_some(Failure::Test)
+        .or(by_age)
 }
 
 /// The first unmet condition after the bake. Approvals come last.

@@ -33,6 +33,8 @@ pub struct GateCounts {
     pub is_worse: bool,
     /// Whether devices that were offered the release go silent more often than similar devices.
     pub is_silent: bool,
+    /// Whether too many devices fail among those that have run the release for equally long.
+    pub fails_with_age: bool,
     /// Whether a `proven` exposure is still growing.
     pub is_growing: bool,
 }
@@ -69,6 +71,8 @@ pub struct StageCounts {
     pub values: BTreeMap<(String, String), Tally>,
     /// Devices that began in a stage that has passed and had a test, by its index.
     pub earlier: BTreeMap<u32, Tally>,
+    /// Devices of all stages that have run the release for long enough, for each age at which one of them failed.
+    pub by_age: Vec<Tally>,
 }
 
 impl StageCounts {

@@ -160,7 +160,7 @@ fn fail(domain: Option<String>, failure: Failure) -> StepAction {
         Failure::NewProblem => NEW_PROBLEM,
         Failure::Crashes => MORE_CRASHES,
         Failure::Silence => MORE_SILENT,
-        Failure::Share | Failure::Number | Failure::Test => GATE_FAILED,
+        Failure::Share | Failure::Number | Failure::Test | Failure::Age => GATE_FAILED,
     };
     StepAction::Fail { domain, reason: reason.to_owned(), evidence: Evidence::default() }
 }
@@ -194,7 +194,8 @@ fn untargeted_failure(view: &RolloutView<'_>, stage: &Stage, counted: &StageCoun
         let has_passed = |value: &&String| cells.get(*value).is_some_and(|cell| cell.state == CellState::Passed);
         let of_cells = domains.values.iter().filter(has_passed).find_map(|value| failure(Some(value)));
         // These failures cannot be attributed to a cell.
-        of_cells.or(of_stage.filter(|failure| matches!(failure, Failure::NewProblem | Failure::Crashes | Failure::Silence)))
+        of_cells.or(of_stage
+            .filter(|failure| matches!(failure, Failure::NewProblem | Failure::Age | Failure::Crashes | Failure::Silence)))
     } else {
         of_stage
     };

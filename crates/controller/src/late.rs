@@ -2,6 +2,7 @@
 
 use tidegate_model::{Evidence, LATE_TROUBLE, Outcomes, SequentialTest, StageState, StepAction};
 
+use crate::ages;
 use crate::gate_counts::StageCounts;
 use crate::limits::LATE_FALSE_ALARMS;
 use crate::rollout_view::RolloutView;
@@ -19,9 +20,11 @@ pub(crate) fn tests<'a>(view: &'a RolloutView<'_>) -> impl Iterator<Item = (u32,
 pub(crate) fn failure(view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
     let devices: u64 = counted.earlier.values().map(|tally| tally.healthy + tally.failed).sum();
     let false_alarms = LATE_FALSE_ALARMS / devices.max(1) as f64;
-    let (_, tally) = tests(view)
+    let of_stage = tests(view)
         .filter_map(|(index, test)| Some((test, counted.earlier.get(&index)?)))
-        .find(|(test, tally)| Weights::of(*test).stop(tally.failed, tally.healthy, false_alarms))?;
+        .find(|(test, tally)| Weights::of(*test).stop(tally.failed, tally.healthy, false_alarms));
+    let by_age = || tests(view).find_map(|(_, test)| ages::failing(&counted.by_age, Weights::of(test)));
+    let tally = of_stage.map(|(_, tally)| tally).or_else(by_age)?;
     let (succeeded, failed) = (tally.healthy, tally.failed);
     let stage = Outcomes { attempted: succeeded + failed, succeeded, failed, ..Outcomes::default() };
     let evidence = Evidence { stage, ..Evidence::default() };

@@ -15,6 +15,8 @@ use tidegate_model::{DeviceKey, Timestamp};
 use self::candidates::Candidates;
 use self::entry::{Entry, Labels, Period};
 pub(crate) use self::rules::{DeviceRow, Rules};
+use crate::ages::Ages;
+use crate::bucket::add;
 use crate::gate_counts::StageCounts;
 
 /// Whether a row is added or removed.
@@ -31,6 +33,7 @@ pub(crate) struct Ledger {
     labels: Labels,
     entries: Entries,
     candidates: Candidates,
+    ages: Ages,
     /// `None` after a change, until the next [`Ledger::advance`].
     summary: Option<Summary>,
 }
@@ -63,7 +66,14 @@ impl Ledger {
     pub(crate) fn new(rules: Rules, now: Timestamp) -> Self {
         let entries =
             Entries { now, current: BTreeMap::new(), scheduled: BTreeMap::new(), wakeups: BTreeMap::new(), latest_past: None };
-        Self { rules, labels: Labels::default(), entries, candidates: Candidates::default(), summary: None }
+        Self {
+            rules,
+            labels: Labels::default(),
+            entries,
+            candidates: Candidates::default(),
+            ages: Ages::default(),
+            summary: None,
+        }
     }
 
     pub(crate) fn rules(&self) -> &Rules {
@@ -81,6 +91,10 @@ impl Ledger {
         self.rules.entries(row, &mut self.labels, |entry, period| self.entries.add(entry, period, delta));
         if let Some(candidate) = self.rules.candidate(row) {
             self.candidates.apply(candidate, change);
+        }
+        if let Some((installed_at, failed_at)) = self.rules.lifetime(row) {
+            self.ages.add_installed(installed_at, delta);
+            failed_at.into_iter().for_each(|at| self.ages.add_failed(at.since(installed_at), delta));
         }
         self.summary = None;
     }
@@ -100,6 +114,10 @@ impl Ledger {
 
     pub(crate) fn summary(&self) -> &Summary {
         self.summary.as_ref().expect("every update ends with `advance`")
+    }
+
+    pub(crate) fn ages(&self) -> &Ages {
+        &self.ages
     }
 
     /// The devices that join the roster next, in order. The flag is false for a dismissed device, which still has its slot.
@@ -147,13 +165,5 @@ impl Entries {
             self.latest_past = self.latest_past.max(Some(first.remove_entry().0));
         }
         self.scheduled.len() < scheduled
-    }
-}
-
-fn add<K: Ord + Copy>(counts: &mut BTreeMap<K, i64>, key: K, delta: i64) {
-    let count = counts.entry(key).or_default();
-    *count += delta;
-    if *count == 0 {
-        counts.remove(&key);
     }
 }

@@ -8,6 +8,7 @@
 //! [`Controller`]; [`health`] is the evidence and [`gate`] evaluates it.
 
 mod after;
+mod ages;
 mod backoff_holds;
 mod bucket;
 mod controller;
@@ -36,6 +37,7 @@ mod roster;
 mod sequential;
 mod silence;
 
+pub use ages::Ages;
 pub use controller::Controller;
 pub use device_outcomes::{DeviceOutcomes, OutcomeCounts, count_outcomes};
 pub use device_reports::DeviceReports;

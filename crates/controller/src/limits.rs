@@ -68,3 +68,7 @@ pub const DEADLINE_EXACT_BELOW: tidegate_model::Span = tidegate_model::Span::fro
 pub const SILENCE_BUCKETS: u64 = 96;
 /// How long a progress report makes a device count as healthy, if the gate has no deadline and no shorter bake.
 pub const IN_PROGRESS_MAX: tidegate_model::Span = tidegate_model::Span::from_secs(60 * 60);
+/// Times since installation that are tested separately and share [`FALSE_ALARMS`]: enough for a year.
+pub const AGES_TESTED: f64 = 136.0;
+/// A gate with only `max_failure_percent` tests parts of the fleet against this multiple of its limit.
+pub const IMPLIED_STOP_FACTOR: f64 = 5.0;

@@ -3,9 +3,9 @@
 //! Each outcome adds to the log-likelihood ratio. At the tolerated rate, the ratio ever exceeds a bound B with probability at
 //! most 1/B, however often it is evaluated, so the sample size need not be fixed.
 
-use tidegate_model::SequentialTest;
+use tidegate_model::{Gate, Ppm, SequentialTest};
 
-use crate::limits::{FALSE_ALARMS, MISSED_FAILURES};
+use crate::limits::{FALSE_ALARMS, IMPLIED_STOP_FACTOR, MISSED_FAILURES};
 
 /// The log-likelihood ratio of one outcome.
 #[derive(Clone, Copy, Debug)]
@@ -16,8 +16,19 @@ pub(crate) struct Weights {
 
 impl Weights {
     pub(crate) fn of(test: SequentialTest) -> Self {
-        let share = |ppm: tidegate_model::Ppm| f64::from(ppm.get()) / 1e6;
-        let (tolerate, stop) = (share(test.tolerate), share(test.stop));
+        Self::between(fraction(test.tolerate), fraction(test.stop))
+    }
+
+    /// The test for parts of the fleet: the gate's own, or one that tolerates its `max_failure_percent`. Applying that limit to each
+    /// small part would stop good releases by chance.
+    pub(crate) fn for_parts(gate: &Gate) -> Option<Self> {
+        gate.sequential_test.map(Self::of).or_else(|| {
+            let tolerate = fraction(gate.max_failure_share.filter(|share| ![Ppm::NOBODY, Ppm::EVERYBODY].contains(share))?);
+            Some(Self::between(tolerate, (IMPLIED_STOP_FACTOR * tolerate).min(tolerate.midpoint(1.0))))
+        })
+    }
+
+    fn between(tolerate: f64, stop: f64) -> Self {
         Self { failed: (stop / tolerate).ln(), healthy: ((1.0 - stop) / (1.0 - tolerate)).ln() }
     }
 
@@ -42,6 +53,10 @@ impl Weights {
     }
 }
 
+fn fraction(share: Ppm) -> f64 {
+    f64::from(share.get()) / 1e6
+}
+
 /// Upper bound of the failure rate in percent, at 95% confidence, after `healthy` successes and no failure.
 pub(crate) fn excluded_percent(healthy: u64) -> f64 {
     100.0 * (1.0 - 0.05_f64.powf(1.0 / healthy.max(1) as f64))
@@ -50,7 +65,7 @@ pub(crate) fn excluded_percent(healthy: u64) -> f64 {
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
-    use tidegate_model::{Position, Ppm, Salt};
+    use tidegate_model::{Position, Salt};
 
     use super::*;
 

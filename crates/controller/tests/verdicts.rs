@@ -50,3 +50,18 @@ fn devices_that_never_finish_dilute_failures_only_for_an_hour() {
     runner.sees(0..2_000, &[]).reported(0..2_000, "r1", Downloading).reported(0..20, "r1", Failed);
     runner.at(HOUR - 1).expect("r1", "Active canary BAKING").at(HOUR).expect("r1", "Paused canary - GATE_FAILED");
 }
+
+/// Ten devices install, and five hours later a thousand. An hour after that, `rolling_back` roll back.
+fn after_rollbacks(gate: Gate, rolling_back: std::ops::Range<usize>) -> String {
+    let mut runner = Runner::with(canary("r1", Gate { bake: Span::from_secs(24 * HOUR), ..gate }));
+    runner.sees(0..1_010, &[]).reported(0..10, "r1", Succeeded).at(5 * HOUR).reported(10..1_010, "r1", Succeeded);
+    runner.at(6 * HOUR).reported(rolling_back, "r1", RolledBackLocally).shows("r1")
+}
+
+#[test]
+fn fresh_installs_do_not_outvote_a_fault_that_shows_late() {
+    for gate in [tested(), limited()] {
+        assert_eq!(after_rollbacks(gate.clone(), 0..10), "Paused canary - GATE_FAILED");
+        assert_eq!(after_rollbacks(gate, 9..19), "Active canary BAKING", "as many failures among all devices are tolerated");
+    }
+}

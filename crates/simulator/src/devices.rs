@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use rand_chacha::ChaCha8Rng;
 use rand_distr::{Binomial, Distribution as _};
+use tidegate_controller::Ages;
 use tidegate_model::{Ppm, Span, Timestamp};
 
 use crate::fleet::{Failure, Fleet, Group};
@@ -60,6 +61,7 @@ pub(crate) struct Devices {
     pub(crate) reported: BTreeMap<ReportedState, u64>,
     /// Since when devices have been healthy.
     pub(crate) healthy_since: BTreeMap<Timestamp, u64>,
+    pub(crate) ages: Ages,
     /// Broken, silent devices by start time and stage.
     pub(crate) silent_since: BTreeMap<(Timestamp, u32), u64>,
     /// Devices that were offered the release.
@@ -152,6 +154,7 @@ impl Devices {
             if let Failure::After(after) = fleet.failure {
                 *self.reported.entry(ending(false)).or_default() += healthy + broken;
                 *self.healthy_since.entry(now).or_default() += broken;
+                self.ages.add_installed(now, broken.cast_signed());
                 let rollbacks =
                     self.rollbacks.entry((now.plus(after), began_in, stage)).or_insert(PendingRollback { since: now, count: 0 });
                 rollbacks.count += broken;
@@ -160,9 +163,11 @@ impl Devices {
                 *self.reported.entry(ending(true)).or_default() += broken;
             }
             *self.healthy_since.entry(now).or_default() += healthy;
+            self.ages.add_installed(now, healthy.cast_signed());
         }
         while let Some(entry) = self.rollbacks.first_entry().filter(|entry| entry.key().0 <= now) {
             let ((_, began_in, ended_in), PendingRollback { since, count }) = entry.remove_entry();
+            self.ages.add_failed(now.since(since), count.cast_signed());
             self.healthy_since.entry(since).and_modify(|healthy| *healthy = healthy.saturating_sub(count));
             let before =
                 self.reported.entry(ReportedState { began_in, ended_in: Some(ended_in), has_failed: false }).or_default();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_controller::{Counts, DeviceReports, GateCounts, RolloutView, StageCounts, Tally, held_values, is_growing};
+use tidegate_controller::{Ages, Counts, DeviceReports, GateCounts, RolloutView, StageCounts, Tally, held_values, is_growing};
 use tidegate_model::{Catalog, Exposure, Stage, StageState, StepAction, Timestamp};
 
 use crate::devices::{Devices, ReportedState};
@@ -95,6 +95,9 @@ impl DeviceReports for FleetReports<'_> {
             }
             earlier(&mut counted.earlier, devices, passed);
         }
+        let mut ages = Ages::default();
+        selected.iter().for_each(|devices| ages.merge(&devices.ages));
+        ages.count(rollout, self.now, &mut counted);
         if let Exposure::Proven(proven) = stage.exposure {
             let healthy = selected.iter().map(|devices| devices.healthy_for(proven.soak, self.now)).sum();
             let is_growing = is_growing(proven, counted.stage.known, healthy);

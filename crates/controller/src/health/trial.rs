@@ -122,6 +122,13 @@ impl Trial {
         (!is_covered).then_some(last.ending)
     }
 
+    /// When its last successful installation was first reported, and the first failure after that.
+    pub(crate) fn lifetime(&self) -> Option<(Timestamp, Option<Timestamp>)> {
+        let last = self.outcomes.iter().rposition(|outcome| !outcome.ending.is_failure())?;
+        let first = self.outcomes[..=last].iter().rev().take_while(|outcome| !outcome.ending.is_failure()).last()?;
+        Some((first.ingested.at, self.outcomes.get(last + 1).map(|failure| failure.ingested.at)))
+    }
+
     pub(crate) fn healthy_since(&self) -> Option<Timestamp> {
         self.outcomes.last().filter(|outcome| !outcome.ending.is_failure()).map(|outcome| outcome.ingested.at)
     }

@@ -131,6 +131,12 @@ impl Rules {
         }
     }
 
+    /// When the device reported success, and when it failed afterwards. `None` if that failure is acknowledged.
+    pub(super) fn lifetime(&self, row: &DeviceRow<'_>) -> Option<(Timestamp, Option<Timestamp>)> {
+        let trial = row.trial.filter(|trial| trial.ending_since(self.baseline()).is_some() && !self.is_isolated(&row.known))?;
+        trial.lifetime()
+    }
+
     /// The device's place in the queue for the roster, if it may join.
     pub(super) fn candidate(&self, row: &DeviceRow<'_>) -> Option<Candidate> {
         if !self.stage.exposure.needs_roster() || row.is_on_roster || !self.is_member(row) {

@@ -1,0 +1,97 @@
+//! Failures by time since installation.
+//!
+//! A fault that shows after six hours says nothing about a device that installed one hour ago. So for each age, the failures at or
+//! after that age are tested against only the devices that have reached it. Each age is one sequential test, and they share the
+//! false-positive budget.
+
+use std::collections::BTreeMap;
+
+use tidegate_model::{Span, Timestamp};
+
+use crate::bucket::round_down;
+use crate::gate_counts::{StageCounts, Tally};
+use crate::limits::{AGES_TESTED, DEADLINE_BUCKET, FALSE_ALARMS};
+use crate::rollout_view::RolloutView;
+use crate::sequential::Weights;
+
+/// When devices reported success, and how long the ones that failed later had run the release.
+#[derive(Clone, Debug, Default)]
+pub struct Ages {
+    installed: BTreeMap<Timestamp, i64>,
+    failed: BTreeMap<Span, i64>,
+}
+
+impl Ages {
+    /// Counts devices that reported success at `at`. A negative number removes them.
+    pub fn add_installed(&mut self, at: Timestamp, devices: i64) {
+        crate::bucket::add(&mut self.installed, round_down(at, DEADLINE_BUCKET), devices);
+    }
+
+    /// Counts installed devices that failed after running for `age`. A negative number removes them.
+    pub fn add_failed(&mut self, age: Span, devices: i64) {
+        crate::bucket::add(&mut self.failed, age_class(age), devices);
+    }
+
+    /// Adds the devices of `other`.
+    pub fn merge(&mut self, other: &Self) {
+        other.installed.iter().for_each(|(at, devices)| self.add_installed(*at, *devices));
+        other.failed.iter().for_each(|(age, devices)| self.add_failed(*age, *devices));
+    }
+
+    /// Adds the outcomes by age to the counts of the rollout's current stage.
+    pub fn count(&self, rollout: &RolloutView<'_>, now: Timestamp, counted: &mut StageCounts) {
+        counted.by_age = self.tallies(now);
+        let weights = rollout.stage().and_then(|stage| Weights::for_parts(stage.gate.as_ref()?));
+        counted.stage.fails_with_age = weights.is_some_and(|weights| failing(&counted.by_age, weights).is_some());
+    }
+
+    /// For each age at which a device failed, oldest first: the outcomes of the devices that have reached it.
+    fn tallies(&self, now: Timestamp) -> Vec<Tally> {
+        let mut installed = self.installed.iter().peekable();
+        let (mut reached, mut failed) = (0, 0);
+        let tally = |(age, devices): (&Span, &i64)| {
+            while let Some((_, more)) = installed.next_if(|(at, _)| at.plus(*age) <= now) {
+                reached += more.unsigned_abs();
+            }
+            failed += devices.unsigned_abs();
+            Tally { healthy: reached.saturating_sub(failed), failed, ..Tally::default() }
+        };
+        self.failed.iter().rev().map(tally).collect()
+    }
+}
+
+/// The first of `tallies` in which too many devices failed.
+pub(crate) fn failing(tallies: &[Tally], weights: Weights) -> Option<&Tally> {
+    tallies.iter().find(|tally| weights.stop(tally.failed, tally.healthy, FALSE_ALARMS / AGES_TESTED))
+}
+
+/// Rounds down to three significant bits, which gives four ages per doubling.
+fn age_class(age: Span) -> Span {
+    let dropped = age.as_millis().checked_ilog2().unwrap_or(0).saturating_sub(2);
+    Span::from_millis(age.as_millis() >> dropped << dropped)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_ages_of_a_year_fit_into_the_budget() {
+        let ages = std::iter::successors(Some(1), |ms: &u64| Some(ms + 1 + ms / 100));
+        let ages = ages.map(Span::from_millis).take_while(|age| *age <= Span::from_days(366));
+        let classes: std::collections::BTreeSet<Span> = ages.map(age_class).collect();
+        assert!((120..=AGES_TESTED as usize).contains(&classes.len()), "{}", classes.len());
+    }
+
+    #[test]
+    fn failures_are_compared_with_the_devices_that_are_as_old() {
+        let hours = |hours: u64| Span::from_secs(hours * 3_600);
+        let at = |time| Timestamp::from_secs(0).plus(hours(time));
+        let mut ages = Ages::default();
+        [(0, 10), (3, 100), (6, 1_000)].into_iter().for_each(|(time, devices)| ages.add_installed(at(time), devices));
+        ages.add_failed(hours(6), 8);
+        ages.add_failed(hours(2), 1);
+        let tallies: Vec<_> = ages.tallies(at(7)).iter().map(|tally| (tally.failed, tally.healthy)).collect();
+        assert_eq!(tallies, [(8, 2), (9, 101)]);
+    }
+}

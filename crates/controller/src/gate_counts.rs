@@ -48,6 +48,10 @@ pub struct Tally {
     pub healthy: u64,
     /// Of these, devices that failed.
     pub failed: u64,
+    /// Failed devices that an acknowledgement covers.
+    pub acknowledged: u64,
+    /// Devices without an outcome that reported progress recently.
+    pub in_progress: u64,
 }
 
 impl Tally {

@@ -1,5 +1,6 @@
 //! Isolates failures confined to a rare attribute value: those devices are held and the rollout continues.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
@@ -10,7 +11,7 @@ use tidegate_model::{
 
 use crate::gate::{self, BakeState, Verdict};
 use crate::gate_counts::{Counts, GateCounts, StageCounts, Tally};
-use crate::limits::{ISOLATED_KNOWN_PART, ISOLATED_VALUES_MAX};
+use crate::limits::{FALSE_ALARMS, ISOLATED_KNOWN_PART, ISOLATED_VALUES_MAX};
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
 
@@ -31,18 +32,30 @@ pub fn held(catalog: &Catalog, release: &ReleaseId) -> Vec<(String, String)> {
     values.flat_map(|(name, values)| values.iter().map(|value| (name.clone(), value.clone()))).collect()
 }
 
+/// True if the devices with one attribute value fail a test of their own. A rare value does so long before the stage as a whole.
+pub(crate) fn has_failing_value(view: &RolloutView<'_>, counted: &StageCounts) -> bool {
+    let gate = view.stage().and_then(|stage| stage.gate.as_ref()).filter(|_| view.is_stage_open());
+    gate.is_some_and(|gate| counted.values.values().any(|tally| is_failing(gate, counted, *tally)))
+}
+
+/// All values share the false-positive budget.
+fn is_failing(gate: &Gate, counted: &StageCounts, tally: Tally) -> bool {
+    let (failed, healthy) = (tally.failed - tally.acknowledged, tally.healthy + tally.in_progress);
+    Weights::for_parts(gate).is_some_and(|weights| weights.stop(failed, healthy, FALSE_ALARMS / counted.values.len() as f64))
+}
+
 /// A hold that avoids failing the gate, if there is one.
 pub(crate) fn due(catalog: &Catalog, view: &RolloutView<'_>, counted: &StageCounts, now: Timestamp) -> Option<Command> {
     let gate = view.stage()?.gate.as_ref()?;
     if gate.isolate.is_empty() || held(catalog, &view.release().id).len() >= ISOLATED_VALUES_MAX {
         return None;
     }
-    let ((attribute, value), tally) = counted
-        .values
-        .iter()
-        .filter(|(_, tally)| tally.known.saturating_mul(ISOLATED_KNOWN_PART) <= counted.stage.known)
-        .max_by_key(|(_, tally)| (tally.failed, std::cmp::Reverse(tally.healthy)))?;
-    (tally.failed > 0 && is_fine_without(gate, counted, *tally)).then(|| hold(view.release(), attribute, value, *tally, now))
+    let is_rare = |tally: &Tally| tally.known.saturating_mul(ISOLATED_KNOWN_PART) <= counted.stage.known;
+    let suspects = counted.values.iter().filter(|(_, tally)| is_rare(tally) || is_failing(gate, counted, **tally));
+    let ((attribute, value), tally) = suspects
+        .max_by_key(|(_, tally)| (is_failing(gate, counted, **tally), is_rare(tally), tally.failed, Reverse(tally.healthy)))?;
+    (tally.failed > 0 && is_rare(tally) && is_fine_without(gate, counted, *tally))
+        .then(|| hold(view.release(), attribute, value, *tally, now))
 }
 
 /// True if the remaining devices look healthy and would not fail the gate.
@@ -53,9 +66,18 @@ fn is_fine_without(gate: &Gate, counted: &StageCounts, tally: Tally) -> bool {
         failed: counts.failed.saturating_sub(tally.failed),
         ..counts
     };
-    let others = GateCounts { all: without(counted.stage.all), new_problems: 0, ..counted.stage };
+    let others = GateCounts {
+        all: without(counted.stage.all),
+        in_progress: counted.stage.in_progress.saturating_sub(tally.in_progress),
+        acknowledged: counted.stage.acknowledged.saturating_sub(tally.acknowledged),
+        new_problems: 0,
+        // The next round tests this again, without the held devices.
+        fails_with_age: false,
+        ..counted.stage
+    };
     let Counts { failed, succeeded, .. } = others.all;
-    let are_healthy = gate.sequential_test.map_or(failed == 0, |test| Weights::of(test).sum(failed, succeeded) <= 0.0);
+    let are_healthy =
+        Weights::for_parts(gate).map_or(failed == 0, |weights| weights.sum(failed, succeeded + others.in_progress) <= 0.0);
     are_healthy && !matches!(gate::verdict(gate, &others, BakeState::Open, 0), Verdict::Fail(_))
 }
 

@@ -4,6 +4,7 @@ use tidegate_model::{CellState, Domains, Evidence, Gate, Lack, Stage, StageState
 
 use crate::gate::{self, BakeState, Failure, Verdict};
 use crate::gate_counts::{GateCounts, StageCounts};
+use crate::isolation;
 use crate::rollout_view::RolloutView;
 
 /// Reason of a rollout whose gate failed.
@@ -174,6 +175,9 @@ pub(crate) fn step(view: &RolloutView<'_>, counted: &StageCounts, now: Timestamp
     }
     if let Some(failed) = view.stage().and_then(|stage| untargeted_failure(view, stage, counted)) {
         return Some(failed);
+    }
+    if isolation::has_failing_value(view, counted) {
+        return Some(fail(None, Failure::Test));
     }
     // Nothing advances while a freeze lasts.
     if is_frozen { None } else { steps().next() }

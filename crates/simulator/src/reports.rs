@@ -92,6 +92,7 @@ impl DeviceReports for FleetReports<'_> {
                 tally.known += counts.known;
                 tally.healthy += counts.all.succeeded;
                 tally.failed += counts.all.failed;
+                tally.in_progress += counts.in_progress;
             }
             earlier(&mut counted.earlier, devices, passed);
         }

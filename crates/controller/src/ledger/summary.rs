@@ -41,7 +41,10 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
                 });
                 sums.attempt(attempt, counted);
             }
-            Entry::InProgress { group } => sums.each_target(group, |counts| counts.in_progress += devices),
+            Entry::InProgress { group } => {
+                sums.each_value(group, |tally| tally.in_progress += devices);
+                sums.each_target(group, |counts| counts.in_progress += devices);
+            }
             Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
             Entry::Proven => sums.summary.proven = devices,
             Entry::Contact { group, was_offered, is_silent } => {
@@ -68,7 +71,10 @@ struct Sums<'a> {
 
 impl Sums<'_> {
     fn attempt(&mut self, attempt: Attempt, devices: u64) {
-        self.each_value(attempt.group, |tally| tally.add(attempt.ending, devices));
+        self.each_value(attempt.group, |tally| {
+            tally.add(attempt.ending, devices);
+            tally.acknowledged += devices * u64::from(attempt.is_acknowledged_failure());
+        });
         self.each_target(attempt.group, |counts| {
             add_outcomes(&mut counts.all, attempt.ending, devices);
             add_outcomes(&mut counts.own, attempt.ending, devices * u64::from(attempt.is_own));

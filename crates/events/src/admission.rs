@@ -33,9 +33,10 @@ impl Events {
     /// Records the admitted events and counts the others. One malformed event refuses all.
     pub async fn record_events<'t>(
         &self,
-        events: Vec<InstallEvent>,
+        mut events: Vec<InstallEvent>,
         sender_of: impl Fn(usize) -> Sender<'t>,
     ) -> Result<RecordInstallEventResponse> {
+        events.iter_mut().for_each(event_rules::normalize);
         let now = self.replica.now();
         let parsed = convert::events_in(events.clone(), now)?;
         let (mut admitted, mut discarded) = (Vec::new(), Vec::new());

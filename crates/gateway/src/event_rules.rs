@@ -1,10 +1,35 @@
-//! Validates install events, for every transport.
+//! Normalizes and validates install events, for every transport.
 
+use tidegate_eligibility::spelling::{plain, trimmed};
 use tidegate_model::limits::{INSTANT_MS_MAX, INSTANT_MS_MIN};
 use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
 use crate::limits::{EVENT_TEXT_BYTES_MAX, EVENTS_MAX};
+
+/// Marks the place at which a text was truncated.
+const ELLIPSIS: &str = "...";
+
+/// Normalizes names as an update check does, and truncates long texts. Call it before [`check`].
+///
+/// Mostly failures have a code and a log excerpt, so rejecting those would leave the gates with only successes.
+pub fn normalize(event: &mut InstallEvent) {
+    for name in [&mut event.product, &mut event.device] {
+        *name = plain(name);
+    }
+    for name in [&mut event.release, &mut event.bundle] {
+        *name = name.as_deref().map(plain).filter(|name| !name.is_empty());
+    }
+    event.code = trimmed(&event.code).to_owned();
+    for text in event.version.iter_mut().chain([&mut event.code]).filter(|text| text.len() > EVENT_TEXT_BYTES_MAX) {
+        text.replace_range(text.floor_char_boundary(EVENT_TEXT_BYTES_MAX - ELLIPSIS.len()).., ELLIPSIS);
+    }
+    // The cause of a failure is usually at the end of a log.
+    let message = &mut event.message;
+    if message.len() > EVENT_TEXT_BYTES_MAX {
+        message.replace_range(..message.ceil_char_boundary(message.len() - (EVENT_TEXT_BYTES_MAX - ELLIPSIS.len())), ELLIPSIS);
+    }
+}
 
 /// Validates the events of one request.
 ///
@@ -74,5 +99,48 @@ fn check_sender(catalog: &Catalog, event: &InstallEvent) -> Result<(), Invalid> 
             Err(invalid("device", &event.device, "must be registered: the product serves no others"))
         }
         Some(_) => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failure() -> InstallEvent {
+        InstallEvent {
+            event_id: "e1".to_owned(),
+            product: "os".to_owned(),
+            device: "d1".to_owned(),
+            release: Some("r1".to_owned()),
+            kind: InstallEventKind::Failed.into(),
+            code: "7".to_owned(),
+            ..InstallEvent::default()
+        }
+    }
+
+    #[test]
+    fn names_are_read_as_in_a_check() {
+        let mut event = InstallEvent {
+            product: " os".to_owned(),
+            device: "d1\0".to_owned(),
+            release: Some("r1\r\n".to_owned()),
+            bundle: Some(" ".to_owned()),
+            code: "7\n".to_owned(),
+            ..failure()
+        };
+        normalize(&mut event);
+        assert_eq!(event, failure());
+    }
+
+    #[test]
+    fn long_texts_are_truncated_between_characters() {
+        for padding in 500..520 {
+            let text = format!("start{}{}end", "x".repeat(padding % 3), "\u{20ac}".repeat(padding / 3));
+            let mut event = InstallEvent { code: text.clone(), version: Some(text.clone()), message: text.clone(), ..failure() };
+            normalize(&mut event);
+            assert!(event.code.starts_with("start") && event.message.ends_with("end"));
+            assert_eq!(event.message == text, text.len() <= EVENT_TEXT_BYTES_MAX);
+            assert_eq!(check(&[event]), Ok(()), "{} bytes", text.len());
+        }
     }
 }

@@ -28,7 +28,8 @@ impl EventService {
     }
 
     /// Validates and ingests the events.
-    pub(crate) async fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> Result<IngestCounts, Refusal> {
+    pub(crate) async fn record(&self, mut events: Vec<InstallEvent>, token: DeviceToken) -> Result<IngestCounts, Refusal> {
+        events.iter_mut().for_each(event_rules::normalize);
         if let Err(invalid) = event_rules::check(&events) {
             return Err(self.refused(invalid.into()));
         }

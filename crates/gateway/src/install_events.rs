@@ -2,6 +2,8 @@
 //!
 //! A batch is accepted or rejected atomically. Errors name the index of the event.
 
+use std::borrow::Cow;
+
 use http::{Response, StatusCode};
 use serde_json::{Map, Value, json};
 use tidegate_eligibility::spelling::trimmed;
@@ -17,10 +19,13 @@ pub(crate) fn from_json(body: &[u8]) -> Result<Vec<InstallEvent>, Refusal> {
     let malformed = |rule: String| Refusal::InvalidRequest { field: None, rule };
     // Skip a byte order mark.
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
-    let read = serde_json::from_slice(body).map_err(|error| malformed(format!("body is not a JSON object: {error}")))?;
+    // A log excerpt can be in another encoding, or end in the middle of a character.
+    let text = String::from_utf8_lossy(body);
+    let is_repaired = matches!(text, Cow::Owned(_));
+    let read = serde_json::from_str(&text).map_err(|error| malformed(format!("body is not a JSON object: {error}")))?;
     let Value::Object(mut fields) = read else { return Err(malformed("body must be an object with events".to_owned())) };
     let Some(Value::Array(events)) = fields.remove("events") else { return Err(invalid("events", "must be a list of events")) };
-    events.into_iter().enumerate().map(|(number, event)| parse_event(number, event)).collect()
+    events.into_iter().enumerate().map(|(number, event)| parse_event(number, event, is_repaired)).collect()
 }
 
 fn invalid(field: impl Into<String>, rule: impl Into<String>) -> Refusal {
@@ -31,13 +36,15 @@ fn invalid(field: impl Into<String>, rule: impl Into<String>) -> Refusal {
 struct Fields {
     number: usize,
     by_name: Map<String, Value>,
+    /// Whether invalid UTF-8 in the body was replaced.
+    is_repaired: bool,
 }
 
-fn parse_event(number: usize, event: Value) -> Result<InstallEvent, Refusal> {
+fn parse_event(number: usize, event: Value, is_repaired: bool) -> Result<InstallEvent, Refusal> {
     let Value::Object(raw) = event else { return Err(invalid(format!("events[{number}]"), "must be an object")) };
     let plain = |name: &str| name.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect();
     let by_name = raw.into_iter().map(|(name, value)| (plain(&name), value)).collect();
-    let mut fields = Fields { number, by_name };
+    let mut fields = Fields { number, by_name, is_repaired };
     Ok(InstallEvent {
         event_id: fields.text("event_id")?.unwrap_or_default(),
         product: fields.text("product")?.unwrap_or_default(),
@@ -47,8 +54,8 @@ fn parse_event(number: usize, event: Value) -> Result<InstallEvent, Refusal> {
         version: fields.text("version")?,
         kind: fields.kind()?.into(),
         at_ms: fields.timestamp()?,
-        code: fields.text("code")?.unwrap_or_default(),
-        message: fields.text("message")?.unwrap_or_default(),
+        code: fields.any_as_text("code"),
+        message: fields.any_as_text("message"),
         run_minutes: fields.minutes()?,
     })
 }
@@ -65,9 +72,21 @@ impl Fields {
     fn text(&mut self, field: &str) -> Result<Option<String>, Refusal> {
         match self.take(field) {
             Value::Null => Ok(None),
+            Value::String(text) if self.is_repaired && text.contains(char::REPLACEMENT_CHARACTER) => {
+                Err(self.invalid(field, "must be UTF-8"))
+            }
             Value::String(text) => Ok(Some(text)),
             Value::Number(_) => Err(self.invalid(field, "is a number but must be text: write it in quotes")),
             Value::Bool(_) | Value::Array(_) | Value::Object(_) => Err(self.invalid(field, "must be text")),
+        }
+    }
+
+    /// A field that only describes the event, such as an exit code or the lines of a log. Any value is kept, as JSON.
+    fn any_as_text(&mut self, field: &str) -> String {
+        match self.take(field) {
+            Value::Null => String::new(),
+            Value::String(text) => text,
+            other => other.to_string(),
         }
     }
 
@@ -146,6 +165,15 @@ mod tests {
         };
         assert_eq!(events[0], first);
         assert_eq!((events[1].event_id.as_str(), events[1].kind(), events[1].at_ms), ("e2", InstallEventKind::Failed, Some(5)));
+    }
+
+    #[test]
+    fn the_code_and_message_of_a_failure_may_be_anything() {
+        let read = |fields: &[u8]| from_json(&[br#"{"events":[{"kind":"failed","#, fields, b"}]}"].concat());
+        let texts = |fields: &[u8]| read(fields).unwrap().into_iter().map(|event| [event.code, event.message]).next().unwrap();
+        assert_eq!(texts(br#""code":-7,"message":["a","b"]"#), ["-7", r#"["a","b"]"#]);
+        assert_eq!(texts(b"\"message\":\"Ger\xe4t\""), ["", "Ger\u{fffd}t"]);
+        assert_eq!(read(b"\"device\":\"Ger\xe4t\"").unwrap_err().to_string(), "events[0].device: must be UTF-8");
     }
 
     #[test]

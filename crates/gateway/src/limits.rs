@@ -51,7 +51,7 @@ pub const OVERVIEW_ROLLOUTS_MAX: usize = 200;
 pub const OVERVIEW_AGE_MAX: Duration = Duration::from_secs(1);
 /// Install events of one call. More are refused.
 pub const EVENTS_MAX: usize = 500;
-/// Maximum size of a string in an install event; a longer one fails the request.
+/// Maximum size of a string in an install event; a longer event ID fails the request, and other text is truncated.
 pub const EVENT_TEXT_BYTES_MAX: usize = 512;
 /// Queued sightings. More are dropped, and recorded at the device's next check.
 pub const SIGHTINGS_QUEUE_MAX: usize = 8_192;

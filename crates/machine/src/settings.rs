@@ -22,6 +22,8 @@ pub const BACKUP_TOKENS: u32 = 5;
 pub const EVENT_LOG: u32 = 3;
 /// The cluster version from which audit records name every verb and object, and cover operations that are not commands.
 pub const DETAILED_AUDIT: u32 = 6;
+/// The cluster version from which gates may be adaptive or manual, and rollouts record that they are held.
+pub const ADAPTIVE_GATES: u32 = 6;
 
 /// Cluster-wide settings. Per-process ones live in each node's configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use crate::digest::Digest;
 use crate::evidence::Evidence;
+use crate::held::Held;
 use crate::ids::{BundleId, CohortId, DeviceKey, HoldId, ProductId, ReleaseId};
 use crate::time::Timestamp;
 
@@ -81,6 +82,10 @@ pub enum StepAction {
         /// The follower.
         cohort: CohortId,
     },
+    /// These devices were never offered the release. They leave the roster, so that others can have their slots.
+    Dismiss(BTreeSet<DeviceKey>),
+    /// The rollout cannot progress, or (`None`) progresses again.
+    SetHeld(Option<Held>),
 }
 
 impl StepAction {
@@ -99,6 +104,9 @@ impl StepAction {
             Self::Thaw { .. } => "thaw",
             Self::Complete => "complete",
             Self::Follow { .. } => "follow",
+            Self::Dismiss(_) => "dismiss",
+            Self::SetHeld(Some(_)) => "mark held",
+            Self::SetHeld(None) => "clear held",
         }
     }
 }

@@ -35,6 +35,11 @@ pub struct Gate {
     pub isolate: Vec<String>,
     /// The attribute that identifies a device's site. Counted failures are capped per site and hour.
     pub site: Option<String>,
+    /// Account for every device: count only admitted devices as healthy, separate retried failures and stalled downloads from final
+    /// failures, test each model, and size the sample to the fleet. Needs `sequential_test` and `deadline`.
+    pub adaptive: bool,
+    /// The gate can fail, but only an operator passes the stage.
+    pub manual: bool,
 }
 
 /// A sequential probability ratio test between two failure rates. Evaluating it after every device adds no false alarms.
@@ -80,6 +85,8 @@ impl Gate {
         if let Some(site) = &self.site {
             errors.name("site", site);
         }
+        let has_test = self.sequential_test.is_some() && self.deadline.is_some();
+        errors.rule(!self.adaptive || has_test, "adaptive", "true", "needs tolerate_percent, stop_percent and deadline");
         errors.into_vec()
     }
 
@@ -88,13 +95,19 @@ impl Gate {
     pub fn has_analysis_fields(&self) -> bool {
         self.sequential_test.is_some() || self.deadline.is_some() || !self.isolate.is_empty() || self.site.is_some()
     }
+
+    /// Whether it sets a field that needs cluster version 6.
+    #[must_use]
+    pub fn has_adaptive_fields(&self) -> bool {
+        self.adaptive || self.manual
+    }
 }
 
 impl Canonical for Gate {
     fn encode(&self, out: &mut Vec<u8>) {
         encode_leading! { self => out:
             bake, min_sample, max_failure_share, max_failures, min_success_share, approvals;
-            allow_empty, fail_on_new_problem, sequential_test, deadline, isolate, site
+            allow_empty, fail_on_new_problem, sequential_test, deadline, isolate, site, adaptive, manual
         }
         // A presence bitmap, because trailing optional fields would be ambiguous inside a policy.
         let isolate = (!isolate.is_empty()).then_some(isolate);
@@ -105,6 +118,8 @@ impl Canonical for Gate {
             isolate.is_some(),
             *fail_on_new_problem,
             site.is_some(),
+            *adaptive,
+            *manual,
         ])
         .encode(out);
         sequential_test.iter().for_each(|test| test.encode(out));

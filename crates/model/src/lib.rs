@@ -19,6 +19,7 @@ pub mod evidence;
 pub mod exclusion;
 pub mod exposure;
 pub mod gate;
+mod held;
 pub mod hold;
 pub mod ids;
 pub mod invalid;
@@ -56,6 +57,7 @@ pub use evidence::{Evidence, Outcomes};
 pub use exclusion::{Exclusion, ExclusionScope};
 pub use exposure::{Basis, Exposure, Proven, Ramp, RampStep};
 pub use gate::{Gate, SequentialTest};
+pub use held::{Held, HeldCause};
 pub use hold::{Hold, HoldKind, HoldScope, HoldSpec, Window};
 pub use ids::{
     AttestationKind, BundleId, CohortId, DeviceKey, ExclusionId, HoldId, ObjectKind, ObjectRef, OverrideId, Principal, ProductId,

@@ -1,12 +1,13 @@
 //! A policy is an ordered list of stages; each widens who is admitted.
 
 use crate::canonical::{encode_fields, encode_variants};
-use crate::exposure::{Exposure, Ramp};
+use crate::exposure::{Basis, Exposure, Ramp};
 use crate::ids::{ObjectRef, Principal, ReleaseId};
 use crate::invalid::Invalid;
 use crate::kind::{ObjectBody, ObjectSpec};
 use crate::limits;
 use crate::named_enum;
+use crate::position::Ppm;
 use crate::selector::Selector;
 use crate::time::Timestamp;
 use crate::validate::FieldErrors;
@@ -178,6 +179,33 @@ impl Stage {
         Self { name: "all".to_owned(), selector: Selector::default(), exposure: Exposure::All, domains: None, gate: None }
     }
 
+    /// The gate that passes the stage; `None` if only an operator does.
+    #[must_use]
+    pub fn automatic_gate(&self) -> Option<&Gate> {
+        self.gate.as_ref().filter(|gate| !gate.manual)
+    }
+
+    /// Whether it has an adaptive gate.
+    #[must_use]
+    pub fn is_adaptive(&self) -> bool {
+        self.gate.as_ref().is_some_and(|gate| gate.adaptive)
+    }
+
+    /// Whether it admits the roster in addition to a share by position, which may contain no active device.
+    #[must_use]
+    pub fn tops_up_share(&self) -> bool {
+        let is_share = matches!(self.exposure, Exposure::Percent { share, basis: Basis::Hash } if share != Ppm::NOBODY && share != Ppm::EVERYBODY);
+        is_share && self.is_adaptive() && self.domains.is_none()
+    }
+
+    /// Whether a slot on its roster goes to another device if its device is never offered the release. A count is a hard cap, and
+    /// offers are recorded lossily, so its slots are never reassigned.
+    #[must_use]
+    pub fn reassigns_slots(&self) -> bool {
+        let has_roster = self.exposure.needs_roster() && !matches!(self.exposure, Exposure::Count(_));
+        self.tops_up_share() || (self.is_adaptive() && has_roster && !self.exposure.is_everybody(None, Timestamp::default()))
+    }
+
     /// Returns all field errors.
     #[must_use]
     pub fn validate(&self) -> Vec<Invalid> {
@@ -200,6 +228,14 @@ impl Stage {
         }
         if let Some(gate) = &self.gate {
             errors.part("gate", gate.validate());
+        }
+        if self.domains.is_some() {
+            errors.rule(
+                !self.reassigns_slots(),
+                "gate.adaptive",
+                "true",
+                "cannot be combined with both domains and a growing roster",
+            );
         }
         errors.into_vec()
     }

@@ -58,7 +58,7 @@ pub struct Rollout {
     pub was_completed: bool,
     /// The operator's text, or a code such as GATE_FAILED or SUPERSEDED.
     pub reason: String,
-    /// Why a draft that should have been published was not.
+    /// Why a draft that should have been published was not, or why an active rollout is [held](Self::held).
     pub flag: Option<String>,
     /// Since when an unlimited freeze holds its product or cohort, as far as it is not yet counted in `stage_paused`.
     /// Ramps are evaluated at that time: see [`Rollout::ramp_now`].

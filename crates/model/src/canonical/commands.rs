@@ -72,6 +72,8 @@ encode_variants! {
         9 Thaw { until },
         10 Complete,
         11 Follow { cohort },
+        12 Dismiss(devices),
+        13 SetHeld(held),
     }
     Role { 1 Read, 2 Operate, 3 Admin, 4 Backup }
 }

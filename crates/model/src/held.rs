@@ -1,0 +1,62 @@
+//! Why an active rollout cannot progress. The controller stores this in the rollout's `flag`, so that every node can report it.
+
+use std::fmt;
+
+use crate::canonical::Canonical;
+use crate::named_enum;
+use crate::rollout::{Rollout, RolloutState};
+
+named_enum! {
+    /// Why a rollout is held.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub enum HeldCause {
+        /// No known device matches the stage.
+        NoDevices = "NO_DEVICES",
+        /// No admitted device has been offered the release.
+        NoOffers = "NO_OFFERS",
+        /// Devices were offered the release, but have not finished installing it.
+        NoReports = "NO_REPORTS",
+        /// Devices cannot download the release.
+        DownloadErrors = "DOWNLOAD_ERRORS",
+        /// The stage has fewer devices or successes than its gate requires.
+        TooFewSuccesses = "TOO_FEW_SUCCESSES",
+    }
+}
+
+/// A rollout that cannot progress. It continues automatically when the cause is gone.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Held {
+    /// The cause.
+    pub cause: HeldCause,
+    /// The numbers and the next command, for people.
+    pub message: String,
+}
+
+impl fmt::Display for Held {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.cause.as_str(), self.message)
+    }
+}
+
+impl Held {
+    /// The inverse of `Display`.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let (cause, message) = text.split_once(": ")?;
+        Some(Self { cause: HeldCause::parse(cause)?, message: message.to_owned() })
+    }
+}
+
+impl Rollout {
+    /// Why it cannot progress, with the numbers of the moment at which it became held. `None` unless it is ACTIVE.
+    #[must_use]
+    pub fn held(&self) -> Option<Held> {
+        Held::parse(self.flag.as_deref().filter(|_| self.state == RolloutState::Active)?)
+    }
+}
+
+impl Canonical for Held {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.to_string().encode(out);
+    }
+}

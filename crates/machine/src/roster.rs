@@ -1,6 +1,6 @@
 //! Resizes count-based rosters without reassigning slots.
 
-use tidegate_model::{Basis, DeviceKey, Exposure, Policy, Position, Release, Rollout, Salt};
+use tidegate_model::{Basis, DeviceKey, Exposure, Policy, Position, Release, Rollout, Salt, Stage};
 
 use crate::stages;
 
@@ -23,9 +23,12 @@ pub(crate) fn fit(release: &mut Release, policy: &Policy) {
     }
 }
 
-/// The greatest count of the reached stages; `None` if no count is reached, or a share by roster is.
+/// The greatest count of the reached stages; `None` if no count is reached, or a share that uses the roster is.
 fn counted_size(release: &Release, policy: &Policy) -> Option<usize> {
     let rollout = &release.rollout;
+    if policy.stages.iter().take(stages::current_index(release).saturating_add(1)).any(Stage::tops_up_share) {
+        return None;
+    }
     let current = policy.stages.get(stages::current_index(release)).map(|stage| &stage.exposure);
     let mut size = None;
     for exposure in rollout.passed.iter().map(|stage| &stage.exposure).chain(current) {

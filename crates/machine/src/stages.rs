@@ -120,8 +120,8 @@ pub(crate) fn current_index(release: &Release) -> usize {
     usize::try_from(release.rollout.stage_index).unwrap_or(usize::MAX)
 }
 
-/// True if the last stage has passed: manually, by its gate, or, without a gate, because its exposure has reached its end or, if
-/// it has domains, because every listed cell has passed.
+/// True if the last stage has passed: manually, by its gate, or, without an automatic gate, because its exposure has reached its
+/// end or, if it has domains, because every listed cell has passed.
 #[must_use]
 pub fn last_stage_has_passed(release: &Release, policy: &Policy, now: Timestamp) -> bool {
     let rollout = &release.rollout;
@@ -130,7 +130,7 @@ pub fn last_stage_has_passed(release: &Release, policy: &Policy, now: Timestamp)
     if rollout.stage_state == StageState::Passed {
         return true;
     }
-    if stage.gate.is_some() || rollout.stage_state != StageState::Open {
+    if stage.automatic_gate().is_some() || rollout.stage_state != StageState::Open {
         return false;
     }
     if stage.domains.is_some() {
@@ -162,7 +162,7 @@ pub(crate) fn can_reach_everybody(policy: &Policy) -> bool {
             && match &stage.exposure {
                 Exposure::All => true,
                 // It is for everybody once it has passed by its gate.
-                Exposure::Proven(_) => stage.gate.is_some(),
+                Exposure::Proven(_) => stage.automatic_gate().is_some(),
                 Exposure::Percent { share, .. } => *share == Ppm::EVERYBODY,
                 Exposure::Count(_) | Exposure::Tags(_) => false,
                 Exposure::Ramp(ramp) => ramp.ends_with_everybody(),

@@ -5,9 +5,10 @@
 
 use tidegate_consensus::Status;
 use tidegate_machine::settings::{
-    BACKUP_TOKENS, CLUSTER_VERSION_MAX, DEFAULT_POLICIES, IDENTIFYING_VERSIONS, PROTOCOLS, PROVEN_ROLLOUTS, STORED_EVIDENCE,
+    ADAPTIVE_GATES, BACKUP_TOKENS, CLUSTER_VERSION_MAX, DEFAULT_POLICIES, IDENTIFYING_VERSIONS, PROTOCOLS, PROVEN_ROLLOUTS,
+    STORED_EVIDENCE,
 };
-use tidegate_model::{Artifact, Command, ControllerStep, Document, Exposure, Role, Spec, Stage, StepAction, TokenChange};
+use tidegate_model::{Artifact, Command, ControllerStep, Document, Exposure, Gate, Role, Spec, Stage, StepAction, TokenChange};
 
 use crate::error::{RequestError, Result};
 use crate::published::Published;
@@ -98,7 +99,10 @@ fn version_needed(command: &Command) -> u32 {
         Spec::Bundle(bundle) => bundle.artifacts.iter().any(Artifact::has_protocol_fields),
         _ => false, // No other kind has protocol fields.
     };
+    // The first match wins, so the arms of each command are in descending order of version.
     match command {
+        Command::Apply(documents) if documents.iter().any(uses_adaptive_fields) => ADAPTIVE_GATES,
+        Command::ControllerStep(ControllerStep { step: StepAction::Dismiss(_) | StepAction::SetHeld(_), .. }) => ADAPTIVE_GATES,
         Command::Apply(documents) if documents.iter().any(uses_protocols) => PROTOCOLS,
         Command::Apply(documents) if documents.iter().any(has_default) => DEFAULT_POLICIES,
         Command::Token(TokenChange { grant: Some((_, Role::Backup)), .. }) => BACKUP_TOKENS,
@@ -118,11 +122,20 @@ fn version_needed(command: &Command) -> u32 {
     }
 }
 
+/// Whether the document has an adaptive or manual gate, which older builds would read as a plain one.
+fn uses_adaptive_fields(document: &Document) -> bool {
+    let stages = match &document.spec {
+        Spec::Policy(policy) => Some(&policy.stages),
+        Spec::Cohort(cohort) => cohort.default_policy.as_ref().map(|policy| &policy.stages),
+        _ => None, // No other kind has stages.
+    };
+    stages.into_iter().flatten().filter_map(|stage| stage.gate.as_ref()).any(Gate::has_adaptive_fields)
+}
+
 /// Whether the document is a policy with evidence-based stages, which older builds would misread.
 fn uses_evidence(document: &Document) -> bool {
     let needs_evidence = |stage: &Stage| {
-        matches!(stage.exposure, Exposure::Proven(_))
-            || stage.gate.as_ref().is_some_and(tidegate_model::Gate::has_analysis_fields)
+        matches!(stage.exposure, Exposure::Proven(_)) || stage.gate.as_ref().is_some_and(Gate::has_analysis_fields)
     };
     matches!(&document.spec, Spec::Policy(policy) if policy.stages.iter().any(needs_evidence))
 }

@@ -61,6 +61,8 @@ pub(crate) struct Reached {
     pub(crate) passed: Option<usize>,
     /// It has passed, so all its domains are open.
     pub(crate) is_passed: bool,
+    /// It admits the roster in addition to its share.
+    pub(crate) tops_up_share: bool,
 }
 
 /// From which versions a release may be reached.
@@ -199,6 +201,7 @@ fn reached(release: &Release, policy: &Policy) -> Vec<Reached> {
             is_current: stage == current,
             passed: rollout.passed.iter().position(|passed| passed.name == of_policy.name),
             is_passed: stage < current || rollout.stage_state == tidegate_model::StageState::Passed,
+            tops_up_share: of_policy.tops_up_share(),
         })
         .collect()
 }

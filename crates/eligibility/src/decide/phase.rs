@@ -96,7 +96,9 @@ fn exposed(
         Exposure::All => true,
         Exposure::Percent { share: Ppm::EVERYBODY, .. } => true,
         Exposure::Percent { share: Ppm::NOBODY, .. } => false,
-        Exposure::Percent { share, basis: Basis::Hash } => position().is_some_and(|position| share.admits(position)),
+        Exposure::Percent { share, basis: Basis::Hash } => {
+            position().is_some_and(|position| share.admits(position)) || (reached.tops_up_share && on_roster())
+        }
         Exposure::Percent { basis: Basis::Roster, .. } | Exposure::Count(_) | Exposure::Proven(_) => on_roster(),
         Exposure::Tags(any_of) => {
             // Tags need no device key, so this is never `NO_DEVICE_KEY`.

@@ -176,6 +176,7 @@ impl Device<'_> {
             Exposure::All => true,
             Exposure::Percent { share, .. } if share.get() == 1_000_000 => true,
             Exposure::Percent { share, .. } if share.get() == 0 => false,
+            Exposure::Percent { basis: Basis::Hash, .. } if stage.tops_up_share() && on_roster() => true,
             Exposure::Percent { share, basis: Basis::Hash } => position().is_some_and(|position| share.admits(position)),
             Exposure::Percent { basis: Basis::Roster, .. } | Exposure::Count(_) | Exposure::Proven(_) => on_roster(),
             Exposure::Tags(tags) if tags.iter().any(|tag| self.has_tag(tag)) => true,

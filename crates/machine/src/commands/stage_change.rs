@@ -1,7 +1,7 @@
 //! Opens and passes stages and cells, for both operators and gates. Callers check the preconditions.
 
 use tidegate_model::{
-    Cell, CellState, Evidence, Exposure, Lack, PassedStage, Policy, Release, Rollout, Span, StageState, Timestamp,
+    Cell, CellState, Evidence, Exposure, Held, Lack, PassedStage, Policy, Release, Rollout, Span, StageState, Timestamp,
 };
 
 use crate::edit::Edit;
@@ -26,6 +26,7 @@ pub(crate) fn open_stage(release: &mut Release, policy: &Policy, index: usize, o
     rollout.stage_settled_at = None;
     rollout.stage_paused = Span::ZERO;
     rollout.approvals.clear();
+    clear_held(rollout);
     rollout.evidence = Evidence::default();
     let domains = policy.stages.get(index).and_then(|stage| stage.domains.as_ref());
     rollout.cells =
@@ -47,6 +48,7 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
         rollout.passed.push(PassedStage { name: stage.name.clone(), exposure });
     }
     rollout.cells.values_mut().for_each(pass);
+    clear_held(rollout);
     let next = index.saturating_add(1);
     if next < policy.stages.len() {
         open_stage(release, policy, next, edit.now);
@@ -55,8 +57,8 @@ pub(crate) fn pass_stage(edit: &Edit, release: &mut Release, policy: &Policy, by
     }
 }
 
-/// Passes one cell. The last cell passes the stage too, unless a stage-wide gate is pending, or it is an ungated last stage,
-/// which passes implicitly.
+/// Passes one cell. The last cell passes the stage too, unless a stage-wide gate is pending, or it is a last stage without an
+/// automatic gate, which passes implicitly.
 pub(crate) fn pass_cell(edit: &Edit, release: &mut Release, policy: &Policy, domain: &str, by: PassedBy) {
     if let Some(cell) = release.rollout.cells.get_mut(domain) {
         pass(cell);
@@ -64,9 +66,10 @@ pub(crate) fn pass_cell(edit: &Edit, release: &mut Release, policy: &Policy, dom
     let index = stages::current_index(release);
     let Some(stage) = policy.stages.get(index).filter(|_| release.rollout.all_cells_passed()) else { return };
     let is_last = index.saturating_add(1) == policy.stages.len();
-    let is_judged_as_a_whole = stage.gate.is_some() && stage.domains.as_ref().is_some_and(|domains| !domains.gate_each);
+    let has_gate = stage.automatic_gate().is_some();
+    let is_judged_as_a_whole = has_gate && stage.domains.as_ref().is_some_and(|domains| !domains.gate_each);
     let waits_for_its_gate = is_judged_as_a_whole && by == PassedBy::Gate;
-    let counts_by_itself = is_last && stage.gate.is_none();
+    let counts_by_itself = is_last && !has_gate;
     if !(waits_for_its_gate || counts_by_itself) {
         pass_stage(edit, release, policy, by);
     }
@@ -123,6 +126,11 @@ pub(crate) fn clear_empty_stage(rollout: &mut Rollout) {
     if rollout.reason == EMPTY_STAGE && !rollout.cells.values().any(is_empty) {
         rollout.reason.clear();
     }
+}
+
+/// Clears the flag if it marks the rollout as held. A flag that the release got as a draft stays.
+pub(crate) fn clear_held(rollout: &mut Rollout) {
+    rollout.flag.take_if(|flag| Held::parse(flag).is_some());
 }
 
 /// Excludes an interval from the ramps and bakes that had started by then.

@@ -105,7 +105,7 @@ fn read_gate(fields: &mut Fields<'_, '_, '_>) -> Option<Gate> {
     let bounds = ["max_failure_percent", "max_failures", "min_success_percent", "fail_on_new_problem"];
     reject_empty(fields, &["bake", "min_sample", "approvals"]);
     reject_empty(fields, &bounds);
-    reject_empty(fields, &["tolerate_percent", "stop_percent", "deadline", "isolate", "site"]);
+    reject_empty(fields, &["tolerate_percent", "stop_percent", "deadline", "isolate", "site", "adaptive", "manual"]);
     let gate = Gate {
         bake: fields.optional("bake", span).unwrap_or_default(),
         min_sample: fields.optional("min_sample", small_number).unwrap_or(0),
@@ -119,6 +119,8 @@ fn read_gate(fields: &mut Fields<'_, '_, '_>) -> Option<Gate> {
         deadline: fields.optional("deadline", span),
         isolate: fields.optional("isolate", list(text)).unwrap_or_default(),
         site: fields.optional("site", text),
+        adaptive: fields.optional("adaptive", flag).unwrap_or(false),
+        manual: fields.optional("manual", flag).unwrap_or(false),
     };
     Some(gate.tidied())
 }
@@ -170,5 +172,7 @@ fn print_gate(gate: &Gate) -> Value {
         .optional_text("deadline", gate.deadline)
         .optional("isolate", (!gate.isolate.is_empty()).then(|| Value::List(gate.isolate.iter().map(Value::text).collect())))
         .optional_text("site", gate.site.as_ref())
+        .flag("adaptive", gate.adaptive)
+        .flag("manual", gate.manual)
         .into_value()
 }

@@ -3,9 +3,21 @@
 use tidegate_model::{CohortId, ControllerStep, Lack, ReleaseId, StepAction, Timestamp};
 use wire::steer::Step;
 
-use super::fields::{Field, alternative, text};
-use crate::error::Malformed;
+use super::fields::{Field, alternative, enumeration, text};
+use super::message::message;
+use crate::error::{Malformed, Problem};
 use crate::types::v1 as wire;
+
+enumeration! {
+    HeldCause {
+        NoDevices = NoDevices, NoOffers = NoOffers, NoReports = NoReports, DownloadErrors = DownloadErrors,
+        TooFewSuccesses = TooFewSuccesses,
+    } unspecified Err(Problem::Missing);
+}
+
+message! {
+    Held { cause, message }
+}
 
 impl From<&ControllerStep> for wire::Steer {
     fn from(value: &ControllerStep) -> Self {
@@ -27,6 +39,8 @@ impl From<&ControllerStep> for wire::Steer {
             StepAction::Thaw { until } => Step::ThawUntilMs(until.as_millis()),
             StepAction::Complete => Step::Complete(wire::Unit {}),
             StepAction::Follow { cohort } => Step::Follow(wire::Follow { cohort: cohort.to_string() }),
+            StepAction::Dismiss(devices) => Step::Dismiss(wire::Dismiss { devices: devices.write() }),
+            StepAction::SetHeld(held) => Step::SetHeld(wire::SetHeld { held: held.write() }),
         };
         Self { release: release.to_string(), expected_version: *expected_version, step: Some(step) }
     }
@@ -56,6 +70,8 @@ impl TryFrom<wire::Steer> for ControllerStep {
             Step::Follow(wire::Follow { cohort }) => {
                 StepAction::Follow { cohort: text("follow.cohort", &cohort, CohortId::new)? }
             }
+            Step::Dismiss(wire::Dismiss { devices }) => StepAction::Dismiss(Field::read("dismiss.devices", devices)?),
+            Step::SetHeld(wire::SetHeld { held }) => StepAction::SetHeld(Field::read("set_held.held", held)?),
         };
         Ok(Self { release: text("release", &value.release, ReleaseId::new)?, expected_version: value.expected_version, step })
     }

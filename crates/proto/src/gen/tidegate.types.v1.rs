@@ -252,6 +252,12 @@ pub struct Gate {
     /// The attribute that identifies a device's site. Counted failures are capped per site and hour.
     #[prost(string, optional, tag = "13")]
     pub site: ::core::option::Option<::prost::alloc::string::String>,
+    /// Accounts for every device and sizes the sample to the fleet. Needs the sequential test, a deadline and cluster version 6.
+    #[prost(bool, tag = "14")]
+    pub adaptive: bool,
+    /// The gate can fail, but only an operator passes the stage. Needs cluster version 6.
+    #[prost(bool, tag = "15")]
+    pub manual: bool,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -1097,6 +1103,7 @@ pub struct Rollout {
     pub was_completed: bool,
     #[prost(string, tag = "22")]
     pub reason: ::prost::alloc::string::String,
+    /// Why a draft was not published by its trigger, or "CAUSE: message" while an active rollout is held.
     #[prost(string, optional, tag = "23")]
     pub flag: ::core::option::Option<::prost::alloc::string::String>,
     /// Since when an unlimited freeze holds it, as far as that is not yet in stage_paused_ms.
@@ -1809,7 +1816,10 @@ pub struct Steer {
     /// Compare-and-set on the release.
     #[prost(uint64, tag = "2")]
     pub expected_version: u64,
-    #[prost(oneof = "steer::Step", tags = "11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21")]
+    #[prost(
+        oneof = "steer::Step",
+        tags = "11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23"
+    )]
     pub step: ::core::option::Option<steer::Step>,
 }
 /// Nested message and enum types in `Steer`.
@@ -1842,6 +1852,10 @@ pub mod steer {
         Complete(super::Unit),
         #[prost(message, tag = "21")]
         Follow(super::Follow),
+        #[prost(message, tag = "22")]
+        Dismiss(super::Dismiss),
+        #[prost(message, tag = "23")]
+        SetHeld(super::SetHeld),
     }
 }
 /// The bake begins.
@@ -1893,6 +1907,29 @@ pub struct Admit {
     #[prost(uint32, tag = "2")]
     pub size: u32,
 }
+/// Devices that were never offered the release leave the roster.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Dismiss {
+    /// Device keys.
+    #[prost(string, repeated, tag = "1")]
+    pub devices: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Records that the rollout cannot progress, or that it progresses again.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetHeld {
+    /// Absent: it is no longer held.
+    #[prost(message, optional, tag = "1")]
+    pub held: ::core::option::Option<Held>,
+}
+/// Why a rollout cannot progress.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Held {
+    #[prost(enumeration = "HeldCause", tag = "1")]
+    pub cause: i32,
+    /// The numbers and the next command, for people.
+    #[prost(string, tag = "2")]
+    pub message: ::prost::alloc::string::String,
+}
 /// Brings a completed release into a cohort that follows its own.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Follow {
@@ -1933,6 +1970,44 @@ pub struct Grant {
     pub sha256: ::prost::bytes::Bytes,
     #[prost(enumeration = "Role", tag = "2")]
     pub role: i32,
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum HeldCause {
+    Unspecified = 0,
+    NoDevices = 1,
+    NoOffers = 2,
+    NoReports = 3,
+    DownloadErrors = 4,
+    TooFewSuccesses = 5,
+}
+impl HeldCause {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "HELD_CAUSE_UNSPECIFIED",
+            Self::NoDevices => "HELD_CAUSE_NO_DEVICES",
+            Self::NoOffers => "HELD_CAUSE_NO_OFFERS",
+            Self::NoReports => "HELD_CAUSE_NO_REPORTS",
+            Self::DownloadErrors => "HELD_CAUSE_DOWNLOAD_ERRORS",
+            Self::TooFewSuccesses => "HELD_CAUSE_TOO_FEW_SUCCESSES",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "HELD_CAUSE_UNSPECIFIED" => Some(Self::Unspecified),
+            "HELD_CAUSE_NO_DEVICES" => Some(Self::NoDevices),
+            "HELD_CAUSE_NO_OFFERS" => Some(Self::NoOffers),
+            "HELD_CAUSE_NO_REPORTS" => Some(Self::NoReports),
+            "HELD_CAUSE_DOWNLOAD_ERRORS" => Some(Self::DownloadErrors),
+            "HELD_CAUSE_TOO_FEW_SUCCESSES" => Some(Self::TooFewSuccesses),
+            _ => None,
+        }
+    }
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

@@ -151,6 +151,13 @@ fn single() -> BoxedStrategy<Command> {
     prop_oneof![few(document()).prop_map(Command::Apply), transition, delete, settings, token, steer].boxed()
 }
 
+/// The steps of cluster version 6.
+pub fn adaptive_action() -> BoxedStrategy<StepAction> {
+    let cause = proptest::sample::select(tidegate_model::HeldCause::ALL.to_vec());
+    let held = (cause, words()).prop_map(|(cause, message)| tidegate_model::Held { cause, message });
+    prop_oneof![set(device_key()).prop_map(StepAction::Dismiss), maybe(held).prop_map(StepAction::SetHeld)].boxed()
+}
+
 pub fn steer() -> BoxedStrategy<ControllerStep> {
     let domain = || maybe(words());
     let step = prop_oneof![
@@ -164,6 +171,7 @@ pub fn steer() -> BoxedStrategy<ControllerStep> {
         timestamp().prop_map(|until| StepAction::Thaw { until }),
         Just(StepAction::Complete),
         cohort_id().prop_map(|cohort| StepAction::Follow { cohort }),
+        adaptive_action(),
     ];
     (release_id(), any::<u64>(), step)
         .prop_map(|(release, expected_version, step)| ControllerStep { release, expected_version, step })

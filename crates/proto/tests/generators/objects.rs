@@ -141,7 +141,7 @@ pub fn exposure() -> BoxedStrategy<Exposure> {
 }
 
 pub fn gate() -> BoxedStrategy<Gate> {
-    let flags = any::<[bool; 2]>();
+    let flags = any::<[bool; 4]>();
     let test = (ppm(), ppm()).prop_map(|(tolerate, stop)| SequentialTest { tolerate, stop });
     let judged = (maybe(test), maybe(span()), few(words()), maybe(words()));
     (span(), any::<u32>(), maybe(ppm()), maybe(any::<u32>()), maybe(ppm()), any::<u32>(), flags, judged)
@@ -158,6 +158,8 @@ pub fn gate() -> BoxedStrategy<Gate> {
             deadline: judged.1,
             isolate: judged.2,
             site: judged.3,
+            adaptive: flags[2],
+            manual: flags[3],
         })
         .boxed()
 }

@@ -74,7 +74,7 @@ fn adjust_rollout(edit: &mut Edit, release: &Release, before: &Policy, wanted: &
     let mut bump = BumpRevision::No;
     let index = stages::current_index(release);
     if let (Some(old), Some(new)) = (before.stages.get(index), wanted.stages.get(index)) {
-        let sample = |stage: &Stage| stage.gate.as_ref().map(|gate| gate.min_sample);
+        let sample = |stage: &Stage| stage.automatic_gate().map(|gate| gate.min_sample);
         let stays_settled = old.exposure == new.exposure && sample(new).zip(sample(old)).is_some_and(|(new, old)| new <= old);
         if !stays_settled && (old.exposure != new.exposure || old.gate != new.gate) {
             stage_change::restart_bake(&mut moved.rollout);

@@ -130,6 +130,7 @@ pub(super) fn fail(
         }
         mark_failed(&mut release.rollout, context, domain)?;
     }
+    stage_change::clear_held(&mut release.rollout);
     release.rollout.gate_failed = true;
     release.rollout.evidence = evidence.clone();
     match context.policy().on_gate_fail {
@@ -162,12 +163,15 @@ fn mark_failed(rollout: &mut Rollout, context: &StepContext, domain: Option<&str
     Ok(())
 }
 
-/// The gate of the stage or cell. If the stage is gated as a whole, its cells have an empty gate.
+/// The automatic gate of the stage or cell. If the stage is gated as a whole, its cells have an empty gate.
 fn gate_of(context: &StepContext, domain: Option<&str>) -> Result<Gate, Cause> {
     let stage = stages::current_stage(context.body(), context.policy());
     let Some(gate) = stage.and_then(|stage| stage.gate.clone()) else {
         return Err(context.illegal("its current stage has no gate: advance it manually"));
     };
+    if gate.manual {
+        return Err(context.illegal("its gate is manual: advance it manually"));
+    }
     let domains = stage.and_then(|stage| stage.domains.as_ref());
     match (domain, domains) {
         (None, None) => Ok(gate),

@@ -4,6 +4,7 @@ mod fire;
 mod follow;
 mod freeze;
 mod gate;
+mod held;
 mod roster;
 
 use std::borrow::Cow;
@@ -38,6 +39,8 @@ pub(super) fn execute(edit: &mut Edit, command: &ControllerStep) -> Result<(), C
         StepAction::Pass { domain, evidence } => gate::pass(edit, &context, domain.as_deref(), evidence),
         StepAction::Fail { domain, reason, evidence } => gate::fail(edit, &context, domain.as_deref(), reason, evidence),
         StepAction::Admit { devices, size } => roster::admit(edit, &context, devices, *size),
+        StepAction::Dismiss(devices) => roster::dismiss(edit, &context, devices),
+        StepAction::SetHeld(held) => held::set_held(edit, &context, held.as_ref()),
         StepAction::Complete => complete(edit, &context),
     }
 }

@@ -1,8 +1,8 @@
-//! Adds devices to rosters. Slots are never reused.
+//! Adds devices to rosters and dismisses them. A dismissed device still counts towards the size, so its successor needs a larger one.
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{DeviceKey, Exposure, ObjectRef, limits};
+use tidegate_model::{DeviceKey, Exposure, ObjectRef, Stage, limits};
 
 use super::StepContext;
 use crate::edit::{BumpRevision, Edit};
@@ -18,7 +18,8 @@ pub(super) fn admit(edit: &mut Edit, context: &StepContext, devices: &BTreeSet<D
     refuse_unregistered(edit, context, devices)?;
     context.require_open_stage(edit)?;
     let stage = stages::current_stage(context.body(), context.policy());
-    let Some(exposure) = stage.map(|stage| &stage.exposure).filter(|exposure| exposure.needs_roster()) else {
+    let stage = stage.filter(|stage| stage.exposure.needs_roster() || stage.tops_up_share());
+    let Some(Stage { exposure, .. }) = stage else {
         return Err(context.illegal("its current stage has no roster"));
     };
     let mut release = context.body().clone();
@@ -39,6 +40,23 @@ pub(super) fn admit(edit: &mut Edit, context: &StepContext, devices: &BTreeSet<D
     let fits = |count: usize, bound: u32| u32::try_from(count).is_ok_and(|count| count <= bound);
     if !fits(on_it, most) || !fits(taken, rollout.admitted_max) {
         return Err(context.illegal(format!("{on_it} devices would be on the roster, {taken} with former ones, of {most}")));
+    }
+    edit.put(release, BumpRevision::No);
+    Ok(())
+}
+
+/// Moves devices from the roster to the dismissed ones. Does not change the revision.
+pub(super) fn dismiss(edit: &mut Edit, context: &StepContext, devices: &BTreeSet<DeviceKey>) -> Result<(), Cause> {
+    context.require_open_stage(edit)?;
+    if !stages::current_stage(context.body(), context.policy()).is_some_and(Stage::reassigns_slots) {
+        return Err(context.illegal("its current stage does not reassign slots"));
+    }
+    let mut release = context.body().clone();
+    for key in devices {
+        if release.rollout.admitted.remove(key).is_none() {
+            return Err(context.illegal(format!("device {key} is not on the roster")));
+        }
+        release.rollout.dismissed.insert(key.clone());
     }
     edit.put(release, BumpRevision::No);
     Ok(())

@@ -21,6 +21,7 @@ use tidegate_model::{
 };
 
 use crate::commands::delete;
+use crate::commands::stage_change;
 use crate::edit::Edit;
 use crate::follows;
 use crate::lifecycle::{Action, Step, step};
@@ -110,6 +111,7 @@ impl TransitionRequest {
         let mut release = self.body().clone();
         if let Step::To(state) = step {
             release.rollout.state = state;
+            stage_change::clear_held(&mut release.rollout);
         }
         release.rollout.reason.clone_from(&self.reason);
         release

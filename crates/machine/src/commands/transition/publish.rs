@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tidegate_model::{Exposure, Invalid, ObjectRef, Policy, Release, RolloutState, SaltOrigin, Trigger};
+use tidegate_model::{Exposure, Invalid, ObjectRef, Policy, Release, RolloutState, SaltOrigin, Stage, Trigger};
 
 use super::TransitionRequest;
 use crate::commands::stage_change;
@@ -49,8 +49,7 @@ pub(super) fn publish(edit: &mut Edit, request: &TransitionRequest, supersede: b
         Some(inherited) => {
             release.rollout.salt = inherited.rollout.salt;
             release.rollout.salt_origin = SaltOrigin::Inherited(inherited.id.clone());
-            // Devices that were healthy on the former release prove nothing about this one.
-            if !matches!(policy.body.stages.first().map(|stage| &stage.exposure), Some(Exposure::Proven(_))) {
+            if policy.body.stages.first().is_none_or(inherits_roster) {
                 release.rollout.admitted = inherited.rollout.admitted.clone();
                 release.rollout.admitted_max = inherited.rollout.admitted_max;
                 release.rollout.dismissed = inherited.rollout.dismissed.clone();
@@ -61,6 +60,16 @@ pub(super) fn publish(edit: &mut Edit, request: &TransitionRequest, supersede: b
     open_first_stage(edit, &mut release, &policy.body);
     graph::link(edit, release, &position);
     Ok(())
+}
+
+/// Whether a release with this first stage keeps the roster of the release that it supersedes. A roster that grows on evidence
+/// starts empty: devices that were healthy on the former release prove nothing about this one.
+fn inherits_roster(first: &Stage) -> bool {
+    match first.exposure {
+        Exposure::Count(_) => true,
+        Exposure::Proven(_) => false,
+        Exposure::All | Exposure::Percent { .. } | Exposure::Tags(_) | Exposure::Ramp(_) => !first.is_adaptive(),
+    }
 }
 
 /// Assigns the cohort's fixed salt, or derives one from the entry's seed.

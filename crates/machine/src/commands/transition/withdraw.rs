@@ -3,6 +3,7 @@
 use tidegate_model::{ObjectRef, Ppm, Release, ReleaseId, RolloutState};
 
 use super::{TransitionRequest, progress};
+use crate::commands::stage_change;
 use crate::edit::{BumpRevision, Edit};
 use crate::follows;
 use crate::lifecycle::{Action, Step};
@@ -76,6 +77,7 @@ fn withdraw_copy(edit: &mut Edit, mut copy: Release, options: &Options, is_first
 /// Ends a rollout permanently.
 pub(crate) fn roll_back(edit: &Edit, release: &mut Release, reason: String) {
     progress::end_pause(edit, release);
+    stage_change::clear_held(&mut release.rollout);
     release.rollout.frozen_since = None;
     release.rollout.state = RolloutState::RolledBack;
     release.rollout.reason = reason;

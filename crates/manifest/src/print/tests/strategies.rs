@@ -312,7 +312,7 @@ fn policies() -> impl Strategy<Value = Policy> {
     });
     let deadline = (1..1_000_000_u64).prop_map(Span::from_millis);
     let judged = (option::of(test), option::of(deadline), btree_set(words(), 0..3), option::of(words()));
-    let gate = (0..100_000_u64, 1..100_u32, limits, 0..5_u32, any::<[bool; 2]>(), judged).prop_map(
+    let gate = (0..100_000_u64, 1..100_u32, limits, 0..5_u32, any::<[bool; 4]>(), judged).prop_map(
         |(bake, min_sample, limits, approvals, flags, (sequential_test, deadline, isolate, site))| Gate {
             bake: Span::from_millis(bake),
             min_sample,
@@ -326,6 +326,8 @@ fn policies() -> impl Strategy<Value = Policy> {
             deadline,
             isolate: isolate.into_iter().collect(),
             site,
+            adaptive: flags[2] && sequential_test.is_some() && deadline.is_some(),
+            manual: flags[3],
         },
     );
     let gate = prop_oneof![Just(Gate::default()), gate];
@@ -339,6 +341,8 @@ fn policies() -> impl Strategy<Value = Policy> {
             stages: stages
                 .into_iter()
                 .map(|(name, (selector, exposure, domains, gate))| Stage { name, selector, exposure, domains, gate })
+                // A roster whose slots are reassigned cannot have domains.
+                .map(|stage| if stage.reassigns_slots() { Stage { domains: None, ..stage } } else { stage })
                 .collect(),
             on_gate_fail,
             auto_complete: flags[0],

@@ -64,6 +64,8 @@ impl From<&Gate> for wire::Gate {
             deadline,
             isolate,
             site,
+            adaptive,
+            manual,
         } = value;
         Self {
             bake_ms: bake.as_millis(),
@@ -79,6 +81,8 @@ impl From<&Gate> for wire::Gate {
             deadline_ms: deadline.map(Span::as_millis),
             isolate: isolate.clone(),
             site: site.clone(),
+            adaptive: *adaptive,
+            manual: *manual,
         }
     }
 }
@@ -106,6 +110,8 @@ impl TryFrom<wire::Gate> for Gate {
             deadline: value.deadline_ms.map(Span::from_millis),
             isolate: value.isolate,
             site: value.site,
+            adaptive: value.adaptive,
+            manual: value.manual,
         })
     }
 }

@@ -35,7 +35,7 @@ pub(crate) fn completes(view: &RolloutView<'_>, now: Timestamp) -> bool {
 
 /// When a last stage without a gate ends its exposure, so that the rollout can complete.
 pub(crate) fn completes_at(view: &RolloutView<'_>) -> Option<Timestamp> {
-    let waits = view.policy.auto_complete && view.is_in_last_stage() && view.stage()?.gate.is_none();
+    let waits = view.policy.auto_complete && view.is_in_last_stage() && view.stage()?.automatic_gate().is_none();
     view.exposure_ends_at().filter(|_| waits)
 }
 

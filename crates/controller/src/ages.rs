@@ -16,30 +16,29 @@ use crate::sequential::Weights;
 
 /// When devices reported success, and how long the ones that failed later had run the release.
 #[derive(Clone, Debug, Default)]
-pub struct Ages {
+pub(crate) struct Ages {
     installed: BTreeMap<Timestamp, i64>,
     failed: BTreeMap<Span, i64>,
 }
 
 impl Ages {
     /// Counts devices that reported success at `at`. A negative number removes them.
-    pub fn add_installed(&mut self, at: Timestamp, devices: i64) {
+    pub(crate) fn add_installed(&mut self, at: Timestamp, devices: i64) {
         crate::bucket::add(&mut self.installed, round_down(at, DEADLINE_BUCKET), devices);
     }
 
     /// Counts installed devices that failed after running for `age`. A negative number removes them.
-    pub fn add_failed(&mut self, age: Span, devices: i64) {
+    pub(crate) fn add_failed(&mut self, age: Span, devices: i64) {
         crate::bucket::add(&mut self.failed, age_class(age), devices);
     }
 
-    /// Adds the devices of `other`.
-    pub fn merge(&mut self, other: &Self) {
-        other.installed.iter().for_each(|(at, devices)| self.add_installed(*at, *devices));
-        other.failed.iter().for_each(|(age, devices)| self.add_failed(*age, *devices));
+    /// When the last device reported success.
+    pub(crate) fn last_installed(&self) -> Option<Timestamp> {
+        self.installed.keys().next_back().copied()
     }
 
     /// Adds the outcomes by age to the counts of the rollout's current stage.
-    pub fn count(&self, rollout: &RolloutView<'_>, now: Timestamp, counted: &mut StageCounts) {
+    pub(crate) fn count(&self, rollout: &RolloutView<'_>, now: Timestamp, counted: &mut StageCounts) {
         counted.by_age = self.tallies(now);
         let weights = rollout.stage().and_then(|stage| Weights::for_parts(stage.gate.as_ref()?));
         counted.stage.fails_with_age = weights.is_some_and(|weights| failing(&counted.by_age, weights).is_some());

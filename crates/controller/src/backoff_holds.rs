@@ -1,13 +1,25 @@
 //! Per-device holds on a bundle: until an operator clears it after a local rollback, temporary after repeated failures.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use imbl::ordmap::DiffItem;
 use tidegate_model::{
-    BundleId, Catalog, Command, DeviceKey, Document, HoldId, HoldKind, HoldScope, HoldSpec, ProductId, Spec, Timestamp, memory_id,
+    BundleId, Catalog, Command, DeviceKey, Document, Hold, HoldId, HoldKind, HoldScope, HoldSpec, ProductId, ReleaseId, Spec,
+    Timestamp, memory_id,
 };
 
+use crate::diff::{changed_keys, changed_members};
 use crate::health::Health;
 use crate::limits;
+
+/// The rollbacks and failed attempts that may still need a hold, and the inputs in which they were found.
+#[derive(Clone, Default)]
+pub(crate) struct Backoffs {
+    catalog: Catalog,
+    health: Health,
+    roll_backs: BTreeSet<(ProductId, BundleId, DeviceKey)>,
+    failures: BTreeSet<(ReleaseId, DeviceKey)>,
+}
 
 /// A required hold; `until` is `None` for a local rollback.
 struct BackoffHold<'h> {
@@ -17,36 +29,71 @@ struct BackoffHold<'h> {
     until: Option<Timestamp>,
 }
 
-/// Holds that are not written yet, a bounded number in each command.
-pub(crate) fn due(catalog: &Catalog, health: &Health, now: Timestamp) -> Vec<Command> {
-    let mut missing: BTreeMap<HoldId, BackoffHold<'_>> = BTreeMap::new();
-    for (product, bundle, device) in health.roll_backs() {
-        let id = memory_id(product, device, bundle);
-        let is_present = catalog.holds().get(&id).is_some_and(|hold| hold.body.until.is_none());
-        if !is_present && is_storable(catalog, product, bundle) {
-            missing.insert(id, BackoffHold { product, device, bundle, until: None });
+impl Backoffs {
+    /// Holds that are not written yet, a bounded number in each command.
+    pub(crate) fn due(&mut self, catalog: &Catalog, health: &Health, now: Timestamp) -> Vec<Command> {
+        self.find_changes(catalog, health);
+        self.roll_backs.retain(|key| health.roll_backs.contains(key) && after_rollback(catalog, key).is_some());
+        self.failures.retain(|key| after_failures(catalog, health, key, now).is_some());
+        let mut missing: BTreeMap<_, _> = self.roll_backs.iter().filter_map(|key| after_rollback(catalog, key)).collect();
+        for (id, backoff) in self.failures.iter().filter_map(|key| after_failures(catalog, health, key, now)) {
+            if missing.get(&id).is_none_or(|other| other.until.is_some_and(|until| Some(until) < backoff.until)) {
+                missing.insert(id, backoff);
+            }
         }
+        let documents: Vec<_> = missing.into_iter().map(|(id, backoff)| document(id, &backoff, now)).collect();
+        documents.chunks(limits::HOLDS_MAX).map(|chunk| Command::Apply(chunk.to_vec())).collect()
     }
-    for (release, device, trial) in health.failed_trials() {
-        let Some(release) = catalog.releases().get(release).map(|stored| &stored.body) else { continue };
-        let Some(retry) = catalog.products().get(&release.product).and_then(|product| product.body.retry) else { continue };
-        let limit = usize::try_from(retry.limit).unwrap_or(usize::MAX).max(1);
-        // Every `limit` failures start another backoff.
-        let Some(last) = (trial.failures.len() / limit).checked_sub(1).map(|round| trial.failures[round * limit + limit - 1])
-        else {
-            continue;
+
+    fn find_changes(&mut self, catalog: &Catalog, health: &Health) {
+        let is_shortened = |old: &Hold, new: Option<&Hold>| {
+            old.kind == HoldKind::Backoff
+                && new.is_none_or(|new| new.until.is_some_and(|new| old.until.is_none_or(|old| new < old)))
         };
-        let until = last.plus(retry.backoff);
-        let id = memory_id(&release.product, device, &release.bundle);
-        let lasts = |found: Option<Timestamp>| found.is_none_or(|found| found >= until);
-        let is_present = catalog.holds().get(&id).is_some_and(|hold| lasts(hold.body.until))
-            || missing.get(&id).is_some_and(|backoff| lasts(backoff.until));
-        if until > now && !is_present {
-            missing.insert(id, BackoffHold { product: &release.product, device, bundle: &release.bundle, until: Some(until) });
+        let has_lost_hold = self.catalog.holds().diff(catalog.holds()).any(|item| match item {
+            DiffItem::Add(..) => false,
+            DiffItem::Update { old, new } => is_shortened(&old.1.body, Some(&new.1.body)),
+            DiffItem::Remove(_, old) => is_shortened(&old.body, None),
+        });
+        // Operators do these rarely, and each can affect any device.
+        if has_lost_hold
+            || changed_keys(self.catalog.products(), catalog.products()).next().is_some()
+            || changed_keys(self.catalog.bundles(), catalog.bundles()).next().is_some()
+        {
+            self.health = Health::new();
         }
+        self.roll_backs.extend(changed_members(&self.health.roll_backs, &health.roll_backs).cloned());
+        self.failures.extend(changed_keys(&self.health.failed_trials, &health.failed_trials).cloned());
+        (self.catalog, self.health) = (catalog.clone(), health.clone());
     }
-    let documents: Vec<_> = missing.into_iter().map(|(id, backoff)| document(id, &backoff, now)).collect();
-    documents.chunks(limits::HOLDS_MAX).map(|chunk| Command::Apply(chunk.to_vec())).collect()
+}
+
+/// The hold for a local rollback, unless it is written.
+fn after_rollback<'h>(
+    catalog: &Catalog,
+    (product, bundle, device): &'h (ProductId, BundleId, DeviceKey),
+) -> Option<(HoldId, BackoffHold<'h>)> {
+    let id = memory_id(product, device, bundle);
+    let is_present = catalog.holds().get(&id).is_some_and(|hold| hold.body.until.is_none());
+    (!is_present && is_storable(catalog, product, bundle)).then_some((id, BackoffHold { product, device, bundle, until: None }))
+}
+
+/// The hold for repeated failures, unless it is written or over. Every `limit` failures start another backoff.
+fn after_failures<'h>(
+    catalog: &'h Catalog,
+    health: &Health,
+    (release, device): &'h (ReleaseId, DeviceKey),
+    now: Timestamp,
+) -> Option<(HoldId, BackoffHold<'h>)> {
+    let release = &catalog.releases().get(release)?.body;
+    let retry = catalog.products().get(&release.product)?.body.retry?;
+    let failures = &health.trials(&release.id)?.devices.get(device)?.failures;
+    let limit = usize::try_from(retry.limit).unwrap_or(usize::MAX).max(1);
+    let until = failures[(failures.len() / limit * limit).checked_sub(1)?].plus(retry.backoff);
+    let id = memory_id(&release.product, device, &release.bundle);
+    let is_present = catalog.holds().get(&id).is_some_and(|hold| hold.body.until.is_none_or(|found| found >= until));
+    let backoff = BackoffHold { product: &release.product, device, bundle: &release.bundle, until: Some(until) };
+    (until > now && !is_present).then_some((id, backoff))
 }
 
 /// A hold on a missing bundle would be rejected in every round.

@@ -4,6 +4,14 @@ use std::collections::BTreeMap;
 
 use tidegate_model::{Span, Timestamp};
 
+use crate::limits::{DEADLINE_BUCKET, DEADLINE_EXACT_BELOW};
+
+/// The end of `span`, rounded up so that devices share their scheduled entries.
+pub(crate) fn end_of(start: Timestamp, span: Span) -> Timestamp {
+    let end = start.plus(span);
+    if span < DEADLINE_EXACT_BELOW { end } else { round_up(end, DEADLINE_BUCKET) }
+}
+
 /// The first multiple of `width` since 1970 that is not before `at`.
 pub(crate) fn round_up(at: Timestamp, width: Span) -> Timestamp {
     let (epoch, width) = (Timestamp::from_millis(0), width.as_millis().max(1));

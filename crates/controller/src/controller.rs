@@ -3,21 +3,23 @@
 use tidegate_machine::State;
 use tidegate_model::{Command, ReleaseId, RolloutState, Timestamp};
 
-use crate::device_reports::ClusterReports;
+use crate::backoff_holds::Backoffs;
+use crate::device_reports::DeviceReports;
 use crate::due::{due_by, needs_counts, next_due_by};
 use crate::explain::{self, Progress};
 use crate::health::Health;
 use crate::ledgers::Ledgers;
+use crate::limits;
 use crate::rollout_view::RolloutView;
-use crate::{backoff_holds, limits};
 
 /// Computes the commands that are due.
 ///
-/// The results depend only on the arguments of a call. Between calls it keeps counters, so that a call costs only as much as the
-/// devices that have changed. A new controller, such as that of a new leader, first reads all devices once.
+/// Between calls it keeps counters, so that a call costs only as much as the devices that have changed. A new controller, such as that of
+/// a new leader, first reads all devices once. It comes to the same results, except that it starts the leases of roster slots again.
 #[derive(Clone, Default)]
 pub struct Controller {
     ledgers: Ledgers,
+    backoffs: Backoffs,
 }
 
 impl Controller {
@@ -25,7 +27,7 @@ impl Controller {
     /// is empty, which takes a bounded number of rounds. A `CONFLICT` means a concurrent write: call again.
     #[must_use]
     pub fn due(&mut self, state: &State, health: &Health, now: Timestamp) -> Vec<Command> {
-        let mut commands = backoff_holds::due(state.catalog(), health, now);
+        let mut commands = self.backoffs.due(state.catalog(), health, now);
         commands.extend(due_by(state, &self.reports(state, health, now), now));
         commands.truncate(limits::COMMANDS_MAX);
         commands
@@ -53,7 +55,7 @@ impl Controller {
         self.ledgers.rows_read
     }
 
-    fn reports<'a>(&'a mut self, state: &'a State, health: &'a Health, now: Timestamp) -> ClusterReports<'a> {
+    fn reports<'a>(&'a mut self, state: &'a State, health: &'a Health, now: Timestamp) -> DeviceReports<'a> {
         let catalog = state.catalog();
         // A paused rollout keeps its ledger, so that resuming it needs no scan.
         let is_under_way = |state| matches!(state, RolloutState::Active | RolloutState::Paused);
@@ -62,6 +64,6 @@ impl Controller {
         let rollouts =
             under_way.map(|stored| RolloutView::of(catalog, stored)).filter(|view| has_roster(view) || needs_counts(view));
         self.ledgers.update(catalog, health, rollouts, now);
-        ClusterReports { catalog, health, ledgers: &self.ledgers, now }
+        DeviceReports { catalog, health, ledgers: &self.ledgers, now }
     }
 }

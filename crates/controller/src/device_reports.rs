@@ -1,7 +1,8 @@
-//! The controller's source of device reports: a cluster's evidence, or a simulated fleet.
+//! What the ledgers say about each rollout at one instant.
 
 use tidegate_model::{Catalog, StepAction, Timestamp};
 
+use crate::adaptive::{self, Slots, Tests};
 use crate::fleet::Known;
 use crate::gate_counts::StageCounts;
 use crate::health::Health;
@@ -10,46 +11,64 @@ use crate::ledgers::Ledgers;
 use crate::rollout_view::RolloutView;
 use crate::roster;
 
-/// Device reports at one instant.
-pub trait DeviceReports {
-    /// The counts for the current stage.
-    fn counted(&self, rollout: &RolloutView<'_>) -> StageCounts;
-
-    /// Devices that join its roster now, if there are any.
-    fn joining(&self, rollout: &RolloutView<'_>) -> Option<StepAction>;
-
-    /// When counts or roster next change without a new report.
-    fn next_at(&self, rollout: &RolloutView<'_>) -> Option<Timestamp>;
-}
-
 /// The evidence of a cluster. `ledgers` must be up to date with the other fields.
-pub(crate) struct ClusterReports<'a> {
+pub(crate) struct DeviceReports<'a> {
     pub(crate) catalog: &'a Catalog,
     pub(crate) health: &'a Health,
     pub(crate) ledgers: &'a Ledgers,
     pub(crate) now: Timestamp,
 }
 
-impl DeviceReports for ClusterReports<'_> {
-    fn counted(&self, rollout: &RolloutView<'_>) -> StageCounts {
+impl DeviceReports<'_> {
+    /// The counts for the current stage.
+    pub(crate) fn counted(&self, rollout: &RolloutView<'_>) -> StageCounts {
         let Some(ledger) = self.ledgers.get(rollout.release()) else { return StageCounts::default() };
-        let mut counted = ledger.summary().counts.clone();
+        let summary = ledger.summary();
+        let mut counted = summary.counts.clone();
         self.count_new_problems(rollout, ledger.rules(), &mut counted);
         counted.stage.is_worse = self.health.is_worse(&rollout.release().id, rollout.rollout().acknowledged_at);
         ledger.ages().count(rollout, self.now, &mut counted);
+        if let Some(slots) = Slots::of(rollout, ledger, self.now) {
+            counted.stage.is_growing = slots.is_growing();
+            counted.stage.adaptive = slots.tests.assess(&summary.population, slots.outlook(None));
+            for (domain, population) in &summary.cell_populations {
+                counted.cells.entry(domain.clone()).or_default().adaptive =
+                    slots.tests.assess(population, slots.outlook(Some(domain)));
+            }
+        }
         counted
     }
 
-    fn joining(&self, rollout: &RolloutView<'_>) -> Option<StepAction> {
-        roster::growth(rollout, self.ledgers.get(rollout.release())?)
+    /// The change of the roster that is due, if any.
+    pub(crate) fn roster_step(&self, rollout: &RolloutView<'_>) -> Option<StepAction> {
+        let (ledger, stage) = (self.ledgers.get(rollout.release())?, rollout.stage()?);
+        if !rollout.is_stage_open() || !rollout.is_latest() {
+            None
+        } else if stage.reassigns_slots() {
+            Slots::of(rollout, ledger, self.now)?.step()
+        } else {
+            roster::growth(rollout, ledger)
+        }
     }
 
-    fn next_at(&self, rollout: &RolloutView<'_>) -> Option<Timestamp> {
-        self.ledgers.get(rollout.release())?.next_at()
+    /// When counts or roster next change without a new report.
+    pub(crate) fn next_at(&self, rollout: &RolloutView<'_>) -> Option<Timestamp> {
+        let ledger = self.ledgers.get(rollout.release())?;
+        let slots = Slots::of(rollout, ledger, self.now);
+        slots.iter().flat_map(Slots::edges).filter(|at| *at > self.now).chain(ledger.next_at()).min()
     }
-}
 
-impl ClusterReports<'_> {
+    /// When a device last reported success.
+    pub(crate) fn last_success(&self, rollout: &RolloutView<'_>) -> Option<Timestamp> {
+        self.ledgers.get(rollout.release())?.ages().last_installed()
+    }
+
+    /// The numbers behind an adaptive gate, one line for each slice of interest.
+    pub(crate) fn findings(&self, rollout: &RolloutView<'_>) -> Vec<String> {
+        let found = self.ledgers.get(rollout.release()).zip(rollout.stage().and_then(Tests::of));
+        found.map(|(ledger, tests)| adaptive::findings(&tests, &ledger.summary().population)).unwrap_or_default()
+    }
+
     /// Counts the new problems, if the gate fails on them. Codes and their stored reporters are bounded, so this needs no ledger.
     fn count_new_problems(&self, rollout: &RolloutView<'_>, rules: &Rules, counted: &mut StageCounts) {
         if !rollout.stage().and_then(|stage| stage.gate.as_ref()).is_some_and(|gate| gate.fail_on_new_problem) {

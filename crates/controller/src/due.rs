@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_machine::State;
-use tidegate_machine::settings::STORED_EVIDENCE;
+use tidegate_machine::settings::{ADAPTIVE_GATES, STORED_EVIDENCE};
 use tidegate_model::{
-    Catalog, CohortId, Command, ProductId, Release, RolloutState, StageState, StepAction, Stored, Timestamp, Version,
+    Catalog, CohortId, Command, ProductId, Release, RolloutState, Stage, StageState, StepAction, Stored, Timestamp, Version,
 };
 
 use crate::device_reports::DeviceReports;
@@ -14,11 +14,10 @@ use crate::freeze::Freezes;
 use crate::gate_counts::StageCounts;
 use crate::judge::GATE_FAILED;
 use crate::rollout_view::RolloutView;
-use crate::{after, domains, isolation, judge, late, limits};
+use crate::{after, domains, held, isolation, judge, late, limits};
 
-/// The rollout commands of [`Controller::due`](crate::Controller::due), for any source of reports.
-#[must_use]
-pub fn due_by(state: &State, reports: &dyn DeviceReports, now: Timestamp) -> Vec<Command> {
+/// The commands that are due for all rollouts.
+pub(crate) fn due_by(state: &State, reports: &DeviceReports<'_>, now: Timestamp) -> Vec<Command> {
     let catalog = state.catalog();
     let round = Round::new(state, reports, now);
     let mut tokens = Tokens::of(catalog);
@@ -35,13 +34,16 @@ pub fn due_by(state: &State, reports: &dyn DeviceReports, now: Timestamp) -> Vec
     commands
 }
 
-/// Like [`Controller::next_due`](crate::Controller::next_due), for any source of reports.
-#[must_use]
-pub fn next_due_by(state: &State, reports: &dyn DeviceReports, now: Timestamp) -> Option<Timestamp> {
+/// The next time at which one may become due without new input.
+pub(crate) fn next_due_by(state: &State, reports: &DeviceReports<'_>, now: Timestamp) -> Option<Timestamp> {
     let catalog = state.catalog();
     let round = Round::new(state, reports, now);
     let active = catalog.releases().values().filter(|stored| stored.body.rollout.state == RolloutState::Active);
-    active.filter_map(|stored| round.next_at(&RolloutView::of(catalog, stored))).min()
+    let next_at = |view: RolloutView<'_>| {
+        let held = held::edges(reports, &view).into_iter().filter(|at| *at > now && view.rollout().frozen_since.is_none());
+        held.chain(round.next_at(&view)).min()
+    };
+    active.filter_map(|stored| next_at(RolloutView::of(catalog, stored))).min()
 }
 
 /// Whether a gate or the order of domains depends on the counts of the rollout's current stage.
@@ -53,25 +55,28 @@ pub(crate) fn needs_counts(view: &RolloutView<'_>) -> bool {
 /// The inputs of one controller round.
 pub(crate) struct Round<'a> {
     pub(crate) catalog: &'a Catalog,
-    reports: &'a dyn DeviceReports,
+    reports: &'a DeviceReports<'a>,
     pub(crate) now: Timestamp,
     pub(crate) freezes: Freezes<'a>,
     /// Whether the cluster version supports evidence in verdicts.
     stores_evidence: bool,
+    /// Whether it supports the step that marks a rollout as held.
+    stores_held: bool,
 }
 
 impl<'a> Round<'a> {
-    pub(crate) fn new(state: &'a State, reports: &'a dyn DeviceReports, now: Timestamp) -> Self {
+    pub(crate) fn new(state: &'a State, reports: &'a DeviceReports<'a>, now: Timestamp) -> Self {
         Round {
             catalog: state.catalog(),
             reports,
             now,
             freezes: Freezes::of(state.catalog(), state.log_time()),
             stores_evidence: state.settings().cluster_version >= STORED_EVIDENCE,
+            stores_held: state.settings().cluster_version >= ADAPTIVE_GATES,
         }
     }
 
-    /// The next command for a rollout. Priority: freezes, failures, widening the stage, other verdicts, completion.
+    /// The next command for a rollout. Priority: freezes, failures, widening the stage, other verdicts, completion, the held mark.
     fn step(&self, view: &RolloutView<'_>, tokens: &mut Tokens) -> Option<Command> {
         if !view.is_running(self.now) {
             return None;
@@ -94,7 +99,8 @@ impl<'a> Round<'a> {
         let step = if is_frozen || has_failed(&judged) {
             judged
         } else {
-            self.admit(view).or_else(|| self.open(view, &counted, tokens)).or(judged).or_else(|| self.complete(view))
+            let widening = self.reports.roster_step(view).or_else(|| self.open(view, &counted, tokens));
+            widening.or(judged).or_else(|| self.complete(view)).or_else(|| self.mark_held(view, &counted))
         };
         step.map(|step| view.command(step))
     }
@@ -103,7 +109,8 @@ impl<'a> Round<'a> {
     pub(crate) fn next_at(&self, view: &RolloutView<'_>) -> Option<Timestamp> {
         let mut instants: Vec<Timestamp> = self.freezes.edges(view.release(), self.now).collect();
         instants.extend(view.rollout().stage_opened_at.filter(|_| !view.is_running(self.now)));
-        instants.extend(self.reports.next_at(view).filter(|_| view.is_stage_open()));
+        instants
+            .extend(self.reports.next_at(view).filter(|_| view.is_stage_open() || view.stage().is_some_and(Stage::is_adaptive)));
         if view.rollout().frozen_since.is_none() {
             instants.extend(judge::targets(view).iter().flat_map(|target| target.edges(view)));
             instants.extend(after::completes_at(view));
@@ -133,9 +140,11 @@ impl<'a> Round<'a> {
         if needs_counts(view) { self.reports.counted(view) } else { StageCounts::default() }
     }
 
-    fn admit(&self, view: &RolloutView<'_>) -> Option<StepAction> {
-        let needs_roster = view.is_stage_open() && view.stage()?.exposure.needs_roster();
-        if needs_roster { self.reports.joining(view) } else { None }
+    /// Records that the rollout is held, or no longer is. The stored numbers are not updated while the cause stays the same.
+    fn mark_held(&self, view: &RolloutView<'_>, counted: &StageCounts) -> Option<StepAction> {
+        let held = held::held(self.reports, view, counted);
+        let is_recorded = held.as_ref().map(|held| held.cause) == view.rollout().held().map(|held| held.cause);
+        (self.stores_held && view.is_stage_open() && !is_recorded).then_some(StepAction::SetHeld(held))
     }
 
     fn open(&self, view: &RolloutView<'_>, counted: &StageCounts, tokens: &mut Tokens) -> Option<StepAction> {

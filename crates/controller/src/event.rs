@@ -136,6 +136,12 @@ impl Ending {
     }
 }
 
+/// Whether a failure code points to the network or the disk, rather than to the release.
+pub(crate) fn is_download_error(code: &str) -> bool {
+    let code = code.to_ascii_uppercase().replace(['-', ' '], "_");
+    crate::limits::DOWNLOAD_ERROR_WORDS.iter().any(|word| code.contains(word))
+}
+
 /// The result of ingesting an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IngestResult {

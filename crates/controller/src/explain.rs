@@ -3,18 +3,20 @@
 use std::fmt;
 
 use tidegate_machine::{State, SubStatus, sub_status};
-use tidegate_model::{CellState, Gate, LATE_TROUBLE, Lack, Principal, ReleaseId, RolloutState, Stage, StageState, Timestamp};
+use tidegate_model::{
+    CellState, Gate, Held, LATE_TROUBLE, Lack, Principal, ReleaseId, RolloutState, Stage, StageState, Timestamp,
+};
 
-use crate::device_reports::{ClusterReports, DeviceReports as _};
+use crate::device_reports::DeviceReports;
 use crate::due::Round;
 use crate::gate::{Failure, Verdict};
 use crate::gate_counts::{Counts, GateCounts, StageCounts};
 use crate::health::{CrashStats, Health};
-use crate::isolation;
 use crate::judge::{self, MORE_CRASHES, MORE_SILENT, NEW_PROBLEM};
 use crate::ledgers::Ledgers;
 use crate::rollout_view::RolloutView;
 use crate::sequential::{Weights, excluded_percent};
+use crate::{held, isolation};
 
 /// The progress of a rollout.
 #[derive(Clone, Debug, PartialEq)]
@@ -41,6 +43,8 @@ pub struct Progress {
     pub next_at: Option<Timestamp>,
     /// What the rollout waits for, one line each.
     pub waits: Vec<String>,
+    /// Why it cannot progress, with the current numbers.
+    pub held: Option<Held>,
     /// Current outcomes, by the stage in which each device started.
     pub stages: Vec<StageProgress>,
     /// Reported crashes, restarts and uptime.
@@ -54,7 +58,7 @@ pub struct StageProgress {
     pub name: String,
     /// Outcomes of the devices that started in it.
     pub outcomes: Counts,
-    /// Upper bound of the failure rate in percent, at 95% confidence; `None` after a failure or without outcomes.
+    /// Upper bound of the failure rate in percent, at 95% confidence; `None` unless all devices that tried have succeeded.
     pub excluded_percent: Option<f64>,
 }
 
@@ -78,11 +82,11 @@ pub fn explain(state: &State, health: &Health, release: &ReleaseId, now: Timesta
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let mut ledgers = Ledgers::default();
     ledgers.update(catalog, health, std::iter::once(view), now);
-    progress(state, &ClusterReports { catalog, health, ledgers: &ledgers, now }, release, now)
+    progress(state, &DeviceReports { catalog, health, ledgers: &ledgers, now }, release, now)
 }
 
 /// Like [`explain`], from a ledger that is up to date.
-pub(crate) fn progress(state: &State, reports: &ClusterReports<'_>, release: &ReleaseId, now: Timestamp) -> Option<Progress> {
+pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &ReleaseId, now: Timestamp) -> Option<Progress> {
     let (catalog, health) = (reports.catalog, reports.health);
     let view = RolloutView::of(catalog, catalog.releases().get(release)?);
     let round = Round::new(state, reports, now);
@@ -106,10 +110,14 @@ pub(crate) fn progress(state: &State, reports: &ClusterReports<'_>, release: &Re
         new_codes: new_codes(health, &view),
         next_at,
         waits: Vec::new(),
+        held: held::held(reports, &view, &counted).filter(|_| !round.freezes.stop(view.release(), now)),
         stages: stages(health, &view),
         crash_stats: health.crash_stats(release).cloned().unwrap_or_default(),
     };
     progress.waits = waits(&round, health, &view, &progress, &counted.stage);
+    if matches!(progress.state, RolloutState::Active | RolloutState::Paused) || view.rollout().gate_failed {
+        progress.waits.extend(reports.findings(&view));
+    }
     progress.waits.extend(
         isolation::held(catalog, release)
             .into_iter()
@@ -119,7 +127,7 @@ pub(crate) fn progress(state: &State, reports: &ClusterReports<'_>, release: &Re
 }
 
 /// The evidence stored with the last verdict, or else this node's current counts.
-fn counted(round: &Round<'_>, reports: &ClusterReports<'_>, view: &RolloutView<'_>) -> StageCounts {
+fn counted(round: &Round<'_>, reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> StageCounts {
     let evidence = &view.rollout().evidence;
     // The controller does not count a stage without a gate, but the operator who advances it needs the numbers.
     let is_under_way = matches!(view.rollout().state, RolloutState::Active | RolloutState::Paused)
@@ -152,7 +160,8 @@ fn stages(health: &Health, view: &RolloutView<'_>) -> Vec<StageProgress> {
     let outcomes = health.outcomes(&view.release().id);
     let stage = |(index, stage): (u32, &Stage)| {
         let outcomes = outcomes.get(&Some(index)).copied().unwrap_or_default();
-        let excludes = outcomes.failed == 0 && outcomes.succeeded > 0;
+        // A device without an outcome may have failed, and an adaptive gate also counts crashes and silence as failures.
+        let excludes = outcomes.failed + outcomes.running == 0 && outcomes.succeeded > 0 && !view.rollout().gate_failed;
         let excluded_percent = excludes.then(|| excluded_percent(outcomes.succeeded));
         StageProgress { name: stage.name.clone(), outcomes, excluded_percent }
     };
@@ -214,12 +223,16 @@ fn waits(round: &Round<'_>, health: &Health, view: &RolloutView<'_>, progress: &
     }
     if stage.gate.is_none() {
         waits.push(format!("stage {} has no gate: it waits for advance", stage.name));
+    } else if stage.automatic_gate().is_none() {
+        waits.push(format!("stage {} waits for advance, and pauses if devices fail", stage.name));
+        return waits;
     }
     let targets = judge::targets(view);
     // During a freeze the end of a bake is unknown.
     let until = |domain: Option<&str>, verdict| {
         let end = targets.iter().find(|target| target.domain == domain).and_then(judge::GateTarget::bake_ends_at);
-        let end = end.filter(|_| verdict == Verdict::Baking && !round.freezes.stop(view.release(), round.now));
+        let end =
+            end.filter(|end| *end > round.now && verdict == Verdict::Baking && !round.freezes.stop(view.release(), round.now));
         end.map(|end| format!(" until {end}")).unwrap_or_default()
     };
     waits.extend(
@@ -247,7 +260,7 @@ fn missing_approvals(gate: &Gate, view: &RolloutView<'_>) -> Option<String> {
 /// How many more devices the sequential test needs for a decision.
 fn test_summary(gate: &Gate, counts: &GateCounts) -> Option<String> {
     let Counts { succeeded, failed, .. } = counts.all;
-    let weights = Weights::of(gate.sequential_test?);
+    let weights = Weights::of(gate.sequential_test.filter(|_| !gate.adaptive)?);
     let (to_stop, _) = weights.distances(failed, succeeded + counts.in_progress);
     let (_, to_pass) = weights.distances(failed, succeeded);
     let stops = if to_stop == 1 { "one more failure stops it".to_owned() } else { format!("{to_stop} more failures stop it") };
@@ -256,9 +269,9 @@ fn test_summary(gate: &Gate, counts: &GateCounts) -> Option<String> {
         1 => "one more healthy device passes it".to_owned(),
         more => format!("{more} more healthy devices pass it"),
     };
-    let excluded = match (failed, succeeded) {
+    let excluded = match (failed + counts.all.running, succeeded) {
         (0, 1..) => format!("; failure rate below {:.1}% (95% confidence)", excluded_percent(succeeded)),
-        _ => String::new(), // No outcomes yet, or the failures show the rate.
+        _ => String::new(), // Outcomes are missing, or the failures show the rate.
     };
     Some(format!("{failed} of {} devices failed: {stops}, {passes}{excluded}", succeeded + failed))
 }
@@ -290,6 +303,9 @@ impl fmt::Display for Verdict {
             Self::Fail(Failure::Crashes) => "more crashes and restarts than similar devices on other releases",
             Self::Fail(Failure::Silence) => "more silent devices than among similar devices on other releases",
             Self::Fail(Failure::Test) => "failure rate significantly above tolerate_percent",
+            Self::Fail(Failure::Model) => "too many devices of one model fail",
+            Self::Fail(Failure::Strikes) => "too many devices fail their first attempt or crash",
+            Self::Fail(Failure::SmallSample) => "too many of the few devices that could be tried have failed",
             Self::Fail(Failure::Age) => "too many devices fail some time after installing",
             Self::Unsettled => "waiting for more outcomes",
             Self::Baking => "baking",

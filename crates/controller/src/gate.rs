@@ -32,6 +32,12 @@ pub enum Failure {
     Number,
     /// The sequential test rejected the tolerated failure rate.
     Test,
+    /// Too many devices of one model fail.
+    Model,
+    /// Too many devices fail their first attempt, or crash once.
+    Strikes,
+    /// No more evidence can come, and what there is speaks against the release.
+    SmallSample,
     /// Too many devices fail some time after their installation.
     Age,
     /// More crashes and restarts than similar devices on other releases.
@@ -42,7 +48,7 @@ pub enum Failure {
 
 /// The bake state of a stage or cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BakeState {
+pub(crate) enum BakeState {
     /// Not settled.
     Open,
     /// Settled, and still baking.
@@ -52,14 +58,17 @@ pub enum BakeState {
 }
 
 /// Evaluates a gate. Failure takes precedence.
-#[must_use]
-pub fn verdict(gate: &Gate, counts: &GateCounts, bake_state: BakeState, approvals: u64) -> Verdict {
+pub(crate) fn verdict(gate: &Gate, counts: &GateCounts, bake_state: BakeState, approvals: u64) -> Verdict {
     if let Some(failure) = failure(gate, counts) {
         return Verdict::Fail(failure);
     }
     match bake_state {
         BakeState::Open => Verdict::Unsettled,
         BakeState::Baking => Verdict::Baking,
+        // Devices that installed late are still baking.
+        BakeState::Baked if gate.adaptive && counts.known > 0 && (counts.is_growing || !counts.adaptive.is_sufficient) => {
+            Verdict::Baking
+        }
         BakeState::Baked => lack(gate, counts, approvals).map_or(Verdict::Pass, Verdict::Lacks),
     }
 }
@@ -77,9 +86,9 @@ fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
         return Some(Failure::Silence);
     }
     let Counts { attempted, failed, succeeded, .. } = counts.all;
-    let by_age = counts.fails_with_age.then_some(Failure::Age);
+    let of_slices = counts.adaptive.failure.filter(|_| gate.adaptive).or(counts.fails_with_age.then_some(Failure::Age));
     if failed <= counts.acknowledged {
-        return by_age;
+        return of_slices;
     }
     let is_sample = attempted >= u64::from(gate.min_sample);
     if is_sample && gate.max_failure_share.is_some_and(|share| parts(failed) > at_most(share, attempted)) {
@@ -89,9 +98,9 @@ fn failure(gate: &Gate, counts: &GateCounts) -> Option<Failure> {
         return Some(Failure::Number);
     }
     gate.sequential_test
-        .is_some_and(|test| Weights::of(test).stop(failed, succeeded + counts.in_progress, FALSE_ALARMS))
+        .is_some_and(|test| !gate.adaptive && Weights::of(test).stop(failed, succeeded + counts.in_progress, FALSE_ALARMS))
         .then_some(Failure::Test)
-        .or(by_age)
+        .or(of_slices)
 }
 
 /// The first unmet condition after the bake. Approvals come last.
@@ -104,7 +113,7 @@ fn lack(gate: &Gate, counts: &GateCounts, approvals: u64) -> Option<Lack> {
     if !is_vacuous && attempted < u64::from(gate.min_sample) {
         return Some(Lack::Sample);
     }
-    if !is_vacuous && gate.sequential_test.is_some_and(|test| !Weights::of(test).pass(failed, succeeded)) {
+    if !is_vacuous && !gate.adaptive && gate.sequential_test.is_some_and(|test| !Weights::of(test).pass(failed, succeeded)) {
         return Some(Lack::Sample);
     }
     // Zero attempts satisfy no success rate.
@@ -123,8 +132,10 @@ pub(crate) fn requires_devices(gate: &Gate) -> bool {
 
 /// True once `min_sample` devices, or all awaited ones, have reported an outcome. An empty stage must not settle for lack of
 /// awaited devices, or its bake could end before the first device is seen. A `proven` exposure must also finish growing.
-#[must_use]
-pub fn is_settled(gate: &Gate, counts: &GateCounts) -> bool {
+pub(crate) fn is_settled(gate: &Gate, counts: &GateCounts) -> bool {
+    if gate.adaptive {
+        return !counts.is_growing && counts.adaptive.has_success;
+    }
     let reported = counts.own.succeeded + counts.own.failed;
     !counts.is_growing && (reported >= u64::from(gate.min_sample) || (counts.known > 0 && counts.awaited == 0))
 }

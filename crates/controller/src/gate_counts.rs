@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{Evidence, Outcomes};
 
+use crate::adaptive::Assessment;
 use crate::event::Ending;
 
 /// Outcome counts.
@@ -11,47 +12,49 @@ pub type Counts = Outcomes;
 
 /// The gate inputs for a stage or cell.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct GateCounts {
+pub(crate) struct GateCounts {
     /// Towards failing: all events ingested while the stage was open.
-    pub all: Counts,
+    pub(crate) all: Counts,
     /// Towards settling and pass: devices of the stage that began in it.
-    pub own: Counts,
+    pub(crate) own: Counts,
     /// Failures that are due to a missed deadline.
-    pub overdue: u64,
+    pub(crate) overdue: u64,
     /// Devices without an outcome that reported progress recently. Failures are reported sooner than successes, so these count
     /// as healthy when a test decides whether to stop.
-    pub in_progress: u64,
+    pub(crate) in_progress: u64,
     /// Failed devices that have reported no outcome since a failed gate was last acknowledged.
-    pub acknowledged: u64,
+    pub(crate) acknowledged: u64,
     /// Unacknowledged new problems reported in this stage; counted only with `fail_on_new_problem`.
-    pub new_problems: u64,
+    pub(crate) new_problems: u64,
     /// Known devices of the cohort that match.
-    pub known: u64,
+    pub(crate) known: u64,
     /// Admitted devices that still have to report an outcome in this stage.
-    pub awaited: u64,
+    pub(crate) awaited: u64,
     /// Whether devices on the release crash and restart more than similar devices.
-    pub is_worse: bool,
+    pub(crate) is_worse: bool,
     /// Whether devices that were offered the release go silent more often than similar devices.
-    pub is_silent: bool,
+    pub(crate) is_silent: bool,
     /// Whether too many devices fail among those that have run the release for equally long.
-    pub fails_with_age: bool,
+    pub(crate) fails_with_age: bool,
     /// Whether a `proven` exposure is still growing.
-    pub is_growing: bool,
+    pub(crate) is_growing: bool,
+    /// What the tests of an adaptive gate say.
+    pub(crate) adaptive: Assessment,
 }
 
 /// The current state of a group of devices.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Tally {
+pub(crate) struct Tally {
     /// Devices that are known.
-    pub known: u64,
+    pub(crate) known: u64,
     /// Of these, devices that run the release.
-    pub healthy: u64,
+    pub(crate) healthy: u64,
     /// Of these, devices that failed.
-    pub failed: u64,
+    pub(crate) failed: u64,
     /// Failed devices that an acknowledgement covers.
-    pub acknowledged: u64,
+    pub(crate) acknowledged: u64,
     /// Devices without an outcome that reported progress recently.
-    pub in_progress: u64,
+    pub(crate) in_progress: u64,
 }
 
 impl Tally {
@@ -66,17 +69,17 @@ impl Tally {
 
 /// The counts of a stage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct StageCounts {
+pub(crate) struct StageCounts {
     /// Of the whole stage.
-    pub stage: GateCounts,
+    pub(crate) stage: GateCounts,
     /// Of each cell that a known device or an event names.
-    pub cells: BTreeMap<String, GateCounts>,
+    pub(crate) cells: BTreeMap<String, GateCounts>,
     /// By attribute and value, for the attributes by which its gate isolates.
-    pub values: BTreeMap<(String, String), Tally>,
+    pub(crate) values: BTreeMap<(String, String), Tally>,
     /// Devices that began in a stage that has passed and had a test, by its index.
-    pub earlier: BTreeMap<u32, Tally>,
+    pub(crate) earlier: BTreeMap<u32, Tally>,
     /// Devices of all stages that have run the release for long enough, for each age at which one of them failed.
-    pub by_age: Vec<Tally>,
+    pub(crate) by_age: Vec<Tally>,
 }
 
 impl StageCounts {

@@ -7,6 +7,7 @@ mod attribution;
 pub(crate) mod codes;
 mod crashes;
 mod ids;
+mod inference;
 mod lookup;
 pub mod rows;
 mod running;
@@ -20,7 +21,7 @@ use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 use tidegate_model::{
-    BundleId, Catalog, CatalogChange, DeviceKey, Object, ObjectRef, Outcomes, ProductId, Release, ReleaseId, RolloutState, Span,
+    BundleId, Catalog, CatalogChange, DeviceKey, Object, ObjectRef, Outcomes, ProductId, Release, ReleaseId, RolloutState,
     Timestamp,
 };
 
@@ -34,7 +35,7 @@ use crate::event::{Event, EventKind, IngestResult, Sighting};
 use crate::health::codes::Reports;
 use crate::health::crashes::CrashComparison;
 use crate::health::ids::SeenIds;
-use crate::health::totals::{Standing, Totals};
+use crate::health::totals::{Counted, Totals};
 use crate::health::trial::{Baseline, Moment, Trial};
 use crate::health::version_counts::VersionCounts;
 use crate::limits;
@@ -83,15 +84,15 @@ pub struct Health {
     crashes: CrashComparison,
     trials: OrdMap<ReleaseId, Trials>,
     trials_total: usize,
-    roll_backs: OrdSet<LocalRollback>,
+    pub(crate) roll_backs: OrdSet<LocalRollback>,
     /// Number of ingested events.
     arrivals: u64,
     /// Releases whose gate has failed and was not acknowledged yet.
     failed_gates: OrdSet<ReleaseId>,
     /// Time of the last acknowledgement of a failed gate, and `arrivals` at that point.
     acknowledged: OrdMap<ReleaseId, (Timestamp, u64)>,
-    /// Index of attempts with failures, for finding backoffs without a scan.
-    failed_trials: OrdSet<(ReleaseId, DeviceKey)>,
+    /// Index of attempts with failures, for finding new backoffs without a scan.
+    pub(crate) failed_trials: OrdMap<(ReleaseId, DeviceKey), (usize, Timestamp)>,
 }
 
 /// Most devices report identical facts, which are stored once.
@@ -119,8 +120,8 @@ impl Health {
         self.upsert_seen(&sighting.product, &sighting.device, at, Some(facts), SeenFacts::default);
         self.record_running(&sighting.product, &sighting.device, sighting.runs.as_ref(), at);
         let seen = self.seen.get_mut(&sighting.product).and_then(|devices| devices.get_mut(&sighting.device));
-        if let Some((seen, offered)) = seen.zip(sighting.offered.as_ref()) {
-            seen.offered = Some(offered.clone());
+        if let Some((seen, offered)) = seen.zip(sighting.offered.as_ref()).filter(|(seen, _)| seen.offered != sighting.offered) {
+            (seen.offered, seen.offered_at) = (Some(offered.clone()), Some(at));
         }
     }
 
@@ -199,7 +200,7 @@ impl Health {
         self.upsert_seen(&event.product, &event.device, at, None, presumed);
         self.record_stability(event, about, at);
         if event.kind.is_crash_or_restart() {
-            let is_counted = about.is_some_and(|about| about.stage.is_some());
+            let is_counted = about.is_some_and(|about| about.stage.is_some() && self.record_trial(about, event, at));
             return if is_counted { IngestResult::Counted } else { IngestResult::NotAttributed };
         }
         let bundle = about.map(|about| &about.bundle).or(event.bundle.as_ref());
@@ -245,9 +246,9 @@ impl Health {
         for release in about {
             let trials = self.trials.get_mut(&release);
             if let Some((trial, totals)) = trials.and_then(|trials| Some((trials.devices.get_mut(device)?, &mut trials.totals))) {
-                let before = Standing::of(trial);
+                let before = Counted::of(trial);
                 trial.clear_failures();
-                totals.note(before, Standing::of(trial));
+                totals.note(before, Counted::of(trial));
             }
             self.failed_trials.remove(&(release, device.clone()));
         }
@@ -259,17 +260,6 @@ impl Health {
 
     pub(crate) fn trials(&self, release: &ReleaseId) -> Option<&Trials> {
         self.trials.get(release)
-    }
-
-    /// Devices that rolled back a bundle locally.
-    pub(crate) fn roll_backs(&self) -> impl Iterator<Item = &LocalRollback> {
-        self.roll_backs.iter()
-    }
-
-    /// Devices that failed, with the release.
-    pub(crate) fn failed_trials(&self) -> impl Iterator<Item = (&ReleaseId, &DeviceKey, &Trial)> {
-        let trial = |release, device| self.trials.get(release)?.devices.get(device);
-        self.failed_trials.iter().filter_map(move |(release, device)| Some((release, device, trial(release, device)?)))
     }
 
     /// Creates or refreshes a sighting. `reported` replaces the stored facts; a new device without them gets `presumed`.
@@ -291,7 +281,7 @@ impl Health {
             }
         } else if self.seen_total < limits::SIGHTINGS_MAX {
             let facts = intern(&mut self.shared_facts, reported.unwrap_or_else(presumed));
-            devices.insert(device.clone(), Seen { at, facts, runs: None, offered: None });
+            devices.insert(device.clone(), Seen { at, facts, runs: None, offered: None, offered_at: None, crashed_at: None });
             self.seen_total += 1;
             self.versions.note(product, None, None, at);
         }
@@ -299,10 +289,16 @@ impl Health {
 
     /// Records crashes, restarts and uptime.
     fn record_stability(&mut self, event: &Event, about: Option<&Attribution>, at: Timestamp) {
-        let seen = self.seen.get(&event.product).and_then(|devices| devices.get(&event.device));
-        let Some(seen) = seen.filter(|_| event.kind.is_crash_or_restart() || event.run_minutes > 0) else { return };
-        if let Some(runs) = about.map(|about| &about.release).or(seen.runs.as_ref()) {
-            self.crashes.note(&event.product, &seen.facts, runs, (event.kind, event.run_minutes), at);
+        if !event.kind.is_crash_or_restart() && event.run_minutes == 0 {
+            return;
+        }
+        let Some(seen) = self.seen.get_mut(&event.product).and_then(|devices| devices.get_mut(&event.device)) else { return };
+        let Some(runs) = about.map(|about| &about.release).or(seen.runs.as_ref()) else { return };
+        self.crashes.add_totals(runs, event.kind, event.run_minutes);
+        let is_repeated = seen.crashed_at.is_some_and(|last| at < last.plus(limits::CRASH_INTERVAL_MIN));
+        if event.kind.is_crash_or_restart() && !is_repeated {
+            self.crashes.compare(&event.product, &seen.facts, runs, at);
+            seen.crashed_at = Some(at);
         }
     }
 
@@ -339,16 +335,14 @@ impl Health {
             self.trials.entry(about.release.clone()).or_insert_with(|| Trials::new(event.product.clone(), about.bundle.clone()));
         let trial = trials.devices.entry(event.device.clone()).or_insert_with(|| Trial::new(about.stage, before));
         let moment = Moment { at, arrival: self.arrivals };
-        // A timestamp far in the future would outrank all reports sent after the device's clock is corrected.
-        let is_possible = event.at <= at.plus(Span::from_secs(limits::CLOCK_AHEAD_SECS_MAX));
-        let before = Standing::of(trial);
-        trial.ingest(event.kind, if is_possible { event.at } else { at }, moment, about.stage);
-        trials.totals.note(before, Standing::of(trial));
+        let before = Counted::of(trial);
+        trial.ingest((event.kind, &event.code), event.at, moment, about.stage);
+        trials.totals.note(before, Counted::of(trial));
         if !is_known {
             self.trials_total += 1;
         }
-        if event.kind.ending().is_some_and(crate::event::Ending::is_failure) {
-            self.failed_trials.insert((about.release.clone(), event.device.clone()));
+        if let Some(last) = trial.last_failure().filter(|_| event.kind.ending().is_some_and(crate::event::Ending::is_failure)) {
+            self.failed_trials.insert((about.release.clone(), event.device.clone()), last);
             if !event.code.is_empty() && (trials.codes.contains_key(&event.code) || trials.codes.len() < limits::CODES_MAX) {
                 let reports = trials.codes.entry(event.code.clone()).or_insert_with(|| Reports::new(moment));
                 reports.ingest(&event.device, about.stage);
@@ -399,7 +393,8 @@ impl Health {
                 totals.iter().for_each(|(stage, counted)| trials.forgotten.add(stage, counted));
                 self.trials.insert(release.clone(), trials);
             }
-            self.failed_trials = self.failed_trials.iter().filter(|(of, _)| of != release).cloned().collect();
+            self.failed_trials =
+                self.failed_trials.iter().filter(|((of, _), _)| of != release).map(|(key, last)| (key.clone(), *last)).collect();
         }
     }
 

@@ -9,6 +9,7 @@ use tidegate_model::{
     Timestamp,
 };
 
+use crate::adaptive::Assessment;
 use crate::gate::{self, BakeState, Verdict};
 use crate::gate_counts::{Counts, GateCounts, StageCounts, Tally};
 use crate::limits::{FALSE_ALARMS, ISOLATED_KNOWN_PART, ISOLATED_VALUES_MAX};
@@ -73,6 +74,7 @@ fn is_fine_without(gate: &Gate, counted: &StageCounts, tally: Tally) -> bool {
         new_problems: 0,
         // The next round tests this again, without the held devices.
         fails_with_age: false,
+        adaptive: Assessment::default(),
         ..counted.stage
     };
     let Counts { failed, succeeded, .. } = others.all;

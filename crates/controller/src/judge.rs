@@ -60,7 +60,7 @@ pub(crate) fn targets<'a>(view: &'a RolloutView<'_>) -> Vec<GateTarget<'a>> {
 
 fn stage_target<'a>(view: &RolloutView<'_>, gate: &Gate) -> Vec<GateTarget<'a>> {
     let rollout = view.rollout();
-    let Some(opened_at) = rollout.stage_opened_at else { return Vec::new() };
+    let Some(opened_at) = view.opened_at() else { return Vec::new() };
     let shortfall = match rollout.stage_state {
         StageState::AwaitingApproval => Some(Shortfall::Approvals),
         StageState::Inconclusive if rollout.reason == EMPTY_STAGE => Some(Shortfall::Devices),
@@ -71,7 +71,7 @@ fn stage_target<'a>(view: &RolloutView<'_>, gate: &Gate) -> Vec<GateTarget<'a>> 
         domain: None,
         gate: gate.clone(),
         settles_by: gate.clone(),
-        opened_at: opened_at.plus(rollout.stage_paused),
+        opened_at,
         settled_at: rollout.stage_settled_at,
         shortfall,
     }]
@@ -85,7 +85,11 @@ fn cell<'a>(view: &RolloutView<'_>, domains: &Domains, gate: &Gate, value: &'a s
     }
     // Without `gate_each`, a cell passes as soon as it settles.
     let settles_by = gate.clone();
-    let gate = if domains.gate_each { gate.clone() } else { Gate { allow_empty: gate.allow_empty, ..Gate::default() } };
+    let gate = if domains.gate_each {
+        gate.clone()
+    } else {
+        Gate { allow_empty: gate.allow_empty, manual: gate.manual, ..Gate::default() }
+    };
     let shortfall = cell.lack.map(Shortfall::from);
     Some(GateTarget { domain: Some(value), gate, settles_by, opened_at: cell.opened_at?, settled_at: cell.settled_at, shortfall })
 }
@@ -108,7 +112,7 @@ impl GateTarget<'_> {
     }
 
     /// The earliest time to settle: after it opens and the exposure ends.
-    fn begins_at(&self, view: &RolloutView<'_>) -> Option<Timestamp> {
+    pub(crate) fn begins_at(&self, view: &RolloutView<'_>) -> Option<Timestamp> {
         view.exposure_ends_at().map(|ends_at| ends_at.max(self.opened_at))
     }
 
@@ -125,6 +129,7 @@ impl GateTarget<'_> {
         let domain = self.domain();
         match self.verdict(view, counts, now) {
             Verdict::Fail(failure) => Some(fail(domain, failure)),
+            _ if self.gate.manual => None,
             Verdict::Unsettled => self.settle(view, counts, now),
             Verdict::Baking => None,
             Verdict::Lacks(lack) => self.doubt(lack),
@@ -161,7 +166,13 @@ fn fail(domain: Option<String>, failure: Failure) -> StepAction {
         Failure::NewProblem => NEW_PROBLEM,
         Failure::Crashes => MORE_CRASHES,
         Failure::Silence => MORE_SILENT,
-        Failure::Share | Failure::Number | Failure::Test | Failure::Age => GATE_FAILED,
+        Failure::Share
+        | Failure::Number
+        | Failure::Test
+        | Failure::Model
+        | Failure::Strikes
+        | Failure::SmallSample
+        | Failure::Age => GATE_FAILED,
     };
     StepAction::Fail { domain, reason: reason.to_owned(), evidence: Evidence::default() }
 }
@@ -198,8 +209,10 @@ fn untargeted_failure(view: &RolloutView<'_>, stage: &Stage, counted: &StageCoun
         let has_passed = |value: &&String| cells.get(*value).is_some_and(|cell| cell.state == CellState::Passed);
         let of_cells = domains.values.iter().filter(has_passed).find_map(|value| failure(Some(value)));
         // These failures cannot be attributed to a cell.
-        of_cells.or(of_stage
-            .filter(|failure| matches!(failure, Failure::NewProblem | Failure::Age | Failure::Crashes | Failure::Silence)))
+        of_cells.or(of_stage.filter(|failure| {
+            counted.stage.adaptive.failure == Some(*failure)
+                || matches!(failure, Failure::NewProblem | Failure::Age | Failure::Crashes | Failure::Silence)
+        }))
     } else {
         of_stage
     };

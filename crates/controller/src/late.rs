@@ -3,7 +3,7 @@
 use tidegate_model::{Evidence, LATE_TROUBLE, Outcomes, SequentialTest, StageState, StepAction};
 
 use crate::ages;
-use crate::gate_counts::StageCounts;
+use crate::gate_counts::{StageCounts, Tally};
 use crate::limits::LATE_FALSE_ALARMS;
 use crate::rollout_view::RolloutView;
 use crate::sequential::Weights;
@@ -24,9 +24,16 @@ pub(crate) fn failure(view: &RolloutView<'_>, counted: &StageCounts) -> Option<S
         .filter_map(|(index, test)| Some((test, counted.earlier.get(&index)?)))
         .find(|(test, tally)| Weights::of(*test).stop(tally.failed, tally.healthy, false_alarms));
     let by_age = || tests(view).find_map(|(_, test)| ages::failing(&counted.by_age, Weights::of(test)));
-    let tally = of_stage.map(|(_, tally)| tally).or_else(by_age)?;
-    let (succeeded, failed) = (tally.healthy, tally.failed);
-    let stage = Outcomes { attempted: succeeded + failed, succeeded, failed, ..Outcomes::default() };
+    let outcomes = |tally: &Tally| Outcomes {
+        attempted: tally.healthy + tally.failed,
+        succeeded: tally.healthy,
+        failed: tally.failed,
+        ..Outcomes::default()
+    };
+    // An adaptive gate counts the devices of all stages itself, but has no target once the last stage has passed.
+    let of_adaptive =
+        counted.stage.adaptive.failure.filter(|_| view.rollout().stage_state == StageState::Passed).map(|_| counted.stage.all);
+    let stage = of_stage.map(|(_, tally)| tally).or_else(by_age).map(outcomes).or(of_adaptive)?;
     let evidence = Evidence { stage, ..Evidence::default() };
     Some(StepAction::Fail { domain: None, reason: LATE_TROUBLE.to_owned(), evidence })
 }

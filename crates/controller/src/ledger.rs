@@ -5,6 +5,7 @@
 
 mod candidates;
 mod entry;
+mod leases;
 mod rules;
 mod summary;
 
@@ -14,7 +15,10 @@ use tidegate_model::{DeviceKey, Timestamp};
 
 use self::candidates::Candidates;
 use self::entry::{Entry, Labels, Period};
+use self::leases::Leases;
+pub(crate) use self::leases::Slot;
 pub(crate) use self::rules::{DeviceRow, Rules};
+use crate::adaptive::Population;
 use crate::ages::Ages;
 use crate::bucket::add;
 use crate::gate_counts::StageCounts;
@@ -33,6 +37,7 @@ pub(crate) struct Ledger {
     labels: Labels,
     entries: Entries,
     candidates: Candidates,
+    leases: Leases,
     ages: Ages,
     /// `None` after a change, until the next [`Ledger::advance`].
     summary: Option<Summary>,
@@ -42,12 +47,25 @@ pub(crate) struct Ledger {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Summary {
     pub(crate) counts: StageCounts,
+    /// The devices by standing, under an adaptive gate.
+    pub(crate) population: Population,
+    /// The same for each cell.
+    pub(crate) cell_populations: BTreeMap<String, Population>,
     /// Devices that may be on the roster, whether or not they are.
     pub(crate) roster_members: u64,
     /// Devices on the roster that have been healthy for the soak.
     pub(crate) proven: u64,
     /// Whether the cohort has registered devices, active or not. If so, only they can join a roster.
     pub(crate) has_registered: bool,
+}
+
+/// A device that may join the roster.
+pub(crate) struct Candidate<'a> {
+    pub(crate) key: &'a DeviceKey,
+    /// False for a dismissed device.
+    pub(crate) is_new: bool,
+    /// Empty if it has none, or the gate is not adaptive.
+    pub(crate) model: &'a str,
 }
 
 /// How many devices have each entry, now and later. No map stores a zero.
@@ -71,6 +89,7 @@ impl Ledger {
             labels: Labels::default(),
             entries,
             candidates: Candidates::default(),
+            leases: Leases::new(now),
             ages: Ages::default(),
             summary: None,
         }
@@ -85,11 +104,17 @@ impl Ledger {
         self.entries.latest_past.is_none_or(|past| past <= now) && !self.candidates.needs_refill()
     }
 
+    /// Starts an update at `now`.
+    pub(crate) fn begin(&mut self, now: Timestamp) {
+        self.leases.now = now;
+    }
+
     /// Adds a device, or removes it. The row to remove must equal the row that was added.
     pub(crate) fn apply(&mut self, row: &DeviceRow<'_>, change: Change) {
         let delta = if change == Change::Add { 1 } else { -1 };
         self.rules.entries(row, &mut self.labels, |entry, period| self.entries.add(entry, period, delta));
-        if let Some(candidate) = self.rules.candidate(row) {
+        self.leases.apply(row.known.key, self.rules.slot(row), change, self.rules.lease_terms);
+        if let Some(candidate) = self.rules.candidate(row, &mut self.labels) {
             self.candidates.apply(candidate, change);
         }
         if let Some((installed_at, failed_at)) = self.rules.lifetime(row) {
@@ -120,9 +145,17 @@ impl Ledger {
         &self.ages
     }
 
-    /// The devices that join the roster next, in order. The flag is false for a dismissed device, which still has its slot.
-    pub(crate) fn candidates(&self) -> impl Iterator<Item = (&DeviceKey, bool)> {
-        self.candidates.in_order(self.summary().has_registered, self.entries.now)
+    pub(crate) fn leases(&self) -> &Leases {
+        &self.leases
+    }
+
+    /// The devices that join the roster next, in order.
+    pub(crate) fn candidates(&self) -> impl Iterator<Item = Candidate<'_>> {
+        self.candidates.in_order(self.summary().has_registered, self.entries.now).map(|(rank, details)| Candidate {
+            key: &rank.key,
+            is_new: rank.is_new,
+            model: details.model.map_or("", |model| self.labels.text(model)),
+        })
     }
 
     /// When a step may next become due without a new report.

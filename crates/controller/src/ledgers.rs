@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use imbl::{OrdMap, OrdSet, ordmap, ordset};
 use tidegate_model::{Catalog, CohortId, DeviceKey, ProductId, Release, ReleaseId, Timestamp};
 
+use crate::diff::{changed_keys, changed_members, changed_rows};
 use crate::fleet::{Fleet, Known};
 use crate::health::Health;
 use crate::ledger::{Change, DeviceRow, Ledger, Rules};
@@ -58,7 +58,10 @@ impl Ledgers {
             let (mut kept, mut built) = (BTreeMap::new(), BTreeMap::new());
             for (release, rules) in rollouts {
                 match before.remove(&release.id).filter(|one| *one.ledger.rules() == rules && one.ledger.is_usable_at(now)) {
-                    Some(tracked) => kept.insert(release.id.clone(), tracked),
+                    Some(mut tracked) => {
+                        tracked.ledger.begin(now);
+                        kept.insert(release.id.clone(), tracked)
+                    }
                     None => {
                         built.insert(release.id.clone(), Tracked { ledger: Ledger::new(rules, now), outsiders: BTreeSet::new() })
                     }
@@ -164,25 +167,4 @@ fn apply_changes<'a>(
         rows += keys.len() as u64;
     }
     rows
-}
-
-fn changed_keys<'a, K: Ord, V: PartialEq>(old: &'a OrdMap<K, V>, new: &'a OrdMap<K, V>) -> impl Iterator<Item = &'a K> {
-    old.diff(new).map(|item| match item {
-        ordmap::DiffItem::Add(key, _) | ordmap::DiffItem::Remove(key, _) | ordmap::DiffItem::Update { new: (key, _), .. } => key,
-    })
-}
-
-/// Like [`changed_keys`], where an absent map is empty.
-fn changed_rows<'a, V: PartialEq>(
-    old: Option<&'a OrdMap<DeviceKey, V>>,
-    new: Option<&'a OrdMap<DeviceKey, V>>,
-) -> impl Iterator<Item = &'a DeviceKey> {
-    let in_both = old.zip(new).into_iter().flat_map(|(old, new)| changed_keys(old, new));
-    in_both.chain(old.xor(new).into_iter().flat_map(OrdMap::keys))
-}
-
-fn changed_members<'a>(old: &'a OrdSet<DeviceKey>, new: &'a OrdSet<DeviceKey>) -> impl Iterator<Item = &'a DeviceKey> {
-    old.diff(new).map(|item| match item {
-        ordset::DiffItem::Add(key) | ordset::DiffItem::Remove(key) => key,
-    })
 }

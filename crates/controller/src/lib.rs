@@ -5,8 +5,9 @@
 //! state machine rejects stale commands by compare-and-set.
 //!
 //! It must not decide what a device is offered (`tidegate-eligibility`) or what a command does (`tidegate-machine`). Start with
-//! [`Controller`]; [`health`] is the evidence and [`gate`] evaluates it.
+//! [`Controller`]; [`health`] is the evidence.
 
+mod adaptive;
 mod after;
 mod ages;
 mod backoff_holds;
@@ -14,15 +15,17 @@ mod bucket;
 mod controller;
 mod device_outcomes;
 mod device_reports;
+mod diff;
 mod domains;
 mod due;
 mod event;
 mod explain;
 mod fleet;
 mod freeze;
-pub mod gate;
+mod gate;
 mod gate_counts;
 pub mod health;
+mod held;
 mod isolation;
 mod judge;
 mod known_devices;
@@ -37,19 +40,15 @@ mod roster;
 mod sequential;
 mod silence;
 
-pub use ages::Ages;
 pub use controller::Controller;
 pub use device_outcomes::{DeviceOutcomes, OutcomeCounts, count_outcomes};
-pub use device_reports::DeviceReports;
-pub use due::{due_by, next_due_by};
 pub use event::{Ending, Event, EventKind, IngestResult, Sighting};
 pub use explain::{CellProgress, Progress, StageProgress, explain};
-pub use gate::Verdict;
-pub use gate_counts::{Counts, GateCounts, StageCounts, Tally};
+pub use gate::{Failure, Verdict};
+pub use gate_counts::Counts;
 pub use health::{Attribution, CrashStats, Finished, Health, ReportedRelease, VersionChange};
 pub use isolation::held as held_values;
 pub use judge::{EMPTY_STAGE, GATE_FAILED, MORE_CRASHES, MORE_SILENT, NEW_PROBLEM};
 pub use known_devices::{DeviceFilter, KnownDevice, Scanned, count_versions, known_device, known_devices};
 pub use missing_files::{FilePresence, missing_file_holds};
-pub use proven::is_growing;
 pub use rollout_view::RolloutView;

@@ -1,5 +1,7 @@
 //! Every bound of the controller, and what happens at it.
 
+use tidegate_model::Span;
+
 /// Deduplication window for event ids, in days.
 pub const EVENT_ID_DAYS: u16 = 30;
 /// Ids scanned for expiry per ingested event. More than one, so that expiry outpaces ingestion.
@@ -14,8 +16,17 @@ pub const SHARED_FACTS_MAX: usize = 10_000;
 pub const SIGHTED_FACTS_MAX: usize = 64;
 /// Stored attempts. At the limit, those of finished releases are evicted; if there are none, new attempts are not counted.
 pub const TRIALS_MAX: usize = 6_000_000;
-/// Maximum skew of a device clock. Later timestamps are replaced by the ingestion time.
-pub const CLOCK_AHEAD_SECS_MAX: u64 = 24 * 60 * 60;
+/// A device's timestamp that is further ahead is replaced by the ingestion time.
+pub const CLOCK_AHEAD_MAX: Span = Span::from_days(1);
+/// A device's timestamp that is further behind is replaced by the ingestion time.
+pub const CLOCK_BEHIND_MAX: Span = Span::from_days(30);
+/// Crashes retained per attempt: the first, and the latest ones.
+pub const CRASHES_MAX: usize = 3;
+/// A device's crashes within this time count once in the comparison between releases.
+pub const CRASH_INTERVAL_MIN: Span = Span::from_days(7);
+/// A failure code that contains one of these is a download error, unless the installation had begun.
+pub const DOWNLOAD_ERROR_WORDS: [&str; 8] =
+    ["DOWNLOAD", "NETWORK", "DNS", "CONNECTION", "NO_SPACE", "ENOSPC", "DISK_FULL", "DISK_FAILED"];
 /// Outcomes retained per attempt; the oldest is dropped.
 pub const OUTCOMES_MAX: usize = 16;
 /// Failures retained per device and release. The oldest is dropped, which only affects retry limits above this value.
@@ -34,14 +45,14 @@ pub const ROSTER_KEYS_MAX: usize = tidegate_model::limits::DEVICE_KEYS_MAX;
 pub const HOLDS_MAX: usize = 1_000;
 /// Commands of one round; what else is due follows in the next round.
 pub const COMMANDS_MAX: usize = 1_024;
-/// Maximum delay of a sighting. Within this time after a success, a check from the previous release implies no rollback.
-pub const SIGHTING_DELAY_MAX: tidegate_model::Span = tidegate_model::Span::from_secs(10 * 60);
+/// Assumed delay of a sighting without a timestamp, and the longest margin between an outcome and a check that overrules it.
+pub const SIGHTING_DELAY_MAX: Span = Span::from_secs(10 * 60);
 /// Successor releases searched to detect a local rollback.
 pub const STEPS_BACK_MAX: usize = 1_000;
 /// Attributes that define the control group for crashes and silence.
 pub const COMPARISON_ATTRIBUTES: [&str; 2] = ["model", "region"];
 /// Time without contact after which a device is silent, unless its product's `active_window` is shorter.
-pub const SILENT_AFTER_MAX: tidegate_model::Span = tidegate_model::Span::from_secs(24 * 60 * 60);
+pub const SILENT_AFTER_MAX: Span = Span::from_secs(24 * 60 * 60);
 /// False-positive rate of the crash and silence comparisons.
 pub const COMPARISON_FALSE_ALARMS: f64 = 0.01;
 /// Hours with crashes or restarts retained per release; the oldest is dropped.
@@ -61,14 +72,40 @@ pub const ISOLATED_VALUES_MAX: usize = 3;
 /// A value can be isolated if at most one in this many known devices has it.
 pub const ISOLATED_KNOWN_PART: u64 = 4;
 /// Deadlines and soaks end at a multiple of this time, so that devices share a counter.
-pub const DEADLINE_BUCKET: tidegate_model::Span = tidegate_model::Span::from_secs(1);
+pub const DEADLINE_BUCKET: Span = Span::from_secs(1);
 /// Shorter deadlines and soaks are not rounded.
-pub const DEADLINE_EXACT_BELOW: tidegate_model::Span = tidegate_model::Span::from_secs(100);
+pub const DEADLINE_EXACT_BELOW: Span = Span::from_secs(100);
 /// Buckets per time until a device is silent. A device counts as silent up to one bucket late.
 pub const SILENCE_BUCKETS: u64 = 96;
 /// How long a progress report makes a device count as healthy, if the gate has no deadline and no shorter bake.
-pub const IN_PROGRESS_MAX: tidegate_model::Span = tidegate_model::Span::from_secs(60 * 60);
+pub const IN_PROGRESS_MAX: Span = Span::from_secs(60 * 60);
 /// Times since installation that are tested separately and share [`FALSE_ALARMS`]: enough for a year.
 pub const AGES_TESTED: f64 = 136.0;
 /// A gate with only `max_failure_percent` tests parts of the fleet against this multiple of its limit.
 pub const IMPLIED_STOP_FACTOR: f64 = 5.0;
+/// A check overrules an outcome only if it was made at least this fraction of a bake later.
+pub const CHECK_MARGINS_PER_BAKE: u64 = 6;
+/// The usual delay of a sighting. A slot's lease is longer by this much, so that a recent offer is known when it expires.
+pub const SIGHTING_LAG: Span = Span::from_secs(2);
+/// The unit of the limits below, for a stage with neither a bake nor a soak.
+pub const PERIOD_DEFAULT: Span = Span::from_secs(60 * 60);
+/// Bakes without a success after which a rollout that cannot pass is held.
+pub const HELD_AFTER_PERIODS: u64 = 5;
+/// Bakes for which an adaptive gate waits for most admitted devices to check. Then it takes the others to be absent.
+pub const ABSENT_AFTER_PERIODS: u64 = 4;
+/// Deadlines after which an adaptive gate no longer expects a stalled device to finish.
+pub const LOST_AFTER_DEADLINES: u64 = 5;
+/// A lease lasts at least this fraction of the stage's age, so that devices that check rarely get their turn.
+pub const LEASES_PER_STAGE_AGE: u64 = 4;
+/// An adaptive roster starts with at most one in this many known devices: a third of the active ones, if half are active.
+pub const FIRST_KNOWN_PART: u64 = 6;
+/// An adaptive roster grows by at least this fraction of its size while more devices soak, because each step rewrites all of it.
+pub const GROWTH_PART_MIN: usize = 16;
+/// The attribute by which an adaptive gate tests and admits devices separately.
+pub const MODEL_ATTRIBUTE: &str = "model";
+/// The tolerated and the unacceptable share of devices with one failed attempt or one early crash, unless the gate's are higher.
+pub const STRIKE_RATES: (f64, f64) = (0.1, 0.5);
+/// The tolerated and the unacceptable share of devices that do not finish downloading and installing.
+pub const STALL_RATES: (f64, f64) = (0.05, 0.2);
+/// Probability that stalled devices at the tolerated rate keep a stage from growing and passing.
+pub const STALL_FALSE_ALARMS: f64 = 0.05;

@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 
 use tidegate_model::{
-    Catalog, Command, ControllerStep, Policy, Release, Rollout, RolloutState, Stage, StageState, StepAction, Stored, Timestamp,
+    Catalog, Command, ControllerStep, Exposure, Policy, Release, Rollout, RolloutState, Span, Stage, StageState, StepAction,
+    Stored, Timestamp,
 };
 
 /// A release with its effective policy.
@@ -44,6 +45,18 @@ impl<'a> RolloutView<'a> {
         usize::try_from(self.rollout().stage_index).unwrap_or(usize::MAX)
     }
 
+    /// The time scale of the current stage: its bake or soak.
+    pub(crate) fn period(&self) -> Span {
+        let bake = self.stage().and_then(|stage| stage.gate.as_ref()).map_or(Span::ZERO, |gate| gate.bake);
+        let period = self.stage().and_then(soak_of).map_or(bake, |soak| soak.max(bake));
+        if period == Span::ZERO { crate::limits::PERIOD_DEFAULT } else { period }
+    }
+
+    /// When the current stage opened, shifted by the pauses and freezes since.
+    pub(crate) fn opened_at(&self) -> Option<Timestamp> {
+        self.rollout().stage_opened_at.map(|at| at.plus(self.rollout().stage_paused))
+    }
+
     /// True if there is no stage after this one.
     pub(crate) fn is_in_last_stage(&self) -> bool {
         self.index().saturating_add(1) >= self.policy.stages.len()
@@ -81,4 +94,9 @@ impl<'a> RolloutView<'a> {
             step,
         })
     }
+}
+
+/// The soak of a `proven` exposure.
+pub(crate) fn soak_of(stage: &Stage) -> Option<Span> {
+    if let Exposure::Proven(proven) = stage.exposure { Some(proven.soak) } else { None }
 }

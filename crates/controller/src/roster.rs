@@ -11,17 +11,18 @@ use crate::rollout_view::RolloutView;
 /// The growth that is due, if any: at most [`limits::ADMIT_KEYS_MAX`] devices at a time.
 pub(crate) fn growth(view: &RolloutView<'_>, ledger: &Ledger) -> Option<StepAction> {
     let rollout = view.rollout();
-    let wanted = wanted(&view.stage()?.exposure, ledger.summary()).filter(|_| view.is_latest())?;
+    let wanted = wanted(&view.stage()?.exposure, ledger.summary())?;
     let admitted_count = rollout.admitted.len();
     let free_slots = count(wanted).saturating_sub(admitted_count);
     // Devices dismissed by a lowered count keep their slots.
     let free_for_new = count(wanted.max(rollout.admitted_max)).saturating_sub(admitted_count + rollout.dismissed.len());
     let mut new = 0;
-    let joining = ledger.candidates().take_while(|(_, is_new)| {
-        new += usize::from(*is_new);
+    let joining = ledger.candidates().take_while(|candidate| {
+        new += usize::from(candidate.is_new);
         new <= free_for_new
     });
-    let devices: BTreeSet<_> = joining.take(free_slots.min(limits::ADMIT_KEYS_MAX)).map(|(key, _)| key.clone()).collect();
+    let devices: BTreeSet<_> =
+        joining.take(free_slots.min(limits::ADMIT_KEYS_MAX)).map(|candidate| candidate.key.clone()).collect();
     (!devices.is_empty()).then_some(StepAction::Admit { devices, size: wanted })
 }
 
@@ -36,10 +37,12 @@ fn wanted(exposure: &Exposure, summary: &Summary) -> Option<u32> {
         Exposure::Proven(proven) => Some(proven.roster_size(summary.proven)),
         // 100% needs no roster.
         Exposure::Percent { share: Ppm::EVERYBODY, basis: Basis::Roster } => None,
-        Exposure::Percent { share, basis: Basis::Roster } => {
-            let part = (u128::from(share.get()) * u128::from(summary.roster_members)).div_ceil(1_000_000);
-            Some(u32::try_from(part.min(limits::ROSTER_KEYS_MAX as u128)).unwrap_or(u32::MAX))
-        }
+        Exposure::Percent { share, basis: Basis::Roster } => u32::try_from(share_of(*share, summary.roster_members)).ok(),
         Exposure::Percent { basis: Basis::Hash, .. } | Exposure::All | Exposure::Tags(_) | Exposure::Ramp(_) => None,
     }
+}
+
+/// The size of a roster for a share of `devices`, rounded up.
+pub(crate) fn share_of(share: Ppm, devices: u64) -> u64 {
+    u64::from(share.get()).saturating_mul(devices).div_ceil(1_000_000).min(limits::ROSTER_KEYS_MAX as u64)
 }

@@ -28,6 +28,11 @@ impl Weights {
         })
     }
 
+    /// The test between `rates`, or between the gate's own where those are higher.
+    pub(crate) fn at_least(test: SequentialTest, (tolerate, stop): (f64, f64)) -> Self {
+        Self::between(fraction(test.tolerate).max(tolerate), fraction(test.stop).max(stop))
+    }
+
     fn between(tolerate: f64, stop: f64) -> Self {
         Self { failed: (stop / tolerate).ln(), healthy: ((1.0 - stop) / (1.0 - tolerate)).ln() }
     }

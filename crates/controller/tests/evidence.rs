@@ -93,57 +93,6 @@ fn a_row_about_a_release_that_has_none_is_refused() {
     }
 }
 
-/// The event implied by a check from a device of `stable` that runs this release.
-fn implied_event(runner: &Runner, runs: &str) -> Option<tidegate_controller::Event> {
-    let runs = Some(release_id(runs));
-    let sighting =
-        Sighting { product: os(), device: key("d1"), attributes: BTreeMap::new(), tags: BTreeSet::new(), runs, offered: None };
-    runner.health.implied_event(runner.state.catalog(), &sighting, runner.now)
-}
-
-#[test]
-fn a_check_from_the_previous_release_implies_a_rollback() {
-    let mut runner = Runner::with(canary("r1", Gate::default()));
-    runner.sees(0..3, &[]).reported(1..2, "r1", EventKind::Succeeded);
-    assert_eq!(implied_event(&runner, "r0"), None, "the check may have come before the success");
-    runner.at(600);
-    assert_eq!(implied_event(&runner, "r1"), None);
-    let event = implied_event(&runner, "r0").expect("a rollback is implied");
-    assert_eq!((event.kind, event.release.as_ref()), (EventKind::RolledBackLocally, Some(&release_id("r1"))));
-    runner.take_in(&event);
-    assert_eq!(implied_event(&runner, "r0"), None, "it is known");
-    assert_eq!(runner.take_in(&event), IngestResult::Duplicate);
-}
-
-#[test]
-fn repeated_checks_from_a_release_imply_success() {
-    let mut runner = Runner::with(canary("r1", Gate::default()));
-    let runs = |release| Sighting {
-        product: os(),
-        device: key("d1"),
-        attributes: BTreeMap::new(),
-        tags: BTreeSet::new(),
-        runs: Some(release_id(release)),
-        offered: None,
-    };
-    let seen = runner.now;
-    runner.health.record_sighting(&runs("r1"), seen);
-    assert_eq!(implied_event(&runner, "r1"), None, "its report may still arrive");
-    runner.at(600);
-    let event = implied_event(&runner, "r1").expect("it runs it");
-    assert_eq!(event.kind, EventKind::Succeeded);
-    assert_eq!(runner.take_in(&event), IngestResult::Counted);
-    assert_eq!(implied_event(&runner, "r1"), None, "it is known");
-    assert_eq!(implied_event(&runner, "r0"), None, "a sighting may be delayed");
-    runner.at(1_200).reports(1, "r1", EventKind::Failed, "");
-    assert_eq!(implied_event(&runner, "r1"), None, "the failure may be newer than the check");
-    runner.at(1_800);
-    assert_eq!(implied_event(&runner, "r1").map(|event| event.kind), Some(EventKind::Succeeded), "it has succeeded after all");
-    runner.health.record_sighting(&runs("r0"), runner.now);
-    runner.at(2_400);
-    assert_eq!(implied_event(&runner, "r0"), None, "no stage of r0 is open");
-}
-
 #[test]
 fn version_history_is_hourly() {
     let mut runner = Runner::with(canary("r1", Gate::default()));

@@ -328,7 +328,9 @@ proptest! {
         base.sees(0..3, &[("fd", "a")]).sees(3..6, &[("fd", "b")]);
         // Distinct instants on the device's clock: of two at one instant the later to arrive wins.
         let events: Vec<_> = reported.iter().enumerate().map(|(i, (device, kind, at))| {
-            let at = tidegate_model::Timestamp::from_millis(after(*at).as_millis() + i as i64);
+            // A rollback wins whenever it arrives last, so it must also be the last by the clock.
+            let at = at + if EventKind::ALL[*kind] == EventKind::RolledBackLocally { 1_000 } else { 0 };
+            let at = tidegate_model::Timestamp::from_millis(after(at).as_millis() + i as i64);
             let code = ["", "c1", "c2"][i % 3].to_owned();
             tidegate_controller::Event { code, ..event(&format!("e{i}"), &format!("d{device}"), "r1", EventKind::ALL[*kind], at) }
         }).collect();

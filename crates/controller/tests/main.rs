@@ -1,11 +1,14 @@
 //! The controller, run against the real state machine.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod adaptive;
 mod domains;
 mod evidence;
 mod fixed_point;
 mod gates;
+mod held;
 mod incremental;
+mod inference;
 mod judge;
 mod life;
 mod missing_files;

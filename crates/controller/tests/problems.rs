@@ -1,7 +1,7 @@
 //! G-75: problems that no other release of the product has shown.
 
 use tidegate_controller::EventKind::{Failed, RolledBackLocally, Succeeded};
-use tidegate_controller::gate::Failure;
+use tidegate_controller::Failure;
 use tidegate_controller::{Health, Verdict};
 use tidegate_model::{Basis, Exposure, Gate, OnGateFail, Span, Spec, Verb};
 

@@ -1,6 +1,6 @@
 //! Verdicts that must not depend on the order of reports, on an earlier acknowledgement, or on how many other devices are healthy.
 
-use tidegate_controller::EventKind::{Downloading, Failed, Installing, RolledBackLocally, Succeeded};
+use tidegate_controller::EventKind::{Crashed, Downloading, Failed, Installing, RolledBackLocally, Succeeded};
 use tidegate_model::{Gate, SequentialTest, Span, Verb};
 
 use crate::support::{HOUR, Runner, canary, share};
@@ -92,4 +92,12 @@ fn a_failing_model_that_is_too_common_to_hold_stops_the_release() {
     runner.sees(0..1_000, &[("model", "a")]).sees(1_000..2_000, &[("model", "b")]).reported(0..1_000, "r1", Succeeded);
     runner.reported(1_000..1_005, "r1", Failed).expect("r1", "Paused canary - GATE_FAILED");
     runner.at(60).act_because("r1", ACKNOWLEDGE, "known").expect("r1", "Active canary BAKING known");
+}
+
+#[test]
+fn crashes_are_compared_by_device_not_by_event() {
+    let mut runner = Runner::with(canary("r1", tested()));
+    runner.reported(0..900, "r0", Succeeded).reported(900..1_000, "r1", Succeeded);
+    (1..=30).for_each(|hour| _ = runner.at(hour * 600).reported(900..901, "r1", Crashed));
+    runner.expect("r1", "Active canary BAKING").reported(901..960, "r1", Crashed).expect("r1", "Paused canary - MORE_CRASHES");
 }

@@ -25,8 +25,18 @@ impl Attribution {
             release: release.id.clone(),
             cohort: release.cohort.clone(),
             bundle: release.bundle.clone(),
-            stage: open_stage(release, at),
+            stage: Self::open_stage(release, at),
         })
+    }
+
+    /// The stage that is open at `at`, paused or not.
+    pub(super) fn open_stage(release: &Release, at: Timestamp) -> Option<u32> {
+        let rollout = &release.rollout;
+        let is_open = match rollout.state {
+            RolloutState::Active | RolloutState::Paused => rollout.stage_opened_at.is_some_and(|opened| opened <= at),
+            RolloutState::Draft | RolloutState::RolledBack | RolloutState::Completed => false,
+        };
+        is_open.then_some(rollout.stage_index)
     }
 }
 
@@ -47,14 +57,4 @@ fn release_of<'c>(catalog: &'c Catalog, event: &Event) -> Option<&'c Release> {
             (is_open, stored.created, stored.body.id.clone())
         })
         .map(|stored| &stored.body)
-}
-
-/// The stage that is open at `at`, paused or not.
-fn open_stage(release: &Release, at: Timestamp) -> Option<u32> {
-    let rollout = &release.rollout;
-    let is_open = match rollout.state {
-        RolloutState::Active | RolloutState::Paused => rollout.stage_opened_at.is_some_and(|opened| opened <= at),
-        RolloutState::Draft | RolloutState::RolledBack | RolloutState::Completed => false,
-    };
-    is_open.then_some(rollout.stage_index)
 }

@@ -6,6 +6,9 @@
 //! expectation is 1 at equal rates, so the product exceeds a bound B with probability at most 1/B. An outage that hits both sides
 //! cancels out.
 //!
+//! A device counts at most once per [`CRASH_INTERVAL_MIN`](crate::limits::CRASH_INTERVAL_MIN), whichever release it runs, so that
+//! one device in a crash loop stops nothing.
+//!
 //! A good history must not mask later crashes, so the log sum is clamped at 0 (CUSUM). Since any event can then restart the test,
 //! the bound rises with the number of events.
 
@@ -64,22 +67,17 @@ impl CrashComparison {
         }
     }
 
-    /// Records a stability report.
-    pub(super) fn note(
-        &mut self,
-        product: &ProductId,
-        facts: &SeenFacts,
-        runs: &ReleaseId,
-        (kind, run_minutes): (EventKind, u32),
-        at: Timestamp,
-    ) {
-        if kind.is_crash_or_restart() || run_minutes > 0 {
-            let stats = self.stats.entry(runs.clone()).or_default();
-            stats.crashes += u64::from(kind == EventKind::Crashed);
-            stats.restarts += u64::from(kind == EventKind::Restarted);
-            stats.run_minutes += u64::from(run_minutes);
-        }
-        let Some(releases) = self.running.get(&group_of(product, facts)).filter(|_| kind.is_crash_or_restart()) else { return };
+    /// Adds a report to the release's totals.
+    pub(super) fn add_totals(&mut self, runs: &ReleaseId, kind: EventKind, run_minutes: u32) {
+        let stats = self.stats.entry(runs.clone()).or_default();
+        stats.crashes += u64::from(kind == EventKind::Crashed);
+        stats.restarts += u64::from(kind == EventKind::Restarted);
+        stats.run_minutes += u64::from(run_minutes);
+    }
+
+    /// Adds a crashing device to the comparison.
+    pub(super) fn compare(&mut self, product: &ProductId, facts: &SeenFacts, runs: &ReleaseId, at: Timestamp) {
+        let Some(releases) = self.running.get(&group_of(product, facts)) else { return };
         let total: u64 = releases.values().sum();
         for (release, devices) in releases.iter().filter(|(_, devices)| **devices < total) {
             let share = *devices as f64 / total as f64;
@@ -140,7 +138,7 @@ mod tests {
         (0..700).find(|number| {
             let drawn = f64::from(salt.position(&number.to_string()).group(1_000_000)) / 1e6;
             let runs = if drawn < chance { &new } else { &old };
-            comparison.note(&product, &facts, runs, (EventKind::Crashed, 0), at(*number));
+            comparison.compare(&product, &facts, runs, at(*number));
             comparison.stats.get(&new).unwrap().is_worse(None)
         })
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tidegate_model::{BundleId, DeviceKey, Outcomes, ProductId, ReleaseId, Timestamp};
 
 pub use super::codes::Reports;
-use super::totals::Standing;
+use super::totals::Counted;
 pub use super::trial::{Moment, Outcome, Trial};
 use super::{CrashStats, Health, Seen, SeenFacts, Trials, VersionChange};
 
@@ -51,6 +51,10 @@ pub struct SeenRow {
     pub runs: Option<ReleaseId>,
     /// The release that it was offered last.
     pub offered: Option<ReleaseId>,
+    /// When that release was first offered.
+    pub offered_at: Option<Timestamp>,
+    /// Its last crash that counted in the comparison between releases.
+    pub crashed_at: Option<Timestamp>,
 }
 
 impl Health {
@@ -66,6 +70,8 @@ impl Health {
                     tags: seen.facts.tags.clone(),
                     runs: seen.runs.clone(),
                     offered: seen.offered.clone(),
+                    offered_at: seen.offered_at,
+                    crashed_at: seen.crashed_at,
                 })
             })
         });
@@ -100,10 +106,10 @@ impl Health {
             HealthRow::Forgotten(release, stage, counted) => self.restored(&release)?.forgotten.add(stage, &counted),
             HealthRow::Arrivals(arrivals) => self.arrivals = arrivals,
             HealthRow::Id(id) => self.ids.restore(&id),
-            HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered }) => {
+            HealthRow::Seen(SeenRow { product, device, at, attributes, tags, runs, offered, offered_at, crashed_at }) => {
                 self.versions.restore_device(&product, runs.as_ref());
                 let facts = super::intern(&mut self.shared_facts, SeenFacts { attributes, tags });
-                let seen = Seen { at, facts, runs, offered };
+                let seen = Seen { at, facts, runs, offered, offered_at, crashed_at };
                 self.crashes.count(&product, &seen.facts, seen.runs.as_ref(), true);
                 let is_new = self.seen.entry(product).or_default().insert(device, seen).is_none();
                 self.seen_total += usize::from(is_new);
@@ -118,13 +124,13 @@ impl Health {
                 self.restored(&release)?.codes.insert(code, reports);
             }
             HealthRow::Trial(release, device, trial) => {
-                let has_failures = !trial.failures.is_empty();
+                let last_failure = trial.last_failure();
                 let trials = self.restored(&release)?;
-                trials.totals.note(None, Standing::of(&trial));
+                trials.totals.note(None, Counted::of(&trial));
                 let is_new = trials.devices.insert(device.clone(), trial).is_none();
                 self.trials_total += usize::from(is_new);
-                if has_failures {
-                    self.failed_trials.insert((release, device));
+                if let Some(last) = last_failure {
+                    self.failed_trials.insert((release, device), last);
                 }
             }
         }

@@ -17,6 +17,10 @@ pub(crate) struct Seen {
     pub(crate) runs: Option<ReleaseId>,
     /// The release that it was offered last.
     pub(crate) offered: Option<ReleaseId>,
+    /// When that release was first offered; absent in older stored formats.
+    pub(crate) offered_at: Option<Timestamp>,
+    /// Its last crash that counted in the comparison between releases.
+    pub(crate) crashed_at: Option<Timestamp>,
 }
 
 /// Reported attributes and tags.

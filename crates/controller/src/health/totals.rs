@@ -9,12 +9,12 @@ use crate::event::Ending;
 
 /// A device's starting stage and latest result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Standing {
+pub(super) struct Counted {
     stage: Option<u32>,
     ending: Option<Ending>,
 }
 
-impl Standing {
+impl Counted {
     /// `None` if the device has made no attempt.
     pub(super) fn of(trial: &Trial) -> Option<Self> {
         let has_tried = !trial.attempted_in.is_empty() || !trial.outcomes.is_empty();
@@ -28,12 +28,12 @@ pub(super) struct Totals(BTreeMap<Option<u32>, Outcomes>);
 
 impl Totals {
     /// Moves a device between counters.
-    pub(super) fn note(&mut self, before: Option<Standing>, now: Option<Standing>) {
+    pub(super) fn note(&mut self, before: Option<Counted>, now: Option<Counted>) {
         if before == now {
             return;
         }
         for (standing, is_present) in [(before, false), (now, true)] {
-            let Some(Standing { stage, ending }) = standing else { continue };
+            let Some(Counted { stage, ending }) = standing else { continue };
             let change = |count: &mut u64| *count = if is_present { *count + 1 } else { count.saturating_sub(1) };
             each_counter(self.0.entry(stage).or_default(), ending, change);
         }

@@ -1,8 +1,8 @@
 //! One device's reports about one release.
 
-use tidegate_model::{ReleaseId, Timestamp};
+use tidegate_model::{ReleaseId, Span, Timestamp};
 
-use crate::event::{Ending, EventKind};
+use crate::event::{Ending, EventKind, is_download_error};
 use crate::limits;
 
 /// An ingestion time, with a sequence number that breaks ties.
@@ -24,7 +24,7 @@ pub(crate) enum Baseline {
 }
 
 impl Baseline {
-    pub(super) fn covers(self, moment: Moment) -> bool {
+    pub(crate) fn covers(self, moment: Moment) -> bool {
         match self {
             Self::Arrival(last) => moment.arrival <= last,
             Self::Time(at) => moment.at <= at,
@@ -37,12 +37,14 @@ impl Baseline {
 pub struct Outcome {
     /// The result.
     pub ending: Ending,
-    /// By the device's clock.
+    /// By the device's clock, if that is plausible.
     pub at: Timestamp,
     /// When it was ingested.
     pub ingested: Moment,
     /// The stage that was open then.
     pub stage: Option<u32>,
+    /// Whether it failed before the installation began, with a code that points to the network or the disk.
+    pub is_download_error: bool,
 }
 
 /// One device's attempt at one release.
@@ -62,6 +64,12 @@ pub struct Trial {
     pub before: Option<ReleaseId>,
     /// Whether the last progress report was `downloading`.
     pub is_downloading: bool,
+    /// Time of the first report of an offer or an attempt; absent in older stored formats.
+    pub began_at: Option<Timestamp>,
+    /// Whether it has postponed the installation since its last progress report.
+    pub is_deferred: bool,
+    /// Its first crash or unexpected restart on the release, and the last two.
+    pub crashes: Vec<Moment>,
 }
 
 impl Trial {
@@ -69,37 +77,71 @@ impl Trial {
         Self { first_in: stage, before, ..Self::default() }
     }
 
-    /// Ingests an event while `stage` is open. The latest outcome by device time wins; arrival order breaks ties.
-    pub(super) fn ingest(&mut self, kind: EventKind, at: Timestamp, ingested: Moment, stage: Option<u32>) {
+    /// Ingests an event, dated `at` by the device, while `stage` is open.
+    pub(super) fn ingest(&mut self, (kind, code): (EventKind, &str), at: Timestamp, ingested: Moment, stage: Option<u32>) {
         if let Some(stage) = stage.filter(|stage| kind.is_attempt() && !self.attempted_in.contains(stage)) {
             self.attempted_in.push(stage);
         }
+        if kind.is_crash_or_restart() {
+            if self.crashes.len() == limits::CRASHES_MAX {
+                self.crashes.remove(1);
+            }
+            self.crashes.push(ingested);
+        }
+        if kind.is_attempt() || kind == EventKind::Offered {
+            self.began_at.get_or_insert(ingested.at);
+        }
+        let is_download_error = kind == EventKind::Failed && !self.is_installing() && is_download_error(code);
+        self.is_deferred = kind == EventKind::Deferred || (self.is_deferred && !kind.is_attempt());
         if kind.is_attempt() {
             self.reported_at = Some(ingested.at);
             self.is_downloading = kind == EventKind::Downloading;
         }
-        let Some(ending) = kind.ending() else { return };
-        if ending.is_failure() {
-            self.failures.push(ingested.at);
+        if let Some(ending) = kind.ending() {
+            self.record_outcome(Outcome { ending, at: plausible(at, ingested.at), ingested, stage, is_download_error });
+        }
+    }
+
+    /// The latest outcome by device time wins, and arrival order breaks ties. A rollback always wins over what arrived before it: the
+    /// system that the device went back to often has an older clock.
+    fn record_outcome(&mut self, mut outcome: Outcome) {
+        if outcome.ending.is_failure() {
+            self.failures.push(outcome.ingested.at);
             if self.failures.len() > limits::FAILURES_MAX {
                 self.failures.remove(0);
             }
         }
-        if self.outcomes.last().is_none_or(|last| last.at <= at) {
-            self.outcomes.push(Outcome { ending, at, ingested, stage });
-            if self.outcomes.len() > limits::OUTCOMES_MAX {
-                self.outcomes.remove(0);
+        if let Some(last) = self.outcomes.last().filter(|last| last.at > outcome.at) {
+            if outcome.ending != Ending::RolledBack {
+                return;
             }
+            outcome.at = last.at.plus(Span::from_millis(1));
         }
+        self.outcomes.push(outcome);
+        if self.outcomes.len() > limits::OUTCOMES_MAX {
+            self.outcomes.remove(0);
+        }
+    }
+
+    /// Whether its last report of an attempt was `installing` or `rebooting`.
+    pub(crate) fn is_installing(&self) -> bool {
+        let is_progress = |at| self.outcomes.last().is_none_or(|last| last.ingested.at < at);
+        !self.is_downloading && self.reported_at.is_some_and(is_progress)
     }
 
     /// Removes all failures. If no outcome remains, the attempt is removed too.
     pub(super) fn clear_failures(&mut self) {
         self.failures.clear();
+        self.crashes.clear();
         self.outcomes.retain(|outcome| !outcome.ending.is_failure());
         if self.outcomes.is_empty() {
-            self.attempted_in.clear();
+            *self = Self::new(self.first_in, self.before.take());
         }
+    }
+
+    /// The number of its failures, and the time of the last. It changes with every failure.
+    pub(super) fn last_failure(&self) -> Option<(usize, Timestamp)> {
+        Some((self.failures.len(), *self.failures.last()?))
     }
 
     pub(crate) fn began_in(&self, stage: u32) -> bool {
@@ -134,6 +176,13 @@ impl Trial {
     }
 }
 
+/// The device's timestamp, or the ingestion time if its clock is clearly wrong. Otherwise one report from a clock that was reset, or
+/// runs years ahead, would be ordered before or after all others.
+fn plausible(at: Timestamp, ingested: Timestamp) -> Timestamp {
+    let is_plausible = at <= ingested.plus(limits::CLOCK_AHEAD_MAX) && ingested <= at.plus(limits::CLOCK_BEHIND_MAX);
+    if is_plausible { at } else { ingested }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -149,10 +198,10 @@ mod tests {
     #[test]
     fn the_last_outcome_by_the_devices_clock_wins_then_the_last_to_arrive() {
         let mut trial = Trial::new(Some(0), None);
-        trial.ingest(EventKind::Succeeded, at(10), moment(1), Some(0));
-        trial.ingest(EventKind::Failed, at(5), moment(2), Some(0));
+        trial.ingest((EventKind::Succeeded, ""), at(10), moment(1), Some(0));
+        trial.ingest((EventKind::Failed, ""), at(5), moment(2), Some(0));
         assert_eq!(trial.ending_in(0), Some(Ending::Succeeded));
-        trial.ingest(EventKind::Failed, at(10), moment(3), Some(0));
+        trial.ingest((EventKind::Failed, ""), at(10), moment(3), Some(0));
         assert_eq!(trial.ending_in(0), Some(Ending::Failed));
         for (baseline, is_covered) in [
             (Baseline::Arrival(2), false),
@@ -168,8 +217,8 @@ mod tests {
     #[test]
     fn a_late_outcome_belongs_to_the_stage_that_is_open_when_it_comes() {
         let mut trial = Trial::new(Some(0), None);
-        trial.ingest(EventKind::Succeeded, at(1), moment(1), Some(0));
-        trial.ingest(EventKind::RolledBackLocally, at(2), moment(2), Some(1));
+        trial.ingest((EventKind::Succeeded, ""), at(1), moment(1), Some(0));
+        trial.ingest((EventKind::RolledBackLocally, ""), at(2), moment(2), Some(1));
         assert_eq!((trial.ending_in(0), trial.ending_in(1)), (None, Some(Ending::RolledBack)));
         assert!(trial.attempted(0) && trial.attempted(1) && !trial.attempted(2));
         assert!(trial.began_in(0) && !trial.began_in(1));

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use tidegate_model::{DeviceKey, Position, Timestamp};
 
 use super::Change;
+use super::entry::Label;
 use crate::limits::{ADMIT_KEYS_MAX, ROSTER_KEYS_MAX};
 
 /// A device's place in the queue. The order of the fields is the order of admission.
@@ -20,6 +21,13 @@ pub(super) struct Rank {
 /// A device that matches the stage and is not on its roster.
 pub(super) struct Candidate {
     pub(super) rank: Rank,
+    pub(super) details: Details,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Details {
+    /// Its model, under an adaptive gate.
+    pub(super) model: Option<Label>,
     /// When it leaves the active window; `None` if it is registered and has no sighting.
     pub(super) expires_at: Option<Timestamp>,
 }
@@ -27,17 +35,17 @@ pub(super) struct Candidate {
 /// The first [`ROSTER_KEYS_MAX`] candidates.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Candidates {
-    queue: BTreeMap<Rank, Option<Timestamp>>,
+    queue: BTreeMap<Rank, Details>,
     /// The lowest rank that did not fit. The queue is complete below it.
     dropped_from: Option<Rank>,
 }
 
 impl Candidates {
-    pub(super) fn apply(&mut self, Candidate { rank, expires_at }: Candidate, change: Change) {
+    pub(super) fn apply(&mut self, Candidate { rank, details }: Candidate, change: Change) {
         if change == Change::Remove {
             self.queue.remove(&rank);
         } else if self.dropped_from.as_ref().is_none_or(|dropped| rank < *dropped) {
-            self.queue.insert(rank, expires_at);
+            self.queue.insert(rank, details);
         }
         if self.queue.len() > ROSTER_KEYS_MAX {
             self.dropped_from = self.queue.pop_last().map(|(rank, _)| rank);
@@ -46,7 +54,7 @@ impl Candidates {
 
     /// Removes expired devices from the front, where they would accumulate. A new sighting adds them again.
     pub(super) fn expire(&mut self, now: Timestamp) {
-        while let Some(first) = self.queue.first_entry().filter(|first| has_expired(*first.get(), now)) {
+        while let Some(first) = self.queue.first_entry().filter(|first| has_expired(first.get().expires_at, now)) {
             first.remove();
         }
     }
@@ -55,9 +63,9 @@ impl Candidates {
         self.dropped_from.is_some() && self.queue.len() < ADMIT_KEYS_MAX
     }
 
-    pub(super) fn in_order(&self, only_registered: bool, now: Timestamp) -> impl Iterator<Item = (&DeviceKey, bool)> {
+    pub(super) fn in_order(&self, only_registered: bool, now: Timestamp) -> impl Iterator<Item = (&Rank, &Details)> {
         let allowed = self.queue.iter().take_while(move |(rank, _)| !(only_registered && rank.is_unregistered));
-        allowed.filter(move |(_, expires_at)| !has_expired(**expires_at, now)).map(|(rank, _)| (&rank.key, rank.is_new))
+        allowed.filter(move |(_, details)| !has_expired(details.expires_at, now))
     }
 }
 
@@ -74,7 +82,7 @@ mod tests {
         let key = DeviceKey::new(&position.to_string()).unwrap();
         Candidate {
             rank: Rank { is_unregistered: true, is_new: true, position: Position(position as u64), key },
-            expires_at: None,
+            details: Details::default(),
         }
     }
 
@@ -85,7 +93,7 @@ mod tests {
         (0..ROSTER_KEYS_MAX - ADMIT_KEYS_MAX).for_each(|position| candidates.apply(candidate(position), Change::Remove));
         candidates.apply(candidate(ROSTER_KEYS_MAX + 1), Change::Add);
         let last = candidates.in_order(false, Timestamp::from_secs(0)).last().unwrap().0;
-        assert_eq!(last.as_str(), (ROSTER_KEYS_MAX - 1).to_string());
+        assert_eq!(last.key.as_str(), (ROSTER_KEYS_MAX - 1).to_string());
         assert!(!candidates.needs_refill());
         candidates.apply(candidate(ROSTER_KEYS_MAX - 1), Change::Remove);
         assert!(candidates.needs_refill());

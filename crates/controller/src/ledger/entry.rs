@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use tidegate_model::Timestamp;
 use tidegate_model::limits::ISOLATING_ATTRIBUTES_MAX;
 
+use crate::adaptive::{Scope, Standing};
 use crate::event::Ending;
 use crate::limits::COMPARISON_ATTRIBUTES;
 
@@ -25,6 +26,8 @@ pub(super) enum Entry {
     Earlier { stage: u32, ending: Option<Ending> },
     /// It is on the roster and has been healthy for the soak.
     Proven,
+    /// Its standing under an adaptive gate, which replaces the four entries above.
+    Standing { group: Group, model: Option<Label>, scope: Scope, standing: Standing, site_hour: Option<(Label, u64)> },
     /// It takes part in the comparison of silent devices.
     Contact { group: [Option<Label>; COMPARISON_ATTRIBUTES.len()], was_offered: bool, is_silent: bool },
 }
@@ -71,6 +74,7 @@ impl Entry {
             | Self::Attempt(_)
             | Self::Earlier { .. }
             | Self::Proven
+            | Self::Standing { .. }
             | Self::Contact { .. } => period.from,
         }
     }

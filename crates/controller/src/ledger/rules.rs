@@ -3,21 +3,26 @@
 //! Every event ingested while the stage is open counts towards *failing*, so a late failure stops the current stage. Only devices
 //! that match the stage and first reported in it count towards *settling and passing*.
 
+mod adaptive;
+
 use std::collections::BTreeSet;
 
 use tidegate_model::missing_files::required;
 use tidegate_model::{
-    Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, Salt, Span, Stage, Timestamp,
+    Basis, Catalog, CohortId, DeviceFacts, DeviceState, Exposure, Gate, Ppm, ProductId, Release, ReleaseId, Salt, Span, Stage,
+    Timestamp,
 };
 
-use super::candidates::{Candidate, Rank};
+use super::candidates::{Candidate, Details, Rank};
 use super::entry::{Attempt, Entry, Group, Labels, Period};
+use crate::adaptive::Timing;
+use crate::bucket::end_of;
 use crate::event::Ending;
 use crate::fleet::Known;
 use crate::health::Health;
 use crate::health::trial::{Baseline, Trial};
-use crate::limits::{COMPARISON_ATTRIBUTES, DEADLINE_BUCKET, DEADLINE_EXACT_BELOW, IN_PROGRESS_MAX};
-use crate::rollout_view::RolloutView;
+use crate::limits::{COMPARISON_ATTRIBUTES, IN_PROGRESS_MAX};
+use crate::rollout_view::{RolloutView, soak_of};
 use crate::silence::Silence;
 use crate::{isolation, late};
 
@@ -35,7 +40,12 @@ pub(crate) struct DeviceRow<'a> {
 pub(crate) struct Rules {
     pub(crate) product: ProductId,
     pub(crate) cohort: CohortId,
+    release: ReleaseId,
     pub(super) stage: Stage,
+    /// When the stage opened, and its bake or soak. Only leases depend on this.
+    pub(super) lease_terms: (Timestamp, Span),
+    /// The time limits of an adaptive gate.
+    timing: Option<Timing>,
     index: u32,
     salt: Option<Salt>,
     active_window: Span,
@@ -55,14 +65,24 @@ impl Rules {
         let (release, rollout, stage) = (view.release(), view.rollout(), view.stage()?);
         let product = &catalog.products().get(&release.product)?.body;
         let deadline = stage.gate.as_ref().and_then(|gate| gate.deadline);
+        let acknowledged = rollout.acknowledged_at.map(|at| (at, health.baseline(&release.id, at)));
+        let timing = stage.gate.as_ref().filter(|gate| gate.adaptive).zip(deadline).map(|(gate, deadline)| Timing {
+            soak: soak_of(stage).unwrap_or(gate.bake),
+            deadline,
+            retry: rollout.frozen_since.is_none().then(|| deadline.plus(rollout.stage_paused)),
+            acknowledged,
+        });
         Some(Self {
+            release: release.id.clone(),
+            lease_terms: (view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(), view.period()),
+            timing,
             product: release.product.clone(),
             cohort: release.cohort.clone(),
             stage: stage.clone(),
             index: rollout.stage_index,
             salt: rollout.salt,
             active_window: product.active_window,
-            acknowledged: rollout.acknowledged_at.map(|at| (at, health.baseline(&release.id, at))),
+            acknowledged,
             download_deadline: deadline.and_then(|deadline| download_deadline(catalog, release, deadline)),
             tested: late::tests(view).map(|(index, _)| index).collect(),
             isolated: isolation::held(catalog, &release.id),
@@ -95,6 +115,9 @@ impl Rules {
             return;
         }
         let group = self.group_of(&row.known, labels);
+        if let Some(timing) = &self.timing {
+            return self.standing_entries(timing, row, group, labels, &mut emit);
+        }
         let overdue_at = row.trial.and_then(|trial| self.overdue_at(trial));
         if self.is_member(row) {
             let is_expected = self.admits_at_end(row) && row.trial.is_none_or(|trial| trial.began_in(self.index));
@@ -134,18 +157,23 @@ impl Rules {
     /// When the device reported success, and when it failed afterwards. `None` if that failure is acknowledged.
     pub(super) fn lifetime(&self, row: &DeviceRow<'_>) -> Option<(Timestamp, Option<Timestamp>)> {
         let trial = row.trial.filter(|trial| trial.ending_since(self.baseline()).is_some() && !self.is_isolated(&row.known))?;
-        trial.lifetime()
+        self.timing.map_or_else(|| trial.lifetime(), |timing| timing.lifetime(trial))
     }
 
     /// The device's place in the queue for the roster, if it may join.
-    pub(super) fn candidate(&self, row: &DeviceRow<'_>) -> Option<Candidate> {
-        if !self.stage.exposure.needs_roster() || row.is_on_roster || !self.is_member(row) {
+    pub(super) fn candidate(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<Candidate> {
+        let may_join = if self.stage.reassigns_slots() {
+            !row.is_dismissed && !self.admits_at_end(row) && !self.is_isolated(&row.known)
+        } else {
+            self.stage.exposure.needs_roster() && !row.is_on_roster
+        };
+        if !may_join || !self.is_member(row) {
             return None;
         }
         let Known { key, record, .. } = row.known;
         let position = self.salt?.position(key.as_str());
         let rank = Rank { is_unregistered: record.is_none(), is_new: !row.is_dismissed, position, key: key.clone() };
-        Some(Candidate { rank, expires_at: self.inactive_at(&row.known) })
+        Some(Candidate { rank, details: Details { expires_at: self.inactive_at(&row.known), model: self.model_of(row, labels) } })
     }
 
     fn roster_entries(&self, row: &DeviceRow<'_>, emit: &mut impl FnMut(Entry, Period)) {
@@ -153,17 +181,17 @@ impl Rules {
         if row.is_in_cohort && is_registered {
             emit(Entry::Registered, Period::ALWAYS);
         }
-        match self.stage.exposure {
-            Exposure::Percent { basis: Basis::Roster, .. } if self.is_member(row) => {
-                emit(Entry::RosterMember { is_registered }, Period::until(self.inactive_at(&row.known)));
-            }
-            Exposure::Proven(proven) if row.is_on_roster => {
-                if let Some(since) = row.trial.and_then(Trial::healthy_since) {
-                    emit(Entry::Proven, Period::from(after(since, proven.soak)));
-                }
-            }
-            // No other exposure depends on a count of devices.
-            _ => {}
+        let is_sized_by_fleet = match self.stage.exposure {
+            Exposure::Percent { basis: Basis::Roster, .. } => true,
+            Exposure::Proven(_) => self.timing.is_some(),
+            Exposure::All | Exposure::Percent { .. } | Exposure::Count(_) | Exposure::Tags(_) | Exposure::Ramp(_) => false,
+        };
+        if is_sized_by_fleet && self.is_member(row) {
+            emit(Entry::RosterMember { is_registered }, Period::until(self.inactive_at(&row.known)));
+        }
+        let soak = soak_of(&self.stage).filter(|_| row.is_on_roster && self.timing.is_none());
+        if let Some((soak, since)) = soak.zip(row.trial.and_then(Trial::healthy_since)) {
+            emit(Entry::Proven, Period::from(end_of(since, soak)));
         }
     }
 
@@ -181,7 +209,7 @@ impl Rules {
     }
 
     fn inactive_at(&self, known: &Known<'_>) -> Option<Timestamp> {
-        known.seen.map(|seen| after(seen.at, self.active_window).plus(Span::from_millis(1)))
+        known.seen.map(|seen| end_of(seen.at, self.active_window).plus(Span::from_millis(1)))
     }
 
     fn group_of(&self, known: &Known<'_>, labels: &mut Labels) -> Group {
@@ -200,14 +228,14 @@ impl Rules {
     /// When an attempt in the current stage without an outcome times out.
     fn overdue_at(&self, trial: &Trial) -> Option<Timestamp> {
         let deadline = if trial.is_downloading { self.download_deadline } else { self.gate()?.deadline }?;
-        self.running_since(trial).map(|at| after(at, deadline))
+        self.running_since(trial).map(|at| end_of(at, deadline))
     }
 
     /// Until when an attempt without an outcome is presumed to succeed. Devices that stay silent must not dilute failures forever.
     fn in_progress_until(&self, trial: &Trial) -> Option<Timestamp> {
         let gate = self.gate().filter(|gate| gate.sequential_test.is_some() || !gate.isolate.is_empty())?;
         let without_deadline = if gate.bake == Span::ZERO { IN_PROGRESS_MAX } else { gate.bake.min(IN_PROGRESS_MAX) };
-        self.running_since(trial).map(|at| after(at, gate.deadline.unwrap_or(without_deadline)))
+        self.running_since(trial).map(|at| end_of(at, gate.deadline.unwrap_or(without_deadline)))
     }
 
     /// The last progress report of an attempt in the current stage that has no outcome.
@@ -226,7 +254,9 @@ impl Rules {
         let position = || self.salt.map(|salt| salt.position(row.known.key.as_str()));
         match &self.stage.exposure {
             Exposure::All => true,
-            Exposure::Percent { share, basis: Basis::Hash } => position().is_some_and(|position| share.admits(position)),
+            Exposure::Percent { share, basis: Basis::Hash } => {
+                (row.is_on_roster && self.stage.tops_up_share()) || position().is_some_and(|position| share.admits(position))
+            }
             Exposure::Percent { share, basis: Basis::Roster } => *share == Ppm::EVERYBODY || row.is_on_roster,
             Exposure::Count(_) | Exposure::Proven(_) => row.is_on_roster,
             Exposure::Tags(any_of) => any_of.iter().any(|tag| row.known.has_tag(tag)),
@@ -240,12 +270,6 @@ impl Rules {
 
 fn is_in_service(row: &DeviceRow<'_>) -> bool {
     row.is_in_cohort && row.known.record.is_none_or(|record| record.state == DeviceState::Active)
-}
-
-/// The end of `span`, rounded up so that devices share their scheduled entries.
-fn after(start: Timestamp, span: Span) -> Timestamp {
-    let end = start.plus(span);
-    if span < DEADLINE_EXACT_BELOW { end } else { crate::bucket::round_up(end, DEADLINE_BUCKET) }
 }
 
 /// The gate deadline for devices that are still downloading. If the cluster serves the files, time in which the rollout stood still does

@@ -6,6 +6,7 @@ use tidegate_model::Exposure;
 
 use super::entry::{Attempt, Entry, Group, Labels};
 use super::{Rules, Summary};
+use crate::adaptive::{Scope, Standing};
 use crate::gate_counts::{GateCounts, Tally};
 use crate::health::totals::add_outcomes;
 use crate::limits::SITE_FAILURES_MAX;
@@ -14,6 +15,14 @@ use crate::{proven, silence};
 pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (Entry, u64)>) -> Summary {
     let mut sums = Sums { rules, labels, summary: Summary::default() };
     let mut site_failures = BTreeMap::new();
+    let mut within_site_limit = |site_hour: Option<_>, devices: u64| {
+        site_hour.map_or(devices, |site_hour| {
+            let left = site_failures.entry(site_hour).or_insert(u64::from(SITE_FAILURES_MAX));
+            let counted = devices.min(*left);
+            *left -= counted;
+            counted
+        })
+    };
     let mut comparison: BTreeMap<_, silence::Group> = BTreeMap::new();
     let (mut registered_members, mut members) = (0, 0);
     for (entry, devices) in entries {
@@ -32,19 +41,17 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
                     counts.awaited += devices * u64::from(is_awaited);
                 });
             }
-            Entry::Attempt(attempt) => {
-                let counted = attempt.site_hour.map_or(devices, |site_hour| {
-                    let left = site_failures.entry(site_hour).or_insert(u64::from(SITE_FAILURES_MAX));
-                    let counted = devices.min(*left);
-                    *left -= counted;
-                    counted
-                });
-                sums.attempt(attempt, counted);
+            Entry::Attempt(attempt) => sums.attempt(attempt, within_site_limit(attempt.site_hour, devices)),
+            Entry::Standing { group, model, scope, standing, site_hour } => {
+                sums.standing(
+                    group,
+                    model.map_or("", |model| labels.text(model)),
+                    scope,
+                    standing,
+                    within_site_limit(site_hour, devices),
+                );
             }
-            Entry::InProgress { group } => {
-                sums.each_value(group, |tally| tally.in_progress += devices);
-                sums.each_target(group, |counts| counts.in_progress += devices);
-            }
+            Entry::InProgress { group } => sums.in_progress(group, devices),
             Entry::Earlier { stage, ending } => sums.summary.counts.earlier.entry(stage).or_default().add(ending, devices),
             Entry::Proven => sums.summary.proven = devices,
             Entry::Contact { group, was_offered, is_silent } => {
@@ -55,7 +62,9 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
     let mut summary = sums.summary;
     summary.roster_members = if summary.has_registered { registered_members } else { members };
     summary.counts.stage.is_silent = silence::is_worse(comparison.into_values());
-    if let Exposure::Proven(exposure) = rules.stage.exposure {
+    if let Exposure::Proven(exposure) = rules.stage.exposure
+        && !rules.stage.is_adaptive()
+    {
         let is_growing = proven::is_growing(exposure, summary.counts.stage.known, summary.proven);
         let targets = std::iter::once(&mut summary.counts.stage).chain(summary.counts.cells.values_mut());
         targets.for_each(|counts| counts.is_growing = is_growing);
@@ -81,6 +90,38 @@ impl Sums<'_> {
             counts.overdue += devices * u64::from(attempt.is_overdue);
             counts.acknowledged += devices * u64::from(attempt.is_acknowledged_failure());
         });
+    }
+
+    /// Counts a device for the adaptive tests, and for the fixed limits beside them.
+    fn standing(&mut self, group: Group, model: &str, scope: Scope, standing: Standing, devices: u64) {
+        self.summary.population.add(scope, model, standing, devices);
+        if let Some(cell) = group.cell {
+            self.summary
+                .cell_populations
+                .entry(self.labels.text(cell).to_owned())
+                .or_default()
+                .add(scope, model, standing, devices);
+        }
+        let (ending, is_own) = (standing.ending(), scope != Scope::Outside);
+        let (is_untried, awaited) = (matches!(standing, Standing::Waiting | Standing::Deferred), devices * u64::from(is_own));
+        self.each_target(group, |counts| {
+            counts.awaited += awaited * u64::from(ending.is_none());
+            counts.all.silent += awaited * u64::from(is_untried);
+            counts.own.silent += awaited * u64::from(is_untried);
+        });
+        if is_untried {
+            return;
+        }
+        let (is_overdue, is_new_failure) = (standing == Standing::Silent, standing != Standing::Acknowledged);
+        self.attempt(Attempt { group, ending, is_overdue, is_own, is_new_failure, site_hour: None }, devices);
+        if ending.is_none() {
+            self.in_progress(group, devices);
+        }
+    }
+
+    fn in_progress(&mut self, group: Group, devices: u64) {
+        self.each_value(group, |tally| tally.in_progress += devices);
+        self.each_target(group, |counts| counts.in_progress += devices);
     }
 
     /// The stage, and the group's cell.

@@ -200,9 +200,14 @@ impl Runner {
         let (state, health, now) = (&self.state, &self.health, self.now);
         let mut new = Controller::default();
         let commands = self.controller.due(state, health, now);
-        assert_eq!(commands, new.due(state, health, now));
+        // A new controller starts the leases of slots again, so only the counts can be compared.
+        let has_leases = state.catalog().policies().values().any(|policy| policy.body.stages.iter().any(Stage::reassigns_slots));
+        assert!(has_leases || commands == new.due(state, health, now), "{commands:?}");
         for release in state.catalog().releases().keys() {
-            assert_eq!(self.controller.explain(state, health, release, now), new.explain(state, health, release, now));
+            let [running, new] =
+                [&mut self.controller, &mut new].map(|controller| controller.explain(state, health, release, now).unwrap());
+            assert_eq!((running.counts, running.known), (new.counts, new.known));
+            assert!(has_leases || running == new, "{running:?} != {new:?}");
         }
         commands
     }
@@ -310,6 +315,12 @@ impl Runner {
         }
         self.settle();
         self
+    }
+
+    /// Records that a known device was offered `r1`, without running the controller.
+    pub fn offer(&mut self, device: usize) {
+        let known = self.health.last_sighting(&os(), &key(&format!("d{device}"))).unwrap();
+        self.health.record_sighting(&Sighting { offered: Some(release_id("r1")), ..known }, self.now);
     }
 
     /// Each device reports one event for a release.

@@ -1,0 +1,14 @@
+//! The adaptive gate. Every device has one [`Standing`]; a [`Population`] counts them; sequential tests on its slices give the verdict,
+//! and the same tests pace the roster. `docs/reference/rollouts.md` derives the error rates.
+
+mod assessment;
+mod census;
+mod slots;
+mod standing;
+mod summary;
+
+pub(crate) use self::assessment::{Assessment, Tests};
+pub(crate) use self::census::{Census, Population, Scope};
+pub(crate) use self::slots::Slots;
+pub(crate) use self::standing::{Offer, Standing, Timing};
+pub(crate) use self::summary::{findings, summary};

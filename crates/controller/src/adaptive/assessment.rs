@@ -1,0 +1,118 @@
+//! The verdict of an adaptive gate.
+//!
+//! Each question resolves doubt on its own safe side. To stop a release, devices without an outcome count as healthy, so that the order
+//! of reports does not matter. To grow or pass, they count as nothing.
+
+use tidegate_model::Stage;
+
+use super::{Census, Population};
+use crate::gate::Failure;
+use crate::limits::{FALSE_ALARMS, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
+use crate::sequential::Weights;
+
+/// What the tests say about a stage or cell.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Assessment {
+    pub(crate) failure: Option<Failure>,
+    /// Whether an admitted device runs the release, so that the bake may begin.
+    pub(crate) has_success: bool,
+    /// Whether the evidence is enough to pass.
+    pub(crate) is_sufficient: bool,
+    /// Whether clearly too many devices do not finish.
+    pub(crate) is_stalled: bool,
+    /// The admitted devices.
+    pub(crate) census: Census,
+}
+
+/// Whether more devices may still be offered the release.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Outlook {
+    /// The stage will admit more devices, or has just admitted some.
+    pub(crate) expects_offers: bool,
+    /// The stage has been open for so long that devices that have not checked are absent.
+    pub(crate) are_others_absent: bool,
+}
+
+/// One sequential test for each thing that can go wrong.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Tests {
+    failures: Weights,
+    strikes: Weights,
+    stalls: Weights,
+    /// On a roster, devices that have not checked yet count as healthy too, since their offer may not be recorded yet.
+    has_roster: bool,
+}
+
+impl Tests {
+    /// `None` unless the stage has an adaptive gate.
+    pub(crate) fn of(stage: &Stage) -> Option<Self> {
+        let test = stage.gate.as_ref().filter(|gate| gate.adaptive)?.sequential_test?;
+        let (strikes, stalls) = (Weights::at_least(test, STRIKE_RATES), Weights::at_least(test, STALL_RATES));
+        Some(Self { failures: Weights::of(test), strikes, stalls, has_roster: stage.exposure.needs_roster() })
+    }
+
+    pub(crate) fn assess(&self, population: &Population, outlook: Outlook) -> Assessment {
+        let Population { admitted, current, models, outside } = population;
+        let is_sampled = outlook.are_others_absent || admitted.waiting + outside.waiting <= admitted.started();
+        // A small fleet never reaches a bound of the test. When no more evidence can come, the likelier hypothesis wins.
+        let is_exhausted = is_sampled && !outlook.expects_offers && admitted.pending() + admitted.stalled == 0;
+        let is_worse = self.looks_worse(admitted);
+        let failure = self.significant_failure(population).or((is_exhausted && is_worse).then_some(Failure::SmallSample));
+        let is_mature = |census: &Census| census.pending() <= census.proven && !self.is_suspect(census);
+        let is_conclusive = self.failures.pass(admitted.failed, admitted.proven) || admitted.pending() + admitted.stalled == 0;
+        let is_sufficient = is_sampled
+            && is_conclusive
+            && admitted.proven > 0
+            && !is_worse
+            && !self.brakes(admitted)
+            && is_mature(current)
+            && models.values().all(|census| is_mature(census) && !self.stalls_often(census, models.len()));
+        let others = self.trying(admitted) - admitted.stalled;
+        let is_stalled = self.stalls.stop(admitted.unfinished(), others, FALSE_ALARMS);
+        Assessment { failure, has_success: admitted.healthy() > 0, is_sufficient, is_stalled, census: *admitted }
+    }
+
+    fn significant_failure(&self, population: &Population) -> Option<Failure> {
+        let Population { admitted, current, outside, .. } = population;
+        let of_slices =
+            [admitted, current, &Census { waiting: 0, ..*outside }].into_iter().find_map(|census| self.failure(census, 1));
+        of_slices.or_else(|| {
+            population.models.values().find_map(|census| self.failure(census, population.models.len())).map(|_| Failure::Model)
+        })
+    }
+
+    /// The test that a slice fails. It shares the false-positive budget with `slices - 1` others.
+    pub(super) fn failure(&self, census: &Census, slices: usize) -> Option<Failure> {
+        let false_alarms = FALSE_ALARMS / slices as f64;
+        let tried = census.started() - census.deferred - census.lost;
+        if self.failures.stop(census.failed, tried - census.failed, false_alarms) {
+            return Some(Failure::Test);
+        }
+        self.strikes.stop(census.strikes(), self.trying(census) - census.strikes(), false_alarms).then_some(Failure::Strikes)
+    }
+
+    /// Devices that have an outcome, or may soon have one.
+    fn trying(&self, census: &Census) -> u64 {
+        census.started() - census.deferred - census.lost + if self.has_roster { census.waiting } else { 0 }
+    }
+
+    /// Whether the outcomes so far are likelier for a bad release than for a good one.
+    pub(super) fn looks_worse(&self, census: &Census) -> bool {
+        self.failures.sum(census.failed, census.healthy()) > 0.0 || self.strikes.sum(census.strikes(), census.healthy()) > 0.0
+    }
+
+    /// Whether the slice looks bad, and outcomes that will tell more are pending.
+    pub(super) fn is_suspect(&self, census: &Census) -> bool {
+        census.pending() > 0 && self.looks_worse(census)
+    }
+
+    /// Whether the roster must not grow now. A device that does not finish may be one that the release has broken.
+    pub(super) fn brakes(&self, census: &Census) -> bool {
+        let awaits_stalled = census.stalled > 0 && self.stalls.sum(census.unfinished(), census.healthy()) > 0.0;
+        self.is_suspect(census) || awaits_stalled || self.stalls_often(census, 1)
+    }
+
+    pub(super) fn stalls_often(&self, census: &Census, slices: usize) -> bool {
+        self.stalls.stop(census.unfinished(), census.healthy(), STALL_FALSE_ALARMS / slices as f64)
+    }
+}

@@ -1,0 +1,119 @@
+//! Devices counted by standing, for each slice of the fleet that is tested.
+
+use std::collections::BTreeMap;
+
+use super::Standing;
+
+/// How many devices have each standing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Census {
+    pub(crate) waiting: u64,
+    pub(crate) deferred: u64,
+    pub(crate) in_progress: u64,
+    pub(crate) stalled: u64,
+    pub(crate) lost: u64,
+    /// Of the stalled and lost devices, those that reported a download error.
+    pub(crate) download_errors: u64,
+    pub(crate) retrying: u64,
+    pub(crate) soaking: u64,
+    pub(crate) proven: u64,
+    pub(crate) crashed: u64,
+    /// All final failures.
+    pub(crate) failed: u64,
+    /// Of these, devices that went silent while installing.
+    pub(crate) silent: u64,
+    /// Of these, devices that rolled back.
+    pub(crate) rolled_back: u64,
+}
+
+impl Census {
+    fn add(&mut self, standing: Standing, devices: u64) {
+        let (counter, part) = match standing {
+            Standing::Waiting => (&mut self.waiting, None),
+            Standing::Deferred => (&mut self.deferred, None),
+            Standing::InProgress => (&mut self.in_progress, None),
+            Standing::Stalled { is_download_error } => {
+                (&mut self.stalled, is_download_error.then_some(&mut self.download_errors))
+            }
+            Standing::Lost { is_download_error } => (&mut self.lost, is_download_error.then_some(&mut self.download_errors)),
+            Standing::Retrying => (&mut self.retrying, None),
+            Standing::Soaking => (&mut self.soaking, None),
+            Standing::Proven => (&mut self.proven, None),
+            Standing::Crashed => (&mut self.crashed, None),
+            Standing::Failed => (&mut self.failed, None),
+            Standing::Silent => (&mut self.failed, Some(&mut self.silent)),
+            Standing::RolledBack => (&mut self.failed, Some(&mut self.rolled_back)),
+            // It is no evidence either way, and its slot is free for a new attempt.
+            Standing::Acknowledged => return,
+        };
+        std::iter::once(counter).chain(part).for_each(|counter| *counter += devices);
+    }
+
+    /// Devices that run the release without a crash.
+    pub(crate) const fn healthy(&self) -> u64 {
+        self.soaking + self.proven
+    }
+
+    /// Devices that have failed or crashed at least once, and not recovered.
+    pub(crate) const fn strikes(&self) -> u64 {
+        self.failed + self.retrying + self.crashed
+    }
+
+    /// Devices that have not finished in time.
+    pub(crate) const fn unfinished(&self) -> u64 {
+        self.stalled + self.lost
+    }
+
+    /// Devices that will be proven or failed within about one deadline.
+    pub(crate) const fn pending(&self) -> u64 {
+        self.in_progress + self.retrying + self.soaking
+    }
+
+    /// Devices that were offered the release.
+    pub(crate) const fn started(&self) -> u64 {
+        self.deferred + self.unfinished() + self.pending() + self.proven + self.crashed + self.failed
+    }
+
+    /// Devices that occupy a slot, if they are on a roster.
+    pub(crate) const fn total(&self) -> u64 {
+        self.waiting + self.started()
+    }
+}
+
+/// How a device relates to the current stage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Scope {
+    /// The stage admits it, and it did not begin earlier.
+    Current,
+    /// The stage admits it, and it began in an earlier stage.
+    Earlier,
+    /// The stage does not admit it. It counts towards failing only.
+    Outside,
+}
+
+/// The devices of a stage or cell.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Population {
+    /// All that the stage admits.
+    pub(crate) admitted: Census,
+    /// Of these, those that did not begin in an earlier stage.
+    pub(crate) current: Census,
+    /// The admitted devices of each model. Devices without a model have the empty name.
+    pub(crate) models: BTreeMap<String, Census>,
+    /// Devices that have the release although the stage does not admit them, and those that lost their slot.
+    pub(crate) outside: Census,
+}
+
+impl Population {
+    pub(crate) fn add(&mut self, scope: Scope, model: &str, standing: Standing, devices: u64) {
+        if scope == Scope::Outside {
+            return self.outside.add(standing, devices);
+        }
+        self.admitted.add(standing, devices);
+        self.current.add(standing, devices * u64::from(scope == Scope::Current));
+        if !self.models.contains_key(model) {
+            self.models.insert(model.to_owned(), Census::default());
+        }
+        self.models.get_mut(model).into_iter().for_each(|census| census.add(standing, devices));
+    }
+}

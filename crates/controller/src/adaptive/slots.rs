@@ -1,0 +1,163 @@
+//! The roster of an adaptive stage: how many slots it has, and who gets them.
+//!
+//! The harm of a release that breaks every device, or every device of one model, is bounded without statistics: only proven devices
+//! earn more slots.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tidegate_model::{Basis, DeviceKey, Exposure, Stage, StepAction, Timestamp};
+
+use super::assessment::Outlook;
+use super::{Census, Population, Tests};
+use crate::ledger::{Ledger, Slot};
+use crate::limits::{ABSENT_AFTER_PERIODS, ADMIT_KEYS_MAX, FIRST_KNOWN_PART, GROWTH_PART_MIN, ROSTER_KEYS_MAX, SIGHTING_LAG};
+use crate::rollout_view::RolloutView;
+
+/// The admissions of an adaptive stage at one instant.
+pub(crate) struct Slots<'a> {
+    view: &'a RolloutView<'a>,
+    stage: &'a Stage,
+    ledger: &'a Ledger,
+    population: &'a Population,
+    pub(crate) tests: Tests,
+    now: Timestamp,
+}
+
+impl<'a> Slots<'a> {
+    /// `None` unless the current stage has an adaptive gate.
+    pub(crate) fn of(view: &'a RolloutView<'a>, ledger: &'a Ledger, now: Timestamp) -> Option<Self> {
+        let stage = view.stage()?;
+        Some(Self { view, stage, ledger, population: &ledger.summary().population, tests: Tests::of(stage)?, now })
+    }
+
+    /// The change of the roster that is due, if any.
+    pub(crate) fn step(&self) -> Option<StepAction> {
+        let queued = |slot| self.ledger.leases().queue(slot).take(ADMIT_KEYS_MAX);
+        // Their offer was recorded after they lost their slot. They need it back to retry.
+        let returning: BTreeSet<DeviceKey> = queued(Slot::Returning).map(|(_, key)| key.clone()).collect();
+        if !returning.is_empty() {
+            return Some(self.admit(returning));
+        }
+        let expired = queued(Slot::Leased).take_while(|(until, _)| *until <= self.now).map(|(_, key)| key.clone());
+        let expired: BTreeSet<DeviceKey> = if self.candidates().next().is_some() { expired.collect() } else { BTreeSet::new() };
+        if !expired.is_empty() {
+            return Some(StepAction::Dismiss(expired));
+        }
+        Some(self.joining()).filter(|devices| !devices.is_empty()).map(|devices| self.admit(devices))
+    }
+
+    /// Whether the stage must still give devices a slot before it can settle.
+    pub(crate) fn is_growing(&self) -> bool {
+        let is_open_ended = matches!(self.stage.exposure, Exposure::Proven(_));
+        self.stage.reassigns_slots() && (is_open_ended || self.free() > 0) && self.fresh().next().is_some()
+    }
+
+    /// Whether more offers may come to the stage, or to one of its cells.
+    pub(crate) fn outlook(&self, domain: Option<&str>) -> Outlook {
+        let has_slot_to_fill = self.is_growing() && (self.free() > 0 || self.population.admitted.waiting > 0);
+        let is_widening = self.view.exposure_ends_at().is_some_and(|at| at > self.now)
+            || (domain.is_none() && !self.view.rollout().all_cells_passed());
+        let has_lease = self.ledger.leases().next_expiry().is_some();
+        Outlook {
+            expects_offers: has_slot_to_fill || is_widening || has_lease || !self.view.is_stage_open(),
+            are_others_absent: self.absent_at(domain).is_some_and(|at| at <= self.now),
+        }
+    }
+
+    /// When time alone changes the roster or the outlook.
+    pub(crate) fn edges(&self) -> impl Iterator<Item = Timestamp> {
+        let domains = self.view.rollout().cells.keys().map(|domain| self.absent_at(Some(domain)));
+        [self.ledger.leases().next_expiry(), self.top_up_at(), self.absent_at(None)].into_iter().chain(domains).flatten()
+    }
+
+    fn absent_at(&self, domain: Option<&str>) -> Option<Timestamp> {
+        let opened_at = domain.map_or(self.view.opened_at(), |domain| self.view.rollout().cells.get(domain)?.opened_at)?;
+        Some(opened_at.max(self.view.exposure_ends_at()?).plus(self.view.period().times(ABSENT_AFTER_PERIODS)).plus(SIGHTING_LAG))
+    }
+
+    /// When the devices within a share have had the time to check.
+    fn top_up_at(&self) -> Option<Timestamp> {
+        Some(self.view.opened_at().filter(|_| self.stage.tops_up_share())?.plus(self.view.period()).plus(SIGHTING_LAG))
+    }
+
+    /// Slots that no device occupies.
+    fn free(&self) -> u64 {
+        let (admitted, known) = (&self.population.admitted, self.ledger.summary().roster_members);
+        match self.stage.exposure {
+            Exposure::Proven(proven) => {
+                earned((known / FIRST_KNOWN_PART).clamp(1, proven.first.max(1).into()), proven.factor, admitted)
+            }
+            Exposure::Percent { share, basis: Basis::Roster } => {
+                crate::roster::share_of(share, known).saturating_sub(admitted.total())
+            }
+            Exposure::Percent { basis: Basis::Hash, .. } => {
+                let has_waited = admitted.waiting == 0 || self.top_up_at().is_some_and(|at| at <= self.now);
+                u64::from(has_waited && admitted.started() == 0 && self.ledger.leases().queue(Slot::Leased).next().is_none())
+            }
+            Exposure::All | Exposure::Count(_) | Exposure::Tags(_) | Exposure::Ramp(_) => 0,
+        }
+    }
+
+    /// The free slots of one model. Only a `proven` exposure limits them.
+    fn free_for(&self, model: &str) -> u64 {
+        let Exposure::Proven(proven) = self.stage.exposure else { return u64::MAX };
+        let census = self.population.models.get(model).copied().unwrap_or_default();
+        if self.tests.is_suspect(&census) { 0 } else { earned(proven.first.into(), proven.factor, &census) }
+    }
+
+    /// Devices that have never had a slot, each with its model, as many as the roster can still take.
+    fn fresh(&self) -> impl Iterator<Item = (&'a DeviceKey, &'a str)> + use<'a> {
+        let has_capacity = self.taken() < ROSTER_KEYS_MAX;
+        self.ledger.candidates().take_while(move |_| has_capacity).map(|candidate| (candidate.key, candidate.model))
+    }
+
+    /// The devices that get a slot next. If all have had one and none has delivered evidence, they take turns again.
+    fn candidates(&self) -> impl Iterator<Item = (&'a DeviceKey, Option<&'a str>)> + use<'a> {
+        let admitted = &self.population.admitted;
+        let takes_turns = admitted.healthy() + admitted.strikes() == 0;
+        let again = self.ledger.leases().queue(Slot::Dismissed).take_while(move |_| takes_turns).map(|(_, key)| (key, None));
+        self.fresh().map(|(key, model)| (key, Some(model))).chain(again)
+    }
+
+    fn joining(&self) -> BTreeSet<DeviceKey> {
+        let admitted = &self.population.admitted;
+        let mut free = usize::try_from(self.free()).unwrap_or(usize::MAX).min(ADMIT_KEYS_MAX);
+        let mut capacity = ROSTER_KEYS_MAX.saturating_sub(self.taken());
+        let batch = if admitted.soaking > 0 { (self.view.rollout().admitted.len() / GROWTH_PART_MIN).min(capacity) } else { 0 };
+        let is_braked = matches!(self.stage.exposure, Exposure::Proven(_)) && self.tests.brakes(admitted);
+        if free == 0 || is_braked || (free < batch && self.candidates().nth(free).is_some()) {
+            return BTreeSet::new();
+        }
+        let (mut joining, mut free_by_model) = (BTreeSet::new(), BTreeMap::new());
+        for (key, model) in self.candidates() {
+            if let Some(model) = model {
+                let left = free_by_model.entry(model).or_insert_with(|| self.free_for(model));
+                if *left == 0 {
+                    continue;
+                }
+                (*left, capacity) = (*left - 1, capacity - 1);
+            }
+            joining.insert(key.clone());
+            free -= 1;
+            if free == 0 || (model.is_some() && capacity == 0) {
+                break;
+            }
+        }
+        joining
+    }
+
+    /// Devices that are on the roster or were dismissed from it.
+    fn taken(&self) -> usize {
+        self.view.rollout().admitted.len() + self.view.rollout().dismissed.len()
+    }
+
+    fn admit(&self, devices: BTreeSet<DeviceKey>) -> StepAction {
+        let new = devices.iter().filter(|key| !self.view.rollout().dismissed.contains(*key)).count();
+        StepAction::Admit { devices, size: u32::try_from(self.taken() + new).expect("rosters are bounded") }
+    }
+}
+
+/// The free slots of devices that start with `first`, and earn `factor` more with each proven device.
+fn earned(first: u64, factor: u32, census: &Census) -> u64 {
+    (first + u64::from(factor) * census.proven).saturating_sub(census.total())
+}

@@ -1,0 +1,184 @@
+//! What one device's reports say about a release, now and as time passes without further reports.
+
+use tidegate_model::{Span, Timestamp};
+
+use crate::bucket::end_of;
+use crate::event::Ending;
+use crate::health::trial::{Baseline, Moment, Outcome, Trial};
+use crate::limits::LOST_AFTER_DEADLINES;
+
+/// A device's state in a rollout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Standing {
+    /// It has not been offered the release.
+    Waiting,
+    /// It has postponed the installation.
+    Deferred,
+    /// It was offered the release, and its deadline has not passed.
+    InProgress,
+    /// It has not finished within the deadline, or cannot download.
+    Stalled { is_download_error: bool },
+    /// It has been stalled for so long that the gate no longer waits for it.
+    Lost { is_download_error: bool },
+    /// One attempt has failed, and it still has time for another.
+    Retrying,
+    /// It runs the release, but not yet for the soak time.
+    Soaking,
+    /// It has run the release for the soak time.
+    Proven,
+    /// It crashed once while it was soaking.
+    Crashed,
+    /// It has failed twice, has not recovered from a failure, or crashes repeatedly.
+    Failed,
+    /// It began installing, and has been silent for the deadline.
+    Silent,
+    /// It went back to an older release.
+    RolledBack,
+    /// An operator has acknowledged its failure, and it has not tried since.
+    Acknowledged,
+}
+
+/// A device's standings in order, each with the time from which it applies. The first has none.
+pub(crate) type Timeline = [Option<(Option<Timestamp>, Standing)>; 3];
+
+/// What the server knows about the offer to a device.
+#[derive(Clone, Copy)]
+pub(crate) struct Offer {
+    /// When the first offer was recorded.
+    pub(crate) at: Option<Timestamp>,
+    /// Whether the device has a slot on the roster.
+    pub(crate) has_slot: bool,
+}
+
+/// The time limits of a stage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Timing {
+    pub(crate) soak: Span,
+    pub(crate) deadline: Span,
+    /// The time for a retry. A stopped rollout offers nothing, so pauses extend it, and it is `None` during a freeze.
+    pub(crate) retry: Option<Span>,
+    pub(crate) acknowledged: Option<(Timestamp, Baseline)>,
+}
+
+const fn always(standing: Standing) -> Timeline {
+    [Some((None, standing)), None, None]
+}
+
+impl Timing {
+    pub(crate) fn timeline(&self, trial: Option<&Trial>, offer: Offer) -> Timeline {
+        let Some(trial) = trial else {
+            return offer.at.map_or(always(Standing::Waiting), |at| self.unfinished(Standing::InProgress, at, false));
+        };
+        if let Some(standing) = self.after_crashes(trial) {
+            return always(standing);
+        }
+        match (trial.outcomes.last(), trial.lifetime()) {
+            (_, Some((since, None))) => {
+                [Some((None, Standing::Soaking)), Some((Some(end_of(since, self.soak)), Standing::Proven)), None]
+            }
+            (Some(last), _) if !self.covers(last.ingested) => self.after_failure(trial, last, offer),
+            (Some(last), _) if trial.reported_at.is_none_or(|at| at <= last.ingested.at) => always(Standing::Acknowledged),
+            (Some(_), _) => self.without_outcome(trial, trial.reported_at),
+            (None, _) => self.without_outcome(trial, trial.began_at.or(trial.reported_at).into_iter().chain(offer.at).min()),
+        }
+    }
+
+    /// When the device reported success, and when it failed or began to crash repeatedly. `None` if that is acknowledged.
+    pub(crate) fn lifetime(&self, trial: &Trial) -> Option<(Timestamp, Option<Timestamp>)> {
+        let (since, failed_at) = trial.lifetime()?;
+        match self.after_crashes(trial) {
+            Some(Standing::Acknowledged) => None,
+            Some(Standing::Failed) => Some((since, failed_at.or(trial.crashes.last().map(|crash| crash.at)))),
+            _ => Some((since, failed_at)),
+        }
+    }
+
+    fn covers(&self, moment: Moment) -> bool {
+        self.acknowledged.is_some_and(|(_, baseline)| baseline.covers(moment))
+    }
+
+    /// A single crash after the soak is left to the comparison with other releases, because most software crashes now and then.
+    fn after_crashes(&self, trial: &Trial) -> Option<Standing> {
+        let is_early = |crash: &Moment| trial.lifetime().is_none_or(|(since, _)| crash.at < end_of(since, self.soak));
+        let standing = |crashes: &[Moment]| match crashes {
+            [] => None,
+            [only] => (is_early(only) && trial.healthy_since().is_some()).then_some(Standing::Crashed),
+            [.., previous, last] => {
+                (is_early(&crashes[0]) || last.at <= previous.at.plus(self.deadline)).then_some(Standing::Failed)
+            }
+        };
+        let covered = trial.crashes.iter().take_while(|crash| self.covers(**crash)).count();
+        let has_new_failure = trial.outcomes.last().is_some_and(|last| last.ending.is_failure() && !self.covers(last.ingested));
+        let acknowledged = || standing(&trial.crashes).filter(|_| !has_new_failure).map(|_| Standing::Acknowledged);
+        standing(&trial.crashes[covered..]).or_else(acknowledged)
+    }
+
+    fn after_failure(&self, trial: &Trial, last: &Outcome, offer: Offer) -> Timeline {
+        let failures = || trial.outcomes.iter().rev().take_while(|outcome| outcome.ending.is_failure());
+        if failures().any(|outcome| outcome.ending == Ending::RolledBack) {
+            return always(Standing::RolledBack);
+        }
+        // Reports with the same timestamp are copies of one.
+        let mut faults = failures().filter(|outcome| !outcome.is_download_error).map(|outcome| outcome.at);
+        let fault = faults.next();
+        if faults.any(|at| Some(at) != fault) {
+            return always(Standing::Failed);
+        }
+        // Failures reach the evidence before offers do. Counting them at once would compare them with too few devices.
+        let if_offered = |standing| if offer.at.is_some() || offer.has_slot { standing } else { Standing::InProgress };
+        let reported_at = trial.reported_at.unwrap_or(last.ingested.at);
+        match fault {
+            None if trial.is_installing() => self.without_outcome(trial, Some(reported_at)),
+            None => self.unfinished(
+                if_offered(Standing::Stalled { is_download_error: true }),
+                trial.began_at.unwrap_or(reported_at),
+                true,
+            ),
+            Some(_) if trial.is_downloading || last.is_download_error => {
+                self.unfinished(if_offered(Standing::Retrying), reported_at, false)
+            }
+            Some(_) => {
+                let failed = self.retry.map(|retry| (Some(end_of(reported_at, retry)), Standing::Failed));
+                [Some((None, if_offered(Standing::Retrying))), failed, None]
+            }
+        }
+    }
+
+    /// An attempt that began at `began_at` and has no outcome.
+    fn without_outcome(&self, trial: &Trial, began_at: Option<Timestamp>) -> Timeline {
+        if trial.is_deferred {
+            return always(Standing::Deferred);
+        }
+        let Some(began_at) = began_at else { return always(Standing::Waiting) };
+        let mut timeline = self.unfinished(Standing::InProgress, began_at, false);
+        if let Some(reported_at) = trial.reported_at.filter(|_| trial.is_installing()) {
+            let silent_at = end_of(reported_at.max(began_at), self.deadline);
+            let is_acknowledged = self.acknowledged.is_some_and(|(at, _)| silent_at <= at);
+            timeline[2] = Some((Some(silent_at), if is_acknowledged { Standing::Acknowledged } else { Standing::Silent }));
+        }
+        timeline
+    }
+
+    /// `first` until the deadline, then stalled, then lost.
+    fn unfinished(&self, first: Standing, since: Timestamp, is_download_error: bool) -> Timeline {
+        let stalled_at = end_of(since, self.deadline);
+        let lost_at = stalled_at.plus(self.deadline.times(LOST_AFTER_DEADLINES - 1));
+        [
+            Some((None, first)),
+            Some((Some(stalled_at), Standing::Stalled { is_download_error })),
+            Some((Some(lost_at), Standing::Lost { is_download_error })),
+        ]
+    }
+}
+
+impl Standing {
+    /// The outcome that fixed limits and `rollout status` count.
+    pub(crate) const fn ending(self) -> Option<Ending> {
+        match self {
+            Self::Soaking | Self::Proven | Self::Crashed => Some(Ending::Succeeded),
+            Self::Failed | Self::Silent | Self::Acknowledged => Some(Ending::Failed),
+            Self::RolledBack => Some(Ending::RolledBack),
+            Self::Waiting | Self::Deferred | Self::InProgress | Self::Stalled { .. } | Self::Lost { .. } | Self::Retrying => None,
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! Describes a population for `rollout status`.
+
+use super::{Census, Population, Tests};
+use crate::limits::MODEL_ATTRIBUTE;
+
+/// Failing models that are named; the others are counted.
+const MODELS_NAMED_MAX: usize = 3;
+
+/// The devices by standing, such as `7 healthy (3 still baking), 1 failed`.
+pub(crate) fn summary(census: &Census) -> String {
+    let listed = |parts: &[(u64, &str)]| {
+        let parts = parts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}"));
+        parts.collect::<Vec<_>>().join(", ")
+    };
+    let detailed = |what: &str, parts: &[(u64, &str)]| match listed(parts) {
+        details if details.is_empty() => what.to_owned(),
+        details => format!("{what} ({details})"),
+    };
+    let text = listed(&[
+        (census.failed, &detailed("failed", &[(census.rolled_back, "rolled back"), (census.silent, "silent since installing")])),
+        (census.crashed, "crashed once"),
+        (census.retrying, "failed once and may retry"),
+        (census.healthy(), &detailed("healthy", &[(census.soaking, "still baking")])),
+        (census.in_progress, "installing"),
+        (census.unfinished(), &detailed("overdue", &[(census.download_errors, "with download errors")])),
+        (census.deferred, "deferred"),
+        (census.waiting, "not offered yet"),
+    ]);
+    if text.is_empty() { "no devices admitted".to_owned() } else { text }
+}
+
+/// One line for the admitted devices, and one for each other slice that fails or stalls.
+pub(crate) fn findings(tests: &Tests, population: &Population) -> Vec<String> {
+    let mut lines = vec![format!("admitted devices: {}", summary(&population.admitted))];
+    let models = population.models.len();
+    // The stage as a whole may fail before the model that causes it does.
+    let has_most_failures = |census: &Census| {
+        2 * census.strikes() > population.admitted.strikes() && census.strikes() > 1 && tests.looks_worse(census)
+    };
+    let is_notable = |census: &Census| {
+        tests.failure(census, models).is_some() || has_most_failures(census) || tests.stalls_often(census, models)
+    };
+    let notable: Vec<_> = population.models.iter().filter(|(model, census)| !model.is_empty() && is_notable(census)).collect();
+    lines.extend(
+        notable.iter().take(MODELS_NAMED_MAX).map(|(model, census)| format!("{MODEL_ATTRIBUTE} {model}: {}", summary(census))),
+    );
+    if notable.len() > MODELS_NAMED_MAX {
+        lines.push(format!("{} more models fail or stall", notable.len() - MODELS_NAMED_MAX));
+    }
+    if population.outside.strikes() > 0 {
+        lines.push(format!("devices outside the stage: {}", summary(&Census { waiting: 0, ..population.outside })));
+    }
+    lines
+}

@@ -1,0 +1,100 @@
+//! Infers outcomes from checks, for updaters that send no events and for reports that were lost.
+//!
+//! Sightings reach the evidence later than events, so a check counts only if it was made after the last outcome was ingested.
+
+use tidegate_model::{Catalog, ReleaseId, Span, Timestamp};
+
+use super::trial::Trial;
+use super::{Attribution, Health};
+use crate::event::{Event, EventKind, Sighting};
+use crate::limits::{CHECK_MARGINS_PER_BAKE, SIGHTING_DELAY_MAX, STEPS_BACK_MAX};
+use crate::rollout_view::RolloutView;
+
+/// A check that is about to be recorded.
+struct Check<'a> {
+    catalog: &'a Catalog,
+    sighting: &'a Sighting,
+    checked_at: Option<Timestamp>,
+    at: Timestamp,
+}
+
+impl Health {
+    /// Compares a check with the device's reports, and returns the event that it implies. Its id and message are stored in the event
+    /// log. If the check may predate a success, `sighting.runs` is cleared, so that it does not overwrite newer knowledge.
+    ///
+    /// `checked_at` is the time of the check. It is `None` if that is unknown, or the check did not name the installed software.
+    #[must_use]
+    pub fn reconcile(
+        &self,
+        catalog: &Catalog,
+        sighting: &mut Sighting,
+        checked_at: Option<Timestamp>,
+        at: Timestamp,
+    ) -> Option<Event> {
+        let check = Check { catalog, sighting, checked_at, at };
+        let Some((release, trial, installed_at)) = self.contradicted_success(&check) else { return self.implied_success(&check) };
+        if !check.is_after(&release, installed_at) {
+            sighting.runs = None;
+            return None;
+        }
+        let runs = sighting.runs.as_ref().map_or("an older version".to_owned(), |runs| format!("release {runs}"));
+        let message = format!("it reported success, and then checked in with {runs}");
+        Some(check.event(&release, Some(trial), ("fell-back", EventKind::RolledBackLocally), message))
+    }
+
+    /// A release that the device has installed successfully, and that is newer than what it runs according to the check.
+    fn contradicted_success(&self, check: &Check<'_>) -> Option<(ReleaseId, &Trial, Timestamp)> {
+        let next = |release: &ReleaseId| check.catalog.releases().get(release)?.body.next.clone();
+        // A version that was never released here is older than the release that the device was offered for it.
+        let offered = || check.sighting.offered.clone().filter(|_| check.checked_at.is_some());
+        let first = check.sighting.runs.as_ref().map_or_else(offered, next);
+        std::iter::successors(first, next).take(STEPS_BACK_MAX).find_map(|release| {
+            let trial = self.trials.get(&release)?.devices.get(&check.sighting.device)?;
+            let (installed_at, failed_at) = trial.lifetime()?;
+            failed_at.is_none().then_some((release, trial, installed_at))
+        })
+    }
+
+    /// A check from a release in rollout implies a success, unless the device has reported one, or has failed since it did.
+    fn implied_success(&self, check: &Check<'_>) -> Option<Event> {
+        let runs = check.sighting.runs.as_ref()?;
+        let trial = self.trials.get(runs).and_then(|trials| trials.devices.get(&check.sighting.device));
+        let last = trial.and_then(|trial| trial.outcomes.last());
+        if trial.and_then(Trial::lifetime).is_some() || last.is_some_and(|last| !check.is_after(runs, last.ingested.at)) {
+            return None;
+        }
+        Attribution::open_stage(&check.catalog.releases().get(runs)?.body, check.at)?;
+        let message = "it reported no success, but checked in with this release".to_owned();
+        Some(check.event(runs, trial, ("arrived", EventKind::Succeeded), message))
+    }
+}
+
+impl Check<'_> {
+    /// Whether the check was clearly made after `instant`. The margin covers clock skew, and updaters that report success just before
+    /// they restart. It is short enough for a rollback to be found within the bake.
+    fn is_after(&self, release: &ReleaseId, instant: Timestamp) -> bool {
+        let Some(checked_at) = self.checked_at else { return instant.plus(SIGHTING_DELAY_MAX) <= self.at };
+        let period = self.catalog.releases().get(release).map(|stored| RolloutView::of(self.catalog, stored).period());
+        let margin = period.map(|period| Span::from_millis(period.as_millis() / CHECK_MARGINS_PER_BAKE));
+        instant.plus(margin.map_or(SIGHTING_DELAY_MAX, |margin| margin.min(SIGHTING_DELAY_MAX))) <= checked_at.min(self.at)
+    }
+
+    /// An event that supersedes the trial's last outcome, even if the device's clock is ahead.
+    fn event(&self, release: &ReleaseId, trial: Option<&Trial>, (prefix, kind): (&str, EventKind), message: String) -> Event {
+        let Sighting { product, device, .. } = self.sighting;
+        let last = trial.and_then(|trial| trial.outcomes.last());
+        Event {
+            event_id: format!("{prefix}/{}/{release}/{device}", last.map_or(0, |last| last.ingested.arrival)),
+            product: product.clone(),
+            device: device.clone(),
+            release: Some(release.clone()),
+            bundle: None,
+            version: None,
+            kind,
+            at: last.map_or(self.at, |last| last.at.max(self.at)),
+            code: String::new(),
+            message,
+            run_minutes: 0,
+        }
+    }
+}

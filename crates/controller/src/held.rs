@@ -1,0 +1,93 @@
+//! Decides whether an active rollout is held: its gate can neither pass nor fail, and no device has succeeded for a long time.
+
+use tidegate_model::{Held, HeldCause, Lack, Span, Timestamp};
+
+use crate::adaptive;
+use crate::device_reports::DeviceReports;
+use crate::gate::Verdict;
+use crate::gate_counts::{GateCounts, StageCounts};
+use crate::judge::{self, GateTarget};
+use crate::limits::{HELD_AFTER_PERIODS, SIGHTING_LAG};
+use crate::rollout_view::RolloutView;
+
+/// Why the rollout cannot progress; `None` if it can, or waits for an operator or a trigger by design.
+pub(crate) fn held(reports: &DeviceReports<'_>, view: &RolloutView<'_>, counted: &StageCounts) -> Option<Held> {
+    let now = reports.now;
+    let is_held = |target: &&GateTarget<'_>| {
+        let counts = counted.of(target.domain);
+        let is_quiet = held_at(reports, view, target).is_some_and(|at| at <= now);
+        let is_empty = counts.known == 0 && target.begins_at(view).is_some_and(|at| at.plus(view.period()) <= now);
+        match target.verdict(view, &counts, now) {
+            Verdict::Fail(_) | Verdict::Pass | Verdict::Lacks(Lack::Approvals) => false,
+            Verdict::Lacks(Lack::Sample | Lack::Success | Lack::Devices) => is_quiet || counts.awaited == 0,
+            Verdict::Unsettled => is_quiet || is_empty || counts.adaptive.is_stalled,
+            Verdict::Baking => counts.adaptive.is_stalled || (is_quiet && target.bake_ends_at().is_some_and(|at| at <= now)),
+        }
+    };
+    let targets = automatic_targets(view);
+    let target = targets.iter().find(is_held).filter(|_| view.is_running(now))?;
+    Some(describe(view, target, &counted.of(target.domain)))
+}
+
+/// When the rollout may become held without a new report.
+pub(crate) fn edges(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<Timestamp> {
+    let of_target =
+        |target: &GateTarget<'_>| [held_at(reports, view, target), target.begins_at(view).map(|at| at.plus(view.period()))];
+    automatic_targets(view).iter().flat_map(of_target).flatten().collect()
+}
+
+fn automatic_targets<'a>(view: &'a RolloutView<'_>) -> Vec<GateTarget<'a>> {
+    let mut targets = judge::targets(view);
+    targets.retain(|target| !target.gate.manual);
+    targets
+}
+
+fn patience(view: &RolloutView<'_>) -> Span {
+    view.period().plus(SIGHTING_LAG).times(HELD_AFTER_PERIODS)
+}
+
+fn held_at(reports: &DeviceReports<'_>, view: &RolloutView<'_>, target: &GateTarget<'_>) -> Option<Timestamp> {
+    let rollout = view.rollout();
+    let last_success = reports.last_success(view).map(|at| at.plus(rollout.stage_paused));
+    let since = Some(target.begins_at(view)?).max(last_success).max(rollout.acknowledged_at)?;
+    Some(since.plus(patience(view)))
+}
+
+fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts) -> Held {
+    let (release, product) = (&view.release().id, &view.release().product);
+    let (census, own) = (&counts.adaptive.census, &counts.own);
+    let is_adaptive = view.stage().is_some_and(tidegate_model::Stage::is_adaptive);
+    let cause = if counts.known == 0 {
+        HeldCause::NoDevices
+    } else if is_adaptive && census.started() == 0 {
+        HeldCause::NoOffers
+    } else if 2 * census.download_errors > census.unfinished() {
+        HeldCause::DownloadErrors
+    } else if own.running + census.deferred > 0 || (!is_adaptive && counts.awaited > 0) {
+        HeldCause::NoReports
+    } else {
+        HeldCause::TooFewSuccesses
+    };
+    let outcomes = format!("tidegate rollout outcomes {release}");
+    let (problem, command) = match cause {
+        HeldCause::NoDevices => ("no known device matches it", format!("tidegate device list --product {product}")),
+        HeldCause::NoOffers => ("no device has been offered the release", format!("tidegate device list --product {product}")),
+        HeldCause::DownloadErrors => ("devices cannot download the release", outcomes),
+        HeldCause::NoReports => ("admitted devices report no outcome", outcomes),
+        HeldCause::TooFewSuccesses => ("too few devices have succeeded", outcomes),
+    };
+    let numbers = if is_adaptive {
+        adaptive::summary(census)
+    } else {
+        format!("{} succeeded, {} failed, {} without an outcome", own.succeeded, own.failed, counts.awaited)
+    };
+    let stage = view.stage().map_or("", |stage| &stage.name);
+    let (place, flag) =
+        target.domain.map_or_else(Default::default, |domain| (format!(", domain {domain}"), format!(" --domain {domain}")));
+    let message = format!(
+        "stage {stage}{place}: {problem} ({} known devices; {numbers}). Investigate with `{command}`, \
+         or skip the gate with `tidegate rollout advance {release}{flag} --reason TEXT`",
+        counts.known
+    );
+    Held { cause, message }
+}

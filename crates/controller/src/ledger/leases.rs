@@ -1,0 +1,69 @@
+//! Roster slots whose devices have not been offered the release, and devices that lost theirs.
+//!
+//! The times are those at which this ledger first saw each state, so a rebuilt ledger starts all leases again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tidegate_model::{DeviceKey, Span, Timestamp};
+
+use super::Change;
+use crate::fleet::min_key;
+use crate::limits::{LEASES_PER_STAGE_AGE, SIGHTING_LAG};
+
+/// The state of a device whose slot may be reassigned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Slot {
+    /// It is on the roster, and has not been offered the release.
+    Leased,
+    /// It lost its slot without an offer.
+    Dismissed,
+    /// It lost its slot, but has the release after all.
+    Returning,
+}
+
+/// A queue of devices for each state: by the end of their lease, or by the time at which they entered the state.
+#[derive(Clone, Debug)]
+pub(crate) struct Leases {
+    by_device: BTreeMap<DeviceKey, (Slot, Timestamp)>,
+    queues: BTreeSet<(Slot, Timestamp, DeviceKey)>,
+    pub(super) now: Timestamp,
+}
+
+impl Leases {
+    pub(super) fn new(now: Timestamp) -> Self {
+        Self { by_device: BTreeMap::new(), queues: BTreeSet::new(), now }
+    }
+
+    /// A device that is removed and added again in the same state keeps its time.
+    pub(super) fn apply(&mut self, key: &DeviceKey, slot: Option<Slot>, change: Change, (opened_at, period): (Timestamp, Span)) {
+        let known = self.by_device.get(key).copied();
+        match (change, slot, known) {
+            (Change::Remove, _, Some((slot, at))) => drop(self.queues.remove(&(slot, at, key.clone()))),
+            (Change::Add, None, Some(_)) => drop(self.by_device.remove(key)),
+            (Change::Add, Some(slot), _) => {
+                let lease = period
+                    .max(Span::from_millis(self.now.since(opened_at).as_millis() / LEASES_PER_STAGE_AGE))
+                    .plus(SIGHTING_LAG);
+                let new = if slot == Slot::Leased { self.now.plus(lease) } else { self.now };
+                let at = known.filter(|(before, _)| *before == slot).map_or(new, |(_, at)| at);
+                self.by_device.insert(key.clone(), (slot, at));
+                self.queues.insert((slot, at, key.clone()));
+            }
+            (Change::Remove, _, None) | (Change::Add, None, None) => {}
+        }
+    }
+
+    pub(crate) fn queue(&self, slot: Slot) -> impl Iterator<Item = (Timestamp, &DeviceKey)> {
+        self.queue_from(slot, Timestamp::from_millis(0))
+    }
+
+    /// When the next lease ends.
+    pub(crate) fn next_expiry(&self) -> Option<Timestamp> {
+        self.queue_from(Slot::Leased, self.now.plus(Span::from_millis(1))).next().map(|(at, _)| at)
+    }
+
+    fn queue_from(&self, slot: Slot, from: Timestamp) -> impl Iterator<Item = (Timestamp, &DeviceKey)> {
+        let queued = self.queues.range((slot, from, min_key())..);
+        queued.take_while(move |(of, ..)| *of == slot).map(|(_, at, key)| (*at, key))
+    }
+}

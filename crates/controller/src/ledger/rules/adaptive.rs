@@ -1,0 +1,79 @@
+//! How one device counts for an adaptive gate.
+
+use tidegate_model::DeviceFacts as _;
+
+use super::{DeviceRow, Rules};
+use crate::adaptive::{Offer, Scope, Standing, Timing};
+use crate::event::Ending;
+use crate::ledger::entry::{Entry, Group, Label, Labels, Period};
+use crate::ledger::leases::Slot;
+use crate::limits::MODEL_ATTRIBUTE;
+
+impl Rules {
+    pub(super) fn standing_entries(
+        &self,
+        timing: &Timing,
+        row: &DeviceRow<'_>,
+        group: Group,
+        labels: &mut Labels,
+        emit: &mut impl FnMut(Entry, Period),
+    ) {
+        let is_member = self.is_member(row);
+        if is_member {
+            emit(Entry::Member { group, is_untried: false, is_awaited: false }, Period::ALWAYS);
+        }
+        let timeline = timing.timeline(row.trial, self.offer(row));
+        let slot = self.slot(row);
+        let scope = if !(is_member && (self.admits_at_end(row) || slot == Some(Slot::Returning))) {
+            Scope::Outside
+        } else if row.trial.and_then(|trial| trial.first_in).is_some_and(|first| first < self.index) {
+            Scope::Earlier
+        } else {
+            Scope::Current
+        };
+        if scope == Scope::Outside && slot.is_none() && timeline[0] == Some((None, Standing::Waiting)) {
+            return;
+        }
+        let model = self.model_of(row, labels);
+        let mut steps = timeline.into_iter().flatten().peekable();
+        while let Some((from, standing)) = steps.next() {
+            let site_hour = row
+                .trial
+                .filter(|_| standing.ending().is_some_and(Ending::is_failure))
+                .and_then(|trial| self.site_hour(&row.known, trial));
+            let site_hour = site_hour.map(|(site, hour)| (labels.intern(site), hour));
+            let until = steps.peek().and_then(|(from, _)| *from);
+            emit(Entry::Standing { group, model, scope, standing, site_hour }, Period { from, until });
+        }
+    }
+
+    /// The device's state, if its slot may be reassigned or has been.
+    pub(in crate::ledger) fn slot(&self, row: &DeviceRow<'_>) -> Option<Slot> {
+        if !(row.is_on_roster || row.is_dismissed)
+            || !self.stage.reassigns_slots()
+            || !self.is_member(row)
+            || self.is_isolated(&row.known)
+        {
+            return None;
+        }
+        let is_waiting = self.timing?.timeline(row.trial, self.offer(row))[0] == Some((None, Standing::Waiting));
+        match (row.is_on_roster, is_waiting) {
+            (true, true) => Some(Slot::Leased),
+            (true, false) => None,
+            (false, true) => Some(Slot::Dismissed),
+            (false, false) => Some(Slot::Returning),
+        }
+    }
+
+    pub(super) fn model_of(&self, row: &DeviceRow<'_>, labels: &mut Labels) -> Option<Label> {
+        row.known.attribute(MODEL_ATTRIBUTE).filter(|_| self.timing.is_some()).map(|model| labels.intern(model))
+    }
+
+    fn offer(&self, row: &DeviceRow<'_>) -> Offer {
+        let seen = row.known.seen.filter(|seen| seen.offered.as_ref() == Some(&self.release));
+        Offer {
+            at: seen.map(|seen| seen.offered_at.unwrap_or(seen.at)),
+            has_slot: row.is_on_roster && self.stage.exposure.needs_roster(),
+        }
+    }
+}

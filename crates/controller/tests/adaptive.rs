@@ -1,0 +1,218 @@
+//! Adaptive gates. `tidegate-simulator` measures their error rates; these tests state each rule.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use tidegate_controller::EventKind::{self, Crashed, Deferred, Downloading, Failed, Rebooting, RolledBackLocally, Succeeded};
+use tidegate_model::{Basis, Exposure, Gate, Policy, Proven, SequentialTest, Span, Verb};
+
+use crate::support::{ADVANCE, HOUR, Runner, START, domains, percent, share, stage, staged};
+
+const BAKE: Span = Span::from_secs(HOUR);
+const PAUSED: &str = "Paused canary - GATE_FAILED";
+
+fn gate() -> Gate {
+    let sequential_test = Some(SequentialTest { tolerate: share(1), stop: share(10) });
+    Gate { bake: BAKE, deadline: Some(BAKE), sequential_test, adaptive: true, ..Gate::default() }
+}
+
+fn policy(canary: Exposure, gate: &Gate) -> Policy {
+    let stages = vec![stage("canary", canary, Some(gate.clone())), stage("all", Exposure::All, Some(gate.clone()))];
+    Policy { auto_complete: !gate.manual, ..staged("r1", stages) }
+}
+
+pub fn built_in() -> Policy {
+    policy(Exposure::Proven(Proven { first: 10, factor: 3, soak: BAKE }), &gate())
+}
+
+pub fn with_fleet(policy: Policy, known: usize) -> Runner {
+    let mut runner = Runner::with(policy);
+    runner.sees(0..known, &[]);
+    runner
+}
+
+fn wait(runner: &mut Runner, secs: u64) {
+    runner.at(runner.now.since(START).as_millis() / 1_000 + secs);
+}
+
+/// The `active` devices check. Those that are offered the release send `reports`, and are returned.
+pub fn take(runner: &mut Runner, active: Range<usize>, reports: &[EventKind]) -> BTreeSet<usize> {
+    let offered = runner.offered(active.end, "r1").split_off(&active.start);
+    for device in &offered {
+        runner.offer(*device);
+        reports.iter().for_each(|kind| _ = runner.notes(*device, "r1", *kind, ""));
+    }
+    runner.settle();
+    offered
+}
+
+/// The `active` devices check three times per bake for `bakes`, and each sends its `reports` once. Returns those with an offer.
+fn play(
+    runner: &mut Runner,
+    active: Range<usize>,
+    bakes: u64,
+    reports: impl Fn(usize) -> &'static [EventKind],
+) -> BTreeSet<usize> {
+    let mut reached = BTreeSet::new();
+    for _ in 0..3 * bakes {
+        for device in runner.offered(active.end, "r1").split_off(&active.start) {
+            if reached.insert(device) {
+                runner.offer(device);
+                reports(device).iter().for_each(|kind| _ = runner.notes(device, "r1", *kind, ""));
+            }
+        }
+        runner.settle();
+        wait(runner, HOUR / 3);
+    }
+    reached
+}
+
+#[test]
+fn a_good_release_completes_at_every_size_although_devices_are_absent() {
+    for active in [1, 5, 30, 300] {
+        for policy in [built_in(), policy(percent(1, Basis::Hash), &gate()), policy(percent(1, Basis::Roster), &gate())] {
+            let mut runner = with_fleet(policy, active + active.div_ceil(2));
+            assert_eq!(play(&mut runner, 0..active, 14, |_| &[Failed, Succeeded]).len(), active);
+            runner.expect("r1", "Completed all -");
+        }
+    }
+}
+
+#[test]
+fn a_release_that_breaks_every_device_reaches_only_the_first_ones() {
+    let faults: [&[EventKind]; 5] =
+        [&[Failed], &[Rebooting], &[Succeeded, Crashed], &[Succeeded, Crashed, Crashed], &[Succeeded, RolledBackLocally]];
+    for (active, most) in [(1, 1), (5, 1), (30, 7), (300, 10)] {
+        for fault in faults {
+            let mut runner = with_fleet(built_in(), active + active.div_ceil(2));
+            let reached = play(&mut runner, 0..active, 8, |_| fault).len();
+            assert_eq!((runner.shows("r1").as_str(), reached <= most), (PAUSED, true), "{fault:?} reached {reached} of {active}");
+        }
+    }
+}
+
+#[test]
+fn devices_that_vanish_without_a_report_stop_the_growth() {
+    let mut runner = with_fleet(built_in(), 600);
+    let reached = play(&mut runner, 0..600, 24, |device| if device % 3 == 0 { &[] } else { &[Succeeded] });
+    assert!(reached.len() <= 40, "{}", reached.len());
+    assert!(runner.release("r1").rollout.held().is_some());
+}
+
+#[test]
+fn a_rare_model_gets_ten_slots_and_is_named() {
+    let mut runner = Runner::with(built_in());
+    runner.sees(0..30, &[("model", "rare")]).sees(30..1_500, &[("model", "common")]);
+    let reached = play(&mut runner, 0..1_500, 12, |device| if device < 30 { &[Rebooting] } else { &[Succeeded] });
+    assert!(reached.range(..30).count() <= 10);
+    let waits = runner.expect("r1", PAUSED).explain("r1").waits;
+    assert!(waits.iter().any(|line| line.starts_with("model rare: ")) && !waits.concat().contains("common"), "{waits:?}");
+}
+
+#[test]
+fn successes_outside_the_stage_do_not_pass_it() {
+    let mut runner = with_fleet(policy(percent(10, Basis::Hash), &gate()), 100);
+    let canaries = take(&mut runner, 0..100, &[Rebooting]);
+    (0..100).filter(|device| !canaries.contains(device)).for_each(|device| _ = runner.reports(device, "r1", Succeeded, ""));
+    runner.at(HOUR - 1).expect("r1", "Active canary RUNNING").at(HOUR).expect("r1", PAUSED);
+}
+
+#[test]
+fn successes_count_without_a_recorded_offer() {
+    let mut runner = with_fleet(policy(Exposure::All, &gate()), 50);
+    runner.reported(0..50, "r1", Succeeded).at(HOUR).expect("r1", "Active all BAKING");
+}
+
+#[test]
+fn one_device_in_a_crash_loop_stops_nothing_but_one_crash_on_most_does() {
+    let mut runner = with_fleet(policy(Exposure::All, &gate()), 100);
+    take(&mut runner, 0..100, &[Succeeded]);
+    (0..30).for_each(|_| _ = runner.reported(0..1, "r1", Crashed));
+    runner.expect("r1", "Active canary BAKING").reported(1..60, "r1", Crashed).expect("r1", PAUSED);
+}
+
+#[test]
+fn devices_that_are_switched_off_or_defer_are_no_failures() {
+    for kind in [Downloading, Deferred] {
+        let mut runner = with_fleet(policy(Exposure::All, &gate()), 200);
+        take(&mut runner, 0..10, &[kind]);
+        take(&mut runner, 10..200, &[Succeeded]);
+        runner.at(2 * HOUR).expect("r1", "Completed all -");
+    }
+}
+
+#[test]
+fn first_attempts_that_nearly_all_fail_stop_the_release_before_any_retry() {
+    let mut runner = with_fleet(policy(Exposure::All, &gate()), 1_000);
+    runner.reported(0..20, "r1", Failed).expect("r1", "Active canary RUNNING");
+    assert_eq!(runner.explain("r1").counts.failed, 0, "the offers to the healthy devices may not be recorded yet");
+    take(&mut runner, 0..25, &[]);
+    runner.expect("r1", PAUSED);
+}
+
+#[test]
+fn failures_of_an_earlier_stage_stop_a_later_one() {
+    let mut runner = with_fleet(policy(percent(5, Basis::Hash), &gate()), 1_000);
+    let canaries = take(&mut runner, 0..1_000, &[Succeeded]);
+    runner.at(HOUR).expect("r1", "Active all BAKING");
+    take(&mut runner, 0..1_000, &[Succeeded]);
+    runner.at(HOUR + 1_800);
+    canaries.iter().take(12).for_each(|device| _ = runner.reports(*device, "r1", RolledBackLocally, ""));
+    runner.expect("r1", "Paused all - GATE_FAILED");
+}
+
+#[test]
+fn after_an_acknowledgement_only_new_attempts_pass_the_stage() {
+    let acknowledged = |policy| {
+        let mut runner = with_fleet(policy, 200);
+        let failed = take(&mut runner, 0..200, &[Succeeded, RolledBackLocally]);
+        runner.expect("r1", PAUSED).at(60).act_because("r1", Verb::Resume { acknowledge: true }, "known").at(120);
+        (runner, failed)
+    };
+    for policy in [built_in(), policy(percent(5, Basis::Hash), &gate())] {
+        let (mut runner, failed) = acknowledged(policy.clone());
+        let again = play(&mut runner, 0..200, 8, |_| &[Succeeded, RolledBackLocally]);
+        assert!((1..=10).contains(&again.len()) && again.is_disjoint(&failed), "{again:?}");
+        runner.expect("r1", PAUSED);
+        let (mut runner, _) = acknowledged(policy);
+        play(&mut runner, 0..200, 10, |_| &[Succeeded]);
+        assert!(runner.shows("r1").starts_with("Completed"), "{}", runner.shows("r1"));
+    }
+}
+
+#[test]
+fn a_slot_is_reassigned_only_if_it_was_never_offered_and_a_count_stays_a_hard_cap() {
+    let mut runner = with_fleet(built_in(), 12);
+    let first = runner.offered(12, "r1");
+    let (active, absent) = (*first.first().unwrap(), *first.last().unwrap());
+    runner.offer(active);
+    let second = runner.at(HOUR + 2).offered(12, "r1");
+    assert!(second.len() == 2 && second.contains(&active) && !second.contains(&absent), "{first:?}, {second:?}");
+    runner.offer(absent);
+    runner.settle();
+    assert!(runner.offered(12, "r1").contains(&absent), "its offer was recorded late, so it gets its slot back");
+
+    let mut runner = with_fleet(policy(Exposure::Count(2), &gate()), 12);
+    let first = runner.offered(12, "r1");
+    assert_eq!(runner.at(99 * HOUR).offered(12, "r1"), first);
+    assert!(runner.release("r1").rollout.held().is_some());
+}
+
+#[test]
+fn a_manual_gate_never_passes_but_still_fails() {
+    let mut runner = with_fleet(policy(percent(20, Basis::Hash), &Gate { manual: true, ..gate() }), 100);
+    take(&mut runner, 0..100, &[Succeeded]);
+    assert_eq!(runner.at(24 * HOUR).expect("r1", "Active canary RUNNING").explain("r1").held, None);
+    take(runner.act("r1", ADVANCE), 0..100, &[RolledBackLocally]);
+    runner.expect("r1", "Paused all - GATE_FAILED");
+}
+
+#[test]
+fn each_domain_is_judged_by_its_own_devices() {
+    let mut policy = policy(Exposure::All, &gate());
+    policy.stages[0].domains = domains(&["a", "b"], 1);
+    let mut runner = Runner::with(policy);
+    runner.sees(0..3, &[("fd", "a")]).sees(3..6, &[("fd", "b")]).reported(0..3, "r1", Succeeded).at(HOUR);
+    assert_eq!(runner.cells("r1"), "a:Passed b:Open");
+    runner.reported(3..5, "r1", Succeeded).reported(5..6, "r1", Rebooting).at(2 * HOUR).expect("r1", PAUSED);
+}

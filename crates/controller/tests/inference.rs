@@ -1,0 +1,99 @@
+//! Outcomes that follow from checks, and reports from devices with wrong clocks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tidegate_controller::EventKind::{Failed, RolledBackLocally, Succeeded};
+use tidegate_controller::{Event, IngestResult, Sighting};
+use tidegate_model::{Gate, Span, Timestamp};
+
+use crate::support::{HOUR, Runner, after, canary, event, key, os, release_id};
+
+/// With a bake of one minute, the margin is ten seconds.
+fn runner() -> Runner {
+    let mut runner = Runner::with(canary("r1", Gate { bake: Span::from_secs(60), min_sample: 9, ..Gate::default() }));
+    runner.sees(0..9, &[]);
+    runner
+}
+
+/// A check of `d1`, made `checked_at` seconds after the start: what is recorded of it, and what it implies.
+fn check(runner: &Runner, runs: Option<&str>, checked_at: Option<u64>) -> (Sighting, Option<Event>) {
+    let offered = (runs != Some("r1")).then(|| release_id("r1"));
+    let mut sighting = Sighting {
+        product: os(),
+        device: key("d1"),
+        attributes: BTreeMap::new(),
+        tags: BTreeSet::new(),
+        runs: runs.map(release_id),
+        offered,
+    };
+    let event = runner.health.reconcile(runner.state.catalog(), &mut sighting, checked_at.map(after), runner.now);
+    (sighting, event)
+}
+
+#[test]
+fn a_check_from_the_previous_release_after_a_success_implies_a_rollback() {
+    let mut runner = runner();
+    runner.at(5).reported(1..2, "r1", Succeeded).at(20);
+    let event = check(&runner, Some("r0"), Some(15)).1.unwrap();
+    assert_eq!((event.kind, event.release.as_ref()), (RolledBackLocally, Some(&release_id("r1"))));
+    runner.take_in(&event);
+    assert_eq!(check(&runner, Some("r0"), Some(20)).1, None, "it is known");
+    assert_eq!(runner.take_in(&event), IngestResult::Duplicate);
+}
+
+#[test]
+fn a_delayed_sighting_neither_implies_a_rollback_nor_overwrites_the_success() {
+    let mut runner = runner();
+    runner.at(5).reported(1..2, "r1", Succeeded).at(600);
+    for checked_at in [Some(4), Some(14), None] {
+        let (sighting, event) = check(&runner, Some("r0"), checked_at);
+        assert_eq!((sighting.runs, event), (None, None), "{checked_at:?}");
+    }
+    assert!(check(runner.at(605), Some("r0"), None).1.is_some(), "no sighting is delayed for longer");
+}
+
+#[test]
+fn a_rollback_to_a_version_that_was_never_released_here_is_found() {
+    let mut runner = runner();
+    runner.reported(1..2, "r1", Succeeded).at(HOUR);
+    assert_eq!(check(&runner, None, Some(20)).1.unwrap().kind, RolledBackLocally);
+    assert_eq!(check(&runner, None, None).1, None, "the check named no version");
+}
+
+#[test]
+fn the_first_check_from_the_release_implies_success() {
+    let mut runner = runner();
+    let event = check(&runner, Some("r1"), Some(0)).1.unwrap();
+    assert_eq!((event.kind, runner.take_in(&event)), (Succeeded, IngestResult::Counted));
+    assert_eq!(check(&runner, Some("r1"), Some(0)).1, None, "it is known");
+    runner.at(20).reported(1..2, "r1", Failed).at(HOUR);
+    assert_eq!(check(&runner, Some("r1"), Some(HOUR)).1, None, "it failed while it ran the release");
+    assert_eq!(check(&runner, Some("r0"), Some(HOUR)).1, None, "no stage of r0 is open");
+}
+
+#[test]
+fn a_later_check_overrules_a_failed_attempt_even_if_the_clock_was_ahead() {
+    let mut runner = runner();
+    runner.take_in(&event("e", "d1", "r1", Failed, after(5 * HOUR)));
+    runner.at(20);
+    assert_eq!(check(&runner, Some("r1"), Some(9)).1, None, "the failure may be newer than the check");
+    let event = check(&runner, Some("r1"), Some(10)).1.unwrap();
+    runner.take_in(&event);
+    assert_eq!((runner.explain("r1").counts.succeeded, runner.explain("r1").counts.failed), (1, 0));
+}
+
+#[test]
+fn a_wrong_clock_hides_no_outcome() {
+    let reset = Timestamp::from_secs(30);
+    for (first, second, at, failed) in [
+        (Succeeded, RolledBackLocally, reset, 1),
+        (Succeeded, RolledBackLocally, after(0), 1),
+        (Succeeded, Failed, reset, 1),
+        (Failed, Succeeded, reset, 0),
+        (Succeeded, Failed, after(0), 0),
+    ] {
+        let mut runner = runner();
+        runner.at(HOUR).reported(1..2, "r1", first).at(HOUR + 60).take_in(&event("late", "d1", "r1", second, at));
+        assert_eq!(runner.explain("r1").counts.failed, failed, "{first:?}, then {second:?} dated {at}");
+    }
+}

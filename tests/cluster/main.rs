@@ -4,6 +4,7 @@ mod backups;
 mod clocks;
 mod console;
 mod damage;
+mod deploy;
 mod dev;
 mod device_tokens;
 mod disk;

@@ -4,12 +4,14 @@ mod alarms;
 mod cluster;
 mod discards;
 mod freeze;
+mod held;
 mod storage;
 
 pub use alarms::{alarms, away_since, diverged_pair};
 pub use cluster::{NodeProbe, of_cluster};
 pub use discards::{discards_summary, of_discards};
 pub use freeze::of_freeze;
+pub use held::of_held;
 pub use storage::of_storage;
 
 /// The first advice for any outage: replacing or recovering nodes can lose data, starting them cannot.

@@ -13,6 +13,7 @@ mod plural;
 pub mod reach;
 pub mod release;
 pub mod staging;
+pub mod time_based;
 mod view;
 pub mod wait;
 

@@ -47,6 +47,7 @@ impl Reach {
         // No estimate with domains: the total does not show how many devices are in the open ones.
         let known = reach.known.filter(|known| *known > 0 && stage.domains.is_none());
         reach.admitted = known.and_then(|known| admitted(&stage.exposure, share, known));
+        reach.admitted = reach.admitted.map(|admitted| admitted.max(u64::from(stage.tops_up_share())));
         let when = match view.next_change_at.filter(|_| release.rollout.waits_for_trigger(view.as_of)) {
             Some(at) => format!("offered from {at}"),
             None => "offered".to_owned(),
@@ -134,8 +135,9 @@ fn audience(release: &Release, stage: &Stage, index: usize, share: Option<Ppm>) 
         Exposure::Percent { share, .. } => format!("{share} % of {devices}"),
         Exposure::Count(count) => format!("{count} of {devices}"),
         Exposure::Proven(proven) => {
+            let bound = if stage.is_adaptive() { "at most " } else { "" };
             format!(
-                "{} of {devices}, and {} more for each that has been healthy for {}",
+                "{bound}{} of {devices}, and {} more for each that has been healthy for {}",
                 proven.first, proven.factor, proven.soak
             )
         }

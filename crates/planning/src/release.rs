@@ -3,11 +3,9 @@
 use std::collections::BTreeSet;
 
 use tidegate_model::{
-    Artifact, Bundle, BundleId, Cohort, CohortId, Command, Document, Invalid, Product, ProductId, Protocol, ReleaseId,
-    ReleaseSpec, Spec, Version, VersionScheme, VersionText,
+    Artifact, Bundle, BundleId, Cohort, CohortId, Command, DefaultPolicy, Document, Invalid, Product, ProductId, Protocol,
+    ReleaseId, ReleaseSpec, Spec, Version, VersionScheme, VersionText,
 };
-
-use crate::staging::Staging;
 
 /// The default cohort of a new product.
 pub const FIRST_COHORT: &str = "stable";
@@ -82,12 +80,12 @@ impl Plan {
     }
 }
 
-/// Plans a release of version `number`. Without `staging`, the cohort's default policy applies.
+/// Plans a release of version `number`. Without a `policy`, the cohort's default policy applies.
 pub fn plan(
     target: &Target,
     number: &str,
     artifacts: Vec<Artifact>,
-    staging: Option<&Staging>,
+    policy: Option<&DefaultPolicy>,
     id: Option<ReleaseId>,
 ) -> Result<Plan, Error> {
     let version = version(target.scheme, number)?;
@@ -98,7 +96,10 @@ pub fn plan(
         None => ReleaseId::new(&format!("{product}-{cohort}-{version}")).map_err(Error::DerivedId)?,
     };
     let bundle = bundle(target, number, artifacts, None)?;
-    let policy = staging.map(|staging| staging.policy(release.clone())).transpose().map_err(Error::Object)?;
+    if let Some(error) = policy.and_then(|policy| policy.validate().into_iter().next()) {
+        return Err(Error::Object(error));
+    }
+    let policy = policy.map(|policy| policy.of(release.clone()));
     let release_spec = release_spec(target, release.clone(), bundle.id.clone(), &version);
     let specs = containers(target).into_iter().chain([Spec::Bundle(bundle), Spec::Release(Box::new(release_spec))]);
     let documents = specs.chain(policy.map(Spec::Policy)).map(|spec| Document { spec, expected_version: None }).collect();
@@ -155,10 +156,11 @@ fn new_cohort(target: &Target) -> Cohort {
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use tidegate_manifest::print;
-    use tidegate_model::{Digests, Ppm};
+    use tidegate_model::Digests;
 
     use super::*;
-    use crate::staging::{gate, parse_selector, parse_stages};
+    use crate::fixtures;
+    use crate::staging::{Staging, parse_selector, parse_stages};
 
     fn target(is_new: bool) -> Target {
         let (product, cohort) = (ProductId::new("thermo").unwrap(), CohortId::new("stable").unwrap());
@@ -178,9 +180,8 @@ mod tests {
         }
     }
 
-    fn staging(stages: &str) -> Staging {
-        let gate = gate(tidegate_manifest::span("24h").unwrap(), Ppm::new(50_000).unwrap(), 20);
-        Staging { stages: parse_stages(stages).unwrap(), gate: Some(gate), selector: Default::default() }
+    fn staging(stages: &str) -> DefaultPolicy {
+        fixtures::staging(Some(stages)).adaptive(0)
     }
 
     #[test]
@@ -207,7 +208,8 @@ mod tests {
     #[test]
     fn the_selector_applies_to_every_stage() {
         let to = ["env=prod", "mf=web", "mf = api"].map(str::to_owned);
-        let staging = Staging { selector: parse_selector(&to).unwrap(), ..staging("canary=1,broad=100") };
+        let staging =
+            Staging { selector: parse_selector(&to).unwrap(), ..fixtures::staging(Some("canary=1,broad=100")) }.adaptive(0);
         let plan = plan(&target(false), "1.0.0", vec![artifact("https://x/a")], Some(&staging), None).unwrap();
         let Spec::Policy(policy) = &plan.documents[2].spec else { panic!("the last one is the policy") };
         for stage in &policy.stages {

@@ -1,5 +1,6 @@
 //! Whether a rollout has reached a state or stage.
 
+use tidegate_machine::stages::{last_stage_has_passed, last_stage_is_for_everybody};
 use tidegate_model::{Invalid, Policy, RolloutState};
 
 use crate::RolloutView;
@@ -9,6 +10,8 @@ use crate::RolloutView;
 pub enum Until {
     /// The rollout is completed.
     Completed,
+    /// The rollout is completed, or its last stage has gone as far as it can without an operator.
+    Finished,
     /// The stage with this name, or else this number (from 1), has opened.
     Stage(String),
 }
@@ -32,21 +35,30 @@ impl Until {
     /// Evaluates the condition. Fails if the policy has no such stage.
     pub fn progress(&self, view: &RolloutView<'_>) -> Result<Progress, Invalid> {
         let rollout = &view.release.rollout;
-        let has_opened = match self {
+        let is_reached = match self {
             Self::Completed => false,
+            Self::Finished => is_finished(view),
             Self::Stage(stage) => {
                 view.stage_index() >= stage_index(&view.policy(), stage)? && !rollout.waits_for_trigger(view.as_of)
             }
         };
         Ok(match rollout.state {
             RolloutState::Completed => Progress::Reached,
-            RolloutState::Active if has_opened => Progress::Reached,
+            RolloutState::Active if is_reached => Progress::Reached,
             RolloutState::Active => Progress::Running,
             RolloutState::Draft => Progress::Unpublished,
             RolloutState::Paused => Progress::Paused,
             RolloutState::RolledBack => Progress::Withdrawn,
         })
     }
+}
+
+fn is_finished(view: &RolloutView<'_>) -> bool {
+    let (release, policy, now) = (view.release, view.policy(), view.as_of);
+    let is_last = view.stage_index() + 1 == policy.stages.len();
+    let is_manual = policy.stages.last().and_then(|stage| stage.gate.as_ref()).is_some_and(|gate| gate.manual);
+    let will_complete = policy.auto_complete && last_stage_is_for_everybody(release, &policy, now);
+    (is_last && is_manual) || (last_stage_has_passed(release, &policy, now) && !will_complete)
 }
 
 fn stage_index(policy: &Policy, stage: &str) -> Result<usize, Invalid> {
@@ -59,15 +71,32 @@ fn stage_index(policy: &Policy, stage: &str) -> Result<usize, Invalid> {
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
+    use tidegate_model::StageState;
+
     use super::*;
-    use crate::fixtures::{release, view};
-    use crate::staging::{Staging, parse_stages};
+    use crate::fixtures::{policy, release, staging, view};
+
+    #[test]
+    fn a_rollout_that_cannot_complete_finishes_with_its_last_stage() {
+        let is_finished = |stages: &str, auto_complete, stage_state| {
+            let mut release = release("r1", RolloutState::Active, None);
+            release.rollout.stage_state = stage_state;
+            let policy = Policy { auto_complete, ..policy(stages) };
+            Until::Finished.progress(&RolloutView { policy: Some(&policy), ..view(&release) }) == Ok(Progress::Reached)
+        };
+        assert!(is_finished("{name: a}", false, StageState::Open));
+        assert!(!is_finished("{name: a}", true, StageState::Open), "it is about to complete");
+        assert!(is_finished("{name: a, exposure: {percent: 50}}", true, StageState::Open));
+        assert!(!is_finished("{name: a}, {name: b}", false, StageState::Open));
+        assert!(!is_finished("{name: a, gate: {bake: 1h}}", false, StageState::Baking));
+        assert!(is_finished("{name: a, gate: {bake: 1h}}", false, StageState::Passed));
+        assert!(is_finished("{name: a, gate: {bake: 1h, manual: true}}", true, StageState::Open));
+    }
 
     #[test]
     fn a_stage_is_found_by_name_before_number() {
         let release = release("r1", RolloutState::Active, None);
-        let staging = Staging { stages: parse_stages("2,50,100").unwrap(), gate: None, selector: Default::default() };
-        let policy = staging.policy(release.id.clone()).unwrap();
+        let policy = staging(Some("2,50,100")).adaptive(0).of(release.id.clone());
         let view = RolloutView { policy: Some(&policy), ..view(&release) };
         let progress = |stage: &str| Until::Stage(stage.to_owned()).progress(&view).ok();
         assert_eq!(["1", "2"].map(progress), [Some(Progress::Reached); 2]);

@@ -3,19 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use tidegate_manifest::Source;
-use tidegate_model::{Policy, ReleaseId, Spec};
+use tidegate_model::{Policy, ReleaseId};
 
 use super::*;
-use crate::fixtures::{release, view};
-
-/// Parses a policy with these stages.
-fn policy(stages: &str) -> Policy {
-    let text = format!("{{kind: policy, release: r1, stages: [{stages}]}}");
-    let documents = tidegate_manifest::parse(&[Source { name: "policy".to_owned(), text }]).unwrap();
-    let Spec::Policy(policy) = documents[0].value.spec.clone() else { panic!("a policy was written") };
-    policy
-}
+use crate::fixtures::{policy, release, view};
 
 /// Owns the data behind a view.
 struct Fixture {
@@ -107,4 +98,12 @@ fn only_admitting_all_devices_needs_confirmation() {
     }
     let prompt = confirmation(&status("", draft, 0, None, Some(7)).view(), &publish()).unwrap();
     assert_eq!(prompt, "r1 will be offered to all devices in cohort stable (7 known devices) at once. Continue?");
+}
+
+#[test]
+fn an_adaptive_stage_is_sized_to_the_fleet() {
+    let gate = "gate: {adaptive: true, tolerate_percent: 1, stop_percent: 10, deadline: 1h}";
+    let of = |exposure: &str| summary(&format!("{{name: a, exposure: {exposure}, {gate}}}"), 0, None, Some(5));
+    assert!(of("{proven: {first: 10, factor: 3, soak: 1h}}").starts_with("offered to at most 10 of the devices"));
+    assert!(of("{percent: 1}").ends_with("about 1 of 5 known devices"));
 }

@@ -118,18 +118,22 @@ pub struct Deploy {
     /// Target cohort; defaults to the product's default cohort
     #[arg(long, value_name = "COHORT", add = complete::cohorts())]
     pub cohort: Option<String>,
-    /// Rollout stages, each with its cumulative percentage of devices
-    #[arg(long, value_name = "NAME=PERCENT,...", default_value = "canary=1,pilot=10,broad=100")]
-    pub stages: String,
-    /// Time to observe each stage before the next opens automatically
-    #[arg(long, value_name = "DURATION", default_value = "15m")]
-    pub bake: String,
+    /// Rollout stages with cumulative percentages, e.g. canary=1,pilot=10,broad=100; defaults to the cohort's default policy, or else
+    /// the built-in policy, which adapts to the size of the fleet
+    #[arg(long, value_name = "NAME=PERCENT,...")]
+    pub stages: Option<String>,
+    /// Time to observe devices before the rollout widens; must exceed the time that an installation takes [default: 15m]
+    #[arg(long, value_name = "DURATION")]
+    pub bake: Option<String>,
     /// Pause the rollout if the failure rate exceeds this percentage
-    #[arg(long, value_name = "PERCENT", default_value = "5")]
-    pub max_failure_percent: String,
-    /// Device reports required to evaluate the failure rate; defaults to 5% of known devices, between 1 and 20
+    #[arg(long, value_name = "PERCENT")]
+    pub max_failure_percent: Option<String>,
+    /// Device reports required to pass a stage and to apply --max-failure-percent; by default sized to the fleet
     #[arg(long, value_name = "N")]
     pub min_sample: Option<u32>,
+    /// Admit another seventh of the devices every --bake, without a gate; for clients that cannot report, such as Sparkle
+    #[arg(long, requires = "bake", conflicts_with_all = ["stages", "max_failure_percent", "min_sample"])]
+    pub time_based: bool,
     /// Exit after publishing, without waiting for the rollout
     #[arg(long)]
     pub no_wait: bool,

@@ -41,20 +41,23 @@ pub struct ReleaseCreate {
     #[arg(long, value_name = "BYTES", requires = "sha256")]
     pub size: Option<u64>,
     /// Rollout stages with cumulative percentages, e.g. canary=1,pilot=10,broad=100; defaults to the cohort's default policy, or else
-    /// all devices at once
+    /// the built-in policy if --bake or --to is set, or else all devices at once
     #[arg(long, value_name = "NAME=PERCENT,...")]
     pub stages: Option<String>,
-    /// Time to observe each stage before the next opens automatically, e.g. 24h; without it, use `rollout advance`
-    #[arg(long, value_name = "DURATION", requires = "stages")]
+    /// Time to observe devices before the rollout widens automatically, e.g. 24h; without it, use `rollout advance`
+    #[arg(long, value_name = "DURATION")]
     pub bake: Option<String>,
     /// Pause the rollout if the failure rate exceeds this percentage; requires --bake
-    #[arg(long, value_name = "PERCENT", default_value = "5", requires = "bake")]
-    pub max_failure_percent: String,
-    /// Device reports required to evaluate the failure rate; a smaller stage requires all its devices
-    #[arg(long, value_name = "N", default_value_t = 20, requires = "bake")]
-    pub min_sample: u32,
-    /// Target only devices with all these attributes, e.g. env=prod,mf=web; repeat a key to allow several values. Needs --stages
-    #[arg(long, value_name = "KEY=VALUE,...", value_delimiter = ',', requires = "stages")]
+    #[arg(long, value_name = "PERCENT", requires = "bake")]
+    pub max_failure_percent: Option<String>,
+    /// Device reports required to pass a stage and to apply --max-failure-percent; by default sized to the fleet
+    #[arg(long, value_name = "N", requires = "bake")]
+    pub min_sample: Option<u32>,
+    /// Admit another seventh of the devices every --bake, without a gate; for clients that cannot report, such as Sparkle
+    #[arg(long, requires = "bake", conflicts_with_all = ["stages", "max_failure_percent", "min_sample"])]
+    pub time_based: bool,
+    /// Target only devices with all these attributes, e.g. env=prod,mf=web; repeat a key to allow several values
+    #[arg(long, value_name = "KEY=VALUE,...", value_delimiter = ',')]
     pub to: Vec<String>,
     /// Release ID; defaults to PRODUCT-VERSION
     #[arg(long, value_name = "ID")]

@@ -73,6 +73,17 @@ pub enum Rollout {
         #[arg(long)]
         domain: Option<String>,
     },
+    /// Replace the remaining stages and their gates with a time-based ramp; for clients that cannot report, such as Sparkle
+    Ramp {
+        /// Release ID
+        #[arg(add = complete::releases())]
+        release: String,
+        /// Admit another seventh of the devices after each such period, e.g. 1d
+        #[arg(long, value_name = "DURATION")]
+        bake: String,
+        #[command(flatten)]
+        request: RequestId,
+    },
     /// Approve the current stage, or record one device's consent
     Approve {
         #[command(flatten)]

@@ -8,8 +8,10 @@ use std::time::Duration;
 use tidegate_client::admin::v1::Member;
 use tidegate_client::{Client, Consistency, Endpoint, Options};
 use tidegate_manifest::print::Value;
-use tidegate_model::{Hold, ObjectKind, StoredBody as _};
-use tidegate_planning::diagnosis::{Finding, NodeProbe, START_NODES, Severity, of_cluster, of_discards, of_freeze, of_storage};
+use tidegate_model::{Hold, ObjectKind, Release, StoredBody as _};
+use tidegate_planning::diagnosis::{
+    Finding, NodeProbe, START_NODES, Severity, of_cluster, of_discards, of_freeze, of_held, of_storage,
+};
 use tidegate_planning::plural;
 use tidegate_platform::{Platform, access};
 use tokio::net::TcpStream;
@@ -39,6 +41,7 @@ pub async fn doctor(global: &Global, client: &Client, config: Option<&PathBuf>) 
             findings.extend(storage(client, &nodes).await);
             findings.extend(status.discarded_reports.iter().map(of_discards));
             findings.extend(freezes(client).await);
+            findings.extend(held_rollouts(client).await);
             true
         }
         Err(error) if matches!(error.code(), "UNAUTHENTICATED" | "FORBIDDEN") => {
@@ -103,6 +106,12 @@ async fn storage(client: &Client, nodes: &[NodeProbe]) -> Vec<Finding> {
 async fn freezes(client: &Client) -> Vec<Finding> {
     let holds = client.list(ObjectKind::Hold, None, Consistency::Local).await.map(|read| read.value).unwrap_or_default();
     holds.iter().filter_map(Hold::of).filter_map(|hold| of_freeze(&hold.body, time::now())).collect()
+}
+
+/// Reads from one node, like [`freezes`].
+async fn held_rollouts(client: &Client) -> Vec<Finding> {
+    let releases = client.list(ObjectKind::Release, None, Consistency::Local).await.map(|read| read.value).unwrap_or_default();
+    releases.iter().filter_map(Release::of).filter_map(|release| of_held(&release.body)).collect()
 }
 
 /// Probes a member at its advertised addresses.

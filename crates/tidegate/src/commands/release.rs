@@ -1,17 +1,20 @@
 //! `release create`: plans, uploads and creates a release.
 
+mod policy;
+
 use std::collections::BTreeSet;
+
 use tidegate_client::{Client, Error, Run};
 use tidegate_machine::settings::PROTOCOLS;
 use tidegate_manifest::{print as manifest_print, suggestion};
 use tidegate_model::{
-    Artifact, Cohort, CohortId, Command, Digests, ObjectKind, ObjectRef, Policy, Product, ProductId, Protocol, ReleaseId, Spec,
+    Artifact, CohortId, Command, Digests, Document, ObjectKind, ObjectRef, Product, ProductId, Protocol, ReleaseId, Spec, Stage,
     Transition, Verb,
 };
 use tidegate_planning::reach;
-use tidegate_planning::release::{Plan, Target, plan};
-use tidegate_planning::staging::{self, Staging};
+use tidegate_planning::release::{Target, plan};
 
+use self::policy::Choice;
 use super::{apply, deltas, rollout, upload};
 use crate::cli::Output;
 use crate::cli::release::{Release, ReleaseCreate};
@@ -19,29 +22,51 @@ use crate::connect::request_id;
 use crate::exit::{Failure, Outcome};
 use crate::local_file::LocalFile;
 use crate::output::{note, print_text};
-use crate::{confirm, flags, lookup, names, time};
+use crate::{confirm, flags, lookup, names};
 
 /// Runs a release command.
 pub async fn release(client: &Client, output: Output, command: &Release) -> Outcome {
     match command {
-        Release::Create(arguments) => {
-            let new_product = if arguments.new_product { NewProduct::Only } else { NewProduct::Never };
-            create(client, output, arguments, new_product).await.map(drop)
-        }
+        Release::Create(arguments) => create(client, output, arguments, Caller::ReleaseCreate).await.map(drop),
     }
 }
 
+/// The command that creates a release; their defaults differ.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Caller {
+    /// Stages are manual without `--bake`, and there are none without a policy flag.
+    ReleaseCreate,
+    /// Stages are always gated and automatic, and a missing product is created.
+    Deploy,
+}
+
+/// A new release.
+pub struct Created {
+    /// Its ID.
+    pub release: ReleaseId,
+    /// The stages of its policy.
+    pub stages: Vec<Stage>,
+}
+
 /// Creates the release. A failure changes no object, but an uploaded file is retained for a day.
-pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, new_product: NewProduct) -> Outcome<ReleaseId> {
-    let (product, cohort) = (arguments.product.as_deref(), arguments.cohort.as_deref());
-    let target = target(client, product, cohort, new_product).await?;
+pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, caller: Caller) -> Outcome<Created> {
+    let new_product = match caller {
+        Caller::Deploy => NewProduct::IfMissing,
+        Caller::ReleaseCreate if arguments.new_product => NewProduct::Only,
+        Caller::ReleaseCreate => NewProduct::Never,
+    };
+    let target = target(client, arguments.product.as_deref(), arguments.cohort.as_deref(), new_product).await?;
     let (artifact, file) = artifact(arguments, &target.protocols)?;
-    let staging = arguments.stages.as_deref().map(|stages| parse_staging(stages, arguments)).transpose()?;
+    let choice = policy::choose(client, &target, arguments, caller).await?;
     let id = arguments.id.as_deref().map(ReleaseId::new).transpose().map_err(Failure::flag("--id"))?;
-    let mut plan = plan(&target, &arguments.number, vec![artifact], staging.as_ref(), id)?;
+    let mut plan = plan(&target, &arguments.number, vec![artifact], choice.own(), id)?;
     let release = plan.release.clone();
+    let stages = choice.stages();
     if arguments.dry_run {
         client.batch(&[plan.create_command()], &client.request_id(), Run::Dry).await.map_err(|error| refused(error, &release))?;
+        if let Choice::Inherited(policy) = &choice {
+            plan.documents.push(Document { spec: Spec::Policy(policy.of(release.clone())), expected_version: None });
+        }
         let manifests: Vec<_> = plan.documents.iter().map(manifest_print::document).collect();
         print_text(&manifest_print::to_yaml(&manifests));
         note(match file {
@@ -50,7 +75,7 @@ pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, 
             }
             None => "nothing was changed; `tidegate apply -f` accepts this manifest",
         });
-        return Ok(release);
+        return Ok(Created { release, stages });
     }
     if let Some(file) = file {
         upload::upload(client, &file).await?;
@@ -62,8 +87,8 @@ pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, 
     }
     let mut commands = vec![plan.create_command()];
     if arguments.publish {
-        if !arguments.yes.yes && confirm::is_interactive() {
-            confirm_full_exposure(client, &target, &plan).await?;
+        if !arguments.yes.yes && stages.first().is_some_and(reach::admits_all_at_once) {
+            confirm::ask(&format!("{release} will be offered to all devices in cohort {} at once. Continue?", target.cohort))?;
         }
         let verb = Verb::Publish { supersede: arguments.supersede, insert_unphased: false };
         commands.push(Command::Transition(Transition { release: release.clone(), expected_version: None, reason: None, verb }));
@@ -73,24 +98,12 @@ pub async fn create(client: &Client, output: Output, arguments: &ReleaseCreate, 
     apply::report(output, &written, false);
     if arguments.publish {
         note(rollout::reach_summary(client, &release).await);
+        rollout::ramp::warn_without_evidence(client, &release).await;
         note(format!("watch it: tidegate rollout watch {release}"));
     } else {
         note(format!("created a draft; to publish it: tidegate rollout publish {release}"));
     }
-    Ok(release)
-}
-
-fn parse_staging(stages: &str, arguments: &ReleaseCreate) -> Outcome<Staging> {
-    let gate = |bake: &str| -> Outcome<_> {
-        let max_failure_share =
-            flags::percent("--max-failure-percent", arguments.max_failure_percent.trim_end_matches(['%', ' ']))?;
-        Ok(staging::gate(time::duration("--bake", bake)?, max_failure_share, arguments.min_sample))
-    };
-    Ok(Staging {
-        gate: arguments.bake.as_deref().map(gate).transpose()?,
-        selector: staging::parse_selector(&arguments.to).map_err(Failure::flag("--to"))?,
-        stages: staging::parse_stages(stages).map_err(Failure::flag("--stages"))?,
-    })
+    Ok(Created { release, stages })
 }
 
 /// Adds a hint if the release already exists.
@@ -128,18 +141,17 @@ pub async fn target(client: &Client, product: Option<&str>, cohort: Option<&str>
             .ok_or_else(|| Failure::usage(format!("--cohort: required, because product {id} has no default cohort")))?,
     };
     // A product that lists no protocols may be served over any of them.
-    if target.protocols.is_empty() && supports_protocols(client).await {
+    if target.protocols.is_empty() && cluster_version(client).await.is_ok_and(|version| version >= PROTOCOLS) {
         target.protocols = Protocol::ALL.into();
     }
     Ok(target)
 }
 
-async fn supports_protocols(client: &Client) -> bool {
-    client.cluster_status().await.is_ok_and(|status| {
-        // The first write raises a new cluster to the version that its nodes support.
-        let version = if status.config_version == 0 { status.supported_version } else { status.cluster_version };
-        version >= PROTOCOLS
-    })
+/// The cluster version under which the next write applies.
+async fn cluster_version(client: &Client) -> Outcome<u32> {
+    let status = client.cluster_status().await?;
+    // The first write raises a new cluster to the version that its nodes support.
+    Ok(if status.config_version == 0 { status.supported_version } else { status.cluster_version })
 }
 
 async fn no_product(client: &Client, id: &ProductId) -> Failure {
@@ -180,30 +192,6 @@ fn name_of(url: &str) -> String {
     let (_, path) = path.split_once("://").unwrap_or(("", path));
     let name = path.split_once('/').map_or("", |(_, path)| path).rsplit('/').find(|part| !part.is_empty());
     name.unwrap_or("artifact").to_owned()
-}
-
-/// Prompts if the first stage admits all devices.
-async fn confirm_full_exposure(client: &Client, target: &Target, Plan { release, documents }: &Plan) -> Outcome {
-    let own = documents.iter().find_map(|document| match &document.spec {
-        Spec::Policy(policy) => Some(policy.clone()),
-        _ => None, // Only the policy limits exposure.
-    });
-    let policy = match own {
-        Some(policy) => policy,
-        None => default_policy(client, target, release).await?,
-    };
-    if !policy.stages.first().is_some_and(reach::admits_all_at_once) {
-        return Ok(());
-    }
-    confirm::ask(&format!("{release} will be offered to all devices in cohort {} at once. Continue?", target.cohort))
-}
-
-/// The cohort's default policy, or else the implicit one. A missing cohort is left for the write to create or report.
-async fn default_policy(client: &Client, target: &Target, release: &ReleaseId) -> Outcome<Policy> {
-    let cohort = ObjectRef::Cohort(target.product.clone(), target.cohort.clone());
-    let cohort = lookup::find::<Cohort>(client, &cohort).await?;
-    let policy = cohort.and_then(|cohort| Some(cohort.body.default_policy.as_ref()?.of(release.clone())));
-    Ok(policy.unwrap_or_else(|| Policy::implicit(release.clone())))
 }
 
 #[cfg(test)]

@@ -1,6 +1,9 @@
 //! `rollout`: dispatch and state transitions.
 
+mod held;
 mod list;
+mod narrator;
+pub mod ramp;
 mod status;
 pub mod wait;
 
@@ -37,6 +40,7 @@ pub async fn rollout(client: &Client, output: Output, command: &Rollout) -> Outc
         Rollout::Outcomes { release, by } => outcomes(client, output, &id(release)?, by.as_deref()).await,
         Rollout::List { product, all } => list(client, output, product.as_deref(), *all).await,
         Rollout::Wait { release, until, max_wait } => wait(client, output, &id(release)?, until, max_wait.as_deref()).await,
+        Rollout::Ramp { release, bake, request } => ramp::ramp(client, output, &id(release)?, bake, request).await,
         Rollout::Undo { on, revert } => undo(client, output, on, *revert).await,
         Rollout::Replay { release, policy } => replay(client, output, &id(release)?, policy.as_deref()).await,
         _ => change(client, output, command).await,
@@ -60,6 +64,7 @@ async fn execute(client: &Client, output: Output, transition: &Transition, reque
     let reach = if is_opened { fetch_reach(client, &transition.release).await } else { None };
     report(output, &transition.release, &moved, is_opened.then_some(reach));
     match &transition.verb {
+        Verb::Publish { .. } => ramp::warn_without_evidence(client, &transition.release).await,
         Verb::Withdraw { revert_to: None, .. } => {
             note(format!(
                 "devices that installed it keep it; to revert them: tidegate rollout undo {} --revert",

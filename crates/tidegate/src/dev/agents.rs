@@ -120,13 +120,9 @@ async fn release(client: &Client, path: &Path) -> Outcome {
 /// Prints example deployments.
 pub fn suggest(binary: &str, directory: &Path, count: u16) {
     let directory = directory.display();
-    println!("\nThe service hello 1.0.0 runs on {}. Roll out a new version in two stages:", plural(count, "device"));
-    println!(
-        "  {binary} deploy {directory}/hello-2.0.0 --product hello --version 2.0.0 --stages some=30,all=100 --bake 5s --yes"
-    );
+    println!("\nThe service hello 1.0.0 runs on {}. Roll out a new version, canaries first:", plural(count, "device"));
+    println!("  {binary} deploy {directory}/hello-2.0.0 --product hello --version 2.0.0 --bake 5s");
     println!("Then deploy one that crashes: the first devices roll back, and the rollout pauses:");
-    println!(
-        "  {binary} deploy {directory}/hello-3.0.0 --product hello --version 3.0.0 --stages some=30,all=100 --bake 5s --yes"
-    );
+    println!("  {binary} deploy {directory}/hello-3.0.0 --product hello --version 3.0.0 --bake 5s");
     println!("  {binary} rollout outcomes hello-3.0.0");
 }

@@ -4,6 +4,7 @@ use tidegate_client::{Client, Consistency};
 use tidegate_manifest::print::Value;
 use tidegate_model::{ObjectKind, ProductId, Release, RolloutState};
 
+use super::held;
 use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
 use crate::lookup;
@@ -17,12 +18,12 @@ const ROLLOUTS_MAX: usize = 1_000;
 pub async fn list(client: &Client, output: Output, product: Option<&str>, include_all: bool) -> Outcome {
     let product = product.map(ProductId::new).transpose().map_err(Failure::flag("--product"))?;
     let releases = lookup::list::<Release>(client, ObjectKind::Release, product.as_ref()).await?;
-    let (mut rows, mut omitted) = (Vec::new(), 0_usize);
+    let (mut rows, mut notes, mut omitted) = (Vec::new(), Vec::new(), 0_usize);
     for release in releases.iter().filter(|release| include_all || is_in_progress(release)) {
         if rows.len() == ROLLOUTS_MAX {
             omitted += 1;
         } else if is_in_progress(release) {
-            rows.push(progress(client, release).await?);
+            rows.push(progress(client, output, release, &mut notes).await?);
         } else {
             rows.push(row(release, ["", ""], None, None));
         }
@@ -41,6 +42,7 @@ pub async fn list(client: &Client, output: Output, product: Option<&str>, includ
         ("next change", "next_change_at"),
     ];
     print_documents(output, rows, &columns);
+    notes.iter().for_each(note);
     if omitted > 0 {
         note(format!("{omitted} more not shown; filter with --product"));
     }
@@ -58,14 +60,22 @@ fn is_in_progress(release: &Release) -> bool {
     matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused)
 }
 
-async fn progress(client: &Client, release: &Release) -> Outcome<Value> {
+async fn progress(client: &Client, output: Output, release: &Release, notes: &mut Vec<String>) -> Outcome<Value> {
     let status = client.rollout_status(&release.id, Consistency::Linearizable).await?.value;
     let counts = status.progress.as_ref().and_then(|progress| progress.counts);
     let stage = format!("{}/{} {}", release.rollout.stage_index + 1, status.stage_count, status.stage);
-    let sub_status = status.sub_status.clone().unwrap_or_else(|| release.rollout.reason.clone());
+    let held = held::of(&status);
+    let sub_status = match &held {
+        Some(held) if output == Output::Table => format!("HELD: {}", held.cause),
+        Some(_) | None => status.sub_status.clone().unwrap_or_else(|| release.rollout.reason.clone()),
+    };
+    if let Some(held) = held.as_ref().filter(|_| output == Output::Table) {
+        notes.push(format!("{} is {}", release.id, held::line(held)));
+    }
     let mut row = row(release, [&stage, &sub_status], counts.map(|counts| (counts.attempted, counts.failed)), status.share_ppm);
-    if let (Value::Map(fields), Some(at)) = (&mut row, status.next_change_at) {
-        fields.push(("next_change_at".to_owned(), instant(at.as_millis())));
+    if let Value::Map(fields) = &mut row {
+        fields.extend(status.next_change_at.map(|at| ("next_change_at".to_owned(), instant(at.as_millis()))));
+        fields.extend(held.as_ref().map(|held| ("held".to_owned(), held::value(Some(held)))));
     }
     Ok(row)
 }

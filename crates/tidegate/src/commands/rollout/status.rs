@@ -11,6 +11,7 @@ use tidegate_planning::reach::Reach;
 use tidegate_proto::admin::v1::{CellProgress, RolloutCounts, RolloutProgress, StageProgress};
 use tokio::time::MissedTickBehavior;
 
+use super::held;
 use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, percentage, print, print_line, print_text, text};
@@ -35,6 +36,7 @@ pub async fn status(client: &Client, output: Output, release: &ReleaseId) -> Out
         ("latest", Value::Bool(status.is_latest)),
         ("disabled", Value::Bool(stored.body.disabled)),
         ("reason", text(&rollout.reason)),
+        ("held", held::value(held::of(&status).as_ref())),
         ("version", number(stored.version)),
         ("config_version", number(read.config_version)),
         ("as_of", instant(status.as_of.as_millis())),
@@ -122,10 +124,14 @@ fn print_details(status: &RolloutStatus) {
     if super::view(status).is_ok_and(|view| !view.release.rollout.evidence.is_empty()) {
         print_line("at the gate's verdict (the bars above include later reports):");
     }
-    match &status.progress {
-        Some(progress) => progress_lines(progress).iter().for_each(print_line),
-        None => print_line("device progress is unavailable: cannot reach the leader"),
+    let unavailable = || vec!["device progress is unavailable: cannot reach the leader".to_owned()];
+    let mut lines = status.progress.as_ref().map_or_else(unavailable, progress_lines);
+    if let Some(held) = held::of(status) {
+        // One of the leader's lines may have the same message.
+        lines.retain(|line| !line.ends_with(&held.message));
+        lines.push(held::line(&held));
     }
+    lines.iter().for_each(print_line);
 }
 
 /// Redraws the rollout every second until it is completed or withdrawn.
@@ -232,7 +238,7 @@ fn print_change(output: Output, config_version: u64, object: Option<&Object>) {
                 rollout.state.as_str(),
                 if stored.body.disabled { " (disabled)" } else { "" },
                 rollout.stage_index + 1,
-                rollout.reason
+                rollout.held().map_or_else(|| rollout.reason.clone(), |held| format!("held: {held}"))
             ));
         }
         _ => print_line(format!("{config_version}  gone")),

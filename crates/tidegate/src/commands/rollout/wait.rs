@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
-use tidegate_client::{Client, Consistency, Error};
-use tidegate_model::{Release, ReleaseId};
+use tidegate_client::{Client, Consistency, Error, RolloutStatus};
+use tidegate_model::{Release, ReleaseId, RolloutState};
 use tidegate_planning::wait::{Progress, Until};
+use tidegate_planning::{RolloutView, plural};
 use tokio::time::Instant;
 
+use super::held;
+use super::narrator::{Narrator, Observation};
 use crate::cli::Output;
 use crate::exit::{Failure, Outcome};
 use crate::output::{map, note, number, print, text};
@@ -16,39 +19,77 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Polls until the condition holds. Fails if the rollout is paused or withdrawn, or on timeout.
 pub async fn wait(client: &Client, output: Output, release: &ReleaseId, until: &str, timeout: Option<&str>) -> Outcome {
-    let until = parse_until(until)?;
+    wait_until(client, output, release, &parse_until(until)?, timeout).await
+}
+
+/// Like [`wait`], with a parsed condition. A held rollout may continue, so it does not end the wait.
+pub async fn wait_until(client: &Client, output: Output, release: &ReleaseId, until: &Until, timeout: Option<&str>) -> Outcome {
     let timeout = timeout.map(|text| time::duration("--for", text)).transpose()?;
-    let deadline = timeout.map(|span| Instant::now() + Duration::from_millis(span.as_millis()));
-    let mut printed = String::new();
+    let started = Instant::now();
+    let deadline = timeout.map(|span| started + Duration::from_millis(span.as_millis()));
+    let mut narrator = Narrator::default();
     loop {
         let now = match client.rollout_status(release, Consistency::Linearizable).await {
             Ok(read) => {
                 let (status, view) = (&read.value, super::view(&read.value)?);
-                let stopped = |state| Err(Failure::Refused(format!("{release} {state}{}", reason(&view.release.rollout.reason))));
+                let rollout = &view.release.rollout;
+                let stopped = |state| Err(Failure::Refused(format!("{release} {state}{}", reason(&rollout.reason))));
                 match until.progress(&view).map_err(Failure::flag("--until"))? {
-                    Progress::Reached => return report(output, view.release, &status.stage),
-                    Progress::Paused => return stopped("is paused"),
-                    Progress::Withdrawn => return stopped("was withdrawn"),
-                    Progress::Unpublished => "is not published yet".to_owned(),
-                    Progress::Running => {
-                        let (number, sub_status) = (view.stage_index() + 1, status.sub_status.as_deref().unwrap_or_default());
-                        format!("is in stage {number} of {}, {}: {sub_status}", status.stage_count, status.stage)
+                    Progress::Reached => {
+                        if *until == Until::Finished && rollout.state == RolloutState::Active {
+                            note(format!("{release} does not complete automatically; see `tidegate rollout status {release}`"));
+                        }
+                        return report(output, view.release, &status.stage);
                     }
+                    Progress::Paused => {
+                        status
+                            .progress
+                            .iter()
+                            .filter(|_| rollout.gate_failed)
+                            .flat_map(|progress| &progress.waits)
+                            .for_each(note);
+                        return stopped("is paused");
+                    }
+                    Progress::Withdrawn => return stopped("was withdrawn"),
+                    Progress::Unpublished => Observation::of("is not published yet".to_owned()),
+                    Progress::Running => observe(status, &view),
                 }
             }
             Err(refused @ Error::Refused(_)) => return Err(refused.into()),
             // The rollout continues even while the cluster is unreachable from here.
-            Err(error) => format!("has an unknown status: {error}"),
+            Err(error) => Observation::of(format!("has an unknown status: {error}")),
         };
-        if now != printed {
-            note(format!("{release} {now}"));
-            printed = now;
-        }
+        narrator.lines(&now, started.elapsed()).iter().for_each(|line| note(format!("{release} {line}")));
         if deadline.is_some_and(|deadline| Instant::now() + POLL_INTERVAL > deadline) {
-            return Err(Failure::TimedOut(format!("{release} {printed}; timed out, but the rollout continues")));
+            let held = now.held.map(|held| format!(", held: {}", held.cause)).unwrap_or_default();
+            return Err(Failure::TimedOut(format!("{release} {}{held}; timed out, but the rollout continues", now.state)));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+}
+
+fn observe(status: &RolloutStatus, view: &RolloutView<'_>) -> Observation {
+    let (policy, index) = (view.policy(), view.stage_index());
+    let stage = policy.stages.get(index);
+    let mut state = format!(
+        "is in stage {} of {}, {}: {}",
+        index + 1,
+        status.stage_count,
+        status.stage,
+        status.sub_status.as_deref().unwrap_or_default()
+    );
+    if index + 1 < policy.stages.len() && stage.is_some_and(|stage| stage.automatic_gate().is_none()) {
+        state.push_str(&format!("; to open the next stage: tidegate rollout advance {}", view.release.id));
+    }
+    let counts = status.progress.as_ref().filter(|progress| progress.known > 0).map(|progress| {
+        let counts = progress.counts.unwrap_or_default();
+        // Only a roster has an exact number of admitted devices.
+        let has_roster = stage.is_some_and(|stage| stage.exposure.needs_roster());
+        let admitted = if has_roster { format!("{} admitted, ", progress.admitted) } else { String::new() };
+        let known = plural(progress.known, "known device");
+        format!("has {known}: {admitted}{} tried, {} succeeded, {} failed", counts.attempted, counts.succeeded, counts.failed)
+    });
+    Observation { state, counts, held: held::of(status) }
 }
 
 fn parse_until(text: &str) -> Outcome<Until> {

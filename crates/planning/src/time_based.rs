@@ -1,0 +1,117 @@
+//! Time-based rollouts, for clients that cannot supply evidence to a gate.
+
+use std::collections::BTreeSet;
+
+use tidegate_model::{DefaultPolicy, Exposure, Gate, Invalid, Policy, Protocol, Ramp, RolloutState, Selector, Span, Stage};
+
+use crate::RolloutView;
+use crate::staging::template;
+
+/// The only ramp that a Sparkle feed can express has seven groups, whole seconds apart.
+const GROUPS: u32 = 7;
+
+/// A ramp that admits another seventh of the devices every `interval`, and then completes.
+///
+/// # Errors
+/// The interval is not in whole seconds.
+pub fn policy(interval: Span, selector: Selector) -> Result<DefaultPolicy, Invalid> {
+    if !interval.as_millis().is_multiple_of(1_000) {
+        return Err(Invalid::new("interval", interval.to_string(), "must be whole seconds for a time-based rollout"));
+    }
+    let exposure = Exposure::Ramp(Ramp::Groups { groups: GROUPS, interval });
+    Ok(template(vec![Stage { name: "ramp".to_owned(), selector, exposure, domains: None, gate: None }], true))
+}
+
+/// The rollout's policy, with `ramp` in place of the stages that have not opened. The current stage stays, because it is immutable
+/// and a ramp in its place would count from the time at which it opened.
+///
+/// # Errors
+/// Why the policy cannot be converted without dropping a restriction.
+pub fn convert(view: &RolloutView<'_>, ramp: &DefaultPolicy) -> Result<Policy, &'static str> {
+    let mut policy = view.policy().into_owned();
+    let (current, kept) = match view.release.rollout.state {
+        RolloutState::Draft => (0, 0),
+        RolloutState::Active => (view.stage_index(), view.stage_index() + 1),
+        RolloutState::Paused | RolloutState::Completed | RolloutState::RolledBack => {
+            return Err("it is neither a draft nor active");
+        }
+    };
+    let remaining = policy.stages.get(current..).unwrap_or_default();
+    let selector = remaining.first().map(|stage| stage.selector.clone()).unwrap_or_default();
+    let needs_approval = |stage: &Stage| stage.gate.as_ref().is_some_and(|gate| gate.approvals > 0);
+    if remaining.iter().any(|stage| stage.selector != selector || stage.domains.is_some() || needs_approval(stage)) {
+        return Err("its stages have approvals, domains or different selectors; edit its policy with `tidegate apply`");
+    }
+    if kept >= policy.stages.len() {
+        return Err("its last stage is already open");
+    }
+    policy.stages.truncate(kept);
+    policy.stages.extend(ramp.stages.iter().map(|stage| Stage { selector: selector.clone(), ..stage.clone() }));
+    Ok(Policy { auto_complete: true, ..policy })
+}
+
+/// Why clients of these protocols may never let `stages` advance; empty if they supply evidence or the stages need none.
+pub fn evidence_gaps(protocols: &BTreeSet<Protocol>, stages: &[Stage]) -> Vec<&'static str> {
+    if stages.iter().any(needs_evidence) { protocols.iter().copied().filter_map(gap).collect() } else { Vec::new() }
+}
+
+/// Evidence is an install event, or a recorded check with a device key and the installed version.
+fn gap(protocol: Protocol) -> Option<&'static str> {
+    match protocol {
+        Protocol::Ddi | Protocol::Omaha | Protocol::Cincinnati => None,
+        Protocol::Sparkle => Some("sparkle clients do not identify themselves"),
+        Protocol::Openfeature => Some("openfeature clients report no outcomes"),
+        Protocol::Tauri => Some("tauri clients are counted only if they send the header x-device-id"),
+        Protocol::Electron => Some("electron clients are counted only if they send the header x-app-version"),
+    }
+}
+
+fn needs_evidence(stage: &Stage) -> bool {
+    let has_limit =
+        |gate: &Gate| gate.max_failure_share.is_some() || gate.max_failures.is_some() || gate.min_success_share.is_some();
+    let counts_devices = |gate: &Gate| has_limit(gate) || gate.min_sample > 0 || gate.sequential_test.is_some();
+    matches!(stage.exposure, Exposure::Proven(_)) || stage.automatic_gate().is_some_and(counts_devices)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use super::*;
+    use crate::fixtures::{self, release, view};
+    use crate::staging::{DEFAULT_BAKE, built_in};
+
+    #[test]
+    fn only_stages_that_count_devices_need_evidence() {
+        let gaps = |protocols: &[Protocol], stages: &[Stage]| evidence_gaps(&protocols.iter().copied().collect(), stages).len();
+        let gated = built_in(DEFAULT_BAKE).stages;
+        assert_eq!(gaps(&[Protocol::Ddi, Protocol::Omaha, Protocol::Cincinnati], &gated), 0);
+        assert_eq!(gaps(&[Protocol::Ddi, Protocol::Sparkle, Protocol::Electron], &gated), 2);
+        let ungated = fixtures::policy("{name: a, gate: {bake: 1h}}, {name: b, gate: {max_failures: 1, bake: 1h, manual: true}}");
+        assert_eq!(gaps(&[Protocol::Sparkle], &ungated.stages), 0);
+        assert_eq!(gaps(&[Protocol::Sparkle], &policy(DEFAULT_BAKE, Selector::default()).unwrap().stages), 0);
+    }
+
+    #[test]
+    fn the_interval_must_fit_a_feed() {
+        assert!(policy(Span::from_millis(1_500), Selector::default()).is_err());
+    }
+
+    #[test]
+    fn conversion_keeps_open_stages_and_restrictions() {
+        let ramp = policy(DEFAULT_BAKE, Selector::default()).unwrap();
+        let converted = |state, stages: &str| {
+            let (release, policy) = (release("r1", state, None), fixtures::policy(stages));
+            convert(&RolloutView { policy: Some(&policy), ..view(&release) }, &ramp).ok()
+        };
+        let names =
+            |state, stages| Some(converted(state, stages)?.stages.into_iter().map(|stage| stage.name).collect::<Vec<_>>());
+        assert_eq!(names(RolloutState::Draft, "{name: a}, {name: b}").unwrap(), ["ramp"]);
+        assert_eq!(names(RolloutState::Active, "{name: a}, {name: b}, {name: c}").unwrap(), ["a", "ramp"]);
+        assert_eq!(names(RolloutState::Active, "{name: a}"), None);
+        assert_eq!(names(RolloutState::Paused, "{name: a}, {name: b}"), None);
+        assert_eq!(names(RolloutState::Active, "{name: a, gate: {approvals: 1}}, {name: b}"), None);
+        assert_eq!(names(RolloutState::Draft, "{name: a, selector: {attributes: {env: [lab]}}}, {name: b}"), None);
+        let targeted = converted(RolloutState::Draft, "{name: a, selector: {attributes: {env: [lab]}}}").unwrap();
+        assert!(targeted.auto_complete && !targeted.stages[0].selector.is_everybody());
+    }
+}

@@ -1,0 +1,71 @@
+//! `rollout ramp`, and the warning that suggests it.
+
+use tidegate_client::{Client, Consistency, Run};
+use tidegate_model::{
+    Command, Document, ObjectRef, Policy, Product, ReleaseId, RolloutState, Selector, Span, Spec, StoredBody as _, Transition,
+    Verb,
+};
+use tidegate_planning::time_based;
+
+use super::{REACH_TIMEOUT, reach_summary, view};
+use crate::cli::{Output, RequestId};
+use crate::commands::apply;
+use crate::connect::request_id;
+use crate::exit::{Failure, Outcome};
+use crate::output::note;
+use crate::{lookup, time};
+
+/// Desktop apps usually check once a day.
+const SUGGESTED_INTERVAL: Span = Span::from_days(1);
+
+/// Replaces the stages that have not opened with a ramp. An active rollout advances to it in the same write.
+pub async fn ramp(client: &Client, output: Output, release: &ReleaseId, bake: &str, request: &RequestId) -> Outcome {
+    let ramp = time_based::policy(time::duration("--bake", bake)?, Selector::default()).map_err(Failure::flag("--bake"))?;
+    let status = client.rollout_status(release, Consistency::Linearizable).await?.value;
+    let view = view(&status)?;
+    let policy = time_based::convert(&view, &ramp)
+        .map_err(|cause| Failure::Refused(format!("ILLEGAL_TRANSITION: cannot switch {release} to a ramp: {cause}")))?;
+    let version = status.policy.as_ref().and_then(Policy::of).map_or(0, |stored| stored.version);
+    let mut commands = vec![Command::Apply(vec![Document { spec: Spec::Policy(policy), expected_version: Some(version) }])];
+    let is_active = view.release.rollout.state == RolloutState::Active;
+    if is_active {
+        let (reason, verb) = (Some("switched to a time-based ramp".to_owned()), Verb::Advance { domain: None });
+        commands.push(Command::Transition(Transition { release: release.clone(), expected_version: None, reason, verb }));
+    }
+    apply::report(output, &client.batch(&commands, &request_id(client, request)?, Run::Commit).await?, false);
+    if is_active {
+        note(reach_summary(client, release).await);
+    }
+    Ok(())
+}
+
+/// Warns if a published release has gates for which the protocols of its product may supply no evidence.
+pub async fn warn_without_evidence(client: &Client, release: &ReleaseId) {
+    // The release is published, so a failed read must not fail the command.
+    if let Ok(Ok(lines)) = tokio::time::timeout(REACH_TIMEOUT, warning(client, release)).await {
+        lines.iter().for_each(note);
+    }
+}
+
+async fn warning(client: &Client, release: &ReleaseId) -> Outcome<Vec<String>> {
+    let status = client.rollout_status(release, Consistency::Linearizable).await?.value;
+    let view = view(&status)?;
+    let product: Product = lookup::get(client, &ObjectRef::Product(view.release.product.clone())).await?;
+    let gaps = time_based::evidence_gaps(&product.protocols, &view.policy().stages);
+    if gaps.is_empty() || !status.is_latest {
+        return Ok(Vec::new());
+    }
+    let ramp = time_based::policy(SUGGESTED_INTERVAL, Selector::default()).map_err(Failure::usage)?;
+    let next = match time_based::convert(&view, &ramp) {
+        Ok(_) => format!("to roll it out by time instead: tidegate rollout ramp {release} --bake {SUGGESTED_INTERVAL}"),
+        Err(_) => format!("to pass a stage without evidence: tidegate rollout advance {release}"),
+    };
+    Ok(vec![
+        format!(
+            "warning: the gates of {release} need evidence from devices, and hold the rollout without it: {}",
+            gaps.join("; ")
+        ),
+        next,
+        format!("for later releases, use --time-based --bake {SUGGESTED_INTERVAL} with `deploy` or `release create`"),
+    ])
+}

@@ -1,0 +1,226 @@
+//! `deploy` and the policy that it chooses, against devices that speak HTTP.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tidegate_harness::cluster::Cluster;
+use tidegate_harness::process::Build;
+use tidegate_harness::{fleet, wait};
+
+const TIMEOUT: Duration = Duration::from_secs(90);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const ACTIVE: [&str; 5] = ["d1", "d2", "d3", "d4", "d5"];
+const DEPLOY: &str = "deploy FILE --product app --version 2.0.0";
+const CREATE: &str = "release create 2.0.0 --file FILE";
+const LAB_FIRST: &str = "{kind: cohort, id: stable, product: app, default_policy: {stages: [
+    {name: lab, selector: {attributes: {env: [lab]}}, gate: {approvals: 1}}, {name: all}]}}";
+
+/// A cluster with product `app`, whose devices run 1.0.0.
+struct Site {
+    cluster: Cluster,
+}
+
+impl Site {
+    /// `fields` are added to the product.
+    async fn start(fields: &str) -> Self {
+        let site = Self::of(Cluster::start(3).await);
+        let manifest = format!(
+            "{{kind: product, id: app, default_cohort: stable, allow_unregistered: true{fields}}}
+--- {{kind: cohort, id: stable, product: app}}
+--- {{kind: bundle, id: app-1.0.0, product: app, version: 1.0.0}}
+--- {{kind: release, id: app-1.0.0, product: app, cohort: stable, bundle: app-1.0.0, version: 1.0.0, adopt: completed}}"
+        );
+        site.cluster.apply(&manifest).await;
+        fleet::catch_up(&site.cluster).await;
+        site
+    }
+
+    fn of(cluster: Cluster) -> Self {
+        std::fs::write(cluster.folder.path().join("app.bin"), "app").expect("the test's folder can be written");
+        Self { cluster }
+    }
+
+    /// Standard output and standard error of a command that must exit with `code`.
+    async fn run(&self, line: &str, code: i32) -> (String, String) {
+        let file = self.cluster.folder.path().join("app.bin").display().to_string();
+        let arguments: Vec<&str> = line.split(' ').map(|word| if word == "FILE" { &file } else { word }).collect();
+        let result = tokio::time::timeout(TIMEOUT, self.cluster.try_run(&arguments)).await;
+        let Ok((actual, out, err)) = result else {
+            panic!("{line} did not end: {:?}", self.cluster.try_run(&["rollout", "status", "app-2.0.0"]).await)
+        };
+        assert_eq!(actual, Some(code), "{line}:\n{out}{err}");
+        (out, err)
+    }
+
+    async fn status(&self) -> Value {
+        serde_json::from_str(&self.run("-o json rollout status app-2.0.0", 0).await.0).expect("status is JSON")
+    }
+
+    async fn is_offered(&self, device: &str) -> bool {
+        let request = json!({"product": "app", "device": device, "release": "app-1.0.0"});
+        self.cluster.device(0).check(&request, TIMEOUT).await.expect("it responds").body["eligible"] == true
+    }
+
+    /// Lets the devices check until the cluster knows all of them.
+    async fn introduce(&self, devices: &[&str]) {
+        wait::until("the devices are known", TIMEOUT, || async {
+            for device in devices {
+                self.is_offered(device).await;
+            }
+            let (known, _) = self.run("device list --known --product app", 0).await;
+            devices.iter().all(|device| known.contains(device)).then_some(())
+        })
+        .await;
+    }
+
+    /// Runs a command while the active devices poll. Each reports `kind` once it is offered the release, and is silent from then on.
+    /// Returns the command's output and the number of devices that were offered the release.
+    async fn run_with_devices(&self, line: &str, code: i32, kind: &str) -> (String, String, usize) {
+        let offered = RefCell::new(BTreeSet::new());
+        let devices = async {
+            let mut polls = tokio::time::interval(POLL_INTERVAL);
+            loop {
+                polls.tick().await;
+                for device in ACTIVE {
+                    let is_waiting = !offered.borrow().contains(device);
+                    if is_waiting && self.is_offered(device).await {
+                        offered.borrow_mut().insert(device);
+                        self.report(device, kind).await;
+                    }
+                }
+            }
+        };
+        let (out, err) = tokio::select! {
+            output = self.run(line, code) => output,
+            never = devices => never,
+        };
+        (out, err, offered.take().len())
+    }
+
+    async fn report(&self, device: &str, kind: &str) {
+        let events = json!([{"event_id": device, "product": "app", "device": device, "release": "app-2.0.0", "kind": kind}]);
+        wait::until("the event is accepted", TIMEOUT, || async {
+            self.cluster.device(0).report(&events, TIMEOUT).await.ok()?.status.is_success().then_some(())
+        })
+        .await;
+    }
+}
+
+#[track_caller]
+fn assert_has(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "{part:?} is not in:\n{text}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_good_release_completes_despite_absent_devices() {
+    let site = Site::start("").await;
+    site.introduce(&[&ACTIVE[..], &["absent-1", "absent-2"]].concat()).await;
+    let (out, err, offered) = site.run_with_devices(&format!("{DEPLOY} --bake 1s"), 0, "succeeded").await;
+    assert_has(&out, &["COMPLETED"]);
+    assert_has(&err, &["has 7 known devices", " admitted, "]);
+    assert_eq!(offered, ACTIVE.len());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_release_that_bricks_every_device_pauses_after_one() {
+    let site = Site::start("").await;
+    site.introduce(&ACTIVE).await;
+    let (_, err, offered) = site.run_with_devices(&format!("{DEPLOY} --bake 1s"), 1, "rebooting").await;
+    assert_has(&err, &["paused, because", "error: app-2.0.0 is paused: GATE_FAILED"]);
+    assert_eq!(offered, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn manual_stages_pause_on_failure() {
+    let site = Site::start("").await;
+    site.introduce(&ACTIVE).await;
+    site.run(&format!("{CREATE} --stages canary=0.0001,all=100 --publish"), 0).await;
+    let (_, err, offered) = site.run_with_devices("rollout wait app-2.0.0", 1, "rolled_back_locally").await;
+    assert_has(&err, &["is paused: GATE_FAILED"]);
+    assert_eq!(offered, 1, "a share without a device gets one");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_default_policy_of_the_cohort_wins() {
+    let site = Site::start("").await;
+    assert_has(&site.run(&format!("{DEPLOY} --dry-run"), 0).await.0, &["proven", "adaptive: true", "bake: 15m"]);
+    site.introduce(&ACTIVE).await;
+    assert_has(&site.run(&format!("{DEPLOY} --max-failure-percent 5 --dry-run"), 0).await.0, &["min_sample: 1"]);
+    site.cluster.apply(LAB_FIRST).await;
+
+    assert_has(&site.run(&format!("{CREATE} --dry-run"), 0).await.0, &["kind: policy", "approvals: 1"]);
+    assert_has(&site.run(&format!("{CREATE} --to region=eu --dry-run"), 0).await.0, &["approvals: 1", "region"]);
+    assert_has(&site.run(&format!("{DEPLOY} --to env=prod"), 2).await.1, &["excludes all devices from stage lab"]);
+    assert_has(&site.run(&format!("{DEPLOY} --stages all=100 --dry-run"), 0).await.1, &["--stages replaces the default policy"]);
+
+    let approve = async {
+        wait::until("the lab awaits approval", TIMEOUT, || async {
+            let (_, status, _) = site.cluster.try_run(&["rollout", "status", "app-2.0.0"]).await;
+            status.contains("AWAITING_APPROVAL").then_some(())
+        })
+        .await;
+        fleet::catch_up(&site.cluster).await;
+        assert!(!site.is_offered("d1").await, "it is not in the lab");
+        site.run("rollout approve app-2.0.0 --by ann", 0).await;
+    };
+    let line = format!("{DEPLOY} --bake 1s");
+    let ((_, err), ()) = tokio::join!(site.run(&line, 0), approve);
+    assert_has(&err, &["using the default policy of cohort stable", "ignoring --bake", "does not complete automatically"]);
+    let status = site.status().await;
+    assert_eq!((&status["state"], &status["stage"]), (&json!("ACTIVE"), &json!("all")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_held_rollout_is_shown_and_continues() {
+    const HELD: &str = "held: NO_DEVICES: ";
+    let site = Site::start("").await;
+    site.run(&format!("{DEPLOY} --bake 1s --no-wait"), 0).await;
+    wait::until("doctor reports the rollout", TIMEOUT, || async {
+        site.cluster.try_run(&["-o", "json", "doctor"]).await.1.contains(HELD).then_some(())
+    })
+    .await;
+    assert_eq!(site.status().await["held"]["cause"], "NO_DEVICES");
+    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &[HELD]);
+    assert_has(&site.run("rollout list", 0).await.0, &["HELD: NO_DEVICES"]);
+    let (_, err) = site.run("rollout wait app-2.0.0 --for 3s", 5).await;
+    assert_eq!(err.matches(HELD).count(), 1, "{err}");
+
+    site.run_with_devices("rollout wait app-2.0.0", 0, "succeeded").await;
+    assert_eq!(site.status().await["held"], Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_feed_without_evidence_rolls_out_by_time() {
+    let site = Site::start(", protocols: [sparkle]").await;
+    let feed = || async {
+        fleet::catch_up(&site.cluster).await;
+        site.cluster.device(0).get("/v1/appcast/app/stable.xml", TIMEOUT).await.expect("it responds").body.to_string()
+    };
+    let (_, err) = site.run(&format!("{DEPLOY} --no-wait"), 0).await;
+    assert_has(&err, &["sparkle clients do not identify themselves", "tidegate rollout ramp app-2.0.0 --bake 1d"]);
+    assert!(!feed().await.contains("2.0.0"));
+    site.run("rollout ramp app-2.0.0 --bake 1d", 0).await;
+    assert_has(&feed().await, &["2.0.0", "<sparkle:phasedRolloutInterval>86400<"]);
+    site.run("rollout undo app-2.0.0", 0).await;
+
+    let (out, err) = site.run("deploy FILE --product app --version 3.0.0 --time-based --bake 1s", 0).await;
+    assert_has(&out, &["COMPLETED"]);
+    assert!(!err.contains("need evidence"), "{err}");
+
+    site.run("release create 4.0.0 --file FILE --bake 1h", 0).await;
+    assert_has(&site.run("rollout publish app-4.0.0", 0).await.1, &["tidegate rollout ramp app-4.0.0 --bake 1d"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_older_cluster_gets_a_fixed_limit_and_a_warning() {
+    let site = Site::of(Cluster::start_build(3, "", Build::Later).await);
+    let create = "release create 2.0.0 --product app --new-product --url https://downloads.example/a --file FILE --bake 1h";
+    let (manifest, err) = site.run(&format!("{create} --dry-run"), 0).await;
+    assert_has(&manifest, &["name: pilot", "max_failure_percent: 5"]);
+    assert!(!manifest.contains("adaptive"), "{manifest}");
+    assert_has(&err, &["tidegate cluster settings cluster_version=6"]);
+}

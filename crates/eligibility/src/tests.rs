@@ -15,5 +15,6 @@ mod properties_resolution;
 mod queries;
 mod reasons;
 mod spelling;
+mod topped_up_shares;
 mod twin;
 mod versions;

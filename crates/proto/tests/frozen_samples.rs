@@ -1,7 +1,7 @@
 //! Bytes once written are readable for ever: samples of each stored form are kept in `tests/compat/proto/` and read here.
 //!
-//! `NAME.bin` holds messages, each behind its length; it is never written again. `NAME.txt` holds what they say; it may
-//! gain lines when the model gains fields, and nothing that it says may change. A new format adds a pair of files. With
+//! `NAME.bin` holds messages, each behind its length; it is never written again. `NAME.txt` holds what they say, except
+//! for [`OMITTED_DEFAULTS`], and nothing that it says may change. A new format adds a pair of files. With
 //! `TIDEGATE_FREEZE=1` a pair that is missing is made, and the texts are brought up to date for review.
 
 use std::fmt::Write as _;
@@ -13,8 +13,8 @@ use proptest::test_runner::TestRunner;
 use prost::Message;
 use prost::encoding::{decode_varint, encode_varint};
 use tidegate_model::{
-    Cohort, Command, ControllerStep, Gate, Object, Operation, OperationStatus, Principal, Product, RequestId, Rollout, Spec,
-    StepAction, Timestamp,
+    Cohort, Command, ControllerStep, Gate, HeldCause, Object, Operation, OperationStatus, Principal, Product, RequestId, Rollout,
+    Spec, StepAction, Timestamp,
 };
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::ReportRequest;
@@ -25,6 +25,8 @@ use tidegate_proto::{LogEntry, RecordReader, decode_entry, decode_log_entry, enc
 use crate::generators::{commands, objects};
 
 const SAMPLES: usize = 60;
+/// Fields that are newer than some samples, with the value that those imply. The texts list only other values.
+const OMITTED_DEFAULTS: [&str; 2] = ["adaptive: false,", "manual: false,"];
 
 fn path(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/compat/proto").join(name)
@@ -66,7 +68,9 @@ fn frozen(name: &str, make: impl FnOnce() -> Vec<Vec<u8>>) -> Vec<Vec<u8>> {
 fn check_text<T: std::fmt::Debug>(name: &str, read: &[T]) {
     let path = path(&format!("{name}.txt"));
     let text = read.iter().fold(String::new(), |mut text, value| {
-        writeln!(text, "{value:#?}").unwrap();
+        for line in format!("{value:#?}").lines().filter(|line| !OMITTED_DEFAULTS.contains(&line.trim_start())) {
+            writeln!(text, "{line}").unwrap();
+        }
         text
     });
     if is_freezing() {
@@ -203,6 +207,32 @@ fn stages_that_are_judged_by_a_test_are_read() {
     assert!(read.iter().any(is_tested) && read.iter().any(|stage| matches!(stage.exposure, tidegate_model::Exposure::Proven(_))));
     for stage in &read {
         assert_eq!(tidegate_model::Stage::try_from(wire::Stage::from(stage)).as_ref(), Ok(stage));
+    }
+}
+
+#[test]
+fn adaptive_and_manual_gates_are_read() {
+    let messages = frozen("adaptive-gates-v1", || made(objects::gate(), |gate| wire::Gate::from(gate).encode_to_vec()));
+    let read: Vec<Gate> =
+        messages.iter().map(|bytes| Gate::try_from(wire::Gate::decode(bytes.as_slice()).unwrap()).unwrap()).collect();
+    check_text("adaptive-gates-v1", &read);
+    for flags in [(false, true), (true, false), (true, true)] {
+        assert!(read.iter().any(|gate| (gate.adaptive, gate.manual) == flags), "no sample of {flags:?}");
+    }
+}
+
+#[test]
+fn dismissals_and_held_rollouts_are_read() {
+    let messages =
+        frozen("adaptive-steps-v1", || made(commands::adaptive_step(), |step| wire::Steer::from(step).encode_to_vec()));
+    let read: Vec<ControllerStep> =
+        messages.iter().map(|bytes| ControllerStep::try_from(wire::Steer::decode(bytes.as_slice()).unwrap()).unwrap()).collect();
+    check_text("adaptive-steps-v1", &read);
+    let has = |is: &dyn Fn(&StepAction) -> bool| read.iter().any(|command| is(&command.step));
+    assert!(has(&|step| matches!(step, StepAction::Dismiss(devices) if !devices.is_empty())));
+    assert!(has(&|step| *step == StepAction::SetHeld(None)));
+    for cause in HeldCause::ALL {
+        assert!(has(&|step| matches!(step, StepAction::SetHeld(Some(held)) if held.cause == cause)), "no sample of {cause:?}");
     }
 }
 

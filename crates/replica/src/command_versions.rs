@@ -147,7 +147,9 @@ mod tests {
     use tidegate_distribution::Roots;
     use tidegate_eligibility::Snapshot;
     use tidegate_machine::{Genesis, State};
-    use tidegate_model::{Delete, Evidence, ObjectRef, Outcomes, ProductId, ReleaseId, SettingsChange};
+    use tidegate_model::{
+        Cohort, Delete, DeviceKey, Evidence, ObjectRef, Outcomes, Policy, ProductId, ReleaseId, SettingsChange, Span,
+    };
     use tidegate_proto::types::v1 as wire;
 
     use super::*;
@@ -233,6 +235,33 @@ mod tests {
         {
             let expected = if needed > 1 { Err(RequestError::ClusterTooOld { needed, current: 1 }) } else { Ok(()) };
             assert_eq!(CommandVersions::of_this_build().check(&command, &published(), no_status), expected, "{command:?}");
+        }
+    }
+
+    #[test]
+    fn adaptive_and_manual_gates_and_their_steps_need_version_6() {
+        let release = ReleaseId::new("r1").unwrap();
+        let document = |spec| Document { spec, expected_version: None };
+        let policy = |gate: &Gate| {
+            let stages = vec![Stage::everybody(), Stage { gate: Some(gate.clone()), ..Stage::everybody() }];
+            Policy { stages, ..Policy::implicit(release.clone()) }
+        };
+        let cohort = |gate: &Gate| {
+            let cohort = wire::Cohort { product: "os".to_owned(), id: "stable".to_owned(), ..Default::default() };
+            document(Spec::Cohort(Cohort { default_policy: Some(policy(gate).into()), ..cohort.try_into().unwrap() }))
+        };
+        let plain = Gate { deadline: Some(Span::from_secs(60)), ..Gate::default() };
+        assert_eq!(version_needed(&Command::Apply(vec![document(Spec::Policy(policy(&plain)))])), PROVEN_ROLLOUTS);
+        assert_eq!(version_needed(&Command::Apply(vec![cohort(&plain)])), DEFAULT_POLICIES);
+        for gate in [Gate { adaptive: true, ..plain.clone() }, Gate { manual: true, ..plain.clone() }] {
+            let own = document(Spec::Policy(policy(&gate)));
+            for documents in [vec![own.clone()], vec![cohort(&gate)], vec![cohort(&plain), own]] {
+                assert_eq!(version_needed(&Command::Apply(documents)), 6, "{gate:?}");
+            }
+        }
+        for step in [StepAction::Dismiss([DeviceKey::new("d1").unwrap()].into()), StepAction::SetHeld(None)] {
+            let step = ControllerStep { release: release.clone(), expected_version: 1, step };
+            assert_eq!(version_needed(&Command::ControllerStep(step)), 6);
         }
     }
 

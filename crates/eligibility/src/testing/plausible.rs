@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tidegate_model::{
-    Basis, BundleState, Cell, CellState, CohortId, DeviceState, DomainOrder, Domains, DottedVersion, Exposure, Framework,
+    Basis, BundleState, Cell, CellState, CohortId, DeviceState, DomainOrder, Domains, DottedVersion, Exposure, Framework, Gate,
     HoldKind, HoldScope, InstallMode, OverrideTarget, PassedStage, Policy, Ppm, Ramp, RampStep, Release, Requirement,
     RolloutState, Salt, Selector, Signature, Span, Stage, StageState, Timestamp, Trigger, Urgency, VersionScheme, Window,
 };
@@ -205,7 +205,7 @@ fn policy(dice: &mut Dice, release: &str) -> Policy {
                 parallel: 1,
                 gate_each: true,
             }),
-            gate: None,
+            gate: dice.chance(50).then(|| Gate { adaptive: dice.chance(80), ..Gate::default() }),
         })
         .collect();
     Policy {

@@ -3,8 +3,9 @@
 use tidegate_model::{
     AttestationKind, AttestationSpec, Basis, Bundle, BundleId, BundleState, Cohort, CohortId, Device, DeviceKey, DeviceState,
     DomainOrder, Domains, Exclusion, ExclusionId, ExclusionScope, Exposure, Gate, HoldId, HoldKind, HoldScope, HoldSpec,
-    OnGateFail, OverrideId, OverrideSpec, OverrideTarget, Policy, Ppm, Principal, Product, ProductId, Ramp, RampStep, ReleaseId,
-    ReleaseSpec, Salt, Selector, Signature, Span, Spec, Stage, Timestamp, Trigger, VersionScheme, VersionText, memory_id,
+    OnGateFail, OverrideId, OverrideSpec, OverrideTarget, Policy, Ppm, Principal, Product, ProductId, Proven, Ramp, RampStep,
+    ReleaseId, ReleaseSpec, Salt, Selector, SequentialTest, Signature, Span, Spec, Stage, Timestamp, Trigger, VersionScheme,
+    VersionText, memory_id,
 };
 
 use super::{Args, START};
@@ -169,8 +170,8 @@ fn memory(args: &Args) -> HoldSpec {
 }
 
 /// `policy r1 canary=10 all=all trigger=at.60`: stages in order as `NAME=EXPOSURE[/gate][/domains][/tag.TAG]`. A gate is
-/// `gate.bake-60.sample-3.fail-20.approvals-1`; domains are `domains.fd0.fd1` with `parallel-2`, `key-region` or `whole`
-/// among them.
+/// `gate.bake-60.sample-3.fail-20.approvals-1.adaptive.manual`; domains are `domains.fd0.fd1` with `parallel-2`, `key-region`
+/// or `whole` among them.
 fn policy(args: &Args) -> Policy {
     let release = release_id(args.word(0));
     let reserved = ["trigger", "expect", "id"];
@@ -201,12 +202,18 @@ fn stage(name: &str, text: &str) -> Stage {
 
 fn gate<'a>(words: impl Iterator<Item = &'a str>) -> Gate {
     let mut gate = Gate::default();
-    for (name, number) in words.filter_map(|word| word.split_once('-')) {
+    for word in words {
+        let (name, number) = word.split_once('-').unwrap_or((word, "0"));
         let number: u32 = number.parse().unwrap();
         match name {
             "bake" => gate.bake = Span::from_secs(number.into()),
             "sample" => gate.min_sample = number,
             "fail" => gate.max_failure_share = Some(Ppm::new(number * 10_000).unwrap()),
+            "manual" => gate.manual = true,
+            "adaptive" => {
+                let test = SequentialTest { tolerate: Ppm::new(10_000).unwrap(), stop: Ppm::new(100_000).unwrap() };
+                gate = Gate { adaptive: true, sequential_test: Some(test), deadline: Some(Span::from_secs(60)), ..gate };
+            }
             _ => gate.approvals = number,
         }
     }
@@ -232,6 +239,9 @@ fn exposure(text: &str) -> Exposure {
     match text.split_once('.') {
         Some(("count", count)) => Exposure::Count(count.parse().unwrap()),
         Some(("roster", percent)) => Exposure::Percent { share: share(percent), basis: Basis::Roster },
+        Some(("proven", first)) => {
+            Exposure::Proven(Proven { first: first.parse().unwrap(), factor: 3, soak: Span::from_secs(60) })
+        }
         Some(("tags", tags)) => Exposure::Tags(tags.split('.').map(str::to_owned).collect()),
         // ramp.SECONDS.PERCENT.SECONDS.PERCENT
         Some(("ramp", steps)) => {

@@ -3,7 +3,7 @@
 use tidegate_model::{
     CohortId, Command, Delete, DeviceKey, Digest, ObjectRef, Ppm, Principal, Role, SettingsChange, TokenChange, Transition, Verb,
 };
-use tidegate_model::{Evidence, Lack, ObjectKind, Outcomes, StepAction};
+use tidegate_model::{Evidence, Held, HeldCause, Lack, ObjectKind, Outcomes, StepAction};
 
 use super::Args;
 use super::nouns::{instant, release_id};
@@ -66,6 +66,7 @@ pub(super) fn step(step: &str, args: &Args) -> StepAction {
     let count = |name| args.get(name).map_or(0, |count| count.parse().unwrap());
     let stage = Outcomes { attempted: count("tried"), failed: count("failed"), ..Outcomes::default() };
     let evidence = Evidence { stage, ..Evidence::default() };
+    let devices = || args.words().skip(2).map(|key| DeviceKey::new(key).unwrap()).collect();
     match step {
         "fire" => StepAction::Fire,
         "open" => StepAction::OpenCells(args.words().skip(2).map(str::to_owned).collect()),
@@ -81,10 +82,11 @@ pub(super) fn step(step: &str, args: &Args) -> StepAction {
         },
         "pass" => StepAction::Pass { domain, evidence },
         "fail" => StepAction::Fail { domain, reason: args.get("reason").unwrap_or("GATE_FAILED").to_owned(), evidence },
-        "admit" => StepAction::Admit {
-            devices: args.words().skip(2).map(|key| DeviceKey::new(key).unwrap()).collect(),
-            size: args.get("size").unwrap().parse().unwrap(),
-        },
+        "admit" => StepAction::Admit { devices: devices(), size: args.get("size").unwrap().parse().unwrap() },
+        "dismiss" => StepAction::Dismiss(devices()),
+        "held" => StepAction::SetHeld(
+            args.get("cause").map(|cause| Held { cause: HeldCause::parse(cause).unwrap(), message: "0 of 3".to_owned() }),
+        ),
         "freeze" => StepAction::Freeze { since: instant(args.get("since").unwrap()) },
         "thaw" => StepAction::Thaw { until: instant(args.get("until").unwrap()) },
         "complete" => StepAction::Complete,

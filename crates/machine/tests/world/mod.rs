@@ -9,9 +9,10 @@ use tidegate_machine::{Applied, Genesis, State, apply};
 use tidegate_model::{
     AttestationKind, AttestationSpec, Basis, Bundle, BundleId, BundleState, Cohort, CohortId, Command, ControllerStep, Delete,
     Device, DeviceKey, Digest, Document, DomainOrder, Domains, Entry, Evidence, Exclusion, ExclusionId, ExclusionScope, Exposure,
-    Gate, HoldId, HoldKind, HoldScope, HoldSpec, Lack, ObjectRef, OnGateFail, OverrideId, OverrideSpec, OverrideTarget, Policy,
-    Ppm, Principal, Product, ProductId, Ramp, RampStep, ReleaseId, ReleaseSpec, RequestId, Role, Salt, Seed, Selector,
-    SettingsChange, Span, Spec, Stage, StepAction, Timestamp, TokenChange, Transition, Trigger, Verb, VersionScheme, VersionText,
+    Gate, Held, HeldCause, HoldId, HoldKind, HoldScope, HoldSpec, Lack, ObjectRef, OnGateFail, OverrideId, OverrideSpec,
+    OverrideTarget, Policy, Ppm, Principal, Product, ProductId, Ramp, RampStep, ReleaseId, ReleaseSpec, RequestId, Role, Salt,
+    Seed, Selector, SettingsChange, Span, Spec, Stage, StepAction, Timestamp, TokenChange, Transition, Trigger, Verb,
+    VersionScheme, VersionText,
 };
 
 pub const START: i64 = 1_700_000_000;
@@ -207,6 +208,7 @@ fn step() -> impl Strategy<Value = StepAction> {
     let domain = || prop::option::of(select(DOMAINS.to_vec()).prop_map(str::to_owned));
     let opened = prop::collection::btree_set(select(DOMAINS.to_vec()).prop_map(str::to_owned), 1..3);
     let keys = prop::collection::btree_set((0..9u8).prop_map(|number| DeviceKey::new(&format!("d{number}")).unwrap()), 0..4);
+    let held = Held { cause: HeldCause::NoOffers, message: "0 of 3".to_owned() };
     let lack = select(vec![Lack::Sample, Lack::Success, Lack::Approvals, Lack::Devices]);
     let instant = || (0..2_000i64).prop_map(|secs| Timestamp::from_secs(START + secs));
     prop_oneof![
@@ -216,6 +218,8 @@ fn step() -> impl Strategy<Value = StepAction> {
         2 => (domain(), lack).prop_map(|(domain, lack)| StepAction::Doubt { domain, lack }),
         6 => domain().prop_map(|domain| StepAction::Pass { domain, evidence: Evidence::default() }),
         2 => domain().prop_map(|domain| StepAction::Fail { domain, reason: "GATE_FAILED".to_owned(), evidence: Evidence::default() }),
+        1 => keys.clone().prop_map(StepAction::Dismiss),
+        2 => prop::option::of(Just(held)).prop_map(StepAction::SetHeld),
         6 => (keys, 0..9u32).prop_map(|(devices, size)| StepAction::Admit { devices, size }),
         1 => instant().prop_map(|since| StepAction::Freeze { since }),
         1 => instant().prop_map(|until| StepAction::Thaw { until }),

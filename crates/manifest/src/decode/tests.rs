@@ -173,6 +173,23 @@ fn a_test_has_both_rates() {
 }
 
 #[test]
+fn gates_may_be_adaptive_or_manual() {
+    let gate = |text: &str| format!("{{kind: policy, release: r1, stages: [{{name: all, gate: {{{text}}}}}]}}");
+    let flags = |text: &str| match &read(&gate(text)).expect("it reads")[0].value.spec {
+        Spec::Policy(policy) => policy.stages[0].gate.as_ref().map(|gate| (gate.adaptive, gate.manual)),
+        _ => None,
+    };
+    assert_eq!(flags("adaptive: true, tolerate_percent: 1, stop_percent: 10, deadline: 1h"), Some((true, false)));
+    assert_eq!((flags("manual: true"), flags("bake: 1h")), (Some((false, true)), Some((false, false))));
+    check_errors(
+        &gate("adaptive: true, deadline: 1h"),
+        &expect![[
+            r#"f.yaml:1:67: policy r1: stages[0].gate.adaptive: "true" needs tolerate_percent, stop_percent and deadline"#
+        ]],
+    );
+}
+
+#[test]
 fn errors_of_scalars() {
     let text = "
 kind: hold

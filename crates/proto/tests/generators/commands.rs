@@ -152,7 +152,13 @@ fn single() -> BoxedStrategy<Command> {
 }
 
 /// The steps of cluster version 6.
-pub fn adaptive_action() -> BoxedStrategy<StepAction> {
+pub fn adaptive_step() -> BoxedStrategy<ControllerStep> {
+    (release_id(), any::<u64>(), adaptive_action())
+        .prop_map(|(release, expected_version, step)| ControllerStep { release, expected_version, step })
+        .boxed()
+}
+
+fn adaptive_action() -> BoxedStrategy<StepAction> {
     let cause = proptest::sample::select(tidegate_model::HeldCause::ALL.to_vec());
     let held = (cause, words()).prop_map(|(cause, message)| tidegate_model::Held { cause, message });
     prop_oneof![set(device_key()).prop_map(StepAction::Dismiss), maybe(held).prop_map(StepAction::SetHeld)].boxed()

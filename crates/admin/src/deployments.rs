@@ -148,7 +148,8 @@ impl Admin {
             ..InstallEvent::default()
         };
         node.events.record_events(vec![event], |_| Sender::Operator).await?;
-        let seen = Sighting { product: service, device: machine, version, ..Sighting::default() };
+        let checked_at_ms = Some(node.replica.decision_time().as_millis());
+        let seen = Sighting { product: service, device: machine, version, checked_at_ms, ..Sighting::default() };
         node.events.record_operator_sighting(seen).await;
         Ok(admin::ReportRunningVersionResponse {})
     }

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use prost::Message as _;
 use tidegate_distribution::{ReportError, Reporter, Upstreams};
-use tidegate_gateway::limits::{EVENTS_MAX, SIGHTING_WINDOW_TICKS, SIGHTINGS_INTERVAL, SIGHTINGS_PER_BATCH_MAX};
+use tidegate_gateway::limits::{EVENTS_MAX, SIGHTINGS_INTERVAL};
 use tidegate_gateway::{EventLogError, IngestCounts, Sightings};
 use tidegate_platform::Platform;
 use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportRequest};
@@ -164,16 +164,13 @@ impl Reports {
     pub(crate) async fn forward_sightings(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
         let mut ticks = tokio::time::interval(SIGHTINGS_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        for tick in 1_u64.. {
+        loop {
             tokio::select! {
                 biased;
                 _ = stop.wait_for(|is_stopping| *is_stopping) => return,
                 _ = ticks.tick() => {}
             }
-            if tick.is_multiple_of(SIGHTING_WINDOW_TICKS) {
-                self.sightings.begin_window();
-            }
-            let sightings = self.sightings.take(SIGHTINGS_PER_BATCH_MAX);
+            let sightings = self.sightings.next_batch();
             if !sightings.is_empty() && !self.is_offline.load(Ordering::Relaxed) {
                 let result = self.reporter.report(&ReportRequest { sightings, ..ReportRequest::default() }).await;
                 if let Err(error) = result {

@@ -74,8 +74,8 @@ impl SnapshotSource for Source {
         })
     }
 
-    fn record_sighting(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken) {
-        self.0.reports.sightings.record(request, offered, token);
+    fn record_sighting(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken, at: Timestamp) {
+        self.0.reports.sightings.record(request, offered, token, at);
     }
 
     fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> BoxFuture<'_, Result<IngestCounts, EventLogError>> {

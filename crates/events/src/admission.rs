@@ -86,6 +86,7 @@ impl Events {
 }
 
 fn without_token(sighting: Sighting) -> wire::Sighting {
-    let Sighting { product, device, attributes, tags, release, bundle, version, offered, authorization: _ } = sighting;
-    wire::Sighting { product, device, attributes, tags, release, bundle, version, offered }
+    let Sighting { product, device, attributes, tags, release, bundle, version, offered, checked_at_ms, authorization: _ } =
+        sighting;
+    wire::Sighting { product, device, attributes, tags, release, bundle, version, offered, checked_at_ms }
 }

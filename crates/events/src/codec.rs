@@ -99,6 +99,8 @@ pub(crate) fn sighting_out(sighting: Sighting) -> storage::SeenDevice {
         tags: sighting.tags,
         runs: sighting.runs,
         offered: sighting.offered,
+        offered_at: None,
+        crashed_at: None,
     })
 }
 
@@ -325,6 +327,8 @@ fn seen_out(seen: SeenRow) -> storage::SeenDevice {
         tags: seen.tags.into_iter().collect(),
         runs: release_out(seen.runs.as_ref()),
         offered: release_out(seen.offered.as_ref()),
+        offered_at_ms: seen.offered_at.map(Timestamp::as_millis),
+        crashed_at_ms: seen.crashed_at.map(Timestamp::as_millis),
     }
 }
 
@@ -337,6 +341,8 @@ fn seen_in(seen: storage::SeenDevice) -> Result<SeenRow, String> {
         tags: seen.tags.into_iter().collect(),
         runs: release_in(&seen.runs)?,
         offered: release_in(&seen.offered)?,
+        offered_at: seen.offered_at_ms.map(Timestamp::from_millis),
+        crashed_at: seen.crashed_at_ms.map(Timestamp::from_millis),
     })
 }
 
@@ -384,6 +390,7 @@ fn attempt_out(release: &ReleaseId, device: &DeviceKey, trial: Trial) -> storage
         at_ms: outcome.at.as_millis(),
         taken_in: moment_out(outcome.ingested),
         stage: outcome.stage,
+        is_download_error: outcome.is_download_error,
     };
     storage::Attempt {
         release: release.to_string(),
@@ -395,6 +402,9 @@ fn attempt_out(release: &ReleaseId, device: &DeviceKey, trial: Trial) -> storage
         heard_at_ms: trial.reported_at.map(Timestamp::as_millis),
         before: release_out(trial.before.as_ref()),
         is_downloading: trial.is_downloading,
+        began_at_ms: trial.began_at.map(Timestamp::as_millis),
+        is_deferred: trial.is_deferred,
+        crashes: trial.crashes.into_iter().filter_map(moment_out).collect(),
     }
 }
 
@@ -407,7 +417,13 @@ fn trial_in(attempt: storage::Attempt) -> Result<Trial, String> {
             Ok(_) | Err(_) => return Err(format!("an attempt cannot end with {}", outcome.ending)),
         };
         let at = Timestamp::from_millis(outcome.at_ms);
-        Ok(Outcome { ending, at, ingested: moment_in(outcome.taken_in)?, stage: outcome.stage })
+        Ok(Outcome {
+            ending,
+            at,
+            ingested: moment_in(outcome.taken_in)?,
+            stage: outcome.stage,
+            is_download_error: outcome.is_download_error,
+        })
     };
     Ok(Trial {
         first_in: attempt.first_in,
@@ -417,5 +433,8 @@ fn trial_in(attempt: storage::Attempt) -> Result<Trial, String> {
         reported_at: attempt.heard_at_ms.map(Timestamp::from_millis),
         before: release_in(&attempt.before)?,
         is_downloading: attempt.is_downloading,
+        began_at: attempt.began_at_ms.map(Timestamp::from_millis),
+        is_deferred: attempt.is_deferred,
+        crashes: attempt.crashes.into_iter().map(|crash| moment_in(Some(crash))).collect::<Result<_, String>>()?,
     })
 }

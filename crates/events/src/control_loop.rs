@@ -4,42 +4,40 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidegate_controller::Controller;
+use futures_util::future::join_all;
+use tidegate_controller::Health;
 use tidegate_machine::Code;
-use tidegate_model::Command;
+use tidegate_model::{Command, StepAction};
 use tidegate_platform::Backoff;
 use tidegate_proto::types::v1 as types;
+use tidegate_replica::Result;
 use tokio::time::{Instant, timeout_at};
 
 use crate::events::Events;
 use crate::limits::{
-    CONTROLLER_INTERVAL_MAX, CONTROLLER_INTERVAL_MIN, CONTROLLER_ROUNDS_MAX, IDLE_FACTOR, STEP_BACKOFF_MAX, STEP_BACKOFF_MIN,
+    CONTROLLER_INTERVAL_MAX, CONTROLLER_INTERVAL_MIN, CONTROLLER_ROUNDS_MAX, IDLE_FACTOR, IDLE_MAX, STEP_BACKOFF_MAX,
+    STEP_BACKOFF_MIN, STEPS_IN_FLIGHT_MAX,
 };
 
 pub(crate) async fn run(service: Arc<Events>) {
     let (mut leadership, mut versions) = (service.replica.consensus.leadership(), service.replica.snapshots.versions());
     let mut backoff = Backoff::new(STEP_BACKOFF_MIN, STEP_BACKOFF_MAX);
-    let mut controller = Controller::default();
     loop {
         if !leadership.borrow_and_update().is_local {
-            // Its counters hold on to old versions of the evidence.
-            controller = Controller::default();
+            service.controller.reset().await;
             if leadership.changed().await.is_err() {
                 return;
             }
             continue;
         }
         versions.mark_unchanged();
-        let began_at = Instant::now();
-        let next = service.run_pass(&mut controller).await;
-        let took = began_at.elapsed();
-        let wake_at = match next {
-            Next::After(delay) => {
+        let wake_at = match service.run_pass().await {
+            Next::After { delay, computed_for } => {
                 backoff.reset();
                 let ended_at = Instant::now();
                 // Changes during this sleep stay pending. A pass over millions of devices is slow, and must not monopolize a
                 // core.
-                tokio::time::sleep(CONTROLLER_INTERVAL_MIN.max(took * IDLE_FACTOR)).await;
+                tokio::time::sleep(idle_time(computed_for)).await;
                 ended_at + delay
             }
             // New input does not end the backoff: it would only cause the same rejection.
@@ -65,12 +63,22 @@ pub(crate) async fn run(service: Arc<Events>) {
 
 /// When to run the next pass.
 enum Next {
-    /// After this time, or earlier if an input changes.
-    After(Duration),
+    /// After `delay`, or earlier if an input changes. `computed_for` excludes the waits for the lock and for proposals.
+    After { delay: Duration, computed_for: Duration },
     /// After a backoff, because a due step failed.
     Retry,
 }
 
+/// The result of one evaluation.
+struct Round {
+    due: Vec<Command>,
+    /// The time until a step may become due; `None` if one is due already, or none is scheduled.
+    wait: Option<Duration>,
+    config_version: u64,
+    took: Duration,
+}
+
+#[derive(PartialEq, Eq)]
 enum StepResult {
     Applied,
     /// Usually a concurrent write came first.
@@ -81,38 +89,45 @@ enum StepResult {
 
 impl Events {
     /// Proposes due steps until none is left or a round makes no progress.
-    async fn run_pass(&self, controller: &mut Controller) -> Next {
+    async fn run_pass(self: &Arc<Self>) -> Next {
+        let arrivals = || self.records.with_replicated(Health::arrivals);
+        let (arrivals_before, mut computed_for) = (arrivals(), Duration::ZERO);
         for _ in 0..CONTROLLER_ROUNDS_MAX {
-            let Ok(published) = self.replica.published() else { return Next::Retry };
-            let health = self.evidence();
-            let now = self.replica.now();
-            let (input, mut owned) = (Arc::clone(&published), std::mem::take(controller));
-            let evaluate = move || {
-                let due = owned.due(&input.state, &health, now);
-                let next = if due.is_empty() { owned.next_due(&input.state, &health, now) } else { None };
-                (owned, due, next)
-            };
-            let Ok((owned, due, next)) = self.replica.blocking("controller pass", evaluate).await else { return Next::Retry };
-            *controller = owned;
+            let Ok(Round { mut due, wait, config_version, took }) = self.evaluate().await else { return Next::Retry };
+            computed_for += took;
             if due.is_empty() {
-                let wait = next.map_or(CONTROLLER_INTERVAL_MAX, |at| Duration::from_millis(at.since(now).as_millis()));
-                return Next::After(wait.clamp(Duration::from_millis(1), CONTROLLER_INTERVAL_MAX));
+                let delay = wait.unwrap_or(CONTROLLER_INTERVAL_MAX).clamp(Duration::from_millis(1), CONTROLLER_INTERVAL_MAX);
+                return Next::After { delay, computed_for };
             }
-            let mut has_progressed = false;
-            for command in due {
-                match self.propose_step(command).await {
-                    StepResult::Applied => has_progressed = true,
-                    StepResult::Rejected => {}
-                    StepResult::Failed => return Next::Retry,
+            // Stopping a bad release must not wait for the steps of other rollouts.
+            due.sort_by_key(|command| !is_gate_failure(command));
+            let (mut due, mut has_progressed) = (due.into_iter(), false);
+            while due.len() > 0 {
+                let results = join_all(due.by_ref().take(STEPS_IN_FLIGHT_MAX).map(|command| self.propose_step(command))).await;
+                if results.contains(&StepResult::Failed) {
+                    return Next::Retry;
                 }
+                has_progressed |= results.contains(&StepResult::Applied);
             }
             // On an unchanged state, the next round would get the same rejections.
-            let current = self.replica.snapshots.load().state.config_version();
-            if !has_progressed && current == published.state.config_version() {
+            if !has_progressed && self.replica.snapshots.load().state.config_version() == config_version {
                 return Next::Retry;
             }
         }
-        Next::Retry
+        // A large fleet can keep steps due for a long time. A backoff would then delay verdicts.
+        if arrivals() == arrivals_before { Next::Retry } else { Next::After { delay: Duration::ZERO, computed_for } }
+    }
+
+    async fn evaluate(self: &Arc<Self>) -> Result<Round> {
+        let clock = Arc::clone(&self.replica.platform.clock);
+        let round = self.with_controller("controller pass", move |controller, state, health, now| {
+            let began_at = clock.boot();
+            let due = controller.due(state, health, now);
+            let next = if due.is_empty() { controller.next_due(state, health, now) } else { None };
+            let wait = next.map(|at| Duration::from_millis(at.since(now).as_millis()));
+            Round { due, wait, config_version: state.config_version(), took: clock.boot().since(began_at) }
+        });
+        round.await
     }
 
     async fn propose_step(&self, command: Command) -> StepResult {
@@ -133,6 +148,14 @@ impl Events {
     }
 }
 
+fn idle_time(computed_for: Duration) -> Duration {
+    (computed_for * IDLE_FACTOR).clamp(CONTROLLER_INTERVAL_MIN, IDLE_MAX)
+}
+
+fn is_gate_failure(command: &Command) -> bool {
+    matches!(command, Command::ControllerStep(step) if matches!(step.step, StepAction::Fail { .. }))
+}
+
 /// A short description for the log, however many devices the step affects.
 fn summary(command: &Command) -> String {
     match command {
@@ -142,5 +165,16 @@ fn summary(command: &Command) -> String {
         Command::Transition(_) | Command::Delete(_) | Command::Batch(_) | Command::Settings(_) | Command::Token(_) => {
             "other".to_owned()
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_pass_does_not_delay_the_next_by_much() {
+        let idle_ms = [0, 30, 5_000].map(|computed_ms| idle_time(Duration::from_millis(computed_ms)).as_millis());
+        assert_eq!(idle_ms, [50, 120, 250]);
     }
 }

@@ -5,12 +5,20 @@ use std::collections::btree_map::Entry;
 
 use tidegate_controller::{CellProgress, Counts, Event, EventKind, Progress, ReportedRelease, Sighting, StageProgress};
 use tidegate_gateway::event_rules;
-use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId, Timestamp};
+use tidegate_model::{BundleId, Catalog, DeviceKey, Held, Invalid, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1 as device;
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::storage::v1::DiscardedReports;
 use tidegate_replica::{RequestError, Result};
+
+use crate::limits::CHECK_TIME_AHEAD_MAX;
+
+/// A sighting with the decision time of its check, if that is known and the check named the installed software.
+pub(crate) struct TimedSighting {
+    pub(crate) sighting: Sighting,
+    pub(crate) checked_at: Option<Timestamp>,
+}
 
 /// Validates and converts events ingested at `at`. The error has the index of the first malformed one.
 pub(crate) fn events_in(events: Vec<device::InstallEvent>, at: Timestamp) -> Result<Vec<Event>> {
@@ -75,8 +83,8 @@ fn kind_in(kind: i32) -> Option<EventKind> {
     EventKind::ALL.into_iter().find(|known| i32::from(kind_out(*known)) == kind)
 }
 
-/// Converts sightings, dropping those with invalid ids.
-pub(crate) fn sightings_in(sightings: Vec<wire::Sighting>, catalog: &Catalog) -> Vec<Sighting> {
+/// Converts sightings ingested at `at`, dropping those with invalid ids.
+pub(crate) fn sightings_in(sightings: Vec<wire::Sighting>, catalog: &Catalog, at: Timestamp) -> Vec<TimedSighting> {
     // Cached, because most devices report the same few versions and a lookup scans all releases.
     let mut found: BTreeMap<_, Option<ReleaseId>> = BTreeMap::new();
     let sighting = |sighting: wire::Sighting| {
@@ -86,16 +94,25 @@ pub(crate) fn sightings_in(sightings: Vec<wire::Sighting>, catalog: &Catalog) ->
             Entry::Occupied(known) => known.get().clone(),
             Entry::Vacant(new) => new.insert(ReportedRelease { release, bundle, version }.find(catalog, &product)).clone(),
         };
-        Some(Sighting {
+        let names_software = [release, bundle, version].iter().any(|name| !name.is_empty());
+        let checked_at = check_time(sighting.checked_at_ms, at).filter(|_| names_software);
+        let sighting = Sighting {
             product,
             device: DeviceKey::new(&sighting.device).ok()?,
             attributes: sighting.attributes,
             tags: sighting.tags.into_iter().collect(),
             runs,
             offered: ReleaseId::new(&sighting.offered).ok(),
-        })
+        };
+        Some(TimedSighting { sighting, checked_at })
     };
     sightings.into_iter().filter_map(sighting).collect()
+}
+
+/// Until its first probe, a sender decides by its own clock. A time from a fast clock would make an old check look like a rollback.
+fn check_time(checked_at_ms: Option<i64>, at: Timestamp) -> Option<Timestamp> {
+    let checked_at = Timestamp::from_millis(checked_at_ms?);
+    (checked_at <= at.plus(CHECK_TIME_AHEAD_MAX)).then_some(checked_at.min(at))
 }
 
 pub(crate) fn progress_out(progress: &Progress, discarded: &DiscardedReports, node: u64) -> admin::RolloutProgress {
@@ -115,7 +132,12 @@ pub(crate) fn progress_out(progress: &Progress, discarded: &DiscardedReports, no
         run_minutes: progress.crash_stats.run_minutes,
         discarded_unauthenticated: discarded.unauthenticated,
         discarded_decommissioned: discarded.decommissioned,
+        held: progress.held.as_ref().map(held_out),
     }
+}
+
+fn held_out(held: &Held) -> admin::RolloutHeld {
+    admin::RolloutHeld { cause: held.cause.as_str().to_owned(), message: held.message.clone() }
 }
 
 fn stage_out(stage: &StageProgress) -> admin::StageProgress {
@@ -143,5 +165,31 @@ fn counts_out(counts: &Counts) -> admin::RolloutCounts {
         rolled_back: counts.rolled_back,
         running: counts.running,
         silent: counts.silent,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_check_is_never_dated_after_its_ingestion() {
+        let at = Timestamp::from_millis(10_000);
+        for (sent, expected) in [(None, None), (Some(9_000), Some(9_000)), (Some(10_050), Some(10_000)), (Some(i64::MAX), None)] {
+            assert_eq!(check_time(sent, at).map(Timestamp::as_millis), expected, "{sent:?}");
+        }
+    }
+
+    #[test]
+    fn a_check_that_names_no_software_cannot_imply_a_rollback() {
+        let check = |version: &str| wire::Sighting {
+            product: "os".to_owned(),
+            device: "d1".to_owned(),
+            version: version.to_owned(),
+            checked_at_ms: Some(1_000),
+            ..wire::Sighting::default()
+        };
+        let converted = sightings_in(vec![check("0.9"), check("")], &Catalog::default(), Timestamp::from_secs(2));
+        assert_eq!(converted.iter().map(|timed| timed.checked_at).collect::<Vec<_>>(), [Some(Timestamp::from_secs(1)), None]);
     }
 }

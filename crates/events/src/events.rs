@@ -20,6 +20,7 @@ use crate::discard_counter::Discards;
 use crate::limits::REGISTER_STALENESS_MAX;
 use crate::records::Records;
 use crate::registers;
+use crate::shared_controller::SharedController;
 
 /// Records and reads install events, sightings and registers, from any node.
 pub struct Events {
@@ -33,6 +34,7 @@ pub struct Events {
     pub sightings: Sightings,
     pub(crate) replica: Arc<Replica>,
     pub(crate) discards: Discards,
+    pub(crate) controller: SharedController,
     /// Waits to be forwarded to the leader.
     pub(crate) outgoing: mpsc::Sender<Outgoing>,
     /// On the leader: waits to be proposed.

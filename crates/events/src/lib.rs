@@ -33,6 +33,7 @@ mod registers;
 mod replicate;
 mod retention;
 mod service;
+mod shared_controller;
 mod state;
 #[cfg(test)]
 mod tests;

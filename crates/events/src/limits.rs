@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use tidegate_model::Span;
+
 /// How often a node replicates its counts of discarded reports. `rollout status` lags by this much.
 pub const DISCARDS_FLUSH_INTERVAL: Duration = Duration::from_millis(500);
 /// For how long after a discarded report the cluster status lists it, and `doctor` warns.
@@ -74,11 +76,17 @@ pub const BACKFILL_RETRY_DELAY: Duration = Duration::from_millis(500);
 pub const BACKFILL_RETRIES_MAX: usize = 20;
 /// Age at which an unchanged sighting is recorded again, or a quarter of the product's `active_window` if that is less.
 pub const SIGHTING_REFRESH_MS_MAX: u64 = 6 * 60 * 60 * 1_000;
+/// How far the time of a check may be ahead of the leader's. A later one is treated as unknown.
+pub const CHECK_TIME_AHEAD_MAX: Span = Span::from_secs(2);
 /// Minimum time between controller passes, so that a burst of events causes only one.
 pub const CONTROLLER_INTERVAL_MIN: Duration = Duration::from_millis(50);
-/// The controller sleeps this multiple of the last pass's duration.
+/// The controller sleeps this multiple of the time that its last pass spent computing.
 pub const IDLE_FACTOR: u32 = 4;
-/// Rounds in one controller pass before it backs off. Due steps converge in far fewer.
+/// Maximum of that sleep, which delays the verdict on a report that arrives during it.
+pub const IDLE_MAX: Duration = Duration::from_millis(250);
+/// Controller steps that are proposed together, so that they share a disk write. Further ones wait for them.
+pub const STEPS_IN_FLIGHT_MAX: usize = 32;
+/// Rounds in one controller pass. Due steps converge in far fewer, so it then backs off, unless events have arrived meanwhile.
 pub const CONTROLLER_ROUNDS_MAX: usize = 256;
 /// Initial backoff after a failed controller step.
 pub const STEP_BACKOFF_MIN: Duration = Duration::from_millis(250);

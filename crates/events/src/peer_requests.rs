@@ -45,9 +45,8 @@ pub(crate) async fn handle_config_group(events: Arc<Events>, request: question::
     Ok(match request {
         question::Kind::Evidence(evidence) => answer::Kind::TakenIn(events.ingest_in_memory(evidence).map_err(peer::invalid)?),
         question::Kind::Progress(request) => {
-            let (own, release) = (Arc::clone(&events), ReleaseId::new(&request.release).map_err(peer::invalid)?);
-            let progress = events.replica.blocking("progress", move || own.local_progress(&release));
-            answer::Kind::Progress(progress.await.map_err(|_| RpcRejection::Busy)?.unwrap_or_default())
+            let release = ReleaseId::new(&request.release).map_err(peer::invalid)?;
+            answer::Kind::Progress(events.local_progress(release).await.unwrap_or_default())
         }
         other => return Err(other.into()),
     })

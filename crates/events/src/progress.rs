@@ -17,8 +17,7 @@ impl Events {
     /// The rollout's progress; `None` if no leader responds or the release does not exist.
     pub async fn progress(self: &Arc<Self>, release: &ReleaseId) -> Option<admin::RolloutProgress> {
         if self.replica.is_leader() {
-            let (here, release) = (Arc::clone(self), release.clone());
-            return self.replica.blocking("progress", move || here.local_progress(&release)).await.ok()?;
+            return self.local_progress(release.clone()).await;
         }
         let request = wire::question::Kind::Progress(wire::ProgressQuestion { release: release.to_string() });
         let response = peer::request(&self.replica.consensus, Target::Leader, request, Instant::now() + PEER_TIMEOUT).await?;
@@ -27,11 +26,14 @@ impl Events {
     }
 
     /// The progress according to this node's evidence.
-    pub(crate) fn local_progress(&self, release: &ReleaseId) -> Option<admin::RolloutProgress> {
-        let published = self.replica.published().ok()?;
-        let now = self.replica.now();
-        let progress = tidegate_controller::explain(&published.state, &self.evidence(), release, now)?;
-        let discarded = self.discards_of(&published.state.catalog().releases().get(release)?.body);
-        Some(convert::progress_out(&progress, &discarded, self.replica.config.node))
+    pub(crate) async fn local_progress(self: &Arc<Self>, release: ReleaseId) -> Option<admin::RolloutProgress> {
+        let _turn = self.controller.readers.lock().await;
+        let service = Arc::clone(self);
+        let progress = self.with_controller("progress", move |controller, state, health, now| {
+            let progress = controller.explain(state, health, &release, now)?;
+            let discarded = service.discards_of(&state.catalog().releases().get(&release)?.body);
+            Some(convert::progress_out(&progress, &discarded, service.replica.config.node))
+        });
+        progress.await.ok()?
     }
 }

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::batch::{Incoming, Waiters, drain_batch};
 use crate::codec;
-use crate::convert::{read_event, sightings_in, write_event};
+use crate::convert::{TimedSighting, read_event, sightings_in, write_event};
 use crate::events::Events;
 use crate::limits::{ENTRIES_IN_FLIGHT_MAX, ENTRY_BYTES, IDS_MAX, SIGHTING_REFRESH_MS_MAX};
 
@@ -65,9 +65,10 @@ impl<'a> Draft<'a> {
             let about = about.map_or(0, |about| self.intern(about));
             self.entry.events.push(storage::TakenInEvent { event: Some(event), about });
         }
-        for sighting in sightings_in(evidence.sightings, self.catalog) {
-            if self.should_log(&sighting) {
-                self.inferred.extend(self.health.implied_event(self.catalog, &sighting, self.at));
+        for TimedSighting { mut sighting, checked_at } in sightings_in(evidence.sightings, self.catalog, self.at) {
+            let inferred = self.health.reconcile(self.catalog, &mut sighting, checked_at, self.at);
+            if inferred.is_some() || self.is_informative(&sighting) {
+                self.inferred.extend(inferred);
                 self.entry.sightings.push(codec::sighting_out(sighting));
             }
         }
@@ -97,8 +98,8 @@ impl<'a> Draft<'a> {
         u32::try_from(index + 1).expect("entries are bounded")
     }
 
-    /// Checks are frequent, so a sighting is logged only if the device is new, has changed, or would soon count as inactive.
-    fn should_log(&self, sighting: &Sighting) -> bool {
+    /// Checks are frequent, so a sighting is informative only if the device is new, has changed, or would soon count as inactive.
+    fn is_informative(&self, sighting: &Sighting) -> bool {
         let window = self.catalog.products().get(&sighting.product).map(|product| product.body.active_window);
         let quarter = window.map_or(0, |window| window.as_millis() / 4);
         self.health.is_informative(sighting, self.at, quarter.min(SIGHTING_REFRESH_MS_MAX))

@@ -2,12 +2,13 @@
 
 use std::sync::{Mutex, MutexGuard};
 
-use tidegate_controller::{Event, Health, IngestResult, Sighting};
+use tidegate_controller::{Event, Health, IngestResult};
 use tidegate_model::{BundleId, Catalog, CatalogChange, DeviceKey, ProductId, Timestamp};
 use tidegate_proto::peer::v1 as wire;
 use tidegate_proto::storage::v1::WebhookState;
 use tokio::sync::Notify;
 
+use crate::convert::TimedSighting;
 use crate::registers::Registers;
 
 /// The delivery state of each webhook, by its id.
@@ -79,12 +80,22 @@ impl Records {
     }
 
     /// Adds reports to the in-memory evidence.
-    pub(crate) fn ingest(&self, catalog: &Catalog, events: &[Event], sightings: &[Sighting], at: Timestamp) -> wire::TakenIn {
+    pub(crate) fn ingest(
+        &self,
+        catalog: &Catalog,
+        events: &[Event],
+        sightings: Vec<TimedSighting>,
+        at: Timestamp,
+    ) -> wire::TakenIn {
         let mut counts = wire::TakenIn::default();
         {
             let mut health = lock(&self.in_memory);
-            for sighting in sightings {
-                health.record_sighting(sighting, at);
+            for TimedSighting { mut sighting, checked_at } in sightings {
+                let inferred = health.reconcile(catalog, &mut sighting, checked_at, at);
+                health.record_sighting(&sighting, at);
+                if let Some(event) = inferred {
+                    health.ingest(catalog, &event, at);
+                }
             }
             for event in events {
                 match health.ingest(catalog, event, at) {

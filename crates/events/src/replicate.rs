@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use tidegate_consensus::{RpcError, RpcRejection, Target};
-use tidegate_gateway::limits::{SIGHTING_WINDOW_TICKS, SIGHTINGS_INTERVAL, SIGHTINGS_PER_BATCH_MAX};
+use tidegate_gateway::limits::SIGHTINGS_INTERVAL;
 use tidegate_model::Timestamp;
 use tidegate_proto::device::v1 as device;
 use tidegate_proto::peer::v1 as wire;
@@ -52,8 +52,8 @@ impl Events {
         let at = Timestamp::from_millis(evidence.at_ms);
         let events = if evidence.events.is_empty() { Vec::new() } else { convert::events_in(evidence.events, at)? };
         let published = self.replica.snapshots.load();
-        let sightings = convert::sightings_in(evidence.sightings, published.state.catalog());
-        Ok(self.records.ingest(published.state.catalog(), &events, &sightings, at))
+        let sightings = convert::sightings_in(evidence.sightings, published.state.catalog(), at);
+        Ok(self.records.ingest(published.state.catalog(), &events, sightings, at))
     }
 
     async fn broadcast(&self, evidence: &wire::Evidence) -> Vec<(u64, Result<wire::TakenIn>)> {
@@ -93,12 +93,8 @@ fn refusal(error: &RpcError) -> RequestError {
 pub(crate) async fn flush_sightings(service: Arc<Events>) {
     let mut ticks = tokio::time::interval(SIGHTINGS_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    for tick in 1_u64.. {
+    loop {
         ticks.tick().await;
-        if tick.is_multiple_of(SIGHTING_WINDOW_TICKS) {
-            service.sightings.begin_window();
-        }
-        let sightings = service.sightings.take(SIGHTINGS_PER_BATCH_MAX);
-        service.record_device_sightings(sightings).await;
+        service.record_device_sightings(service.sightings.next_batch()).await;
     }
 }

@@ -63,8 +63,8 @@ impl EventsBuilder {
         let Self { replica, records, archive, growth, .. } = self;
         let (outgoing, to_forward) = mpsc::channel(REQUESTS_MAX);
         let (incoming, to_propose) = mpsc::channel(REQUESTS_MAX);
-        let (sightings, discards) = Default::default();
-        let events = Arc::new(Events { log, records, archive, sightings, replica, discards, outgoing, incoming });
+        let (sightings, discards, controller) = Default::default();
+        let events = Arc::new(Events { log, records, archive, sightings, replica, discards, controller, outgoing, incoming });
         config_peers.add(&events, peer_requests::handle_config_group);
         log_peers.add(&events, peer_requests::handle_log_group);
         let handle = || Arc::clone(&events);

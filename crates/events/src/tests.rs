@@ -10,8 +10,8 @@ use std::path::PathBuf;
 use prost::Message as _;
 use prost::encoding::{decode_varint, encode_varint};
 use tidegate_consensus::Frozen as _;
-use tidegate_controller::health::rows::{HealthRow, SeenRow, Trial};
-use tidegate_controller::{Attribution, Event, EventKind, Health, Sighting};
+use tidegate_controller::health::rows::{HealthRow, Moment, Outcome, SeenRow, Trial};
+use tidegate_controller::{Attribution, Ending, Event, EventKind, Health, Sighting};
 use tidegate_model::{BundleId, CohortId, DeviceKey, ProductId, ReleaseId, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 
@@ -174,6 +174,8 @@ fn sample_entry() -> storage::EventLogEntry {
         tags: vec!["lab".to_owned()],
         runs: String::new(),
         offered: String::new(),
+        offered_at_ms: None,
+        crashed_at_ms: None,
     };
     storage::EventLogEntry {
         events: events.collect(),
@@ -198,9 +200,20 @@ fn entries_of_the_first_format_are_read() {
     assert_eq!(storage::EventLogEntry::decode(&messages[0][..]).unwrap(), sample_entry(), "every field is still there");
 }
 
-/// Clears the newest fields: the offered release, the previous release and the download flag.
-fn without_offers(row: HealthRow) -> HealthRow {
+/// Clears the fields that adaptive gates added.
+fn without_adaptive_fields(row: HealthRow) -> HealthRow {
     match row {
+        HealthRow::Seen(seen) => HealthRow::Seen(SeenRow { offered_at: None, crashed_at: None, ..seen }),
+        HealthRow::Trial(release, device, trial) => {
+            HealthRow::Trial(release, device, Trial { began_at: None, is_deferred: false, crashes: Vec::new(), ..trial })
+        }
+        other => other, // These are as they were.
+    }
+}
+
+/// Also clears the offered release, the previous release and the download flag.
+fn without_offers(row: HealthRow) -> HealthRow {
+    match without_adaptive_fields(row) {
         HealthRow::Seen(seen) => HealthRow::Seen(SeenRow { offered: None, ..seen }),
         HealthRow::Trial(release, device, trial) => {
             HealthRow::Trial(release, device, Trial { before: None, is_downloading: false, ..trial })
@@ -257,7 +270,7 @@ fn snapshots_with_offered_releases_are_read() {
     offered.record(&event, Some(&about), at(10));
     let (health, _) = read(frozen("event-state-v1-offered.bin", || records(&offered)), CLUSTER).unwrap();
     let rows: Vec<HealthRow> = health.rows().collect();
-    assert_eq!(rows, offered.rows().collect::<Vec<_>>());
+    assert_eq!(rows, offered.rows().map(without_adaptive_fields).collect::<Vec<_>>());
     assert!(
         rows.iter().any(|row| matches!(row, HealthRow::Trial(_, _, trial) if trial.before.is_some())),
         "the sample has such a row"
@@ -266,6 +279,50 @@ fn snapshots_with_offered_releases_are_read() {
         rows.iter().any(|row| matches!(row, HealthRow::Trial(_, _, trial) if trial.is_downloading)),
         "the sample has such a row"
     );
+}
+
+#[test]
+fn snapshots_with_the_evidence_of_adaptive_gates_are_read() {
+    let (product, device, release) =
+        (ProductId::new("os").unwrap(), DeviceKey::new("d1").unwrap(), ReleaseId::new("r1").unwrap());
+    let moment = |secs: i64, arrival| Moment { at: at(secs), arrival };
+    let seen = SeenRow {
+        product: product.clone(),
+        device: device.clone(),
+        at: at(4),
+        attributes: Vec::new(),
+        tags: ["lab".to_owned()].into(),
+        runs: None,
+        offered: Some(release.clone()),
+        offered_at: Some(at(1)),
+        crashed_at: Some(at(4)),
+    };
+    let trial = Trial {
+        first_in: Some(0),
+        attempted_in: vec![0],
+        outcomes: vec![Outcome {
+            ending: Ending::Failed,
+            at: at(2),
+            ingested: moment(2, 1),
+            stage: Some(0),
+            is_download_error: true,
+        }],
+        began_at: Some(at(2)),
+        is_deferred: true,
+        crashes: vec![moment(3, 2), moment(4, 3)],
+        ..Trial::default()
+    };
+    let rows = [
+        HealthRow::Arrivals(3),
+        HealthRow::Seen(seen),
+        HealthRow::Release(release.clone(), product, BundleId::new("b1").unwrap()),
+        HealthRow::Trial(release, device, trial),
+    ];
+    let mut health = Health::new();
+    rows.iter().for_each(|row| health.restore(row.clone()).unwrap());
+    for records in [frozen("event-state-v1-adaptive.bin", || records(&health)), records(&health)] {
+        assert_eq!(read(records, CLUSTER).unwrap().0.rows().collect::<Vec<_>>(), rows);
+    }
 }
 
 #[test]

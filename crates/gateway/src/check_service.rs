@@ -107,7 +107,7 @@ impl CheckService {
             NoDecision::NotReady => self.not_ready(),
         })?;
         let written = write(&response);
-        self.source.record_sighting(borrowed, response.target_release.filter(|_| response.eligible), token);
+        self.source.record_sighting(borrowed, response.target_release.filter(|_| response.eligible), token, decided.now);
         Ok(written)
     }
 

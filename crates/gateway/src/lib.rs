@@ -35,6 +35,7 @@ mod preface;
 mod prefetched_body;
 mod problem;
 mod protocols;
+mod recent_checks;
 mod request_origin;
 mod response;
 mod sightings;

@@ -45,7 +45,7 @@ pub const HTTP2_PING_INTERVAL: Duration = Duration::from_secs(20);
 pub const HTTP2_PING_TIMEOUT: Duration = Duration::from_secs(20);
 /// Grace period for running requests at shutdown; then their connections close.
 pub const DRAIN_MAX: Duration = Duration::from_secs(10);
-/// Rollouts shown on the dashboard, newest first; older ones are left out and counted.
+/// Rollouts shown on the dashboard: those that need attention, then the newest. Others are left out and counted.
 pub const OVERVIEW_ROLLOUTS_MAX: usize = 200;
 /// Cache lifetime of the overview, which scans all releases.
 pub const OVERVIEW_AGE_MAX: Duration = Duration::from_secs(1);
@@ -53,18 +53,20 @@ pub const OVERVIEW_AGE_MAX: Duration = Duration::from_secs(1);
 pub const EVENTS_MAX: usize = 500;
 /// Maximum size of a string in an install event; a longer event ID fails the request, and other text is truncated.
 pub const EVENT_TEXT_BYTES_MAX: usize = 512;
-/// Queued sightings. More are dropped, and recorded at the device's next check.
-pub const SIGHTINGS_QUEUE_MAX: usize = 8_192;
-/// Sightings in one message; the rest follows with the next.
-pub const SIGHTINGS_PER_BATCH_MAX: usize = 1_000;
-/// Bytes of sightings in one such message, unless one alone has more; the rest follows with the next.
-pub const SIGHTINGS_BATCH_BYTES_MAX: usize = 1024 * 1024;
-/// Interval between sighting batches.
-pub const SIGHTINGS_INTERVAL: Duration = Duration::from_secs(1);
-/// Length of the deduplication window, in batch intervals.
-pub const SIGHTING_WINDOW_TICKS: u64 = 300;
-/// Size of the deduplication table. Colliding devices are recorded more than once per window.
-pub const SIGHTING_SLOTS: usize = 1 << 16;
+/// Queued sightings: two batches, so a second of delay. More are dropped, and recorded at the device's next check.
+pub const SIGHTINGS_QUEUE_MAX: usize = 2 * SIGHTINGS_PER_BATCH_MAX;
+/// The part of the queue that only new sightings can use. A repeated one is dropped if no more than this is free.
+pub const SIGHTINGS_QUEUE_RESERVE: usize = SIGHTINGS_PER_BATCH_MAX;
+/// Sightings in one message, enough for 16,000 per second; the rest follows with the next.
+pub const SIGHTINGS_PER_BATCH_MAX: usize = 8_192;
+/// Bytes of sightings at which such a message is full. Its last one may exceed this.
+pub const SIGHTINGS_BATCH_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Interval between sighting batches. The controller expects a sighting in the evidence within 2 s.
+pub const SIGHTINGS_INTERVAL: Duration = Duration::from_millis(500);
+/// Length of the deduplication window, in batch intervals: five minutes.
+pub const SIGHTING_WINDOW_TICKS: u64 = 600;
+/// Size of the deduplication table. Evicted devices are recorded more than once per window.
+pub const SIGHTING_SLOTS: usize = 1 << 17;
 /// Concurrent downloads; more get 503 and `Retry-After`.
 pub const DOWNLOADS_MAX: usize = 2_048;
 /// Bytes of a file that are read at a time, and so the memory of one download.

@@ -50,7 +50,8 @@ impl<'a> SnapshotView<'a> {
     /// Records the device as seen, and counts the check in the metrics.
     pub(crate) fn record(&self, request: &CheckRequest, verdict: &Verdict<'_>) {
         let offered = verdict.offer.as_ref().and_then(Offer::release);
-        self.checks.source().record_sighting(&BorrowedRequest::from(request).as_request(), offered, &self.origin.device_token());
+        let (request, token) = (BorrowedRequest::from(request), self.origin.device_token());
+        self.checks.source().record_sighting(&request.as_request(), offered, &token, self.now);
         self.checks.metrics().check_decided(Transport::Http, verdict.reason, self.checks.elapsed_since(self.started));
     }
 

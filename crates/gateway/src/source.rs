@@ -66,8 +66,8 @@ pub trait SnapshotSource: Send + Sync + 'static {
     /// or not the probe succeeds, and immediately if it is known to fail.
     fn ensure_fresh(&self, bound: Duration) -> BoxFuture<'_, ()>;
 
-    /// Records a sighting, once per check and after the decision. Must not block; may drop it.
-    fn record_sighting(&self, _request: &Request<'_>, _offered: Option<&str>, _token: &DeviceToken) {}
+    /// Records a sighting, once per check and after the decision, whose time is `at`. Must not block; may drop it.
+    fn record_sighting(&self, _request: &Request<'_>, _offered: Option<&str>, _token: &DeviceToken, _at: Timestamp) {}
 
     /// Install outcomes of a release, by the stage in which each attempt began. Empty on edges.
     fn outcomes(&self, _release: &ReleaseId) -> BTreeMap<Option<u32>, Outcomes> {

@@ -93,8 +93,8 @@ impl SnapshotSource for Source {
         })
     }
 
-    fn record_sighting(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken) {
-        self.events.sightings.record(request, offered, token);
+    fn record_sighting(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken, at: Timestamp) {
+        self.events.sightings.record(request, offered, token, at);
     }
 
     fn outcomes(&self, release: &ReleaseId) -> BTreeMap<Option<u32>, Outcomes> {

@@ -1,12 +1,14 @@
 //! Install events are durable, counted once, and equal on every node.
 
+use std::time::Duration;
+
 use tidegate_controller::health::rows::HealthRow;
 use tidegate_proto::admin::v1 as admin;
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 use tidegate_proto::types::v1 as types;
 use tidegate_server::Node;
 
-use crate::nodes::{Clients, config, free_port, product, ready, start, until};
+use crate::nodes::{Clients, DEADLINE, config, free_port, product, ready, start, until};
 
 /// Three nodes that can be stopped and started again.
 pub struct Cluster {
@@ -108,6 +110,46 @@ async fn an_event_counts_once_across_nodes_and_restarts() {
     assert_eq!(cluster.evidence(530).await, after, "nothing is forgotten when all are started again");
     let again = cluster.clients(2).await.record(events(0..500)).await.unwrap();
     assert_eq!((again.accepted, again.duplicates), (0, 500));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_repeated_check_with_the_old_release_after_a_success_is_a_rollback() {
+    let cluster = Cluster::start().await;
+    let clients = cluster.clients(0).await;
+    // A check counts from a sixth of the bake after the success.
+    let gate = types::Gate { bake_ms: 600, min_sample: 100, ..types::Gate::default() };
+    let exposure = types::Exposure { kind: Some(types::exposure::Kind::All(types::Unit {})) };
+    let stage = types::Stage {
+        name: "all".to_owned(),
+        selector: Some(types::Selector::default()),
+        exposure: Some(exposure),
+        domains: None,
+        gate: Some(gate),
+    };
+    let policy = types::Policy {
+        release: "r1".to_owned(),
+        trigger: Some(types::Trigger { kind: Some(types::trigger::Kind::Now(types::Unit {})) }),
+        stages: vec![stage],
+        on_gate_fail: types::OnGateFail::Pause.into(),
+        ..types::Policy::default()
+    };
+    clients.apply([product(2), vec![types::document::Spec::Policy(policy)]].concat(), "").await.unwrap();
+    clients.publish("r1").await;
+    let has_row =
+        |is: fn(HealthRow) -> bool| cluster.nodes[1].as_ref().unwrap().services().events.records.replicated().rows().any(is);
+    let check_until = async |what: &str, is: fn(HealthRow) -> bool| {
+        let mut polls = tokio::time::interval(Duration::from_millis(50));
+        let checking = async {
+            while !has_row(is) {
+                polls.tick().await;
+                clients.check("r0").await;
+            }
+        };
+        tokio::time::timeout(DEADLINE, checking).await.expect(what);
+    };
+    check_until("the offer", |row| matches!(row, HealthRow::Seen(seen) if seen.offered.is_some())).await;
+    clients.record(vec![event(1, InstallEventKind::Succeeded)]).await.unwrap();
+    check_until("the inferred rollback", |row| matches!(row, HealthRow::RollBack(..))).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -11549,6 +11549,19 @@ pub struct RolloutProgress {
     /// Install events that were discarded because the device is decommissioned.
     #[prost(uint64, tag = "15")]
     pub discarded_decommissioned: u64,
+    /// Set while the rollout cannot progress.
+    #[prost(message, optional, tag = "16")]
+    pub held: ::core::option::Option<RolloutHeld>,
+}
+/// Why an active rollout cannot progress. It continues automatically when the cause is gone.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RolloutHeld {
+    /// NO_DEVICES, NO_OFFERS, NO_REPORTS, DOWNLOAD_ERRORS or TOO_FEW_SUCCESSES. More causes may be added.
+    #[prost(string, tag = "1")]
+    pub cause: ::prost::alloc::string::String,
+    /// The numbers and the next command, for people.
+    #[prost(string, tag = "2")]
+    pub message: ::prost::alloc::string::String,
 }
 /// Current outcomes of the devices that started in a stage.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -2,7 +2,7 @@
 /// One install event.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct InstallEvent {
-    /// Chosen by the device. Events are deduplicated by product and id.
+    /// Chosen by the device, at most 512 bytes. Events are deduplicated by product and id.
     #[prost(string, tag = "1")]
     pub event_id: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
@@ -14,7 +14,7 @@ pub struct InstallEvent {
     pub release: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(string, optional, tag = "5")]
     pub bundle: ::core::option::Option<::prost::alloc::string::String>,
-    /// Software version, as the device writes it.
+    /// Software version, as the device writes it. Beyond 512 bytes, its start is kept.
     #[prost(string, optional, tag = "6")]
     pub version: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(enumeration = "InstallEventKind", tag = "7")]
@@ -22,10 +22,10 @@ pub struct InstallEvent {
     /// By the device's clock; defaults to the ingestion time.
     #[prost(int64, optional, tag = "8")]
     pub at_ms: ::core::option::Option<i64>,
-    /// Code of a failure.
+    /// Code of a failure. Beyond 512 bytes, its start is kept.
     #[prost(string, tag = "9")]
     pub code: ::prost::alloc::string::String,
-    /// For humans.
+    /// For humans. Beyond 512 bytes, its end is kept.
     #[prost(string, tag = "10")]
     pub message: ::prost::alloc::string::String,
     /// Minutes on this release since the last such report. Valid with any kind.

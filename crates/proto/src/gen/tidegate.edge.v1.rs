@@ -104,6 +104,9 @@ pub struct Sighting {
     /// The `Authorization` value of the check; empty: it had none.
     #[prost(string, tag = "9")]
     pub authorization: ::prost::alloc::string::String,
+    /// The time at which the check was decided; absent from older senders.
+    #[prost(int64, optional, tag = "10")]
+    pub checked_at_ms: ::core::option::Option<i64>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReportResponse {

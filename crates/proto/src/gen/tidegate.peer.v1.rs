@@ -154,6 +154,9 @@ pub struct Sighting {
     /// The release that it was offered; empty: none.
     #[prost(string, tag = "8")]
     pub offered: ::prost::alloc::string::String,
+    /// The time at which the check was decided; absent from older senders.
+    #[prost(int64, optional, tag = "9")]
+    pub checked_at_ms: ::core::option::Option<i64>,
 }
 /// Requests events from the peer's archive.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -253,6 +253,12 @@ pub struct SeenDevice {
     /// The release that it was offered last.
     #[prost(string, tag = "7")]
     pub offered: ::prost::alloc::string::String,
+    /// In a snapshot: when that release was first offered.
+    #[prost(int64, optional, tag = "8")]
+    pub offered_at_ms: ::core::option::Option<i64>,
+    /// In a snapshot: its last crash that counted in the comparison between releases.
+    #[prost(int64, optional, tag = "9")]
+    pub crashed_at_ms: ::core::option::Option<i64>,
 }
 /// An attribute.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -341,6 +347,15 @@ pub struct Attempt {
     /// Its last report was DOWNLOADING.
     #[prost(bool, tag = "9")]
     pub is_downloading: bool,
+    /// Time of its first report of an offer or an attempt.
+    #[prost(int64, optional, tag = "10")]
+    pub began_at_ms: ::core::option::Option<i64>,
+    /// It has postponed the installation since its last progress report.
+    #[prost(bool, tag = "11")]
+    pub is_deferred: bool,
+    /// Its first crash or unexpected restart on the release, and the last two.
+    #[prost(message, repeated, tag = "12")]
+    pub crashes: ::prost::alloc::vec::Vec<Moment>,
 }
 /// The reported outcome of an attempt.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -355,6 +370,9 @@ pub struct AttemptOutcome {
     pub taken_in: ::core::option::Option<Moment>,
     #[prost(uint32, optional, tag = "4")]
     pub stage: ::core::option::Option<u32>,
+    /// It failed before the installation began, with a code that points to the network or the disk.
+    #[prost(bool, tag = "5")]
+    pub is_download_error: bool,
 }
 /// How many devices ran a release from the end of an hour on.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

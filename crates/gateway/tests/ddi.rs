@@ -160,6 +160,7 @@ async fn an_installation_that_starts_over_is_decided_again() {
         }
         assert_eq!(link(&gateway).await.unwrap().0, "deploymentBase", "it may have installed");
         assert_eq!(start().await.status, 410);
+        assert_eq!(fake.script.lock().unwrap().recorded.last().map(|event| event.kind()), Some(Deferred));
         assert_eq!(link(&gateway).await.unwrap().0, "cancelAction");
     }
 }

@@ -104,7 +104,10 @@ impl Device<'_, '_> {
                 // The last chance to stop: SWUpdate downloads nothing if this report is refused, and cancels at its next poll.
                 if Feedback::read(self.http.body).is_ok_and(|feedback| feedback.is_start) {
                     let found = self.reconcile(Trigger::Start(id)).await?;
-                    if found.deployment.is_none() && action::open(&found.device).is_some_and(|action| action.id == id) {
+                    if let Some(action) =
+                        action::open(&found.device).filter(|action| action.id == id && found.deployment.is_none())
+                    {
+                        self.record_refused_start(action).await;
                         return Ok(self.feedback_response(&FeedbackResult::Gone));
                     }
                 }
@@ -196,6 +199,15 @@ impl Device<'_, '_> {
             consistency = ReadConsistency::Linearizable;
         }
         Err(BUSY)
+    }
+
+    /// An earlier start left the device as `installing`, and a gate would count it as silent until it confirms the cancellation.
+    /// That confirmation repeats this event, so an error is only logged.
+    async fn record_refused_start(&self, action: &DdiAction) {
+        let event = self.event(action, InstallEventKind::Deferred, &Feedback::default());
+        if let Err(refusal) = self.handler.events.record(vec![event], DeviceToken::from_headers(self.http.headers)).await {
+            tracing::debug!(%refusal, "cannot record a canceled DDI action");
+        }
     }
 
     fn event(&self, action: &DdiAction, kind: InstallEventKind, feedback: &Feedback) -> InstallEvent {

@@ -68,7 +68,34 @@ tests:
           - exp_labels: {severity: warning, product: os, cohort: stable, release: r1}
             exp_annotations:
               summary: "The rollout of r1 was paused: too many devices fail"
-              action: tidegate rollout status r1
+              action: tidegate rollout status r1; tidegate explain bad-release
+  - name: a held rollout raises one alert until it continues
+    interval: 1m
+    input_series:
+      - {series: 'tidegate_rollout_held{instance="node-1", product="os", cohort="stable", release="r1", cause="NO_REPORTS"}', values: 1x6 stale}
+      - {series: 'tidegate_rollout_held{instance="node-2", product="os", cohort="stable", release="r1", cause="NO_REPORTS"}', values: 1x6 stale}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: TidegateRolloutHeld}
+      - eval_time: 6m
+        alertname: TidegateRolloutHeld
+        exp_alerts:
+          - exp_labels: {severity: warning, product: os, cohort: stable, release: r1, cause: NO_REPORTS}
+            exp_annotations:
+              summary: "The rollout of r1 cannot progress: NO_REPORTS"
+              action: tidegate rollout status r1; tidegate explain bad-release
+      - {eval_time: 7m, alertname: TidegateRolloutHeld}
+  - name: rollouts without their own series raise an alert if they need attention
+    interval: 1m
+    input_series:
+      - {series: 'tidegate_rollouts_unlisted{instance="node-1", attention="gate_failed"}', values: 0x3}
+      - {series: 'tidegate_rollouts_unlisted{instance="node-1", attention="held"}', values: 51x3}
+      - {series: 'tidegate_rollouts_unlisted{instance="node-1", attention="none"}', values: 2000x3}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: TidegateMoreRolloutsNeedAttention
+        exp_alerts:
+          - exp_labels: {severity: warning, attention: held}
+            exp_annotations: {summary: "51 more rollouts need attention: held", action: tidegate rollout list; tidegate explain bad-release}
   - name: a backup is remembered over a restart, and missed after a day and a half
     interval: 1h
     input_series:

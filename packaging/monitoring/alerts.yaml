@@ -91,7 +91,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The rollout of {{ $labels.release }} was paused: too many devices fail"
-          action: "tidegate rollout status {{ $labels.release }}"
+          action: "tidegate rollout status {{ $labels.release }}; tidegate explain bad-release"
+      - alert: TidegateRolloutHeld
+        expr: max by (product, cohort, release, cause) (tidegate_rollout_held) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The rollout of {{ $labels.release }} cannot progress: {{ $labels.cause }}"
+          action: "tidegate rollout status {{ $labels.release }}; tidegate explain bad-release"
+      # Only 200 rollouts have their own series, so the alerts that name a release miss these.
+      - alert: TidegateMoreRolloutsNeedAttention
+        expr: max by (attention) (tidegate_rollouts_unlisted{attention!="none"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} more rollouts need attention: {{ $labels.attention }}"
+          action: "tidegate rollout list; tidegate explain bad-release"
       - alert: TidegateRolloutWaits
         expr: max by (product, cohort, release) (tidegate_rollout_status{status=~"INCONCLUSIVE|AWAITING_APPROVAL"}) == 1
         for: 1d

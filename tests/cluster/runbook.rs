@@ -187,6 +187,11 @@ async fn files_missing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn bad_release() {
+    follow("bad-release.md").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn clock_wrong() {
     follow("clock-wrong.md").await;
 }

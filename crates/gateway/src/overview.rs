@@ -6,7 +6,9 @@ use std::sync::Mutex;
 use bytes::Bytes;
 use serde::Serialize;
 use tidegate_check::ceil_ms;
-use tidegate_model::{Catalog, Outcomes, Policy, Ppm, ProductId, Release, ReleaseId, RolloutState, Stage, Stored, Timestamp};
+use tidegate_model::{
+    Catalog, Outcomes, Policy, Ppm, ProductId, Release, ReleaseId, Rollout, RolloutState, Stage, Stored, Timestamp,
+};
 use tidegate_platform::BootTime;
 
 use crate::limits;
@@ -29,6 +31,9 @@ struct Overview<'a> {
     products: Vec<String>,
     rollouts: Vec<RolloutLine>,
     rollouts_left_out: usize,
+    /// These two include the rollouts that are left out.
+    rollouts_gate_failed: usize,
+    rollouts_held: usize,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -38,6 +43,11 @@ struct RolloutLine {
     release: String,
     version: Option<String>,
     state: &'static str,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    gate_failed: bool,
+    /// The cause only: the message has details that are not public.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    held: Option<&'static str>,
     stage: Option<String>,
     /// Number of the current stage, from 1.
     stage_number: Option<u32>,
@@ -81,6 +91,9 @@ fn overview(source: &dyn SnapshotSource) -> Overview<'_> {
     let now = source.decision_now();
     let (rollouts, rollouts_left_out) = snapshot.map_or((Vec::new(), 0), |snapshot| rollouts(source, snapshot.catalog(), now));
     let staleness = guard.as_ref().and_then(|guard| guard.staleness());
+    let count = |is_counted: fn(&Rollout) -> bool| {
+        snapshot.map_or(0, |snapshot| published(snapshot.catalog()).filter(|stored| is_counted(&stored.body.rollout)).count())
+    };
     Overview {
         node: source.node(),
         config_version: snapshot.map(|snapshot| snapshot.stamp().config_version),
@@ -90,6 +103,8 @@ fn overview(source: &dyn SnapshotSource) -> Overview<'_> {
         products: snapshot.map_or(Vec::new(), |snapshot| products(snapshot.catalog())),
         rollouts,
         rollouts_left_out,
+        rollouts_gate_failed: count(is_stopped_by_gate),
+        rollouts_held: count(|rollout| rollout.held().is_some()),
     }
 }
 
@@ -103,13 +118,21 @@ fn products(catalog: &Catalog) -> Vec<String> {
     ids.into_iter().map(ToString::to_string).collect()
 }
 
-/// The newest published rollouts, newest first, and how many there are beyond them.
+fn is_stopped_by_gate(rollout: &Rollout) -> bool {
+    rollout.gate_failed && rollout.state == RolloutState::Paused
+}
+
+/// Published rollouts, newest first, and how many are left out. Those that need attention are left out last.
 fn rollouts(source: &dyn SnapshotSource, catalog: &Catalog, now: Timestamp) -> (Vec<RolloutLine>, usize) {
     let mut releases: Vec<&Stored<Release>> = published(catalog).collect();
     let left_out = releases.len().saturating_sub(limits::OVERVIEW_ROLLOUTS_MAX);
     let newest_first = |stored: &&Stored<Release>| std::cmp::Reverse((stored.created, stored.body.id.clone()));
-    releases.sort_by_cached_key(newest_first);
+    releases.sort_by_cached_key(|stored| {
+        let rollout = &stored.body.rollout;
+        (!is_stopped_by_gate(rollout), rollout.held().is_none(), newest_first(stored))
+    });
     releases.truncate(limits::OVERVIEW_ROLLOUTS_MAX);
+    releases.sort_by_cached_key(newest_first);
     (releases.into_iter().map(|stored| line(source, catalog, &stored.body, now)).collect(), left_out)
 }
 
@@ -125,6 +148,8 @@ fn line(source: &dyn SnapshotSource, catalog: &Catalog, release: &Release, now: 
         release: release.id.to_string(),
         version: release.version.as_ref().map(ToString::to_string),
         state: rollout.state.as_str(),
+        gate_failed: is_stopped_by_gate(rollout),
+        held: rollout.held().map(|held| held.cause.as_str()),
         stage: stage.map(|stage| stage.name.clone()),
         stage_number: stage.map(|_| rollout.stage_index.saturating_add(1)),
         stages: policy.stages.len(),

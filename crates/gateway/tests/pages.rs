@@ -6,9 +6,10 @@ use std::time::Duration;
 use http::Method;
 use serde_json::{Value, json};
 use tidegate_gateway::gateway::GatewayOptions;
-use tidegate_model::RolloutState::{Completed, Draft};
+use tidegate_model::Rollout;
+use tidegate_model::RolloutState::{Active, Completed, Draft, Paused};
 
-use crate::support::{Fake, gateway, plain, post, send, send_with, snapshot, snapshot_of, unshared};
+use crate::support::{Fake, NOW, gateway, plain, post, send, send_with, snapshot, snapshot_of, snapshot_with, unshared};
 
 #[tokio::test]
 async fn ready_only_while_the_snapshot_is_within_its_bound() {
@@ -113,6 +114,25 @@ async fn the_status_shows_cluster_and_rollouts() {
         "dead_end": false, "outcomes": [{"stage": "all", "healthy": 2, "failed": 1, "under_way": 1}],
     });
     assert_eq!(*held, expected);
+}
+
+#[tokio::test]
+async fn the_status_keeps_held_and_failed_rollouts_beyond_its_limit() {
+    let fake = Fake::new();
+    let specs: Vec<_> = (0..250).map(|number| plain(format!("p{number:03}").leak(), [Completed, Active])).collect();
+    let snapshot = snapshot_with(&specs, 9, |release| match release.id.as_str() {
+        "p000-r1" => release.rollout.flag = Some("NO_OFFERS: 0 of 3".to_owned()),
+        "p001-r1" => {
+            release.rollout = Rollout { state: Paused, gate_failed: true, paused_at: Some(NOW), ..release.rollout.clone() };
+        }
+        _ => {}
+    });
+    fake.set(|script| script.snapshot = Some(snapshot));
+    let status = send(&gateway(&fake), Method::GET, "/v1/status", "").await.json();
+    let counts = ["rollouts_left_out", "rollouts_gate_failed", "rollouts_held"].map(|name| status[name].as_u64());
+    assert_eq!(counts, [Some(300), Some(1), Some(1)]);
+    let rollouts = status["rollouts"].as_array().unwrap();
+    assert_eq!((&rollouts[198]["gate_failed"], &rollouts[199]["held"]), (&json!(true), &json!("NO_OFFERS")));
 }
 
 #[tokio::test]

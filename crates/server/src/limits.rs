@@ -12,7 +12,7 @@ pub const CONFIG_LIST_MAX: usize = 64;
 pub const CONFIG_DURATION_MAX: Duration = Duration::from_secs(86_400);
 /// Maximum of `storage.event_archive_age`. More is a configuration error.
 pub const CONFIG_ARCHIVE_AGE_MAX: Duration = Duration::from_secs(10 * 366 * 86_400);
-/// Rollouts in progress that have metrics, in order of release id. Further ones have none.
+/// Rollouts in progress that have their own series: first those that need attention, then by release id. Further ones are only counted.
 pub const ROLLOUTS_MEASURED_MAX: usize = 200;
 /// Bytes read at a time when a journal is copied.
 pub const COPY_BUFFER_BYTES: usize = 1024 * 1024;

@@ -1,6 +1,7 @@
-//! Metrics of rollouts in progress. Product, cohort and release ids are safe as labels: only operators create them, and few
-//! rollouts run at once.
+//! Metrics of rollouts in progress. Product, cohort and release ids are safe as labels: only operators create them, and the
+//! number of rollouts with their own series is bounded. The totals cover all rollouts.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -8,9 +9,49 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 use tidegate_controller::Health;
-use tidegate_model::{Catalog, Outcomes, Release, RolloutState, Timestamp};
+use tidegate_machine::{SubStatus, sub_status};
+use tidegate_model::{Catalog, HeldCause, Outcomes, Release, RolloutState, Timestamp};
 
 use crate::limits::ROLLOUTS_MEASURED_MAX;
+
+const STATES: [RolloutState; 2] = [RolloutState::Active, RolloutState::Paused];
+
+/// Why a rollout needs an operator, most urgent first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Attention {
+    GateFailed,
+    Held,
+    /// It is inconclusive, or awaits approval.
+    Waiting,
+    None,
+}
+
+impl Attention {
+    const LABELS: [(Self, &str); 4] =
+        [(Self::GateFailed, "gate_failed"), (Self::Held, "held"), (Self::Waiting, "waiting"), (Self::None, "none")];
+
+    fn of(release: &Release, now: Timestamp) -> Self {
+        if release.rollout.gate_failed {
+            Self::GateFailed
+        } else if release.rollout.held().is_some() {
+            Self::Held
+        } else if matches!(sub_status(release, now), Some(SubStatus::Inconclusive | SubStatus::AwaitingApproval)) {
+            Self::Waiting
+        } else {
+            Self::None
+        }
+    }
+}
+
+/// The result of one refresh.
+#[derive(Debug, Default)]
+struct Samples {
+    listed: Vec<Sample>,
+    unlisted: BTreeMap<Attention, u64>,
+    by_state: BTreeMap<&'static str, u64>,
+    held: BTreeMap<HeldCause, u64>,
+    gate_failed: u64,
+}
 
 /// The latest sample of one rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +59,7 @@ struct Sample {
     labels: [(&'static str, String); 3],
     stage: u64,
     has_gate_failed: bool,
+    held: Option<HeldCause>,
     status: &'static str,
     outcomes: Outcomes,
 }
@@ -30,15 +72,55 @@ impl Sample {
 
 /// Collects the latest samples. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct RolloutMetrics(Arc<Mutex<Vec<Sample>>>);
+pub(crate) struct RolloutMetrics(Arc<Mutex<Arc<Samples>>>);
 
 impl RolloutMetrics {
     /// Samples the rollouts in progress.
     pub(crate) fn refresh(&self, catalog: &Catalog, health: &Health, now: Timestamp) {
-        let releases = catalog.releases().values().map(|stored| &stored.body);
-        let in_progress = releases.filter(|release| matches!(release.rollout.state, RolloutState::Active | RolloutState::Paused));
-        let samples = in_progress.take(ROLLOUTS_MEASURED_MAX).map(|release| sample(release, health, now)).collect();
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = samples;
+        let samples = Samples::of(catalog.releases().values().map(|stored| &stored.body), health, now);
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(samples);
+    }
+}
+
+impl Samples {
+    fn of<'a>(releases: impl Iterator<Item = &'a Release>, health: &Health, now: Timestamp) -> Self {
+        let in_progress = releases.filter(|release| STATES.contains(&release.rollout.state));
+        let mut ranked: Vec<_> = in_progress.map(|release| (Attention::of(release, now), release)).collect();
+        ranked.sort_by_key(|(attention, _)| *attention);
+        let mut samples = Self::default();
+        for (attention, release) in ranked {
+            *samples.by_state.entry(release.rollout.state.as_str()).or_default() += 1;
+            samples.gate_failed += u64::from(release.rollout.gate_failed);
+            if let Some(held) = release.rollout.held() {
+                *samples.held.entry(held.cause).or_default() += 1;
+            }
+            if samples.listed.len() < ROLLOUTS_MEASURED_MAX {
+                samples.listed.push(sample(release, health, now));
+            } else {
+                *samples.unlisted.entry(attention).or_default() += 1;
+            }
+        }
+        samples
+    }
+
+    /// Every series is always present, so that queries need no default.
+    fn encode_totals(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let help = "Rollouts that are paused because their gate failed";
+        encoder
+            .encode_descriptor("tidegate_rollouts_gate_failed", help, None, MetricType::Gauge)?
+            .encode_gauge(&self.gate_failed)?;
+        let mut family = |name: &str, help: &str, label: &str, counts: &[(&str, Option<&u64>)]| {
+            let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+            counts
+                .iter()
+                .try_for_each(|(value, count)| metric.encode_family(&[(label, *value)])?.encode_gauge(count.unwrap_or(&0)))
+        };
+        let by_state = STATES.map(|state| (state.as_str(), self.by_state.get(state.as_str())));
+        family("tidegate_rollouts", "Rollouts in progress", "state", &by_state)?;
+        let held = HeldCause::ALL.map(|cause| (cause.as_str(), self.held.get(&cause)));
+        family("tidegate_rollouts_held", "Rollouts that cannot progress", "cause", &held)?;
+        let unlisted = Attention::LABELS.map(|(attention, label)| (label, self.unlisted.get(&attention)));
+        family("tidegate_rollouts_unlisted", "Rollouts in progress that have no series of their own", "attention", &unlisted)
     }
 }
 
@@ -50,7 +132,7 @@ fn sample(release: &Release, health: &Health, now: Timestamp) -> Sample {
         outcomes.rolled_back += counted.rolled_back;
         outcomes.running += counted.running;
     }
-    let sub_status = tidegate_machine::sub_status(release, now).map(|status| status.as_str());
+    let sub_status = sub_status(release, now).map(|status| status.as_str());
     Sample {
         labels: [
             ("product", release.product.to_string()),
@@ -59,6 +141,7 @@ fn sample(release: &Release, health: &Health, now: Timestamp) -> Sample {
         ],
         stage: u64::from(release.rollout.stage_index) + 1,
         has_gate_failed: release.rollout.gate_failed,
+        held: release.rollout.held().map(|held| held.cause),
         status: sub_status.unwrap_or(release.rollout.state.as_str()),
         outcomes,
     }
@@ -66,7 +149,9 @@ fn sample(release: &Release, health: &Health, now: Timestamp) -> Sample {
 
 impl Collector for RolloutMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
-        let samples = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let latest = Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        latest.encode_totals(&mut encoder)?;
+        let samples = &latest.listed;
         let mut gauge = |name: &str, help: &str, of: &dyn Fn(&Sample) -> u64| {
             let mut metric = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
             samples.iter().try_for_each(|sample| metric.encode_family(&sample.labels)?.encode_gauge(&of(sample)))
@@ -77,12 +162,17 @@ impl Collector for RolloutMetrics {
         })?;
         let help = "1 for the current status of a rollout in progress";
         let mut status = encoder.encode_descriptor("tidegate_rollout_status", help, None, MetricType::Gauge)?;
-        for sample in &samples {
+        for sample in samples {
             status.encode_family(&sample.labels_with("status", sample.status))?.encode_gauge(&1_u64)?;
+        }
+        let help = "1 while a rollout cannot progress, with the cause";
+        let mut held = encoder.encode_descriptor("tidegate_rollout_held", help, None, MetricType::Gauge)?;
+        for (sample, cause) in samples.iter().filter_map(|sample| Some((sample, sample.held?))) {
+            held.encode_family(&sample.labels_with("cause", cause.as_str()))?.encode_gauge(&1_u64)?;
         }
         let help = "Devices that tried the release of a rollout in progress, by latest outcome";
         let mut devices = encoder.encode_descriptor("tidegate_rollout_devices", help, None, MetricType::Gauge)?;
-        for sample in &samples {
+        for sample in samples {
             let Outcomes { succeeded, failed, rolled_back, running, .. } = sample.outcomes;
             let counts = [
                 ("failed", failed - rolled_back),
@@ -95,5 +185,82 @@ impl Collector for RolloutMetrics {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use prometheus_client::registry::Registry;
+    use tidegate_model::{BundleId, CohortId, GraphPlacement, InstallMode, ProductId, ReleaseId, Requirement, Rollout, Urgency};
+
+    use super::*;
+
+    fn release(number: usize, rollout: Rollout) -> Release {
+        Release {
+            id: ReleaseId::new(&format!("r{number}")).unwrap(),
+            product: ProductId::new("os").unwrap(),
+            cohort: CohortId::new("stable").unwrap(),
+            bundle: BundleId::new("b1").unwrap(),
+            version: None,
+            version_requirement: None,
+            required: false,
+            disabled: false,
+            dead_end: false,
+            requirement: Requirement::default(),
+            urgency: Urgency::Normal,
+            install_mode: InstallMode::Auto,
+            published_at: None,
+            notes: String::new(),
+            consents: BTreeSet::new(),
+            place: GraphPlacement::Latest,
+            linked: true,
+            next: None,
+            rollout,
+        }
+    }
+
+    /// The metrics of `running` ordinary rollouts, then `held` held ones, then one whose gate has failed.
+    fn page(running: usize, held: usize) -> String {
+        let active = Rollout { state: RolloutState::Active, ..Rollout::draft() };
+        let mut rollouts = vec![active.clone(); running];
+        rollouts.extend(vec![Rollout { flag: Some("NO_OFFERS: 0 of 3".to_owned()), ..active }; held]);
+        rollouts.push(Rollout { state: RolloutState::Paused, gate_failed: true, ..Rollout::draft() });
+        let releases: Vec<Release> = rollouts.into_iter().enumerate().map(|(number, rollout)| release(number, rollout)).collect();
+        let samples = Samples::of(releases.iter(), &Health::new(), Timestamp::from_secs(1));
+        let (mut registry, mut page) = (Registry::default(), String::new());
+        registry.register_collector(Box::new(RolloutMetrics(Arc::new(Mutex::new(Arc::new(samples))))));
+        prometheus_client::encoding::text::encode(&mut page, &registry).unwrap();
+        page
+    }
+
+    fn check(page: &str, lines: &[&str]) {
+        assert_eq!(page.lines().filter(|line| line.starts_with("tidegate_rollout_stage{")).count(), ROLLOUTS_MEASURED_MAX);
+        lines.iter().for_each(|line| assert!(page.lines().any(|found| found == *line), "{line} not in\n{page}"));
+    }
+
+    #[test]
+    fn rollouts_that_need_attention_are_listed_first() {
+        let lines = [
+            r#"tidegate_rollout_held{product="os",cohort="stable",release="r300",cause="NO_OFFERS"} 1"#,
+            r#"tidegate_rollout_gate_failed{product="os",cohort="stable",release="r301"} 1"#,
+            r#"tidegate_rollouts{state="ACTIVE"} 301"#,
+            r#"tidegate_rollouts_unlisted{attention="held"} 0"#,
+            r#"tidegate_rollouts_unlisted{attention="none"} 102"#,
+        ];
+        check(&page(300, 1), &lines);
+    }
+
+    #[test]
+    fn totals_include_unlisted_rollouts() {
+        let lines = [
+            "tidegate_rollouts_gate_failed 1",
+            r#"tidegate_rollouts_held{cause="NO_OFFERS"} 250"#,
+            r#"tidegate_rollouts_held{cause="NO_REPORTS"} 0"#,
+            r#"tidegate_rollouts_unlisted{attention="held"} 51"#,
+        ];
+        check(&page(0, 250), &lines);
     }
 }

@@ -120,6 +120,13 @@ fn rollout(out: &mut String, release: &Release, stage: &str, config_version: u64
         json::field(out, name);
         json::number(out, value);
     }
+    if let Some(held) = release.rollout.held() {
+        json::field(out, "held");
+        json::open(out, "cause");
+        json::text(out, held.cause.as_str());
+        json::text_field(out, "message", &held.message);
+        out.push('}');
+    }
     if let Some(InstallEvent { device, code, message, .. }) = last_failure {
         json::field(out, "last_failure");
         json::open(out, "device");
@@ -140,6 +147,9 @@ fn summary(event: RolloutEvent, release: &Release, stage: &str, last_failure: Op
     if !reason.is_empty() {
         summary.push_str(&format!(" ({reason})"));
     }
+    if let Some(held) = release.rollout.held() {
+        summary.push_str(&format!("; {held}"));
+    }
     if let Some(InstallEvent { device, code, message, .. }) = last_failure {
         let details: Vec<&str> = [code, message].into_iter().map(String::as_str).filter(|text| !text.is_empty()).collect();
         summary.push_str(&format!(
@@ -148,4 +158,47 @@ fn summary(event: RolloutEvent, release: &Release, stage: &str, last_failure: Op
         ));
     }
     summary
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use tidegate_model::{
+        BundleId, CohortId, GraphPlacement, InstallMode, ProductId, ReleaseId, Requirement, Rollout, RolloutState, Urgency,
+    };
+
+    use super::*;
+
+    #[test]
+    fn a_message_about_a_held_rollout_has_the_cause() {
+        let flag = Some("NO_OFFERS: 0 of 3 were offered it".to_owned());
+        let release = Release {
+            id: ReleaseId::new("r1").unwrap(),
+            product: ProductId::new("os").unwrap(),
+            cohort: CohortId::new("stable").unwrap(),
+            bundle: BundleId::new("b1").unwrap(),
+            version: None,
+            version_requirement: None,
+            required: false,
+            disabled: false,
+            dead_end: false,
+            requirement: Requirement::default(),
+            urgency: Urgency::Normal,
+            install_mode: InstallMode::Auto,
+            published_at: None,
+            notes: String::new(),
+            consents: BTreeSet::new(),
+            place: GraphPlacement::Latest,
+            linked: true,
+            next: None,
+            rollout: Rollout { state: RolloutState::Active, flag, ..Rollout::draft() },
+        };
+        let mut data = String::new();
+        rollout(&mut data, &release, "canary", 7, None);
+        assert!(data.ends_with(r#","held":{"cause":"NO_OFFERS","message":"0 of 3 were offered it"}"#), "{data}");
+        let text = summary(RolloutEvent::Held, &release, "canary", None);
+        assert!(text.ends_with(", stage canary; NO_OFFERS: 0 of 3 were offered it"), "{text}");
+    }
 }

@@ -9,8 +9,10 @@ pub enum RolloutEvent {
     /// The next stage opened.
     Advanced,
     ApprovalWanted,
-    /// The gate is inconclusive and needs an operator.
+    /// Too little is known for the stage to pass: the gate is inconclusive, or the rollout is held for a new cause.
     Held,
+    /// It is no longer held, and no other event says so.
+    Continued,
     /// The gate failed and paused the rollout.
     Failed,
     /// An operator paused it.
@@ -21,11 +23,12 @@ pub enum RolloutEvent {
 }
 
 impl RolloutEvent {
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::Published,
         Self::Advanced,
         Self::ApprovalWanted,
         Self::Held,
+        Self::Continued,
         Self::Failed,
         Self::Paused,
         Self::Resumed,
@@ -41,6 +44,7 @@ impl RolloutEvent {
             Self::Advanced => "rollout.advanced",
             Self::ApprovalWanted => "rollout.approval_wanted",
             Self::Held => "rollout.held",
+            Self::Continued => "rollout.continued",
             Self::Failed => "rollout.failed",
             Self::Paused => "rollout.paused",
             Self::Resumed => "rollout.resumed",
@@ -56,6 +60,7 @@ impl RolloutEvent {
             Self::Advanced => "goes on to its next stage",
             Self::ApprovalWanted => "waits for approval",
             Self::Held => "cannot go on by itself: too little is known",
+            Self::Continued => "is no longer held",
             Self::Failed => "was stopped by its gate",
             Self::Paused => "was paused",
             Self::Resumed => "was resumed",
@@ -91,14 +96,20 @@ pub fn changes(was: Option<&Rollout>, now: &Rollout) -> Option<RolloutEvent> {
         return Some(RolloutEvent::Advanced);
     }
     let is_new = was.is_none_or(|rollout| rollout.stage_state != now.stage_state);
+    let cause = |rollout: &Rollout| rollout.held().map(|held| held.cause);
+    let (former_cause, cause) = (was.and_then(cause), cause(now));
     match now.stage_state {
         StageState::AwaitingApproval if is_new => Some(RolloutEvent::ApprovalWanted),
-        StageState::Inconclusive if is_new => Some(RolloutEvent::Held),
-        _ => None, // Other stage states are not events.
+        StageState::Inconclusive if is_new && cause.is_none() => Some(RolloutEvent::Held),
+        // Other stage states are not events.
+        _ if cause == former_cause => None,
+        _ if cause.is_some() => Some(RolloutEvent::Held),
+        _ => Some(RolloutEvent::Continued),
     }
 }
 
 #[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
     use super::*;
 
@@ -134,5 +145,34 @@ mod tests {
         }
         assert_eq!(changes(None, &open), Some(RolloutEvent::Published));
         assert_eq!(changes(None, &rollout(RolloutState::Completed, StageState::Passed, 0)), None, "it was taken over");
+    }
+
+    #[test]
+    fn a_held_rollout_yields_one_event_per_cause_and_one_when_it_continues() {
+        let active = |stage_state, flag: &str| Rollout {
+            flag: (!flag.is_empty()).then(|| flag.to_owned()),
+            ..rollout(RolloutState::Active, stage_state, 0)
+        };
+        let course = [
+            (active(StageState::Open, "NO_OFFERS: 0 of 3"), Some(RolloutEvent::Held)),
+            (active(StageState::Open, "NO_OFFERS: 0 of 4"), None),
+            (active(StageState::Inconclusive, "NO_OFFERS: 0 of 4"), None),
+            (active(StageState::Inconclusive, "NO_REPORTS: 0 of 4"), Some(RolloutEvent::Held)),
+            (active(StageState::Open, ""), Some(RolloutEvent::Continued)),
+            (active(StageState::Open, ""), None),
+        ];
+        let mut was = &active(StageState::Open, "");
+        for (now, event) in &course {
+            assert_eq!(changes(Some(was), now), *event, "{:?} {:?}", now.stage_state, now.flag);
+            was = now;
+        }
+    }
+
+    #[test]
+    fn dismissing_a_device_is_not_an_event() {
+        let devices = || [tidegate_model::DeviceKey::new("d1").unwrap()].into_iter();
+        let open = rollout(RolloutState::Active, StageState::Open, 0);
+        let admitted = Rollout { admitted: devices().collect(), ..open.clone() };
+        assert_eq!(changes(Some(&admitted), &Rollout { dismissed: devices().collect(), ..open }), None);
     }
 }

@@ -196,7 +196,7 @@ mod tests {
         assert!(!format!("{read:?}").contains("hunter2"));
         assert_eq!(read.allow.len(), 2);
         let [ops, chat] = &read.webhooks[..] else { panic!("two webhooks") };
-        assert_eq!((ops.origin.host(), ops.events.len(), ops.has_device_events), (Some("hooks.example.com"), 9, false));
+        assert_eq!((ops.origin.host(), ops.events.len(), ops.has_device_events), (Some("hooks.example.com"), 10, false));
         assert_eq!((&chat.events[..], chat.has_device_events, chat.format), (&[RolloutEvent::Failed][..], true, Format::Text));
         assert!(Webhooks::parse("hooks.toml", "").unwrap().webhooks.is_empty());
     }

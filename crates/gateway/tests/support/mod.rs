@@ -149,7 +149,18 @@ pub fn snapshot(config_version: u64) -> Snapshot {
 
 /// A snapshot of these products.
 pub fn snapshot_of(specs: &[ProductSpec], config_version: u64) -> Snapshot {
-    let changes: Vec<CatalogChange> = specs.iter().flat_map(product).map(CatalogChange::Put).collect();
+    snapshot_with(specs, config_version, |_| {})
+}
+
+/// Like [`snapshot_of`], with every release edited by `edit`.
+pub fn snapshot_with(specs: &[ProductSpec], config_version: u64, edit: impl Fn(&mut Release)) -> Snapshot {
+    let edited = |mut object: Object| {
+        if let Object::Release(stored) = &mut object {
+            edit(&mut Arc::make_mut(stored).body);
+        }
+        CatalogChange::Put(object)
+    };
+    let changes: Vec<CatalogChange> = specs.iter().flat_map(product).map(edited).collect();
     let mut catalog = Catalog::default();
     for change in &changes {
         catalog.apply(change);

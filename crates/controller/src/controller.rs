@@ -1,16 +1,17 @@
 //! The controller of a cluster, with the counters that it keeps between passes.
 
 use tidegate_machine::State;
-use tidegate_model::{Command, ReleaseId, RolloutState, Timestamp};
+use tidegate_model::{Command, ReleaseId, RolloutState, StepAction, Timestamp};
 
 use crate::backoff_holds::Backoffs;
 use crate::device_reports::DeviceReports;
-use crate::due::{due_by, needs_counts, next_due_by};
+use crate::due::{Idle, due_by, needs_counts, next_due_by};
 use crate::explain::{self, Progress};
 use crate::health::Health;
 use crate::ledgers::Ledgers;
 use crate::limits;
 use crate::rollout_view::RolloutView;
+use crate::stale::Stale;
 
 /// Computes the commands that are due.
 ///
@@ -19,7 +20,9 @@ use crate::rollout_view::RolloutView;
 #[derive(Clone, Default)]
 pub struct Controller {
     ledgers: Ledgers,
+    idle: Idle,
     backoffs: Backoffs,
+    cluster_version: u32,
 }
 
 impl Controller {
@@ -28,7 +31,10 @@ impl Controller {
     #[must_use]
     pub fn due(&mut self, state: &State, health: &Health, now: Timestamp) -> Vec<Command> {
         let mut commands = self.backoffs.due(state.catalog(), health, now);
-        commands.extend(due_by(state, &self.reports(state, health, now), now));
+        let (reports, idle) = self.update(state, health, now);
+        commands.extend(due_by(state, &reports, idle, now));
+        // Stopping a bad release must not wait for the steps of other rollouts.
+        commands.sort_by_key(|command| !is_gate_failure(command));
         commands.truncate(limits::COMMANDS_MAX);
         commands
     }
@@ -36,13 +42,14 @@ impl Controller {
     /// The next time after `now` at which a command may become due without new input.
     #[must_use]
     pub fn next_due(&mut self, state: &State, health: &Health, now: Timestamp) -> Option<Timestamp> {
-        next_due_by(state, &self.reports(state, health, now), now)
+        let (reports, idle) = self.update(state, health, now);
+        next_due_by(state, &reports, idle, now)
     }
 
     /// Like [`explain()`](crate::explain()), but reads no devices if the controller keeps counters for the rollout.
     #[must_use]
     pub fn explain(&mut self, state: &State, health: &Health, release: &ReleaseId, now: Timestamp) -> Option<Progress> {
-        let reports = self.reports(state, health, now);
+        let (reports, _) = self.update(state, health, now);
         match reports.ledgers.get(&state.catalog().releases().get(release)?.body) {
             Some(_) => explain::progress(state, &reports, release, now),
             None => explain::explain(state, health, release, now),
@@ -55,7 +62,13 @@ impl Controller {
         self.ledgers.rows_read
     }
 
-    fn reports<'a>(&'a mut self, state: &'a State, health: &'a Health, now: Timestamp) -> DeviceReports<'a> {
+    /// How often it has judged a rollout so far.
+    #[must_use]
+    pub fn rollouts_judged(&self) -> u64 {
+        self.idle.judged
+    }
+
+    fn update<'a>(&'a mut self, state: &'a State, health: &'a Health, now: Timestamp) -> (DeviceReports<'a>, &'a mut Idle) {
         let catalog = state.catalog();
         // A paused rollout keeps its ledger, so that resuming it needs no scan.
         let is_under_way = |state| matches!(state, RolloutState::Active | RolloutState::Paused);
@@ -63,7 +76,16 @@ impl Controller {
         let has_roster = |view: &RolloutView<'_>| view.stage().is_some_and(|stage| stage.exposure.needs_roster());
         let rollouts =
             under_way.map(|stored| RolloutView::of(catalog, stored)).filter(|view| has_roster(view) || needs_counts(view));
-        self.ledgers.update(catalog, health, rollouts, now);
-        DeviceReports { catalog, health, ledgers: &self.ledgers, now }
+        let stale = self.ledgers.update(catalog, health, rollouts, now);
+        // An upgrade enables steps that were not due before.
+        let is_upgraded = std::mem::replace(&mut self.cluster_version, state.settings().cluster_version) != self.cluster_version;
+        self.idle.retain(if is_upgraded { &Stale::All } else { &stale }, now);
+        (DeviceReports { catalog, health, ledgers: &self.ledgers, now }, &mut self.idle)
     }
+}
+
+/// Whether the command stops a release because its gate failed.
+#[must_use]
+pub fn is_gate_failure(command: &Command) -> bool {
+    matches!(command, Command::ControllerStep(step) if matches!(step.step, StepAction::Fail { .. }))
 }

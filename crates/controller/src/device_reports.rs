@@ -28,7 +28,7 @@ impl DeviceReports<'_> {
         self.count_new_problems(rollout, ledger.rules(), &mut counted);
         counted.stage.is_worse = self.health.is_worse(&rollout.release().id, rollout.rollout().acknowledged_at);
         ledger.ages().count(rollout, self.now, &mut counted);
-        if let Some(slots) = Slots::of(rollout, ledger, self.now) {
+        if let Some(slots) = Slots::of(self.catalog, rollout, ledger, self.now) {
             counted.stage.is_growing = slots.is_growing();
             counted.stage.adaptive = slots.tests.assess(&summary.population, slots.outlook(None));
             for (domain, population) in &summary.cell_populations {
@@ -45,7 +45,7 @@ impl DeviceReports<'_> {
         if !rollout.is_stage_open() || !rollout.is_latest() {
             None
         } else if stage.reassigns_slots() {
-            Slots::of(rollout, ledger, self.now)?.step()
+            Slots::of(self.catalog, rollout, ledger, self.now)?.step()
         } else {
             roster::growth(rollout, ledger)
         }
@@ -54,7 +54,7 @@ impl DeviceReports<'_> {
     /// When counts or roster next change without a new report.
     pub(crate) fn next_at(&self, rollout: &RolloutView<'_>) -> Option<Timestamp> {
         let ledger = self.ledgers.get(rollout.release())?;
-        let slots = Slots::of(rollout, ledger, self.now);
+        let slots = Slots::of(self.catalog, rollout, ledger, self.now);
         slots.iter().flat_map(Slots::edges).filter(|at| *at > self.now).chain(ledger.next_at()).min()
     }
 

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use tidegate_machine::State;
 use tidegate_machine::settings::{ADAPTIVE_GATES, STORED_EVIDENCE};
 use tidegate_model::{
-    Catalog, CohortId, Command, ProductId, Release, RolloutState, Stage, StageState, StepAction, Stored, Timestamp, Version,
+    Catalog, CellState, CohortId, Command, ProductId, Release, ReleaseId, RolloutState, Stage, StageState, StepAction, Stored,
+    Timestamp, Version,
 };
 
 use crate::device_reports::DeviceReports;
@@ -14,36 +15,64 @@ use crate::freeze::Freezes;
 use crate::gate_counts::StageCounts;
 use crate::judge::GATE_FAILED;
 use crate::rollout_view::RolloutView;
-use crate::{after, domains, held, isolation, judge, late, limits};
+use crate::stale::Stale;
+use crate::{after, domains, held, isolation, judge, late};
+
+/// The rollouts for which nothing was due when they were last judged, each with the next time at which that may change.
+#[derive(Clone, Default)]
+pub(crate) struct Idle {
+    until: BTreeMap<ReleaseId, Option<Timestamp>>,
+    as_of: Timestamp,
+    /// How often a rollout was judged.
+    pub(crate) judged: u64,
+}
+
+impl Idle {
+    /// Keeps the rollouts whose inputs are unchanged and whose time has not come.
+    pub(crate) fn retain(&mut self, stale: &Stale, now: Timestamp) {
+        let is_forward = self.as_of <= now;
+        self.until.retain(|id, until| is_forward && !stale.contains(id) && until.is_none_or(|until| now < until));
+        self.as_of = now;
+    }
+}
 
 /// The commands that are due for all rollouts.
-pub(crate) fn due_by(state: &State, reports: &DeviceReports<'_>, now: Timestamp) -> Vec<Command> {
+pub(crate) fn due_by(state: &State, reports: &DeviceReports<'_>, idle: &mut Idle, now: Timestamp) -> Vec<Command> {
     let catalog = state.catalog();
     let round = Round::new(state, reports, now);
     let mut tokens = Tokens::of(catalog);
     let mut commands = Vec::new();
     for stored in catalog.releases().values().filter(|stored| stored.body.rollout.state == RolloutState::Active) {
-        commands.extend(round.step(&RolloutView::of(catalog, stored), &mut tokens));
+        if idle.until.contains_key(&stored.body.id) {
+            continue;
+        }
+        idle.judged += 1;
+        let view = RolloutView::of(catalog, stored);
+        // A closed cell also waits for other rollouts.
+        let has_closed_cell = view.rollout().cells.values().any(|cell| cell.state == CellState::Closed);
+        match round.step(&view, &mut tokens) {
+            Some(command) => commands.push(command),
+            None if has_closed_cell => {}
+            None => drop(idle.until.insert(stored.body.id.clone(), round.wakeup(&view))),
+        }
     }
     for release in after::awaited(catalog) {
         let stored = catalog.releases().get(&release).map(|stored| RolloutView::of(catalog, stored));
         commands.extend(stored.map(|view| view.command(StepAction::Fire)));
     }
     commands.extend(follow(catalog));
-    commands.truncate(limits::COMMANDS_MAX);
     commands
 }
 
 /// The next time at which one may become due without new input.
-pub(crate) fn next_due_by(state: &State, reports: &DeviceReports<'_>, now: Timestamp) -> Option<Timestamp> {
+pub(crate) fn next_due_by(state: &State, reports: &DeviceReports<'_>, idle: &Idle, now: Timestamp) -> Option<Timestamp> {
     let catalog = state.catalog();
     let round = Round::new(state, reports, now);
     let active = catalog.releases().values().filter(|stored| stored.body.rollout.state == RolloutState::Active);
-    let next_at = |view: RolloutView<'_>| {
-        let held = held::edges(reports, &view).into_iter().filter(|at| *at > now && view.rollout().frozen_since.is_none());
-        held.chain(round.next_at(&view)).min()
+    let wakeup = |stored: &Stored<Release>| {
+        idle.until.get(&stored.body.id).copied().unwrap_or_else(|| round.wakeup(&RolloutView::of(catalog, stored)))
     };
-    active.filter_map(|stored| next_at(RolloutView::of(catalog, stored))).min()
+    active.filter_map(|stored| wakeup(stored)).min()
 }
 
 /// Whether a gate or the order of domains depends on the counts of the rollout's current stage.
@@ -100,12 +129,22 @@ impl<'a> Round<'a> {
             judged
         } else {
             let widening = self.reports.roster_step(view).or_else(|| self.open(view, &counted, tokens));
-            widening.or(judged).or_else(|| self.complete(view)).or_else(|| self.mark_held(view, &counted))
+            let held = || self.mark_held(view, &counted);
+            // The cause comes before the inconclusive state, so that one notification has both.
+            let judged = if matches!(judged, Some(StepAction::Doubt { .. })) { held().or(judged) } else { judged };
+            widening.or(judged).or_else(|| self.complete(view)).or_else(held)
         };
         step.map(|step| view.command(step))
     }
 
     /// The next time at which a command for this active rollout may become due without new input.
+    fn wakeup(&self, view: &RolloutView<'_>) -> Option<Timestamp> {
+        let held =
+            held::edges(self.reports, view).into_iter().filter(|at| *at > self.now && view.rollout().frozen_since.is_none());
+        held.chain(self.next_at(view)).min()
+    }
+
+    /// The next time at which it may progress or fail without new input.
     pub(crate) fn next_at(&self, view: &RolloutView<'_>) -> Option<Timestamp> {
         let mut instants: Vec<Timestamp> = self.freezes.edges(view.release(), self.now).collect();
         instants.extend(view.rollout().stage_opened_at.filter(|_| !view.is_running(self.now)));

@@ -201,6 +201,9 @@ impl Health {
         self.record_stability(event, about, at);
         if event.kind.is_crash_or_restart() {
             let is_counted = about.is_some_and(|about| about.stage.is_some() && self.record_trial(about, event, at));
+            if about.is_none() {
+                self.record_unattributed_crash(event, at);
+            }
             return if is_counted { IngestResult::Counted } else { IngestResult::NotAttributed };
         }
         let bundle = about.map(|about| &about.bundle).or(event.bundle.as_ref());
@@ -299,6 +302,14 @@ impl Health {
         if event.kind.is_crash_or_restart() && !is_repeated {
             self.crashes.compare(&event.product, &seen.facts, runs, at);
             seen.crashed_at = Some(at);
+        }
+    }
+
+    /// A crash that names no release belongs to the one that the device runs.
+    fn record_unattributed_crash(&mut self, event: &Event, at: Timestamp) {
+        let runs = self.seen.get(&event.product).and_then(|devices| devices.get(&event.device)?.runs.as_ref());
+        if let Some(trial) = runs.and_then(|runs| self.trials.get_mut(runs)?.devices.get_mut(&event.device)) {
+            trial.ingest((event.kind, &event.code), event.at, Moment { at, arrival: self.arrivals }, None);
         }
     }
 

@@ -124,10 +124,10 @@ impl Ledger {
         self.summary = None;
     }
 
-    /// Moves to `now` and brings the summary up to date.
-    pub(crate) fn advance(&mut self, now: Timestamp) {
-        self.candidates.expire(now);
-        if self.entries.advance(now) || self.summary.is_none() {
+    /// Moves to `now` and brings the summary up to date. Returns whether anything has changed since the last call.
+    pub(crate) fn advance(&mut self, now: Timestamp) -> bool {
+        let has_changed = self.candidates.expire(now) | self.entries.advance(now) | self.summary.is_none();
+        if has_changed {
             let current = self
                 .entries
                 .current
@@ -135,6 +135,7 @@ impl Ledger {
                 .map(|(entry, count)| (*entry, u64::try_from(*count).expect("only rows that were added are removed")));
             self.summary = Some(summary::of(&self.rules, &self.labels, current));
         }
+        has_changed
     }
 
     pub(crate) fn summary(&self) -> &Summary {

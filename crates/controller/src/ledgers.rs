@@ -12,6 +12,7 @@ use crate::fleet::{Fleet, Known};
 use crate::health::Health;
 use crate::ledger::{Change, DeviceRow, Ledger, Rules};
 use crate::rollout_view::RolloutView;
+use crate::stale::Stale;
 
 /// The ledgers, and the inputs that they reflect.
 #[derive(Clone, Default)]
@@ -25,7 +26,7 @@ pub(crate) struct Ledgers {
 
 #[derive(Clone)]
 struct Tracked {
-    ledger: Ledger,
+    ledger: Box<Ledger>,
     /// Devices outside the cohort that tried the release. A change to them is not found through the cohort.
     outsiders: BTreeSet<DeviceKey>,
 }
@@ -35,48 +36,54 @@ impl Ledgers {
         Some(&self.by_product.get(&release.product)?.get(&release.id)?.ledger)
     }
 
-    /// Brings the ledgers of `rollouts` up to date, and drops all others.
+    /// Brings the ledgers of `rollouts` up to date, and drops all others. Returns the rollouts whose inputs have changed.
     pub(crate) fn update<'a>(
         &mut self,
         catalog: &Catalog,
         health: &Health,
         rollouts: impl Iterator<Item = RolloutView<'a>>,
         now: Timestamp,
-    ) {
-        let mut wanted: BTreeMap<&ProductId, Vec<(&Release, Rules)>> = BTreeMap::new();
+    ) -> Stale {
+        let mut wanted: BTreeMap<&ProductId, Vec<RolloutView<'a>>> = BTreeMap::new();
         for view in rollouts {
-            let release = view.release();
-            wanted.entry(&release.product).or_default().extend(Rules::of(catalog, health, &view).map(|rules| (release, rules)));
+            wanted.entry(&view.release().product).or_default().push(view);
         }
         let previous = std::mem::take(self);
         let (mut by_product, mut rows_read) = (previous.by_product, previous.rows_read);
+        let mut stale = Stale::between(&previous.catalog, catalog);
         let records: Vec<_> = changed_keys(previous.catalog.devices(), catalog.devices()).collect();
         for (product, rollouts) in wanted {
             let Some(new) = Fleet::of(catalog, health, product) else { continue };
             let old = Fleet::of(&previous.catalog, &previous.health, product).filter(|old| old.has_same_cohorts(&new));
             let mut before = by_product.remove(product).filter(|_| old.is_some()).unwrap_or_default();
             let (mut kept, mut built) = (BTreeMap::new(), BTreeMap::new());
-            for (release, rules) in rollouts {
-                match before.remove(&release.id).filter(|one| *one.ledger.rules() == rules && one.ledger.is_usable_at(now)) {
-                    Some(mut tracked) => {
-                        tracked.ledger.begin(now);
-                        kept.insert(release.id.clone(), tracked)
-                    }
-                    None => {
-                        built.insert(release.id.clone(), Tracked { ledger: Ledger::new(rules, now), outsiders: BTreeSet::new() })
-                    }
-                };
+            for view in rollouts {
+                let (id, rules) = (&view.release().id, || Rules::of(catalog, health, &view));
+                let has_same_rules = |tracked: &Tracked| !stale.contains(id) || rules().as_ref() == Some(tracked.ledger.rules());
+                if let Some(mut tracked) =
+                    before.remove(id).filter(|tracked| tracked.ledger.is_usable_at(now) && has_same_rules(tracked))
+                {
+                    tracked.ledger.begin(now);
+                    kept.insert(id.clone(), tracked);
+                } else if let Some(rules) = rules() {
+                    built.insert(id.clone(), Tracked { ledger: Box::new(Ledger::new(rules, now)), outsiders: BTreeSet::new() });
+                }
             }
             if let Some(old) = old.filter(|_| !kept.is_empty()) {
                 let records = records.iter().filter(|(of, _)| of == product).map(|(_, key)| key);
-                rows_read += apply_changes(&mut kept, &old, &new, records);
+                rows_read += apply_changes(&mut kept, (&old, &new), records, &stale);
             }
             rows_read += build(&mut built, &new);
             kept.append(&mut built);
-            kept.values_mut().for_each(|tracked| tracked.ledger.advance(now));
+            for (id, tracked) in &mut kept {
+                if tracked.ledger.advance(now) {
+                    stale.insert(id);
+                }
+            }
             self.by_product.insert(product.clone(), kept);
         }
         (self.catalog, self.health, self.rows_read) = (catalog.clone(), health.clone(), rows_read);
+        stale
     }
 }
 
@@ -133,9 +140,9 @@ fn build(ledgers: &mut BTreeMap<ReleaseId, Tracked>, fleet: &Fleet<'_>) -> u64 {
 /// Returns the number of rows read.
 fn apply_changes<'a>(
     ledgers: &mut BTreeMap<ReleaseId, Tracked>,
-    old: &Fleet<'a>,
-    new: &Fleet<'a>,
+    (old, new): (&Fleet<'a>, &Fleet<'a>),
     records: impl Iterator<Item = &'a DeviceKey>,
+    stale: &Stale,
 ) -> u64 {
     let product = &new.product.id;
     let changed: BTreeSet<&DeviceKey> = changed_rows(old.health.seen(product), new.health.seen(product)).chain(records).collect();
@@ -147,10 +154,13 @@ fn apply_changes<'a>(
     }
     let mut rows = changed.len() as u64;
     for (id, tracked) in ledgers {
-        let (before, after) = (old.release(id), new.release(id));
         let trials = |fleet: &Fleet<'a>| fleet.health.trials(id).map(|trials| &trials.devices);
-        let mut keys = by_cohort.get(&after.cohort).cloned().unwrap_or_default();
+        let mut keys = by_cohort.get(&tracked.ledger.rules().cohort).cloned().unwrap_or_default();
         keys.extend(changed_rows(trials(old), trials(new)));
+        if keys.is_empty() && tracked.outsiders.is_empty() && !stale.contains(id) {
+            continue;
+        }
+        let (before, after) = (old.release(id), new.release(id));
         keys.extend(changed_members(&before.rollout.admitted, &after.rollout.admitted));
         keys.extend(changed_members(&before.rollout.dismissed, &after.rollout.dismissed));
         if tracked.outsiders.len() < changed.len() {

@@ -39,8 +39,9 @@ mod rollout_view;
 mod roster;
 mod sequential;
 mod silence;
+mod stale;
 
-pub use controller::Controller;
+pub use controller::{Controller, is_gate_failure};
 pub use device_outcomes::{DeviceOutcomes, OutcomeCounts, count_outcomes};
 pub use event::{Ending, Event, EventKind, IngestResult, Sighting};
 pub use explain::{CellProgress, Progress, StageProgress, explain};

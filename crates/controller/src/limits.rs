@@ -22,8 +22,9 @@ pub const CLOCK_AHEAD_MAX: Span = Span::from_days(1);
 pub const CLOCK_BEHIND_MAX: Span = Span::from_days(30);
 /// Crashes retained per attempt: the first, and the latest ones.
 pub const CRASHES_MAX: usize = 3;
-/// A device's crashes within this time count once in the comparison between releases.
-pub const CRASH_INTERVAL_MIN: Span = Span::from_days(7);
+/// A device's crashes within this time count once in the comparison between releases. Within [`CRASH_HOURS_MAX`], one
+/// device then never reaches the bound.
+pub const CRASH_INTERVAL_MIN: Span = Span::from_days(3);
 /// A failure code that contains one of these is a download error, unless the installation had begun.
 pub const DOWNLOAD_ERROR_WORDS: [&str; 8] =
     ["DOWNLOAD", "NETWORK", "DNS", "CONNECTION", "NO_SPACE", "ENOSPC", "DISK_FULL", "DISK_FAILED"];

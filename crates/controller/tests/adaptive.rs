@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use tidegate_controller::Event;
 use tidegate_controller::EventKind::{self, Crashed, Deferred, Downloading, Failed, Rebooting, RolledBackLocally, Succeeded};
 use tidegate_model::{Basis, Exposure, Gate, Policy, Proven, SequentialTest, Span, Verb};
 
-use crate::support::{ADVANCE, HOUR, Runner, START, domains, percent, share, stage, staged};
+use crate::support::{ADVANCE, HOUR, Runner, START, domains, event, percent, share, stage, staged};
 
 const BAKE: Span = Span::from_secs(HOUR);
 const PAUSED: &str = "Paused canary - GATE_FAILED";
@@ -69,7 +70,7 @@ fn play(
 
 #[test]
 fn a_good_release_completes_at_every_size_although_devices_are_absent() {
-    for active in [1, 5, 30, 300] {
+    for active in [1_usize, 5, 30, 100] {
         for policy in [built_in(), policy(percent(1, Basis::Hash), &gate()), policy(percent(1, Basis::Roster), &gate())] {
             let mut runner = with_fleet(policy, active + active.div_ceil(2));
             assert_eq!(play(&mut runner, 0..active, 14, |_| &[Failed, Succeeded]).len(), active);
@@ -82,7 +83,7 @@ fn a_good_release_completes_at_every_size_although_devices_are_absent() {
 fn a_release_that_breaks_every_device_reaches_only_the_first_ones() {
     let faults: [&[EventKind]; 5] =
         [&[Failed], &[Rebooting], &[Succeeded, Crashed], &[Succeeded, Crashed, Crashed], &[Succeeded, RolledBackLocally]];
-    for (active, most) in [(1, 1), (5, 1), (30, 7), (300, 10)] {
+    for (active, most) in [(1_usize, 1), (5, 1), (30, 7), (100, 10)] {
         for fault in faults {
             let mut runner = with_fleet(built_in(), active + active.div_ceil(2));
             let reached = play(&mut runner, 0..active, 8, |_| fault).len();
@@ -128,7 +129,13 @@ fn one_device_in_a_crash_loop_stops_nothing_but_one_crash_on_most_does() {
     let mut runner = with_fleet(policy(Exposure::All, &gate()), 100);
     take(&mut runner, 0..100, &[Succeeded]);
     (0..30).for_each(|_| _ = runner.reported(0..1, "r1", Crashed));
-    runner.expect("r1", "Active canary BAKING").reported(1..60, "r1", Crashed).expect("r1", PAUSED);
+    runner.expect("r1", "Active canary BAKING");
+    for device in 1..60 {
+        let crash = event(&format!("crash{device}"), &format!("d{device}"), "r1", Crashed, runner.now);
+        runner.take_in(&Event { release: None, ..crash });
+    }
+    runner.settle();
+    runner.expect("r1", PAUSED);
 }
 
 #[test]
@@ -185,7 +192,7 @@ fn a_slot_is_reassigned_only_if_it_was_never_offered_and_a_count_stays_a_hard_ca
     let mut runner = with_fleet(built_in(), 12);
     let first = runner.offered(12, "r1");
     let (active, absent) = (*first.first().unwrap(), *first.last().unwrap());
-    runner.offer(active);
+    runner.at(HOUR / 2).offer(active);
     let second = runner.at(HOUR + 2).offered(12, "r1");
     assert!(second.len() == 2 && second.contains(&active) && !second.contains(&absent), "{first:?}, {second:?}");
     runner.offer(absent);

@@ -1,11 +1,9 @@
 //! Evidence: serialization round trips, implied events and version counts.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use proptest::prelude::*;
 use tidegate_controller::health::rows::HealthRow;
 use tidegate_controller::{
-    Attribution, DeviceFilter, Event, EventKind, Health, IngestResult, ReportedRelease, Sighting, count_versions, known_devices,
+    Attribution, DeviceFilter, Event, EventKind, Health, ReportedRelease, Sighting, count_versions, known_devices,
 };
 use tidegate_model::{Gate, Outcomes, ReleaseId, Span, Spec, Timestamp};
 

@@ -36,8 +36,9 @@ fn gates() -> impl Strategy<Value = Option<Gate>> {
         .prop_map(|(tolerate, more)| SequentialTest { tolerate: share(tolerate), stop: share(tolerate + more) });
     let deadline = (1..3_000u64).prop_map(Span::from_secs);
     let judged = (proptest::option::weighted(0.3, test), proptest::option::weighted(0.3, deadline), any::<[bool; 2]>());
+    let judged = (judged, any::<bool>(), proptest::bool::weighted(0.1));
     let gate = (0..5_000u64, 0..4u32, limits, 0..2u32, any::<[bool; 2]>(), judged);
-    let gate = gate.prop_map(|(bake, min_sample, (cap, failures, success), approvals, flags, judged)| Gate {
+    let gate = gate.prop_map(|(bake, min_sample, (cap, failures, success), approvals, flags, (judged, adaptive, manual))| Gate {
         bake: Span::from_secs(bake + 1),
         min_sample,
         max_failures: cap,
@@ -46,8 +47,10 @@ fn gates() -> impl Strategy<Value = Option<Gate>> {
         approvals,
         allow_empty: flags[0],
         fail_on_new_problem: flags[1],
-        sequential_test: judged.0,
-        deadline: judged.1,
+        sequential_test: judged.0.or(adaptive.then(|| SequentialTest { tolerate: share(1), stop: share(10) })),
+        deadline: judged.1.or(adaptive.then_some(Span::from_secs(bake + 1))),
+        adaptive,
+        manual,
         isolate: if judged.2[0] { vec!["fd".to_owned()] } else { Vec::new() },
         site: judged.2[1].then(|| "fd".to_owned()),
     });
@@ -70,9 +73,10 @@ fn stages() -> impl Strategy<Value = Vec<Stage>> {
     });
     let one = (exposure, proptest::option::weighted(0.3, cells), gates());
     proptest::collection::vec(one, 1..4).prop_map(|parts| {
-        let stage_of = |(i, (exposure, domains, gate)): (usize, (Exposure, Option<Domains>, Option<Gate>))| Stage {
-            domains,
-            ..stage(&format!("s{i}"), exposure, gate)
+        let stage_of = |(i, (exposure, domains, gate)): (usize, (Exposure, Option<Domains>, Option<Gate>))| {
+            let stage = stage(&format!("s{i}"), exposure, gate);
+            let is_roster = stage.reassigns_slots() && !stage.tops_up_share();
+            Stage { domains: domains.filter(|_| !is_roster), ..stage }
         };
         parts.into_iter().enumerate().map(stage_of).collect()
     })
@@ -108,7 +112,7 @@ fn acts() -> impl Strategy<Value = Vec<Act>> {
         2 => (0..2usize, policies()).prop_map(|(release, policy)| Act::Policy(release, Box::new(policy))),
         8 => (0..2usize, verb).prop_map(|(release, verb)| Act::Verb(release, verb)),
         5 => (0..12usize, 0..4usize).prop_map(|(device, domain)| Act::Check(device, domain)),
-        8 => (0..12usize, 0..2usize, 0..9usize).prop_map(|(device, release, kind)| Act::Event(device, release, kind)),
+        8 => (0..12usize, 0..2usize, 0..EventKind::ALL.len()).prop_map(|(device, release, kind)| Act::Event(device, release, kind)),
         2 => (0..12usize, 0..2usize).prop_map(|(device, release)| Act::Offer(device, release)),
         1 => (0..12usize, proptest::option::of(Just("beta")), 0..4usize, proptest::sample::select(&[DeviceState::Active, DeviceState::Decommissioned]))
             .prop_map(|(device, cohort, domain, state)| Act::Register(device, cohort, domain, state)),
@@ -163,7 +167,7 @@ proptest! {
                     runner.apply(vec![Spec::Cohort(Cohort { rules, ..crate::support::cohort("lab") })]);
                 }
                 Act::Event(device, release, kind) => {
-                    runner.reports(device, RELEASES[release], EventKind::ALL[kind], ["", "", "c1", "c2"][device % 4]);
+                    runner.reports(device, RELEASES[release], EventKind::ALL[kind], ["", "DOWNLOAD_FAILED", "c1", "c2"][device % 4]);
                 }
                 Act::Freeze(lasts) => {
                     let mut freeze = hold(&format!("f{number}"), HoldKind::Freeze, HoldScope::Product);

@@ -22,9 +22,10 @@ fn twenty_failures_cost_twenty_devices_among_many_rollouts() {
         runner.apply(vec![Spec::Cohort(cohort), Spec::Bundle(bundle), Spec::Release(Box::new(new)), Spec::Policy(policy)]);
         runner.act(&id, PUBLISH).sees(site * 100..(site + 1) * 100, &[("cohort", &name)]);
     }
-    let before = runner.controller.rows_read();
+    let (before, judged) = (runner.controller.rows_read(), runner.controller.rollouts_judged());
     runner.at(60).reported(300..320, "new3", EventKind::Failed).expect("new3", "Paused canary - GATE_FAILED");
     assert_eq!(runner.controller.rows_read() - before, 2 * 20, "once to find the cohort, and once for its rollout");
+    assert_eq!(runner.controller.rollouts_judged() - judged, 1);
     runner.expect("new4", "Active canary RUNNING");
 }
 

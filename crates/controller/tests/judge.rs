@@ -159,14 +159,11 @@ fn devices_that_crash_more_than_their_neighbours_stop_the_release() {
     let mut runner = Runner::with(staged("r1", vec![stage("all", Exposure::All, Some(gate))]));
     runner.sees(0..100, &[("model", "a")]).reported(0..20, "r1", Succeeded).reported(20..100, "r0", EventKind::Running);
     // An outage that hits both sides cancels out.
-    for hour in 1..5 {
-        for device in 0..100 {
-            runner.notes(device, if device < 20 { "r1" } else { "r0" }, EventKind::Crashed, "");
-        }
-        runner.at(hour * HOUR);
+    for device in 0..100 {
+        runner.notes(device, if device < 20 { "r1" } else { "r0" }, EventKind::Crashed, "");
     }
-    runner.expect("r1", "Active all BAKING");
-    runner.reported(0..20, "r1", EventKind::Restarted).reported(0..10, "r1", EventKind::Restarted);
+    runner.at(72 * HOUR).expect("r1", "Active all INCONCLUSIVE");
+    runner.reported(0..20, "r1", EventKind::Restarted);
     runner.expect("r1", "Paused all - MORE_CRASHES");
 }
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tidegate_controller::Health;
+use tidegate_controller::{Health, is_gate_failure};
 use tidegate_machine::Code;
-use tidegate_model::{Command, StepAction};
+use tidegate_model::Command;
 use tidegate_platform::Backoff;
 use tidegate_proto::types::v1 as types;
 use tidegate_replica::Result;
@@ -43,7 +43,14 @@ pub(crate) async fn run(service: Arc<Events>) {
             // New input does not end the backoff: it would only cause the same rejection.
             Next::Retry => {
                 let until = Instant::now() + backoff.next_delay();
-                let _is_elapsed = timeout_at(until, leadership.changed()).await.is_err();
+                let waiting = async {
+                    tokio::select! {
+                        biased;
+                        _ = leadership.changed() => {}
+                        () = service.stop_failing_releases() => {}
+                    }
+                };
+                let _is_elapsed = timeout_at(until, waiting).await.is_err();
                 continue;
             }
         };
@@ -93,14 +100,12 @@ impl Events {
         let arrivals = || self.records.with_replicated(Health::arrivals);
         let (arrivals_before, mut computed_for) = (arrivals(), Duration::ZERO);
         for _ in 0..CONTROLLER_ROUNDS_MAX {
-            let Ok(Round { mut due, wait, config_version, took }) = self.evaluate().await else { return Next::Retry };
+            let Ok(Round { due, wait, config_version, took }) = self.evaluate().await else { return Next::Retry };
             computed_for += took;
             if due.is_empty() {
                 let delay = wait.unwrap_or(CONTROLLER_INTERVAL_MAX).clamp(Duration::from_millis(1), CONTROLLER_INTERVAL_MAX);
                 return Next::After { delay, computed_for };
             }
-            // Stopping a bad release must not wait for the steps of other rollouts.
-            due.sort_by_key(|command| !is_gate_failure(command));
             let (mut due, mut has_progressed) = (due.into_iter(), false);
             while due.len() > 0 {
                 let results = join_all(due.by_ref().take(STEPS_IN_FLIGHT_MAX).map(|command| self.propose_step(command))).await;
@@ -116,6 +121,22 @@ impl Events {
         }
         // A large fleet can keep steps due for a long time. A backoff would then delay verdicts.
         if arrivals() == arrivals_before { Next::Retry } else { Next::After { delay: Duration::ZERO, computed_for } }
+    }
+
+    /// Proposes only gate failures, as reports arrive: a step that keeps being rejected must not let a bad release continue. Never
+    /// returns.
+    async fn stop_failing_releases(self: &Arc<Self>) {
+        'reports: loop {
+            self.records.changed().await;
+            let Ok(Round { due, took, .. }) = self.evaluate().await else { break };
+            for command in due.into_iter().filter(is_gate_failure) {
+                if self.propose_step(command).await != StepResult::Applied {
+                    break 'reports;
+                }
+            }
+            tokio::time::sleep(idle_time(took)).await;
+        }
+        std::future::pending().await
     }
 
     async fn evaluate(self: &Arc<Self>) -> Result<Round> {
@@ -150,10 +171,6 @@ impl Events {
 
 fn idle_time(computed_for: Duration) -> Duration {
     (computed_for * IDLE_FACTOR).clamp(CONTROLLER_INTERVAL_MIN, IDLE_MAX)
-}
-
-fn is_gate_failure(command: &Command) -> bool {
-    matches!(command, Command::ControllerStep(step) if matches!(step.step, StepAction::Fail { .. }))
 }
 
 /// A short description for the log, however many devices the step affects.

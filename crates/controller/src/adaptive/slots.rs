@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_model::{Basis, DeviceKey, Exposure, Stage, StepAction, Timestamp};
+use tidegate_model::{Basis, Catalog, DeviceKey, Exposure, Stage, StepAction, Timestamp};
 
 use super::assessment::Outlook;
 use super::{Census, Population, Tests};
@@ -15,6 +15,7 @@ use crate::rollout_view::RolloutView;
 
 /// The admissions of an adaptive stage at one instant.
 pub(crate) struct Slots<'a> {
+    catalog: &'a Catalog,
     view: &'a RolloutView<'a>,
     stage: &'a Stage,
     ledger: &'a Ledger,
@@ -25,20 +26,25 @@ pub(crate) struct Slots<'a> {
 
 impl<'a> Slots<'a> {
     /// `None` unless the current stage has an adaptive gate.
-    pub(crate) fn of(view: &'a RolloutView<'a>, ledger: &'a Ledger, now: Timestamp) -> Option<Self> {
+    pub(crate) fn of(catalog: &'a Catalog, view: &'a RolloutView<'a>, ledger: &'a Ledger, now: Timestamp) -> Option<Self> {
         let stage = view.stage()?;
-        Some(Self { view, stage, ledger, population: &ledger.summary().population, tests: Tests::of(stage)?, now })
+        Some(Self { catalog, view, stage, ledger, population: &ledger.summary().population, tests: Tests::of(stage)?, now })
     }
 
     /// The change of the roster that is due, if any.
     pub(crate) fn step(&self) -> Option<StepAction> {
-        let queued = |slot| self.ledger.leases().queue(slot).take(ADMIT_KEYS_MAX);
         // Their offer was recorded after they lost their slot. They need it back to retry.
-        let returning: BTreeSet<DeviceKey> = queued(Slot::Returning).map(|(_, key)| key.clone()).collect();
+        let returning: BTreeSet<DeviceKey> = self.former(Slot::Returning).take(ADMIT_KEYS_MAX).cloned().collect();
         if !returning.is_empty() {
             return Some(self.admit(returning));
         }
-        let expired = queued(Slot::Leased).take_while(|(until, _)| *until <= self.now).map(|(_, key)| key.clone());
+        let expired = self
+            .ledger
+            .leases()
+            .queue(Slot::Leased)
+            .take(ADMIT_KEYS_MAX)
+            .take_while(|(until, _)| *until <= self.now)
+            .map(|(_, key)| key.clone());
         let expired: BTreeSet<DeviceKey> = if self.candidates().next().is_some() { expired.collect() } else { BTreeSet::new() };
         if !expired.is_empty() {
             return Some(StepAction::Dismiss(expired));
@@ -111,11 +117,19 @@ impl<'a> Slots<'a> {
         self.ledger.candidates().take_while(move |_| has_capacity).map(|candidate| (candidate.key, candidate.model))
     }
 
+    /// Dismissed devices that may rejoin. If the cohort has registered devices by now, only those may.
+    fn former(&self, slot: Slot) -> impl Iterator<Item = &'a DeviceKey> + use<'a> {
+        let (records, product, needs_record) =
+            (self.catalog.devices(), &self.view.release().product, self.ledger.summary().has_registered);
+        let keys = self.ledger.leases().queue(slot).map(|(_, key)| key);
+        keys.filter(move |key| !needs_record || records.contains_key(&(product.clone(), (*key).clone())))
+    }
+
     /// The devices that get a slot next. If all have had one and none has delivered evidence, they take turns again.
     fn candidates(&self) -> impl Iterator<Item = (&'a DeviceKey, Option<&'a str>)> + use<'a> {
         let admitted = &self.population.admitted;
         let takes_turns = admitted.healthy() + admitted.strikes() == 0;
-        let again = self.ledger.leases().queue(Slot::Dismissed).take_while(move |_| takes_turns).map(|(_, key)| (key, None));
+        let again = self.former(Slot::Dismissed).take_while(move |_| takes_turns).map(|key| (key, None));
         self.fresh().map(|(key, model)| (key, Some(model))).chain(again)
     }
 

@@ -52,11 +52,13 @@ impl Candidates {
         }
     }
 
-    /// Removes expired devices from the front, where they would accumulate. A new sighting adds them again.
-    pub(super) fn expire(&mut self, now: Timestamp) {
+    /// Removes expired devices from the front, where they would accumulate. A new sighting adds them again. Returns whether there were any.
+    pub(super) fn expire(&mut self, now: Timestamp) -> bool {
+        let before = self.queue.len();
         while let Some(first) = self.queue.first_entry().filter(|first| has_expired(first.get().expires_at, now)) {
             first.remove();
         }
+        self.queue.len() < before
     }
 
     pub(super) fn needs_refill(&self) -> bool {

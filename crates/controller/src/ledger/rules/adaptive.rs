@@ -18,6 +18,10 @@ impl Rules {
         labels: &mut Labels,
         emit: &mut impl FnMut(Entry, Period),
     ) {
+        // A ledger follows devices of other cohorts only if they have reported.
+        if !row.is_in_cohort && row.trial.is_none() {
+            return;
+        }
         let is_member = self.is_member(row);
         if is_member {
             emit(Entry::Member { group, is_untried: false, is_awaited: false }, Period::ALWAYS);

@@ -17,9 +17,14 @@ const ROLLOUTS_MAX: usize = 1_000;
 /// Prints the rollouts that are active or paused, or those of every state.
 pub async fn list(client: &Client, output: Output, product: Option<&str>, include_all: bool) -> Outcome {
     let product = product.map(ProductId::new).transpose().map_err(Failure::flag("--product"))?;
-    let releases = lookup::list::<Release>(client, ObjectKind::Release, product.as_ref()).await?;
+    let mut releases = lookup::list::<Release>(client, ObjectKind::Release, product.as_ref()).await?;
+    releases.retain(|release| include_all || is_in_progress(release));
+    if releases.len() > ROLLOUTS_MAX {
+        // The omitted ones must not be those that need an operator.
+        releases.sort_by_key(|release| release.rollout.state != RolloutState::Paused && release.rollout.held().is_none());
+    }
     let (mut rows, mut notes, mut omitted) = (Vec::new(), Vec::new(), 0_usize);
-    for release in releases.iter().filter(|release| include_all || is_in_progress(release)) {
+    for release in &releases {
         if rows.len() == ROLLOUTS_MAX {
             omitted += 1;
         } else if is_in_progress(release) {

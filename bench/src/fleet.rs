@@ -1,54 +1,52 @@
-//! `fleet`: simulates how many devices a bad release harms. It plots one rollout, summarizes many, and runs pairs of concurrent
-//! rollouts.
-//!
-//! The policy widens exposure as devices prove healthy, and its gate is a statistical test. `tidegate-simulator` runs each
-//! rollout with the production state machine and controller.
+//! `fleet`: measures the built-in policy against its safety targets. `tidegate-simulator` runs each rollout with the production
+//! evidence store, controller and state machine.
 
 use std::path::PathBuf;
+use std::time::Instant;
 
 use anyhow::{Context as _, anyhow};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use tidegate_harness::cluster::Cluster;
 use tidegate_harness::fleet;
-use tidegate_manifest::{Source, percent};
-use tidegate_model::{Policy, Ppm, Span, Spec};
-use tidegate_simulator::{Ending, Failure, Fleet, Group, Report, Run, drawing, play, play_together};
+use tidegate_manifest::{Source, print};
+use tidegate_model::{Document, Policy, ReleaseId, Span, Spec};
+use tidegate_planning::staging::{DEFAULT_BAKE, built_in};
+use tidegate_simulator::targets::{Measurement, SIZES, Scenario};
+use tidegate_simulator::{Ending, Report, Symptom};
 
 use crate::{evidence, machine, table};
 
-/// The default policy.
-const POLICY: &str = "
-kind: policy
-release: simulated
-stages:
-  - name: proof
-    exposure: {proven: {first: 10, factor: 3, soak: 1h}}
-    gate: {tolerate_percent: 1, stop_percent: 5, deadline: 2h}
-";
-
-/// Failure rates of the bad releases, in percent.
-const FAILURE_PERCENTS: [u32; 5] = [100, 50, 20, 10, 5];
+/// Failure rates of the charted releases, in percent.
+const FAILURE_PERCENTS: [u32; 5] = [100, 50, 30, 20, 10];
+/// Fleets above this size get `--large-runs`.
+const SMALL_FLEET_MAX: u64 = 3_000;
 
 /// Options of `fleet`.
 #[derive(clap::Args)]
 pub struct Arguments {
-    /// Number of devices.
+    /// Number of devices for the chart and for --memory.
     #[arg(long, default_value_t = 3_000_000, value_parser = clap::value_parser!(u64).range(1..))]
     devices: u64,
-    /// Percentage of devices on which the release fails in the charted rollout.
+    /// Numbers of active devices in the table.
+    #[arg(long, value_delimiter = ',', default_values_t = SIZES, value_parser = clap::value_parser!(u64).range(1..))]
+    sizes: Vec<u64>,
+    /// Percentage of devices on which the release fails with --live.
     #[arg(long, default_value = "20%")]
     failing: String,
-    /// Manifest with another policy.
-    #[arg(long, value_name = "FILE")]
+    /// Manifest with a policy to simulate instead of the built-in one.
+    #[arg(long, value_name = "FILE", conflicts_with = "live")]
     policy: Option<PathBuf>,
-    /// Number of rollouts for each failure rate.
-    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(2..))]
+    /// Seeds for each cell of up to 3,000 devices.
+    #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u64).range(1..))]
     runs: u64,
-    /// Percentage of installations that fail for unrelated reasons.
-    #[arg(long, default_value = "0.1%")]
-    unlucky: String,
-    /// Random seed.
-    #[arg(long, default_value_t = 1)]
+    /// Seeds for each larger cell, and for each point of the chart.
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
+    large_runs: u64,
+    /// Run only this percentage of the seeds where thousands of devices install: good, model and late releases from 3,000 devices.
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=100))]
+    slow_percent: u64,
+    /// The first seed. Tune the controller only with seeds below 100,000.
+    #[arg(long, default_value_t = 1_000_000)]
     seed: u64,
     /// Only run one rollout on a real three-node cluster, with this many simulated devices.
     #[arg(long, value_name = "DEVICES", value_parser = clap::value_parser!(u64).range(1..=100_000))]
@@ -61,17 +59,13 @@ pub struct Arguments {
     json: Option<PathBuf>,
 }
 
-/// The policy for `--live`, with a soak time of seconds.
-const LIVE: &str = "
-{kind: policy, release: r1, auto_complete: true, stages: [{
-  name: proof, exposure: {proven: {first: 10, factor: 3, soak: 5s}}, gate: {tolerate_percent: 1, stop_percent: 5, deadline: 1m}}]}
-";
-
 /// Runs the rollout on a new cluster and prints its status.
 async fn run_live(arguments: &Arguments, devices: u64) -> anyhow::Result<()> {
     tidegate_harness::binary::build(false)?;
     let cluster = Cluster::start_direct(3, "").await;
-    cluster.apply(&format!("{}---{LIVE}", fleet::MANIFEST)).await;
+    let policy = Spec::Policy(built_in(Span::from_secs(30)).of(ReleaseId::new(fleet::NEW)?));
+    let policy = print::to_yaml(&[print::document(&Document { spec: policy, expected_version: None })]);
+    cluster.apply(&format!("{}---\n{policy}", fleet::MANIFEST)).await;
     cluster.run(&["rollout", "publish", fleet::NEW]).await;
     let (count, seed) = (devices.to_string(), arguments.seed.to_string());
     let mut simulate = vec!["device", "simulate", "--product", "app", "--devices", &count, "--on", fleet::OLD];
@@ -99,20 +93,11 @@ fn simulate(arguments: &Arguments) -> anyhow::Result<()> {
         ));
         return Ok(());
     }
-    let machine = machine::describe();
-    let share = |text: &str| percent(text).ok_or_else(|| anyhow!("{text:?} must be a percentage, such as 20%"));
-    let scenario = Scenario { policy: policy(arguments)?, devices: arguments.devices, unlucky: share(&arguments.unlucky)? };
-    let failing = share(&arguments.failing)?;
-    table::print_line(format!("seed {}; {} devices, of which the release breaks {failing} %", arguments.seed, arguments.devices));
-    table::print_line(drawing(&[play(&scenario.run(failing, arguments.seed))?], arguments.devices));
-
+    let (machine, policy) = (machine::describe(), policy(arguments)?);
+    let targets = measure_targets(&policy, arguments)?;
     let mut harm = Vec::new();
     for broken in FAILURE_PERCENTS {
-        let mut reports = Vec::new();
-        for number in 0..arguments.runs {
-            reports.push(play(&scenario.run(Ppm::new(broken * 10_000)?, arguments.seed + number))?);
-        }
-        harm.push(summarize(broken, &reports));
+        harm.push(summarize(broken, &measure(Scenario::Share(broken, Symptom::Failure), &policy, arguments.devices, arguments)?));
     }
     let header = ["failure rate", "stopped", "reached, mean", "p99", "max", "harmed, mean", "p99", "max"];
     let cell = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
@@ -121,25 +106,57 @@ fn simulate(arguments: &Arguments) -> anyhow::Result<()> {
         [vec![format!("{} %", of["broken_percent"]), format!("{} of {}", of["stopped"], of["runs"])], counts.concat()].concat()
     };
     table::print("Devices that a bad release reaches and harms", &header, &harm.iter().map(row).collect::<Vec<_>>());
-
-    let pairs = pairs(&scenario, arguments)?;
-    table::print_line(format!("\nTwo concurrent rollouts on the same devices: {pairs}"));
     if let Some(file) = &arguments.json {
-        let results = json!({ "machine": machine, "devices": arguments.devices, "harm": harm, "pairs": pairs });
+        let results = json!({ "machine": machine, "first_seed": arguments.seed, "targets": targets, "devices": arguments.devices, "harm": harm });
         let text = serde_json::to_string_pretty(&results)? + "\n";
         std::fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))?;
     }
     Ok(())
 }
 
+/// Prints the target table, and returns its cells.
+fn measure_targets(policy: &Policy, arguments: &Arguments) -> anyhow::Result<Vec<Value>> {
+    let (mut rows, mut cells, mut missed) = (Vec::new(), Vec::new(), 0);
+    for scenario in Scenario::all() {
+        let mut row = vec![scenario.to_string()];
+        for &devices in &arguments.sizes {
+            if !scenario.applies_to(devices) {
+                row.push(String::new());
+                continue;
+            }
+            let measurement = measure(scenario, policy, devices, arguments)?;
+            let figures = measurement.figures();
+            let values: Map<String, Value> = figures.iter().map(|figure| (figure.name.to_owned(), json!(figure.value))).collect();
+            let misses: Vec<&str> = figures.iter().filter(|figure| figure.is_missed).map(|figure| figure.name).collect();
+            missed += misses.len();
+            let runs = measurement.runs.len();
+            cells.push(json!({ "release": row[0], "devices": devices, "runs": runs, "figures": values, "missed": misses }));
+            row.push(measurement.to_string());
+        }
+        rows.push(row);
+    }
+    let sizes: Vec<String> = arguments.sizes.iter().map(u64::to_string).collect();
+    let header: Vec<&str> = ["release / active devices"].into_iter().chain(sizes.iter().map(String::as_str)).collect();
+    table::print("Safety targets (harm and growth in 99 of 100 runs, median bakes)", &header, &rows);
+    table::print_line(format!("\nmissed targets (†): {missed}"));
+    Ok(cells)
+}
+
+/// Measures one cell and reports it on standard error.
+fn measure(scenario: Scenario, policy: &Policy, devices: u64, arguments: &Arguments) -> anyhow::Result<Measurement> {
+    let (runs, began) = (if devices > SMALL_FLEET_MAX { arguments.large_runs } else { arguments.runs }, Instant::now());
+    let is_slow = devices >= SMALL_FLEET_MAX && !matches!(scenario, Scenario::Share(..));
+    let runs = if is_slow { (runs * arguments.slow_percent).div_ceil(100) } else { runs };
+    let name = format!("{scenario}, {devices} devices");
+    let measurement = scenario.measure(policy, devices, arguments.seed, runs).context(name.clone())?;
+    eprintln!("{name}: {measurement} ({runs} runs in {:.1?})", began.elapsed());
+    Ok(measurement)
+}
+
 fn policy(arguments: &Arguments) -> anyhow::Result<Policy> {
-    let (name, text) = match &arguments.policy {
-        Some(file) => (
-            file.display().to_string(),
-            std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?,
-        ),
-        None => ("policy".to_owned(), POLICY.to_owned()),
-    };
+    let Some(file) = &arguments.policy else { return Ok(built_in(DEFAULT_BAKE).of(ReleaseId::new("simulated")?)) };
+    let name = file.display().to_string();
+    let text = std::fs::read_to_string(file).with_context(|| format!("cannot read {name}"))?;
     let documents = tidegate_manifest::parse(&[Source { name: name.clone(), text }]).map_err(|errors| anyhow!("{errors:?}"))?;
     let policies = documents.into_iter().find_map(|document| match document.value.spec {
         Spec::Policy(policy) => Some(policy),
@@ -148,25 +165,10 @@ fn policy(arguments: &Arguments) -> anyhow::Result<Policy> {
     policies.ok_or_else(|| anyhow!("{name} has no policy"))
 }
 
-/// The parameters that all rollouts share.
-struct Scenario {
-    policy: Policy,
-    devices: u64,
-    unlucky: Ppm,
-}
-
-impl Scenario {
-    fn run(&self, failing: Ppm, seed: u64) -> Run {
-        let group = Group { devices: self.devices, failing: Some(failing), ..Group::default() };
-        let (check_interval, install_in) = (Span::from_secs(3_600), Span::from_secs(600));
-        let fleet = Fleet { groups: vec![group], check_interval, install_in, failure: Failure::Reported };
-        Run { policy: self.policy.clone(), fleet, background_failures: self.unlucky, seed }
-    }
-}
-
-fn summarize(broken: u32, reports: &[Report]) -> Value {
+fn summarize(broken: u32, measurement: &Measurement) -> Value {
+    let reports: Vec<&Report> = measurement.runs.iter().map(|(_, report)| report).collect();
     let spread = |count: fn(&Report) -> u64| {
-        let mut counts: Vec<u64> = reports.iter().map(count).collect();
+        let mut counts: Vec<u64> = reports.iter().copied().map(count).collect();
         counts.sort_unstable();
         let p99 = counts[(counts.len() * 99).div_ceil(100) - 1];
         json!({ "mean": format!("{:.1}", counts.iter().sum::<u64>() as f64 / counts.len() as f64), "p99": p99, "max": counts.last() })
@@ -174,44 +176,8 @@ fn summarize(broken: u32, reports: &[Report]) -> Value {
     json!({
         "broken_percent": broken,
         "runs": reports.len(),
-        "stopped": reports.iter().filter(|report| is_stopped(report)).count(),
+        "stopped": reports.iter().filter(|report| matches!(report.ending, Ending::Stopped(_))).count(),
         "reached": spread(|report| report.last().reached),
         "harmed": spread(|report| report.last().harmed),
     })
-}
-
-fn is_stopped(report: &Report) -> bool {
-    matches!(report.ending, Ending::Stopped(_))
-}
-
-/// Runs pairs of concurrent rollouts. Half of them are bad, with varying failure rates.
-fn pairs(scenario: &Scenario, arguments: &Arguments) -> anyhow::Result<Value> {
-    let (mut bad_stopped, mut good_stopped, mut good_through, mut bad, mut good) = (0_u64, 0_u64, 0_u64, 0_u64, 0_u64);
-    for pair in 0..arguments.runs / 2 {
-        // Cycle through all four combinations.
-        let is_bad = [pair % 4 < 2, pair % 2 == 0];
-        let broken =
-            |place: usize| if is_bad[place] { FAILURE_PERCENTS[(pair as usize / 4 + place) % FAILURE_PERCENTS.len()] } else { 0 };
-        let seed = arguments.seed + 2 * pair;
-        let runs = [scenario.run(Ppm::new(broken(0) * 10_000)?, seed), scenario.run(Ppm::new(broken(1) * 10_000)?, seed + 1)];
-        for (report, is_bad) in play_together(&runs)?.iter().zip(is_bad) {
-            let is_through = report.ending == Ending::Everybody && report.manual_actions.is_empty();
-            if is_bad {
-                bad += 1;
-                bad_stopped += u64::from(is_stopped(report));
-            } else {
-                good += 1;
-                good_stopped += u64::from(is_stopped(report));
-                good_through += u64::from(is_through);
-            }
-        }
-    }
-    let percent = |part: u64, whole: u64| format!("{:.1}", 100.0 * part as f64 / whole.max(1) as f64);
-    Ok(json!({
-        "bad": bad,
-        "bad_stopped_percent": percent(bad_stopped, bad),
-        "stopped_that_were_bad_percent": percent(bad_stopped, bad_stopped + good_stopped),
-        "good": good,
-        "good_through_percent": percent(good_through, good),
-    }))
 }

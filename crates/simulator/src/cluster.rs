@@ -1,20 +1,16 @@
-//! The simulated cluster: a state machine with one release to roll out, driven by the controller.
+//! The simulated cluster: the state machine, evidence and controller of one rollout.
 
 use thiserror::Error;
-use tidegate_controller::RolloutView;
+use tidegate_controller::{Controller, Health, Progress, RolloutView};
 use tidegate_machine::settings::{CLUSTER_VERSION_MAX, CONTROLLER};
 use tidegate_machine::{Code, Genesis, Rejection, State, apply};
 use tidegate_manifest::{ManifestError, Source};
 use tidegate_model::{
-    Command, Digest, Document, Entry, Policy, Principal, ReleaseId, RequestId, Seed, Spec, Timestamp, Transition, Trigger, Verb,
+    Command, ControllerStep, DeviceKey, Digest, Document, Entry, Policy, Principal, ProductId, ReleaseId, RequestId, Seed, Spec,
+    StepAction, Timestamp, Transition, Trigger, Verb,
 };
 
-use crate::reports::FleetReports;
-
-/// The product of a simulation.
-pub(crate) const PRODUCT: &str = "fleet";
-/// Commands that the controller may write at one instant; more is an error, not a loop.
-const COMMANDS_MAX: usize = 10_000;
+use crate::limits::COMMANDS_MAX;
 
 /// Why a policy cannot be simulated.
 #[derive(Debug, Error)]
@@ -28,24 +24,41 @@ pub enum SimulationError {
     /// The controller keeps producing commands.
     #[error("the controller does not converge at {0}")]
     NoConvergence(Timestamp),
+    /// One of several runs failed.
+    #[error("seed {0}: {1}")]
+    Seed(u64, #[source] Box<Self>),
 }
 
 pub(crate) struct Cluster {
     pub(crate) state: State,
+    pub(crate) health: Health,
+    controller: Controller,
+    pub(crate) product: ProductId,
+    /// The release that devices run at the start.
+    pub(crate) previous: ReleaseId,
     pub(crate) release: ReleaseId,
     seed: u64,
 }
 
 impl Cluster {
-    /// A cluster with the release of `policy` as a draft. Its trigger is the moment of the publication.
+    /// A cluster that publishes the release of `policy` at `now`, whatever its trigger.
     pub(crate) fn new(policy: &Policy, seed: u64, now: Timestamp) -> Result<Self, SimulationError> {
         let genesis = Genesis { version_base: 0, epoch: 1, bare_signatures: true };
         let state = State::new(genesis).at_cluster_version(CLUSTER_VERSION_MAX);
-        let mut cluster = Self { state, release: policy.release.clone(), seed };
+        let mut cluster = Self {
+            state,
+            health: Health::new(),
+            controller: Controller::default(),
+            product: ProductId::new("fleet").expect("a plain word is an id"),
+            previous: ReleaseId::new("simulated-before").expect("letters and a dash"),
+            release: policy.release.clone(),
+            seed,
+        };
         let policy = Policy { trigger: Trigger::Now, ..policy.clone() };
         let mut documents = catalog(&policy.release)?;
         documents.push(Document { spec: Spec::Policy(policy), expected_version: None });
         cluster.write("operator", Command::Apply(documents), now)?;
+        cluster.act("operator", Verb::Publish { supersede: false, insert_unphased: false }, None, now)?;
         Ok(cluster)
     }
 
@@ -67,30 +80,29 @@ impl Cluster {
             seed: Seed(Digest::of("simulation", chance.as_bytes()).0),
             command,
         };
-        apply(&mut self.state, index, &entry).result.map(|_| ()).map_err(Box::new)
+        let applied = apply(&mut self.state, index, &entry);
+        self.health.apply_changes(&applied.changes, now);
+        applied.result.map(|_| ()).map_err(Box::new)
     }
 
-    pub(crate) fn run_controller(&mut self, devices: &[crate::devices::Devices], now: Timestamp) -> Result<(), SimulationError> {
-        self.apply_due(now, |state| {
-            let reports = FleetReports { catalog: state.catalog(), devices, now };
-            tidegate_controller::due_by(state, &reports, now)
-        })
-    }
-
-    /// Applies due commands until none is left.
-    pub(crate) fn apply_due(
+    /// Applies due commands until none is left. `after_round` gets the devices that each round put on the roster.
+    pub(crate) fn run_controller(
         &mut self,
         now: Timestamp,
-        mut due: impl FnMut(&State) -> Vec<Command>,
+        mut after_round: impl FnMut(&mut Self, &[DeviceKey]),
     ) -> Result<(), SimulationError> {
         let mut written = 0;
         loop {
-            let due = due(&self.state);
+            let due = self.controller.due(&self.state, &self.health, now);
             if due.is_empty() {
                 return Ok(());
             }
+            let mut joined = Vec::new();
             for command in due {
                 written += 1;
+                if let Command::ControllerStep(ControllerStep { step: StepAction::Admit { devices, .. }, .. }) = &command {
+                    joined.extend(devices.iter().cloned());
+                }
                 match self.write(CONTROLLER, command, now) {
                     Err(rejection) if rejection.code != Code::Conflict => return Err(rejection.into()),
                     Ok(()) | Err(_) => {}
@@ -99,13 +111,18 @@ impl Cluster {
             if written > COMMANDS_MAX {
                 return Err(SimulationError::NoConvergence(now));
             }
+            after_round(self, &joined);
         }
     }
 
-    /// The next time at which a timer is due.
-    pub(crate) fn next_due(&self, devices: &[crate::devices::Devices], now: Timestamp) -> Option<Timestamp> {
-        let reports = FleetReports { catalog: self.state.catalog(), devices, now };
-        tidegate_controller::next_due_by(&self.state, &reports, now)
+    /// The next time after `now` at which a command may become due without new evidence.
+    pub(crate) fn next_due(&mut self, now: Timestamp) -> Option<Timestamp> {
+        self.controller.next_due(&self.state, &self.health, now).filter(|next| *next > now)
+    }
+
+    /// What `rollout status` would show.
+    pub(crate) fn progress(&mut self, now: Timestamp) -> Progress {
+        self.controller.explain(&self.state, &self.health, &self.release, now).expect("the release exists")
     }
 
     pub(crate) fn rollout(&self) -> RolloutView<'_> {

@@ -1,197 +1,341 @@
-//! The lifecycle of a device group: admission, check, installation and report.
+//! What each device does: it checks, installs, reports, and shows the release's fault.
 
-use std::collections::BTreeMap;
+use tidegate_controller::EventKind;
+use tidegate_model::{DeviceKey, Ppm, Span, Timestamp};
 
-use rand_chacha::ChaCha8Rng;
-use rand_distr::{Binomial, Distribution as _};
-use tidegate_controller::Ages;
-use tidegate_model::{Ppm, Span, Timestamp};
+use crate::agenda::{Action, Agenda, Message, Random, percent_of};
+use crate::cluster::Cluster;
+use crate::fleet::{Fleet, Symptom};
+use crate::limits::{ATTEMPTS_MAX, CRASHES_MAX, QUIET_CHECKS_MAX, SIGHTING_REFRESH};
+use crate::network::{self, Inbox};
+use crate::offers::{self, Offer};
+use crate::population::{Member, Population, index_of};
 
-use crate::fleet::{Failure, Fleet, Group};
+/// How long before the publication absent devices were last seen.
+const ABSENT_FOR: Span = Span::from_days(3);
+/// The largest error of a clock that is ahead or behind.
+const CLOCK_ERROR_MAX_MS: u64 = 12 * 60 * 60 * 1_000;
 
-pub(crate) fn sample_binomial(rng: &mut ChaCha8Rng, count: u64, chance: f64) -> u64 {
-    match Binomial::new(count, chance.clamp(0.0, 1.0)) {
-        Ok(binomial) => binomial.sample(rng).min(count),
-        Err(_) => 0, // The probability is NaN only for an empty group.
-    }
+/// The simulated devices.
+pub(crate) struct Devices<'a> {
+    fleet: &'a Fleet,
+    population: Population,
+    devices: Vec<Device>,
+    offers: Vec<Offer>,
+    inbox: Inbox,
+    random: Random,
+    events_sent: u64,
+    pub(crate) agenda: Agenda,
+    pub(crate) totals: Totals,
 }
 
-/// Devices admitted together, whose checks are spread uniformly up to `until`.
-#[derive(Clone, Copy, Debug)]
-struct PendingChecks {
-    until: Timestamp,
-    left: u64,
-}
-
-/// Devices that were offered the release while one stage was open.
+/// Weighted counts of active devices.
 #[derive(Clone, Copy, Debug, Default)]
-struct Batch {
-    healthy: u64,
-    broken: u64,
-}
-
-/// Broken devices that have counted as healthy since `since`.
-#[derive(Clone, Copy, Debug)]
-struct PendingRollback {
-    since: Timestamp,
-    count: u64,
-}
-
-/// The stage in which devices started, and the stage and result of their outcome.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct ReportedState {
-    pub(crate) began_in: u32,
-    pub(crate) ended_in: Option<u32>,
-    pub(crate) has_failed: bool,
-}
-
-/// The devices of one group.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Devices {
-    pub(crate) group: Group,
-    /// Admitted devices, whether or not they have checked since.
+pub(crate) struct Totals {
     pub(crate) admitted: u64,
-    /// The admitted share of positions.
-    positions: f64,
-    pending: Vec<PendingChecks>,
-    /// By report time and starting stage.
-    installing: BTreeMap<(Timestamp, u32), Batch>,
-    /// Broken devices that reported success, by rollback time.
-    rollbacks: BTreeMap<(Timestamp, u32, u32), PendingRollback>,
-    pub(crate) reported: BTreeMap<ReportedState, u64>,
-    /// Since when devices have been healthy.
-    pub(crate) healthy_since: BTreeMap<Timestamp, u64>,
-    pub(crate) ages: Ages,
-    /// Broken, silent devices by start time and stage.
-    pub(crate) silent_since: BTreeMap<(Timestamp, u32), u64>,
-    /// Devices that were offered the release.
     pub(crate) reached: u64,
-    /// Of these, broken devices, detected or not.
     pub(crate) harmed: u64,
+    /// Broken devices whose failure, crash or rollback the cluster has learned of.
+    reported: u64,
+    /// `reached` when `reported` became ten.
+    pub(crate) reached_at_tenth_failure: Option<u64>,
 }
 
-impl Devices {
-    pub(crate) fn new(group: Group) -> Self {
-        Self { group, ..Self::default() }
-    }
+struct Device {
+    member: Member,
+    state: State,
+    defect: Option<Defect>,
+    clock: Clock,
+    /// It checks at this time and at every multiple of the check interval after it.
+    first_check: Timestamp,
+    /// The scheduled check; any other in the agenda is obsolete.
+    next_check: Option<(Timestamp, Action)>,
+    quiet_checks: u8,
+    attempts: u8,
+    is_admitted: bool,
+    is_reported: bool,
+}
 
-    /// Admits `count` more devices; each checks within `interval`.
-    pub(crate) fn admit(&mut self, count: u64, now: Timestamp, interval: Span) {
-        let count = count.min(self.group.devices - self.admitted);
-        if count > 0 {
-            self.admitted += count;
-            self.pending.push(PendingChecks { until: now.plus(interval), left: count });
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    Outdated,
+    Installing,
+    Updated,
+    /// Absent or bricked.
+    Silent,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Defect {
+    /// The release breaks it.
+    Fault,
+    /// It cannot install any release.
+    Permanent,
+}
+
+#[derive(Clone, Copy)]
+enum Clock {
+    /// Ahead by this many milliseconds.
+    Offset(i64),
+    /// Right until the first reboot, then the time since the last one.
+    Volatile(Option<Timestamp>),
+}
+
+impl<'a> Devices<'a> {
+    pub(crate) fn new(fleet: &'a Fleet, cluster: &Cluster, seed: u64) -> Self {
+        Self {
+            fleet,
+            population: Population::new(fleet, cluster.rollout().rollout().salt.expect("the release is published")),
+            devices: Vec::new(),
+            offers: vec![Offer::default(); fleet.groups.len()],
+            inbox: Inbox::new(&fleet.groups, cluster),
+            random: Random::new(seed),
+            events_sent: 0,
+            agenda: Agenda::default(),
+            totals: Totals::default(),
         }
     }
 
-    /// Admits all devices whose position is within the share.
-    pub(crate) fn admit_share(&mut self, share: Ppm, now: Timestamp, interval: Span, rng: &mut ChaCha8Rng) {
-        let share = f64::from(share.get()) / 1e6;
-        // A roster holds the lowest positions.
-        let positions = self.positions.max(self.admitted as f64 / self.group.devices.max(1) as f64);
-        if share > positions {
-            let joining = sample_binomial(rng, self.group.devices - self.admitted, (share - positions) / (1.0 - positions));
-            self.admit(joining, now, interval);
-            self.positions = share;
+    /// Follows a change of the rollout: creates the devices that it needs, and schedules a check for those that it admits.
+    /// `joined` have just been put on the roster.
+    pub(crate) fn follow(&mut self, cluster: &mut Cluster, joined: &[DeviceKey], now: Timestamp) {
+        let existing = self.devices.len();
+        for member in self.population.grow(cluster, &self.fleet.groups, now, &mut self.random) {
+            self.add(cluster, member, now);
+        }
+        let offers = offers::by_group(cluster, &self.fleet.groups, now);
+        let first_affected = if offers == self.offers { existing } else { 0 };
+        self.offers = offers;
+        let rollout = cluster.rollout().rollout();
+        for index in joined.iter().map(index_of).chain(first_affected..self.devices.len()) {
+            let device = &mut self.devices[index];
+            let Member { key, position, group, weight, .. } = &device.member;
+            if device.state == State::Outdated && device.attempts == 0 && self.offers[*group].admits(rollout, key, *position) {
+                self.totals.admitted += if device.is_admitted { 0 } else { *weight };
+                device.is_admitted = true;
+                self.schedule_check(index, now, Action::Check);
+            }
         }
     }
 
-    /// True while checks or reports are pending.
-    pub(crate) fn is_busy(&self) -> bool {
-        !(self.pending.is_empty() && self.installing.is_empty() && self.rollbacks.is_empty())
+    /// Performs the actions that are due by `until`.
+    pub(crate) fn advance(&mut self, cluster: &mut Cluster, until: Timestamp) {
+        while let Some((now, index, action)) = self.agenda.pop(until) {
+            match action {
+                Action::Check | Action::Refresh => self.check(cluster, index, now),
+                Action::Progress(kind) => self.report(cluster, index, kind, now),
+                Action::Fail => self.settle(cluster, index, State::Outdated, Some(EventKind::Failed), now),
+                Action::Boot => self.boot(cluster, index, now),
+                Action::Break => self.show_fault(cluster, index, now),
+                Action::Crash(left) => self.crash(cluster, index, left, now),
+                Action::Arrive(message) => self.arrive(cluster, index, message, now),
+            }
+        }
     }
 
-    /// Simulates an interval while `stage` is open. `offers` is the background failure rate, or `None` if the group is held.
-    pub(crate) fn advance(
-        &mut self,
-        (from, to): (Timestamp, Timestamp),
-        stage: u32,
-        offers: Option<f64>,
-        fleet: &Fleet,
-        rng: &mut ChaCha8Rng,
-    ) {
-        let mut offered = 0;
-        for pending in &mut self.pending {
-            let part = to.since(from).as_millis() as f64 / pending.until.since(from).as_millis().max(1) as f64;
-            let now = if pending.until <= to { pending.left } else { sample_binomial(rng, pending.left, part) };
-            pending.left -= now;
-            offered += now;
+    /// Counts the admitted devices that have not checked yet as reached. After completion, nothing keeps the release from them.
+    pub(crate) fn reach_admitted(&mut self) {
+        for device in self.devices.iter().filter(|device| device.is_admitted && device.attempts == 0) {
+            self.totals.reach(device);
         }
-        self.pending.retain(|pending| pending.left > 0);
-        if let Some(background) = offers {
-            self.begin(offered, to, stage, background, fleet, rng);
-        }
-        self.report_outcomes(to, stage, fleet);
     }
 
-    fn begin(&mut self, count: u64, now: Timestamp, stage: u32, background: f64, fleet: &Fleet, rng: &mut ChaCha8Rng) {
-        if count == 0 {
+    fn add(&mut self, cluster: &mut Cluster, member: Member, now: Timestamp) {
+        let (fleet, random) = (self.fleet, &mut self.random);
+        let age = if member.is_absent { ABSENT_FOR } else { random.between(Span::ZERO, fleet.check_interval) };
+        let first_check = Timestamp::from_millis(now.as_millis().saturating_sub_unsigned(age.as_millis()));
+        self.inbox.introduce(cluster, &member.key, member.group, first_check);
+        let defect = if random.happens(fleet.groups[member.group].failing.unwrap_or(Ppm::NOBODY)) {
+            Some(Defect::Fault)
+        } else {
+            random.happens(fleet.conditions.permanent_failures).then_some(Defect::Permanent)
+        };
+        let clock = match random.happens(fleet.conditions.wrong_clocks).then(|| random.below(3)) {
+            None => Clock::Offset(0),
+            Some(0) => Clock::Volatile(None),
+            Some(_) => Clock::Offset(random.below(2 * CLOCK_ERROR_MAX_MS).cast_signed() - CLOCK_ERROR_MAX_MS.cast_signed()),
+        };
+        self.devices.push(Device {
+            state: if member.is_absent { State::Silent } else { State::Outdated },
+            member,
+            defect,
+            clock,
+            first_check,
+            next_check: None,
+            quiet_checks: QUIET_CHECKS_MAX,
+            attempts: 0,
+            is_admitted: false,
+            is_reported: false,
+        });
+        self.schedule_check(self.devices.len() - 1, first_check.plus(SIGHTING_REFRESH).max(now), Action::Refresh);
+    }
+
+    /// Schedules the device's first regular check after `after`, unless an earlier one is scheduled.
+    fn schedule_check(&mut self, index: usize, after: Timestamp, action: Action) {
+        let device = &mut self.devices[index];
+        let interval = self.fleet.check_interval.as_millis().max(1);
+        let checks = after.since(device.first_check).as_millis() / interval + 1;
+        let at = device.first_check.plus(Span::from_millis(interval).times(checks));
+        // A check replaces a refresh at the same time, so that the agenda is not idle.
+        if device.state != State::Silent && device.next_check.is_none_or(|next| (at, action) < next) {
+            device.next_check = Some((at, action));
+            self.agenda.push(at, index, action);
+        }
+    }
+
+    fn check(&mut self, cluster: &mut Cluster, index: usize, now: Timestamp) {
+        let device = &mut self.devices[index];
+        if device.next_check.take_if(|(at, _)| *at == now).is_none() || matches!(device.state, State::Installing | State::Silent)
+        {
             return;
         }
-        let share = self.group.failing.map_or(0.0, |share| f64::from(share.get()) / 1e6);
-        let broken = sample_binomial(rng, count, share);
-        // Background failures are immediate and do not count as harm.
-        let unrelated = sample_binomial(rng, count - broken, background);
-        self.reached += count;
-        self.harmed += broken;
-        let is_silent = fleet.failure == Failure::Silent;
-        let batch = self.installing.entry((now.plus(fleet.install_in), stage)).or_default();
-        batch.healthy += count - broken - unrelated;
-        if is_silent {
-            *self.silent_since.entry((now, stage)).or_default() += broken;
-            *self.reported.entry(ReportedState { began_in: stage, ended_in: None, has_failed: false }).or_default() += broken;
+        let Member { key, position, group, .. } = &device.member;
+        let is_offered = device.state == State::Outdated
+            && self.offers[*group].admits(cluster.rollout().rollout(), key, *position)
+            && !(device.attempts > 0 && offers::is_backed_off(cluster, key, now));
+        let (is_updated, has_attempts_left) = (device.state == State::Updated, device.attempts < ATTEMPTS_MAX);
+        device.quiet_checks = device.quiet_checks.saturating_add(1);
+        let is_quiet = device.quiet_checks >= QUIET_CHECKS_MAX;
+        self.send(cluster, index, Message::Sighting { is_updated, is_offered, at: now }, now);
+        if is_offered && has_attempts_left {
+            self.attempt(cluster, index, now);
+        } else if is_quiet {
+            self.schedule_check(index, now.plus(SIGHTING_REFRESH), Action::Refresh);
         } else {
-            batch.broken += broken;
+            self.schedule_check(index, now, Action::Check);
         }
-        *self.reported.entry(ReportedState { began_in: stage, ended_in: Some(stage), has_failed: true }).or_default() +=
-            unrelated;
     }
 
-    fn report_outcomes(&mut self, now: Timestamp, stage: u32, fleet: &Fleet) {
-        while let Some(entry) = self.installing.first_entry().filter(|entry| entry.key().0 <= now) {
-            let ((_, began_in), Batch { healthy, broken }) = entry.remove_entry();
-            let ending = |has_failed| ReportedState { began_in, ended_in: Some(stage), has_failed };
-            if let Failure::After(after) = fleet.failure {
-                *self.reported.entry(ending(false)).or_default() += healthy + broken;
-                *self.healthy_since.entry(now).or_default() += broken;
-                self.ages.add_installed(now, broken.cast_signed());
-                let rollbacks =
-                    self.rollbacks.entry((now.plus(after), began_in, stage)).or_insert(PendingRollback { since: now, count: 0 });
-                rollbacks.count += broken;
+    fn attempt(&mut self, cluster: &mut Cluster, index: usize, now: Timestamp) {
+        let (fleet, random, device) = (self.fleet, &mut self.random, &mut self.devices[index]);
+        let is_first = device.attempts == 0;
+        if is_first {
+            self.totals.reach(device);
+        }
+        device.attempts += 1;
+        (device.state, device.next_check) = (State::Installing, None);
+        let is_switched_off = is_first && random.happens(fleet.conditions.switched_off);
+        let resumed = if is_switched_off { now.plus(random.between(Span::ZERO, fleet.period.times(4))) } else { now };
+        let duration = random.between(fleet.install_in.0, fleet.install_in.1);
+        let fails = match device.defect {
+            Some(Defect::Permanent) => true,
+            Some(Defect::Fault) if fleet.fault.symptom == Symptom::Failure && fleet.fault.after.is_none() => true,
+            Some(Defect::Fault) | None => is_first && random.happens(fleet.conditions.transient_failures),
+        };
+        // Failures are reported sooner than successes.
+        let steps: &[(u64, Action)] = if fails {
+            &[(20, Action::Progress(EventKind::Installing)), (25, Action::Fail)]
+        } else {
+            &[(50, Action::Progress(EventKind::Installing)), (80, Action::Progress(EventKind::Rebooting)), (100, Action::Boot)]
+        };
+        for (percent, action) in steps {
+            self.agenda.push(resumed.plus(percent_of(duration, *percent)), index, *action);
+        }
+        self.report(cluster, index, EventKind::Downloading, now);
+    }
+
+    fn boot(&mut self, cluster: &mut Cluster, index: usize, now: Timestamp) {
+        self.devices[index].clock.reboot(now);
+        if self.devices[index].defect == Some(Defect::Fault) {
+            let soon = self.random.between(Span::ZERO, percent_of(self.fleet.period, 33));
+            let delay = self.fleet.fault.after.or(match self.fleet.fault.symptom {
+                Symptom::Failure | Symptom::Brick => None,
+                Symptom::CrashLoop => Some(soon),
+                Symptom::Rollback | Symptom::UnreportedRollback => (self.random.below(2) == 0).then_some(soon),
+            });
+            let Some(delay) = delay else { return self.show_fault(cluster, index, now) };
+            self.agenda.push(now.plus(delay), index, Action::Break);
+        }
+        self.settle(cluster, index, State::Updated, Some(EventKind::Succeeded), now);
+    }
+
+    fn show_fault(&mut self, cluster: &mut Cluster, index: usize, now: Timestamp) {
+        self.devices[index].clock.reboot(now);
+        match self.fleet.fault.symptom {
+            Symptom::Failure => self.settle(cluster, index, State::Outdated, Some(EventKind::Failed), now),
+            Symptom::Brick => self.devices[index].state = State::Silent,
+            Symptom::CrashLoop => self.crash(cluster, index, CRASHES_MAX - 1, now),
+            Symptom::Rollback => self.settle(cluster, index, State::Outdated, Some(EventKind::RolledBackLocally), now),
+            Symptom::UnreportedRollback => self.settle(cluster, index, State::Outdated, None, now),
+        }
+    }
+
+    fn crash(&mut self, cluster: &mut Cluster, index: usize, left: u8, now: Timestamp) {
+        self.report(cluster, index, EventKind::Crashed, now);
+        if let Some(left) = left.checked_sub(1) {
+            let uptime = self.random.between(percent_of(self.fleet.period, 3), percent_of(self.fleet.period, 20));
+            self.agenda.push(now.plus(uptime), index, Action::Crash(left));
+        }
+    }
+
+    /// The device is on one of the two releases, and checks again.
+    fn settle(&mut self, cluster: &mut Cluster, index: usize, state: State, kind: Option<EventKind>, now: Timestamp) {
+        (self.devices[index].state, self.devices[index].quiet_checks) = (state, 0);
+        if let Some(kind) = kind {
+            self.report(cluster, index, kind, now);
+        }
+        self.schedule_check(index, now, Action::Check);
+    }
+
+    fn report(&mut self, cluster: &mut Cluster, index: usize, kind: EventKind, now: Timestamp) {
+        self.events_sent += 1;
+        let message = Message::Event { id: self.events_sent, kind, at: self.devices[index].clock.read(now) };
+        self.send(cluster, index, message, now);
+    }
+
+    fn send(&mut self, cluster: &mut Cluster, index: usize, message: Message, now: Timestamp) {
+        for delay in network::delays(message, self.fleet, &mut self.random).into_iter().flatten() {
+            if delay == Span::ZERO {
+                self.arrive(cluster, index, message, now);
             } else {
-                *self.reported.entry(ending(false)).or_default() += healthy;
-                *self.reported.entry(ending(true)).or_default() += broken;
+                self.agenda.push(now.plus(delay), index, Action::Arrive(message));
             }
-            *self.healthy_since.entry(now).or_default() += healthy;
-            self.ages.add_installed(now, healthy.cast_signed());
-        }
-        while let Some(entry) = self.rollbacks.first_entry().filter(|entry| entry.key().0 <= now) {
-            let ((_, began_in, ended_in), PendingRollback { since, count }) = entry.remove_entry();
-            self.ages.add_failed(now.since(since), count.cast_signed());
-            self.healthy_since.entry(since).and_modify(|healthy| *healthy = healthy.saturating_sub(count));
-            let before =
-                self.reported.entry(ReportedState { began_in, ended_in: Some(ended_in), has_failed: false }).or_default();
-            *before = before.saturating_sub(count);
-            *self.reported.entry(ReportedState { began_in, ended_in: Some(stage), has_failed: true }).or_default() += count;
         }
     }
 
-    /// Devices of this stage that have not reported yet, excluding silent ones.
-    pub(crate) fn installing(&self, stage: u32) -> u64 {
-        self.installing
-            .iter()
-            .filter(|((_, began_in), _)| *began_in == stage)
-            .map(|(_, batch)| batch.healthy + batch.broken)
-            .sum()
+    fn arrive(&mut self, cluster: &mut Cluster, index: usize, message: Message, now: Timestamp) {
+        let device = &mut self.devices[index];
+        let receipt = self.inbox.receive(cluster, &device.member.key, device.member.group, message, now);
+        let is_bad = matches!(receipt.kind, Some(EventKind::Failed | EventKind::RolledBackLocally | EventKind::Crashed));
+        let is_fault = is_bad && device.defect == Some(Defect::Fault) && !device.is_reported;
+        // A transient failure before a delayed fault is not a report of the fault.
+        if is_fault && (receipt.kind != Some(EventKind::Failed) || self.fleet.fault.symptom == Symptom::Failure) {
+            device.is_reported = true;
+            self.totals.count_report(device.member.weight);
+        }
+        // The next check may contradict what the cluster has just learned.
+        if receipt.may_be_outdated && matches!(device.state, State::Outdated | State::Updated) {
+            device.quiet_checks = 0;
+            self.schedule_check(index, now, Action::Check);
+        }
+    }
+}
+
+impl Totals {
+    fn reach(&mut self, device: &Device) {
+        self.reached += device.member.weight;
+        self.harmed += if device.defect == Some(Defect::Fault) { device.member.weight } else { 0 };
     }
 
-    /// The next instant at which devices will have been healthy for the soak.
-    pub(crate) fn next_soaked(&self, soak: Span, now: Timestamp) -> Option<Timestamp> {
-        self.healthy_since.keys().map(|since| since.plus(soak)).find(|at| *at > now)
+    fn count_report(&mut self, weight: u64) {
+        self.reported += weight;
+        if self.reported >= 10 {
+            self.reached_at_tenth_failure.get_or_insert(self.reached);
+        }
+    }
+}
+
+impl Clock {
+    fn read(self, now: Timestamp) -> Timestamp {
+        match self {
+            Self::Offset(ahead) => Timestamp::from_millis(now.as_millis() + ahead),
+            Self::Volatile(booted_at) => booted_at.map_or(now, |at| Timestamp::from_millis(0).plus(now.since(at))),
+        }
     }
 
-    /// Devices that have been healthy for the soak.
-    pub(crate) fn healthy_for(&self, soak: Span, now: Timestamp) -> u64 {
-        self.healthy_since.iter().take_while(|(since, _)| since.plus(soak) <= now).map(|(_, count)| count).sum()
+    fn reboot(&mut self, now: Timestamp) {
+        if let Self::Volatile(booted_at) = self {
+            *booted_at = Some(now);
+        }
     }
 }

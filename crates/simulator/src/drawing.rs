@@ -2,7 +2,7 @@
 
 use tidegate_model::Span;
 
-use crate::run::{Ending, Point, Report};
+use crate::report::{Ending, Point, Report};
 
 /// Widest bar, in characters.
 const BAR: usize = 28;
@@ -29,6 +29,10 @@ pub fn drawing(reports: &[Report], devices: u64) -> String {
         out.push('\n');
     }
     out.push_str(&format!("{}\n", sentence(first, devices)));
+    first.status.iter().for_each(|line| out.push_str(&format!("status: {line}\n")));
+    for (after, held) in &first.holds {
+        out.push_str(&format!("held after {}: {held}\n", brief(*after)));
+    }
     first.manual_actions.iter().for_each(|act| out.push_str(&format!("by hand: {act}\n")));
     for (name, value) in &first.held {
         out.push_str(&format!("held: devices with {name} {value}, because failures are confined to them\n"));

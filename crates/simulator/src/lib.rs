@@ -1,22 +1,32 @@
 //! Runs a rollout policy against a simulated fleet, in virtual time.
 //!
-//! It uses the real state machine and controller. Identical devices are only counted, so the cost does not depend on the fleet
-//! size. All randomness comes from a seed.
+//! Individual devices send checks and install events to the real evidence store, and the real controller and state machine decide.
+//! Large fleets are sampled (see `population`). All randomness comes from a seed.
 //!
-//! Start with [`play`], which runs a [`Fleet`] and returns a [`Report`]. [`replay`] evaluates past events under another policy.
+//! Start with [`play`], which runs a [`Fleet`] and returns a [`Report`]. [`replay`] evaluates past events under another policy, and
+//! [`targets`] measures a policy against the product's safety targets.
 
+mod agenda;
+mod batch;
 mod cluster;
 mod devices;
 mod drawing;
 mod fleet;
+mod limits;
 mod mix;
+mod network;
+mod offers;
+mod population;
 mod replay;
-mod reports;
+mod report;
 mod run;
+pub mod targets;
 
+pub use batch::play_seeds;
 pub use cluster::SimulationError;
 pub use drawing::drawing;
-pub use fleet::{Failure, Fleet, Group};
-pub use mix::Mix;
+pub use fleet::{Conditions, Fault, Fleet, Group, Symptom};
+pub use mix::{Mix, RARE_MODEL};
 pub use replay::{Replay, Stop, replay};
-pub use run::{Ending, Point, Report, Run, play, play_together};
+pub use report::{Ending, Point, Report};
+pub use run::{Run, play};

@@ -13,6 +13,9 @@ const OTHER: &str = "other";
 /// Default share of a tag, in parts per million.
 const TAGGED: u32 = 1_000;
 
+/// The smallest of the default models: 1% of the fleet.
+pub const RARE_MODEL: &str = "model-20";
+
 /// Shares of attribute values and tags, treated as independent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Mix {
@@ -87,6 +90,22 @@ impl Mix {
         }
         Ok(groups)
     }
+
+    /// Like [`Mix::groups`]. Unless the mix has models, it adds 20 of unequal size, from `model-01` (28%) to [`RARE_MODEL`].
+    ///
+    /// # Errors
+    /// See [`Mix::groups`].
+    pub fn groups_with_models(&self, devices: u64) -> Result<Vec<Group>, Invalid> {
+        let groups = self.groups(devices)?;
+        if self.attributes.contains_key("model") || groups.len() * 20 > GROUPS_MAX {
+            return Ok(groups);
+        }
+        // The share of a model is inversely proportional to its rank. These add up to 99%.
+        let common: Vec<(String, u64)> = (1..20).rev().map(|rank| (format!("model-{rank:02}"), 279_050 / rank)).collect();
+        let shares: Vec<(&str, u64)> =
+            [(RARE_MODEL, 10_000)].into_iter().chain(common.iter().map(|(name, share)| (name.as_str(), *share))).collect();
+        split(&groups, &shares, |group, model| drop(group.attributes.insert("model".to_owned(), model.to_owned())))
+    }
 }
 
 /// Splits each group by shares; rounding remainders are distributed in order.
@@ -137,6 +156,13 @@ mod tests {
         assert_eq!((of("akita"), of("husky"), of("other")), (100_000, 250_001, 650_002));
         let tagged: u64 = groups.iter().filter(|group| group.tags.contains("canary")).map(|group| group.devices).sum();
         assert!((9_997..=10_000).contains(&tagged), "{tagged}");
+    }
+
+    #[test]
+    fn the_rarest_default_model_is_one_percent() {
+        let groups = Mix::default().groups_with_models(3_000).unwrap();
+        let rarest = groups.iter().min_by_key(|group| group.devices).unwrap();
+        assert_eq!((groups.len(), rarest.attributes["model"].as_str(), rarest.devices), (20, RARE_MODEL, 30));
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! Replays the events of a past rollout under another policy.
 
-use tidegate_controller::{Controller, Event, Health, Sighting};
-use tidegate_model::{Policy, ProductId, RolloutState, Timestamp, Verb};
+use tidegate_controller::{Event, Sighting};
+use tidegate_model::{Policy, RolloutState, Timestamp};
 
-use crate::cluster::{Cluster, PRODUCT, SimulationError};
+use crate::cluster::{Cluster, SimulationError};
 
 /// The point at which a replayed rollout stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,47 +42,43 @@ pub fn replay(
     events: &[(Timestamp, Event)],
 ) -> Result<Replay, SimulationError> {
     let mut cluster = Cluster::new(policy, 0, published_at)?;
-    cluster.act("operator", Verb::Publish { supersede: false, insert_unphased: false }, None, published_at)?;
-    let product = ProductId::new(PRODUCT).expect("a plain word is an id");
-    let (mut health, mut controller) = (Health::new(), Controller::default());
+    let product = cluster.product.clone();
     for device in devices {
-        health.record_sighting(&Sighting { product: product.clone(), runs: None, ..device.clone() }, published_at);
+        cluster.health.record_sighting(&Sighting { product: product.clone(), runs: None, ..device.clone() }, published_at);
     }
     let (mut now, mut stop) = (published_at, None);
     for (at, event) in events {
         // Reports from before the publication are those of other attempts.
         let at = (*at).max(now);
-        while let Some(next) =
-            controller.next_due(&cluster.state, &health, now).filter(|next| *next > now && *next <= at && stop.is_none())
-        {
+        while let Some(next) = cluster.next_due(now).filter(|next| *next <= at && stop.is_none()) {
             now = next;
-            cluster.apply_due(now, |state| controller.due(state, &health, now))?;
-            stop = stop_of(&cluster, &health, now);
+            cluster.run_controller(now, |_, _| {})?;
+            stop = stop_of(&cluster, now);
         }
         now = at;
         let own = Event { product: product.clone(), release: Some(policy.release.clone()), bundle: None, ..event.clone() };
-        health.ingest(cluster.state.catalog(), &own, now);
+        cluster.health.ingest(cluster.state.catalog(), &own, now);
         if stop.is_none() {
-            cluster.apply_due(now, |state| controller.due(state, &health, now))?;
-            stop = stop_of(&cluster, &health, now);
+            cluster.run_controller(now, |_, _| {})?;
+            stop = stop_of(&cluster, now);
         }
     }
-    let (attempted, failed) = count(&cluster, &health);
+    let (attempted, failed) = count(&cluster);
     Ok(Replay { stop, attempted, failed })
 }
 
-fn stop_of(cluster: &Cluster, health: &Health, now: Timestamp) -> Option<Stop> {
+fn stop_of(cluster: &Cluster, now: Timestamp) -> Option<Stop> {
     let view = cluster.rollout();
     let rollout = view.rollout();
     if !matches!(rollout.state, RolloutState::Paused | RolloutState::RolledBack) {
         return None;
     }
-    let (attempted, failed) = count(cluster, health);
+    let (attempted, failed) = count(cluster);
     let stage = view.stage().map(|stage| stage.name.clone()).unwrap_or_default();
     Some(Stop { at: now, stage, reason: rollout.reason.clone(), attempted, failed })
 }
 
-fn count(cluster: &Cluster, health: &Health) -> (u64, u64) {
-    let outcomes = health.outcomes(&cluster.release);
+fn count(cluster: &Cluster) -> (u64, u64) {
+    let outcomes = cluster.health.outcomes(&cluster.release);
     (outcomes.values().map(|counted| counted.attempted).sum(), outcomes.values().map(|counted| counted.failed).sum())
 }

@@ -1,87 +1,118 @@
 //! What policies let through, played with seeds.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use std::collections::BTreeMap;
-
 use tidegate_manifest::Source;
-use tidegate_model::{Policy, Ppm, Span, Spec};
-use tidegate_simulator::{Ending, Failure, Fleet, Mix, Report, Run, play};
+use tidegate_model::{HeldCause, Policy, Ppm, Spec};
+use tidegate_simulator::targets::Scenario;
+use tidegate_simulator::{Ending, RARE_MODEL, Report, Symptom, drawing, play, play_seeds};
 
-const BY_PROOF: &str = "{name: proof, exposure: {proven: {first: 10, factor: 3, soak: 1h}}, gate: {tolerate_percent: 1, stop_percent: 5, deadline: 2h}}";
+const GATE: &str = "{bake: 1h, adaptive: true, tolerate_percent: 1, stop_percent: 10, deadline: 1h}";
+const CANARY: &str = "{name: canary, exposure: {proven: {first: 10, factor: 3, soak: 1h}}, gate: GATE}, {name: all, gate: GATE}";
 
 fn policy(stages: &str) -> Policy {
-    let text = format!("{{kind: policy, release: r1, stages: [{stages}]}}");
+    let text = format!("{{kind: policy, release: r1, auto_complete: true, stages: [{}]}}", stages.replace("GATE", GATE));
     let documents = tidegate_manifest::parse(&[Source { name: "policy".to_owned(), text }]).unwrap();
     let Spec::Policy(policy) = documents.into_iter().next().unwrap().value.spec else { panic!("it is a policy") };
     policy
 }
 
-fn percent(percent: u32) -> Ppm {
-    Ppm::new(percent * 10_000).unwrap()
-}
-
-/// A tenth of the devices are of model `husky`; `failing` says which share of a model breaks.
-fn run(stages: &str, failing: impl Fn(&str) -> u32, failure: Failure, seed: u64) -> Report {
-    let policy = policy(stages);
-    let models = BTreeMap::from([("husky".to_owned(), percent(10))]);
-    let mix = Mix { attributes: BTreeMap::from([("model".to_owned(), models)]), ..Mix::default() };
-    let mut groups = mix.completed(&policy).groups(3_000_000).unwrap();
-    for group in &mut groups {
-        group.failing = Some(percent(failing(&group.attributes["model"])));
-    }
-    let fleet = Fleet { groups, check_interval: Span::from_secs(3_600), install_in: Span::from_secs(600), failure };
-    let run = Run { policy, fleet, background_failures: Ppm::new(1_000).unwrap(), seed };
-    let report = play(&run).unwrap();
-    eprintln!("seed {seed}: {:?}, {:?}", report.ending, report.last());
+fn run(stages: &str, scenario: Scenario, devices: u64) -> Report {
+    let report = play(&scenario.run(&policy(stages), devices, 1)).unwrap();
+    eprintln!("{scenario}\n{}", drawing(std::slice::from_ref(&report), devices));
     report
 }
 
+fn stopped() -> Ending {
+    Ending::Stopped("GATE_FAILED".to_owned())
+}
+
 #[test]
-fn a_release_that_breaks_every_device_reaches_ten() {
-    for (seed, failure) in [Failure::Reported, Failure::Silent, Failure::After(Span::from_secs(1_800))].into_iter().enumerate() {
-        let report = run(BY_PROOF, |_| 100, failure, seed as u64);
-        assert_eq!(report.ending, Ending::Stopped("GATE_FAILED".to_owned()), "{failure:?}");
-        assert!(report.last().reached <= 10, "{failure:?}: {:?}", report.last());
+fn a_release_that_breaks_every_device_harms_at_most_ten() {
+    for symptom in [Symptom::Failure, Symptom::Brick, Symptom::CrashLoop, Symptom::Rollback, Symptom::UnreportedRollback] {
+        let report = run(CANARY, Scenario::Share(100, symptom), 3_000_000);
+        assert_eq!(report.ending, stopped(), "{symptom:?}");
+        assert!((1..=10).contains(&report.last().harmed), "{symptom:?}");
     }
 }
 
 #[test]
-fn a_release_that_breaks_a_fifth_harms_few() {
-    let mut harmed: Vec<u64> = (0..40)
-        .map(|seed| {
-            let report = run(BY_PROOF, |_| 20, Failure::Reported, seed);
-            assert!(matches!(report.ending, Ending::Stopped(_)), "seed {seed}: {:?}", report.ending);
-            report.last().harmed
-        })
-        .collect();
-    harmed.sort_unstable();
-    assert!(harmed[38] <= 25, "{harmed:?}");
+fn a_good_release_completes_despite_background_failures() {
+    for devices in [1, 5, 300] {
+        let report = run(CANARY, Scenario::Good, devices);
+        assert_eq!((&report.ending, report.last().reached, report.last().harmed), (&Ending::Everybody, devices, 0));
+        assert!(report.manual_actions.is_empty());
+    }
 }
 
 #[test]
-fn a_good_release_reaches_everybody_with_nobody_touching_it() {
-    let report = run(BY_PROOF, |_| 0, Failure::Reported, 7);
-    assert_eq!((report.ending.clone(), report.last().reached), (Ending::Everybody, 3_000_000));
-    assert!(report.manual_actions.is_empty(), "{:?}", report.manual_actions);
-    assert_eq!(report, run(BY_PROOF, |_| 0, Failure::Reported, 7), "the same seed, the same course");
+fn the_status_names_a_failing_model() {
+    let report = run(CANARY, Scenario::Model(Symptom::Failure), 3_000);
+    assert_eq!(report.ending, stopped());
+    assert!(report.last().harmed <= 25 && report.status.iter().any(|line| line.contains(RARE_MODEL)));
 }
 
 #[test]
-fn a_model_that_fails_alone_is_held() {
-    let stages = BY_PROOF.replace("deadline: 2h", "deadline: 2h, isolate: [model]");
-    let report = run(&stages, |model| if model == "husky" { 100 } else { 0 }, Failure::Reported, 3);
-    assert_eq!(report.held, [("model".to_owned(), "husky".to_owned())]);
-    assert_eq!((report.ending.clone(), report.last().reached - report.last().harmed), (Ending::Everybody, 2_700_000));
-    assert!(report.last().harmed <= 30, "{:?}", report.last());
+fn a_late_fault_stops_the_rollout() {
+    let report = run(CANARY, Scenario::Late, 3_000_000);
+    assert!(matches!(report.ending, Ending::Stopped(_)));
+    assert!(report.last().reached <= 2 * report.reached_at_tenth_failure.unwrap_or(30_000));
 }
 
 #[test]
-fn a_stage_without_a_gate_is_advanced_by_hand() {
+fn a_batch_repeats_the_runs_of_its_seeds() {
+    let (policy, scenario) = (policy(CANARY), Scenario::Share(20, Symptom::Rollback));
+    let single: Vec<Report> = (7..11).map(|seed| play(&scenario.run(&policy, 300, seed)).unwrap()).collect();
+    assert_eq!(play_seeds(&scenario.run(&policy, 300, 7), 4).unwrap(), single);
+    assert_ne!(single[0], single[1]);
+}
+
+#[test]
+fn a_rollout_that_cannot_progress_is_reported_as_held() {
+    let report = run("{name: all, gate: {bake: 1h, min_sample: 100}}", Scenario::Good, 30);
+    assert!(matches!(&report.ending, Ending::Waits(reason) if reason.contains("is held")));
+    assert!(report.holds.last().is_some_and(|(_, held)| held.cause != HeldCause::NoDevices));
+}
+
+#[test]
+fn an_isolated_model_is_no_longer_offered_the_release() {
+    let gate = "{tolerate_percent: 1, stop_percent: 5, deadline: 2h, isolate: [model]}";
+    let stages = format!("{{name: proof, exposure: {{proven: {{first: 10, factor: 3, soak: 1h}}}}, gate: {gate}}}");
+    let mut run = Scenario::Model(Symptom::Failure).run(&policy(&stages), 3_000, 1);
+    let conditions = &mut run.fleet.conditions;
+    (conditions.transient_failures, conditions.switched_off) = (Ppm::NOBODY, Ppm::NOBODY);
+    let report = play(&run).unwrap();
+    assert_eq!(report.held, [("model".to_owned(), RARE_MODEL.to_owned())], "{report:?}");
+    assert!(report.last().harmed < 30, "{:?}", report.last());
+}
+
+#[test]
+fn sampled_stages_add_up_to_their_shares() {
     let stages = "{name: testers, exposure: {tags: [canary]}}, {name: eu, selector: {attributes: {region: [eu]}}, exposure: {percent: 10}}, {name: all}";
-    let report = run(stages, |_| 0, Failure::Reported, 5);
+    let report = run(stages, Scenario::Good, 3_000_000);
     assert_eq!(report.manual_actions, ["advance of stage testers", "advance of stage eu"]);
     let at_end = |stage: &str| report.points.iter().rfind(|point| point.stage == stage).unwrap().admitted;
-    assert_eq!(at_end("testers"), 3_000, "a thousandth bears the tag");
-    assert!((151_800..153_900).contains(&at_end("eu")), "{}", at_end("eu"));
-    assert_eq!((report.ending.clone(), report.last().reached), (Ending::Everybody, 3_000_000));
+    assert_eq!(at_end("testers"), 3_000, "a thousandth has the tag");
+    assert!((151_500..154_200).contains(&at_end("eu")), "{}", at_end("eu"));
+    assert_eq!((&report.ending, report.last().reached), (&Ending::Everybody, 3_000_000));
+}
+
+#[test]
+fn ramps_domains_and_approvals_run_to_the_end() {
+    let ramp = run("{name: ramp, exposure: {ramp: {apple: true}}, gate: GATE}", Scenario::Good, 300);
+    assert_eq!((&ramp.ending, ramp.last().reached), (&Ending::Everybody, 300));
+    let on_day_five = ramp.points.iter().rfind(|point| point.after < tidegate_model::Span::from_days(5)).unwrap();
+    assert!((35..90).contains(&on_day_five.reached), "a fifth is admitted: {on_day_five:?}");
+
+    let stages = "{name: sites, domains: {key: site, values: [a, b]}}, {name: all, gate: {approvals: 1}}";
+    let manual = run(stages, Scenario::Good, 30);
+    assert_eq!(manual.manual_actions[..2], ["advance of domain a", "advance of domain b"]);
+    assert_eq!((manual.manual_actions.last().unwrap().as_str(), &manual.ending), ("approval 1 of stage all", &Ending::Everybody));
+}
+
+#[test]
+fn a_missed_target_is_marked() {
+    let scenario = Scenario::Share(100, Symptom::Failure);
+    let cell = |stages| scenario.measure(&policy(stages), 30, 1, 4).unwrap().to_string();
+    assert_eq!(cell("{name: all}"), "30 harmed†, 0% stopped");
+    assert!(cell(CANARY).ends_with(" harmed, 100% stopped"));
 }

@@ -159,3 +159,30 @@ fn a_malformed_peer_address_is_a_usage_error() {
         assert!(code == Some(2) && stderr.contains("must be the HOST:PORT of the node's peer listener"), "{address}: {stderr}");
     }
 }
+
+#[test]
+fn simulate_defaults_to_the_built_in_policy() {
+    let (code, good, stderr) = run(&["simulate", "--devices", "30", "--bake", "1h"]);
+    assert!(code == Some(0) && good.contains("canary") && good.contains("30 of 30 devices reached, 0 harmed"), "{good}{stderr}");
+
+    let (_, bad, stderr) = run(&["simulate", "--devices", "3000", "--failing", "100%:model=model-20", "--fault", "crash-loop"]);
+    assert!(bad.contains("stopped (GATE_FAILED)"), "{bad}{stderr}");
+    assert!(bad.lines().any(|line| line.starts_with("status: ") && line.contains("model-20")), "{bad}");
+
+    let (_, json, stderr) = run(&["--output", "json", "simulate", "--failing", "100%", "--silent"]);
+    for field in ["ending", "reason", "held", "by_hand", "holds", "status", "points", "let_in"] {
+        assert!(json.contains(&format!("\"{field}\"")), "{field}: {json}{stderr}");
+    }
+}
+
+#[test]
+fn simulate_rejects_contradictory_or_unknown_input() {
+    for (arguments, message) in [
+        (&["simulate", "policy.yaml", "--bake", "1h"][..], "cannot be used with"),
+        (&["simulate", "--bake", "0s"], "--bake: "),
+        (&["simulate", "--failing", "5%:model=akita"], "no device has model=akita"),
+    ] {
+        let (code, _, stderr) = run(arguments);
+        assert!(code == Some(2) && stderr.contains(message), "{arguments:?}: {stderr}");
+    }
+}

@@ -5,11 +5,12 @@ use std::path::Path;
 
 use tidegate_manifest::percent;
 use tidegate_manifest::print::Value;
-use tidegate_model::{Policy, Ppm, Spec};
-use tidegate_simulator::{Ending, Failure as Symptom, Fleet, Group, Mix, Point, Report, Run, drawing, play};
+use tidegate_model::{Held, Policy, Ppm, ReleaseId, Span, Spec};
+use tidegate_planning::staging::{DEFAULT_BAKE, built_in};
+use tidegate_simulator::{Ending, Fault, Fleet, Group, Mix, Point, Report, Run, Symptom, drawing, play_seeds};
 
 use crate::cli::Output;
-use crate::cli::simulate::Simulate;
+use crate::cli::simulate::{FaultKind, Simulate};
 use crate::exit::{Failure, Outcome};
 use crate::files;
 use crate::output::{map, number, print, print_text, text};
@@ -18,11 +19,7 @@ use crate::time::duration;
 /// Runs the simulation. A stopped rollout is a result, not a failure, so it exits with 0.
 pub fn simulate(output: Output, arguments: &Simulate) -> Outcome {
     let run = read(arguments)?;
-    let mut reports = Vec::new();
-    for number in 0..arguments.runs {
-        let run = Run { seed: arguments.seed.wrapping_add(u64::from(number)), ..run.clone() };
-        reports.push(play(&run).map_err(|error| Failure::usage(error.to_string()))?);
-    }
+    let reports = play_seeds(&run, u64::from(arguments.runs)).map_err(|error| Failure::usage(error.to_string()))?;
     let devices = run.fleet.devices();
     match output {
         Output::Table => print_text(&drawing(&reports, devices)),
@@ -32,34 +29,67 @@ pub fn simulate(output: Output, arguments: &Simulate) -> Outcome {
 }
 
 fn read(arguments: &Simulate) -> Outcome<Run> {
-    let policy = policy_of(&arguments.policy, arguments.release.as_deref())?;
+    let policy = match &arguments.policy {
+        Some(path) => policy_of(path, arguments.release.as_deref())?,
+        None => {
+            let bake = optional_duration("--bake", arguments.bake.as_deref())?.unwrap_or(DEFAULT_BAKE);
+            if bake == Span::ZERO {
+                return Err(Failure::usage("--bake: must be longer than 0s"));
+            }
+            built_in(bake).of(ReleaseId::new("simulated").expect("a plain word is an id"))
+        }
+    };
     let mix = Mix { attributes: values(&arguments.values)?, tags: tags(&arguments.tags)? };
     let failing: Vec<Failing> = arguments.failing.iter().map(|input| Failing::read(input)).collect::<Outcome<_>>()?;
     let mix = mix.completed(&policy);
+    let mut groups = mix.groups_with_models(arguments.devices).map_err(|invalid| Failure::usage(format!("--with: {invalid}")))?;
     for (name, value) in failing.iter().filter_map(|failing| failing.of.as_ref()) {
-        let is_known = mix.attributes.get(name).is_some_and(|values| values.contains_key(value));
+        let is_known = mix.attributes.get(name).is_some_and(|values| values.contains_key(value))
+            || groups.iter().any(|group| group.attributes.get(name) == Some(value));
         if !is_known {
             return Err(Failure::usage(format!(
                 "--failing: no device has {name}={value}; add some, e.g. --with {name}={value}:10%"
             )));
         }
     }
-    let mut groups = mix.groups(arguments.devices).map_err(|invalid| Failure::usage(format!("--with: {invalid}")))?;
     for group in &mut groups {
         group.failing = failing.iter().filter(|failing| failing.matches(group)).map(|failing| failing.share).max();
     }
-    let failure = match &arguments.shows_after {
-        Some(input) => Symptom::After(duration("--shows-after", input)?),
-        None if arguments.silent => Symptom::Silent,
-        None => Symptom::Reported,
+    let mut fleet = Fleet::realistic(groups, &policy, fault(arguments)?);
+    if let Some(interval) = optional_duration("--ask-every", arguments.ask_every.as_deref())? {
+        fleet.check_interval = interval;
+    }
+    if let Some(install_in) = optional_duration("--install-in", arguments.install_in.as_deref())? {
+        fleet.install_in = (install_in, install_in);
+    }
+    for (flag, input, share) in [
+        ("--absent", &arguments.absent, &mut fleet.conditions.absent),
+        ("--unlucky", &arguments.unlucky, &mut fleet.conditions.permanent_failures),
+        ("--transient", &arguments.transient, &mut fleet.conditions.transient_failures),
+    ] {
+        if let Some(input) = input {
+            *share = crate::flags::percent(flag, input)?;
+        }
+    }
+    Ok(Run { policy, fleet, seed: arguments.seed })
+}
+
+fn fault(arguments: &Simulate) -> Outcome<Fault> {
+    let after = optional_duration("--shows-after", arguments.shows_after.as_deref())?;
+    let symptom = match arguments.fault {
+        None if arguments.silent => Symptom::Brick,
+        None if after.is_some() => Symptom::Rollback,
+        None | Some(FaultKind::Failure) => Symptom::Failure,
+        Some(FaultKind::Brick) => Symptom::Brick,
+        Some(FaultKind::CrashLoop) => Symptom::CrashLoop,
+        Some(FaultKind::Rollback) => Symptom::Rollback,
+        Some(FaultKind::UnreportedRollback) => Symptom::UnreportedRollback,
     };
-    let fleet = Fleet {
-        groups,
-        check_interval: duration("--ask-every", &arguments.ask_every)?,
-        install_in: duration("--install-in", &arguments.install_in)?,
-        failure,
-    };
-    Ok(Run { policy, fleet, background_failures: crate::flags::percent("--unlucky", &arguments.unlucky)?, seed: arguments.seed })
+    Ok(Fault { symptom, after })
+}
+
+fn optional_duration(flag: &str, input: Option<&str>) -> Outcome<Option<Span>> {
+    input.map(|input| duration(flag, input)).transpose()
 }
 
 /// The manifest's only policy, or the policy of `release`.
@@ -138,11 +168,16 @@ fn report_value(report: &Report) -> Value {
         ])
     };
     let held = report.held.iter().map(|(name, value)| text(format!("{name}={value}")));
+    let hold = |(after, held): &(Span, Held)| {
+        map([("after", text(after.to_string())), ("cause", text(held.cause.as_str())), ("message", text(&held.message))])
+    };
     map([
         ("ending", text(ending)),
         ("reason", text(reason)),
         ("held", Value::List(held.collect())),
         ("by_hand", Value::List(report.manual_actions.iter().map(text).collect())),
+        ("holds", Value::List(report.holds.iter().map(hold).collect())),
+        ("status", Value::List(report.status.iter().map(text).collect())),
         ("points", Value::List(report.points.iter().map(point).collect())),
     ])
 }

@@ -1,0 +1,30 @@
+//! Every bound of the simulator, and what happens at it.
+
+use tidegate_model::Span;
+
+/// Commands that the controller may write at one instant; more is an error.
+pub(crate) const COMMANDS_MAX: usize = 10_000;
+/// Virtual time after which an unfinished rollout counts as waiting.
+pub(crate) const DURATION_MAX: Span = Span::from_days(366);
+/// The controller runs at most this often per bake period, or per three check intervals if that is shorter.
+pub(crate) const TICKS_PER_PERIOD: u64 = 30;
+/// Once this many devices are reached, it runs a third as often, so that a pass reads several reports of a device at once.
+pub(crate) const REACHED_FOR_LONG_TICKS: u64 = 200;
+/// A rollout that makes no progress for this many bake periods counts as waiting.
+pub(crate) const IDLE_PERIODS_MAX: u64 = 12;
+/// Attempts after which a device ignores further offers.
+pub(crate) const ATTEMPTS_MAX: u8 = 12;
+/// Crashes that a device in a crash loop reports.
+pub(crate) const CRASHES_MAX: u8 = 12;
+/// Checks after a change of a device. Further ones are skipped until they can matter again.
+pub(crate) const QUIET_CHECKS_MAX: u8 = 2;
+/// How often the cluster logs an unchanged sighting. It equals `SIGHTING_REFRESH_MS_MAX` of `tidegate-events`.
+pub(crate) const SIGHTING_REFRESH: Span = Span::from_secs(6 * 60 * 60);
+/// Known devices beyond those with a roster slot: twice the roster, within these bounds. The upper one exceeds what one command admits.
+pub(crate) const SPARE_DEVICES: (u64, u64) = (128, 30_000);
+/// Devices simulated for a stage that admits a share: as many as its gate needs, within these bounds. Further ones become weights.
+pub(crate) const SAMPLE: (u64, u64) = (6_000, 150_000);
+/// Devices of each group in a sample, so that small groups are present.
+pub(crate) const GROUP_SAMPLE_MIN: u64 = 10;
+/// Keys hashed to find a sample within a tiny share; the sample shrinks to fit.
+pub(crate) const KEYS_TRIED_MAX: f64 = 2e7;

@@ -1,0 +1,103 @@
+//! The path from a device to the evidence: messages are lost, duplicated and delayed, then ingested as a node does it.
+
+use tidegate_controller::{Event, EventKind, Sighting};
+use tidegate_model::{DeviceKey, Span, Timestamp};
+
+use crate::agenda::{Message, Random};
+use crate::cluster::Cluster;
+use crate::fleet::{Fleet, Group};
+use crate::limits::SIGHTING_REFRESH;
+
+/// The delay of each copy of `message` that arrives.
+pub(crate) fn delays(message: Message, fleet: &Fleet, random: &mut Random) -> [Option<Span>; 2] {
+    let conditions = &fleet.conditions;
+    let is_event = matches!(message, Message::Event { .. });
+    if is_event && random.happens(conditions.lost) {
+        return [None, None];
+    }
+    let (is_delayed, is_duplicated) = (random.happens(conditions.delayed), is_event && random.happens(conditions.duplicated));
+    let mut delay = || random.between(Span::ZERO, fleet.check_interval);
+    [Some(if is_delayed { delay() } else { Span::ZERO }), is_duplicated.then(delay)]
+}
+
+/// What the cluster learned from a message.
+pub(crate) struct Receipt {
+    /// True if the device's next check may correct or complete it.
+    pub(crate) may_be_outdated: bool,
+    /// The event that it carried or implied.
+    pub(crate) kind: Option<EventKind>,
+}
+
+/// Turns messages into evidence.
+pub(crate) struct Inbox {
+    /// A sighting per group, reused because copying its attributes would dominate a run.
+    sightings: Vec<Sighting>,
+}
+
+impl Inbox {
+    pub(crate) fn new(groups: &[Group], cluster: &Cluster) -> Self {
+        let sighting = |group: &Group| Sighting {
+            product: cluster.product.clone(),
+            device: DeviceKey::new("none").expect("a plain word is a key"),
+            attributes: group.attributes.clone(),
+            tags: group.tags.clone(),
+            runs: None,
+            offered: None,
+        };
+        Self { sightings: groups.iter().map(sighting).collect() }
+    }
+
+    /// Records a check of a device that the cluster does not know yet.
+    pub(crate) fn introduce(&mut self, cluster: &mut Cluster, key: &DeviceKey, group: usize, at: Timestamp) {
+        let sighting = &mut self.sightings[group];
+        (sighting.device, sighting.runs, sighting.offered) = (key.clone(), Some(cluster.previous.clone()), None);
+        cluster.health.record_sighting(sighting, at);
+    }
+
+    pub(crate) fn receive(
+        &mut self,
+        cluster: &mut Cluster,
+        key: &DeviceKey,
+        group: usize,
+        message: Message,
+        now: Timestamp,
+    ) -> Receipt {
+        let (catalog, health) = (cluster.state.catalog(), &mut cluster.health);
+        match message {
+            Message::Event { id, kind, at } => {
+                // Without a code, a gate cannot tell the fault from background failures.
+                let event = Event {
+                    event_id: id.to_string(),
+                    product: cluster.product.clone(),
+                    device: key.clone(),
+                    release: Some(cluster.release.clone()),
+                    bundle: None,
+                    version: None,
+                    kind,
+                    at,
+                    code: String::new(),
+                    message: String::new(),
+                    run_minutes: 0,
+                };
+                health.ingest(catalog, &event, now);
+                Receipt { may_be_outdated: !kind.is_crash_or_restart(), kind: Some(kind) }
+            }
+            Message::Sighting { is_updated, is_offered, at } => {
+                let sighting = &mut self.sightings[group];
+                sighting.device = key.clone();
+                sighting.runs = Some(if is_updated { &cluster.release } else { &cluster.previous }.clone());
+                sighting.offered = is_offered.then(|| cluster.release.clone());
+                let implied = health.reconcile(catalog, sighting, Some(at), now);
+                // With an unlimited interval, only a change is informative.
+                let is_change = implied.is_some() || health.is_informative(sighting, now, u64::MAX);
+                if is_change || health.is_informative(sighting, now, SIGHTING_REFRESH.as_millis()) {
+                    health.record_sighting(sighting, now);
+                }
+                if let Some(event) = &implied {
+                    health.ingest(catalog, event, now);
+                }
+                Receipt { may_be_outdated: is_change || sighting.runs.is_none(), kind: implied.map(|event| event.kind) }
+            }
+        }
+    }
+}

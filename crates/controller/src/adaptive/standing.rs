@@ -150,13 +150,18 @@ impl Timing {
             return always(Standing::Deferred);
         }
         let Some(began_at) = began_at else { return always(Standing::Waiting) };
-        let mut timeline = self.unfinished(Standing::InProgress, began_at, false);
-        if let Some(reported_at) = trial.reported_at.filter(|_| trial.is_installing()) {
-            let silent_at = end_of(reported_at.max(began_at), self.deadline);
-            let is_acknowledged = self.acknowledged.is_some_and(|(at, _)| silent_at <= at);
-            timeline[2] = Some((Some(silent_at), if is_acknowledged { Standing::Acknowledged } else { Standing::Silent }));
-        }
-        timeline
+        let Some(reported_at) = trial.reported_at.filter(|_| trial.is_installing()) else {
+            return self.unfinished(Standing::InProgress, began_at, false);
+        };
+        let silent_at = end_of(reported_at.max(began_at), self.deadline);
+        let is_acknowledged = self.acknowledged.is_some_and(|(at, _)| silent_at <= at);
+        // The download and the installation have a deadline each. Only a device that keeps reporting outlasts both.
+        let stalled_at = Some(end_of(began_at, self.deadline.times(2))).filter(|at| *at < silent_at);
+        [
+            Some((None, Standing::InProgress)),
+            stalled_at.map(|at| (Some(at), Standing::Stalled { is_download_error: false })),
+            Some((Some(silent_at), if is_acknowledged { Standing::Acknowledged } else { Standing::Silent })),
+        ]
     }
 
     /// `first` until the deadline, then stalled, then lost.

@@ -22,6 +22,7 @@ use tidegate_harness::fleet;
 
 use crate::binary_size::Size;
 use crate::cost::catalog::Axis;
+pub use crate::cost::catalog::documents;
 pub use crate::cost::changes::KINDS;
 use crate::cost::point::Point;
 use crate::{binary_size, machine, table};

@@ -29,6 +29,7 @@ mod slices;
 mod store;
 mod table;
 mod usage;
+mod verdict;
 
 use clap::Parser;
 
@@ -43,6 +44,8 @@ enum Bench {
     Cost(cost::Arguments),
     /// Simulate how many devices a bad release harms.
     Fleet(fleet::Arguments),
+    /// Measure how fast a failing rollout is paused while thousands of others are active.
+    Verdict(verdict::Arguments),
     /// Measure file downloads against nginx, uploads against the disk, and checks during downloads.
     Payloads(payloads::Arguments),
     /// Draw the charts in `docs/charts` from `bench/results`.
@@ -61,6 +64,7 @@ async fn main() -> anyhow::Result<()> {
         Bench::Compare(arguments) => compare::run(&arguments).await,
         Bench::Cost(arguments) => cost::run(&arguments).await,
         Bench::Fleet(arguments) => fleet::run(&arguments).await,
+        Bench::Verdict(arguments) => verdict::run(&arguments).await,
         Bench::Payloads(arguments) => payloads::run(&arguments).await,
         Bench::Charts => charts::run(),
         Bench::Micro(arguments) => tidegate_micro::command(&arguments),

@@ -78,6 +78,10 @@ pub const BACKFILL_RETRIES_MAX: usize = 20;
 pub const SIGHTING_REFRESH_MS_MAX: u64 = 6 * 60 * 60 * 1_000;
 /// How far the time of a check may be ahead of the leader's. A later one is treated as unknown.
 pub const CHECK_TIME_AHEAD_MAX: Span = Span::from_secs(2);
+/// How long the leader waits for a device's own report before it infers a success from a check.
+pub const SUCCESS_INFERENCE_DELAY: Duration = Duration::from_millis(500);
+/// Inferred successes in one entry; the rest follows in the next.
+pub const INFERRED_PER_ENTRY_MAX: usize = 500;
 /// Minimum time between controller passes, so that a burst of events causes only one.
 pub const CONTROLLER_INTERVAL_MIN: Duration = Duration::from_millis(50);
 /// The controller sleeps this multiple of the time that its last pass spent computing.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use prost::Message as _;
 use tidegate_consensus::{Priority, ProposeError, RpcRejection};
-use tidegate_controller::{Attribution, Event, Health, Sighting};
+use tidegate_controller::{Attribution, Event, EventKind, Health, Sighting};
 use tidegate_model::{Catalog, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_replica::Result;
@@ -16,7 +16,9 @@ use crate::batch::{Incoming, Waiters, drain_batch};
 use crate::codec;
 use crate::convert::{TimedSighting, read_event, sightings_in, write_event};
 use crate::events::Events;
-use crate::limits::{ENTRIES_IN_FLIGHT_MAX, ENTRY_BYTES, IDS_MAX, SIGHTING_REFRESH_MS_MAX};
+use crate::limits::{
+    ENTRIES_IN_FLIGHT_MAX, ENTRY_BYTES, IDS_MAX, INFERRED_PER_ENTRY_MAX, SIGHTING_REFRESH_MS_MAX, SUCCESS_INFERENCE_DELAY,
+};
 
 pub(crate) async fn run(service: Arc<Events>, mut queue: mpsc::Receiver<Incoming>) {
     let in_flight = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT_MAX));
@@ -26,8 +28,9 @@ pub(crate) async fn run(service: Arc<Events>, mut queue: mpsc::Receiver<Incoming
         let batch = drain_batch(first, &mut queue, ENTRY_BYTES, |request| request.evidence.encoded_len());
         let (spawner, service) = (&service.replica.platform.spawner, Arc::clone(&service));
         let entries = async move {
-            service.propose_batch(batch).await;
+            let unreported = service.propose_batch(batch).await;
             drop(slot);
+            service.infer_successes(unreported).await;
         };
         spawner.spawn("event entries", Box::pin(entries));
     }
@@ -55,8 +58,8 @@ impl<'a> Draft<'a> {
         Self { entry, at, catalog, health, attributions: Vec::new(), bytes: 0, waiters: Waiters::new(), inferred: Vec::new() }
     }
 
-    /// Adds one request. The forwarding node has validated its events.
-    fn add(&mut self, Incoming { evidence, reply }: Incoming) {
+    /// Adds one request. The forwarding node has validated its events. Checks that imply a success also go to `unreported`.
+    fn add(&mut self, Incoming { evidence, reply }: Incoming, unreported: &mut Vec<TimedSighting>) {
         self.waiters.push(&evidence, reply);
         self.bytes += evidence.encoded_len();
         for event in evidence.events {
@@ -67,8 +70,14 @@ impl<'a> Draft<'a> {
         }
         for TimedSighting { mut sighting, checked_at } in sightings_in(evidence.sightings, self.catalog, self.at) {
             let inferred = self.health.reconcile(self.catalog, &mut sighting, checked_at, self.at);
-            if inferred.is_some() || self.is_informative(&sighting) {
-                self.inferred.extend(inferred);
+            let is_logged = inferred.is_some() || self.is_informative(&sighting);
+            match inferred {
+                Some(event) if event.kind == EventKind::Succeeded => {
+                    unreported.push(TimedSighting { sighting: sighting.clone(), checked_at })
+                }
+                other => self.inferred.extend(other),
+            }
+            if is_logged {
                 self.entry.sightings.push(codec::sighting_out(sighting));
             }
         }
@@ -109,24 +118,26 @@ impl<'a> Draft<'a> {
 type Proposal = (storage::EventLogEntry, Waiters<RpcRejection>);
 
 /// Builds entries of bounded size, all before the first is proposed: holding `health` while they are applied would force copies.
-fn build_entries(batch: Vec<Incoming>, at: Timestamp, catalog: &Catalog, health: &Health) -> Vec<Proposal> {
-    let mut entries = Vec::new();
+fn build_entries(batch: Vec<Incoming>, at: Timestamp, catalog: &Catalog, health: &Health) -> (Vec<Proposal>, Vec<TimedSighting>) {
+    let (mut entries, mut unreported) = (Vec::new(), Vec::new());
     let mut draft = Draft::new(at, catalog, health);
     for request in batch {
         if draft.bytes >= ENTRY_BYTES {
             entries.push(std::mem::replace(&mut draft, Draft::new(at, catalog, health)).finish());
         }
-        draft.add(request);
+        draft.add(request, &mut unreported);
     }
     entries.push(draft.finish());
-    entries
+    (entries, unreported)
 }
 
 impl Events {
-    async fn propose_batch(&self, mut batch: Vec<Incoming>) {
+    /// Returns the checks that imply a success which was not reported.
+    async fn propose_batch(&self, mut batch: Vec<Incoming>) -> Vec<TimedSighting> {
         let no_leader = || RpcRejection::NotLeader { leader: None };
         let (Ok(published), true) = (self.replica.published(), self.replica.is_fresh()) else {
-            return batch.into_iter().for_each(|request| drop(request.reply.send(Err(no_leader()))));
+            batch.into_iter().for_each(|request| drop(request.reply.send(Err(no_leader()))));
+            return Vec::new();
         };
         let at = self.replica.decision_time();
         if self.records.replicated().ids_remembered() >= IDS_MAX {
@@ -138,7 +149,7 @@ impl Events {
                 drop(self.propose(&codec::new_entry(at)).await);
             }
         }
-        let entries = build_entries(batch, at, published.state.catalog(), &self.records.replicated());
+        let (entries, unreported) = build_entries(batch, at, published.state.catalog(), &self.records.replicated());
         for (entry, waiters) in entries {
             let is_empty = entry.events.is_empty()
                 && entry.sightings.is_empty()
@@ -146,6 +157,30 @@ impl Events {
                 && entry.registers.is_empty();
             let result = if is_empty { Ok(bytes::Bytes::new()) } else { self.propose(&entry).await };
             waiters.respond(&result, entry.events.len());
+        }
+        unreported
+    }
+
+    /// Proposes the successes that are still unreported after a short wait. A device's own report often races with its next check, and
+    /// must not appear twice. If this fails, a later sighting repeats it.
+    async fn infer_successes(&self, mut unreported: Vec<TimedSighting>) {
+        if unreported.is_empty() {
+            return;
+        }
+        tokio::time::sleep(SUCCESS_INFERENCE_DELAY).await;
+        let Ok(published) = self.replica.published() else { return };
+        for checks in unreported.chunks_mut(INFERRED_PER_ENTRY_MAX) {
+            let (entry, _) = {
+                let (at, catalog, health) = (self.replica.decision_time(), published.state.catalog(), self.records.replicated());
+                let mut draft = Draft::new(at, catalog, &health);
+                draft.inferred.extend(
+                    checks.iter_mut().filter_map(|check| health.reconcile(catalog, &mut check.sighting, check.checked_at, at)),
+                );
+                draft.finish()
+            };
+            if !entry.events.is_empty() && self.propose(&entry).await.is_err() {
+                return;
+            }
         }
     }
 

@@ -1,6 +1,8 @@
 //! Cohort assignment from the catalog, for fleet scans without a snapshot. A test shows that [`crate::decide()`] agrees.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use tidegate_model::{Catalog, Cohort, CohortId, Created, Device, DeviceFacts, Product, Selector};
 
@@ -11,6 +13,7 @@ use crate::spelling::Tidy as _;
 pub struct Membership<'c> {
     /// Rules, of the earliest created cohort first.
     rules: Vec<(Created, &'c CohortId, Cow<'c, [Selector]>)>,
+    index: RuleIndex,
     cohorts: Vec<&'c CohortId>,
     default: Option<&'c CohortId>,
 }
@@ -32,7 +35,8 @@ impl<'c> Membership<'c> {
         }
         rules.sort_by_key(|(created, id, _)| (*created, *id));
         cohorts.sort();
-        Self { rules, cohorts, default: product.default_cohort.as_ref() }
+        let index = RuleIndex::of(rules.iter().map(|(_, _, selectors)| &**selectors));
+        Self { rules, index, cohorts, default: product.default_cohort.as_ref() }
     }
 
     /// The device's cohort, by precedence: its record's, the first matching rule's, the reported one (unregistered devices only),
@@ -42,9 +46,9 @@ impl<'c> Membership<'c> {
         if let Some(named) = record.and_then(|device| device.cohort.as_ref()) {
             return self.find(named.as_str());
         }
-        let matches = |selectors: &[Selector]| selectors.iter().any(|selector| selector.matches(facts));
-        if let Some((_, id, _)) = self.rules.iter().find(|(_, _, selectors)| matches(selectors)) {
-            return Some(*id);
+        let matches = |rule: &usize| self.rules[*rule].2.iter().any(|selector| selector.matches(facts));
+        if let Some(rule) = self.index.first(facts, matches) {
+            return Some(self.rules[rule].1);
         }
         let named = if record.is_none() { facts.attribute("cohort").and_then(|name| self.find(name)) } else { None };
         named.or_else(|| self.find(self.default?.as_str()))
@@ -53,4 +57,49 @@ impl<'c> Membership<'c> {
     fn find(&self, id: &str) -> Option<&'c CohortId> {
         self.cohorts.binary_search_by(|cohort| cohort.as_str().cmp(id)).ok().map(|at| self.cohorts[at])
     }
+}
+
+/// Finds the rules that a device may match by its attribute values, so that a cohort for each site does not cost a scan of all sites.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct RuleIndex {
+    /// The first attribute of each selector.
+    names: BTreeSet<String>,
+    /// The hash of that attribute with each accepted value, and the position of the rule. Sorted.
+    by_value: Vec<(u64, usize)>,
+    /// Rules with a selector that names no attribute.
+    others: Vec<usize>,
+}
+
+impl RuleIndex {
+    fn of<'r>(rules: impl Iterator<Item = &'r [Selector]>) -> Self {
+        let mut index = Self::default();
+        for (rule, selector) in
+            rules.enumerate().flat_map(|(rule, selectors)| selectors.iter().map(move |selector| (rule, selector)))
+        {
+            let Some((name, values)) = selector.attributes.first_key_value() else {
+                index.others.push(rule);
+                continue;
+            };
+            if !index.names.contains(name) {
+                index.names.insert(name.clone());
+            }
+            index.by_value.extend(values.iter().map(|value| (hash(name, value), rule)));
+        }
+        index.by_value.sort_unstable();
+        index
+    }
+
+    /// The first rule that `matches`.
+    fn first(&self, facts: &impl DeviceFacts, matches: impl Fn(&usize) -> bool) -> Option<usize> {
+        let by_attribute = self.names.iter().filter_map(|name| {
+            let wanted = hash(name, facts.attribute(name)?);
+            let from = self.by_value.partition_point(|(hash, _)| *hash < wanted);
+            self.by_value[from..].iter().take_while(|(hash, _)| *hash == wanted).map(|(_, rule)| *rule).find(&matches)
+        });
+        by_attribute.chain(self.others.iter().copied().find(&matches)).min()
+    }
+}
+
+fn hash(name: &str, value: &str) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one((name, value))
 }

@@ -131,7 +131,7 @@ pub enum Kind {
     Deferred,
     /// Periodic heartbeat of the installed version.
     Running,
-    /// The installed version crashed after its probation.
+    /// The installed version crashed.
     Crashed,
 }
 

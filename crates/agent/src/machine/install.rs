@@ -181,15 +181,22 @@ impl Machine {
             (true, _) if is_fatal => self.abort_update(exit.code(), &exit.message(), now),
             (false, true) if is_fatal => self.roll_back(exit.code(), &exit.message(), now),
             (false, false) => self.exited_after_probation(exit, crashes, is_streak, now),
+            // Gates must not take the device for healthy until it gives up. An unknown status may be a mere power cut.
+            (false, true) if exit.status != ExitStatus::Unknown => self.report_crash(exit, now),
             (true, _) | (false, true) => {}
+        }
+    }
+
+    fn report_crash(&mut self, exit: &Exit, now: i64) {
+        if let Some(target) = self.state.installed.as_ref().map(|installed| installed.target.clone()) {
+            self.report(Kind::Crashed, &target, exit.code(), &exit.message(), now);
         }
     }
 
     /// After probation a payload is restarted indefinitely. If its file is corrupt or missing, it is downloaded again.
     fn exited_after_probation(&mut self, exit: &Exit, crashes: u32, is_streak: bool, now: i64) {
-        let Some(target) = self.state.installed.as_ref().map(|installed| installed.target.clone()) else { return };
         if crashes == 1 {
-            self.report(Kind::Crashed, &target, exit.code(), &exit.message(), now);
+            self.report_crash(exit, now);
             self.record_error(exit.code(), &exit.message(), now);
         }
         if is_streak && exit.status == ExitStatus::NotStarted {

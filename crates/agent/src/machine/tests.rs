@@ -197,7 +197,10 @@ fn a_healthy_version_is_on_probation() {
         device.starts();
     }
     assert_eq!(device.runs(), "r1");
-    assert_eq!(device.events(), ["Failed r2 CRASHED", "RolledBackLocally r2 CRASHED"]);
+    assert_eq!(
+        device.events(),
+        ["Crashed r2 CRASHED", "Crashed r2 CRASHED", "Failed r2 CRASHED", "RolledBackLocally r2 CRASHED"]
+    );
 
     let mut device = Device::new(SERVICE);
     device.installs("r1").installs("r2").pass(600_000);
@@ -229,7 +232,10 @@ fn a_crash_of_the_old_version_is_not_attributed_to_the_new_one() {
     for _ in 0..3 {
         device.ends("r2", &exit(1));
     }
-    assert_eq!(device.events()[2..], ["Failed r2 CRASHED", "RolledBackLocally r2 CRASHED"]);
+    assert_eq!(
+        device.events()[2..],
+        ["Crashed r2 CRASHED", "Crashed r2 CRASHED", "Failed r2 CRASHED", "RolledBackLocally r2 CRASHED"]
+    );
     device.passes_probe();
     assert_eq!(device.runs(), "r3");
 }

@@ -132,6 +132,8 @@ async fn a_release_that_bricks_every_device_pauses_after_one() {
     let (_, err, offered) = site.run_with_devices(&format!("{DEPLOY} --bake 1s"), 1, "rebooting").await;
     assert_has(&err, &["paused, because", "error: app-2.0.0 is paused: GATE_FAILED"]);
     assert_eq!(offered, 1);
+    site.run(&format!("{} --no-wait --supersede", DEPLOY.replace("2.0.0", "2.0.1")), 0).await;
+    assert_has(&site.run("rollout status app-2.0.0", 0).await.0, &["ROLLED_BACK"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -122,7 +122,7 @@ pub struct Deploy {
     /// the built-in policy, which adapts to the size of the fleet
     #[arg(long, value_name = "NAME=PERCENT,...")]
     pub stages: Option<String>,
-    /// Time to observe devices before the rollout widens; must exceed the time that an installation takes [default: 15m]
+    /// Time to observe devices before the rollout widens; at least three check intervals, and three times as long as an installation [default: 15m]
     #[arg(long, value_name = "DURATION")]
     pub bake: Option<String>,
     /// Pause the rollout if the failure rate exceeds this percentage
@@ -134,6 +134,9 @@ pub struct Deploy {
     /// Admit another seventh of the devices every --bake, without a gate; for clients that cannot report, such as Sparkle
     #[arg(long, requires = "bake", conflicts_with_all = ["stages", "max_failure_percent", "min_sample"])]
     pub time_based: bool,
+    /// Also withdraw the latest release if it is paused or only partly rolled out
+    #[arg(long)]
+    pub supersede: bool,
     /// Exit after publishing, without waiting for the rollout
     #[arg(long)]
     pub no_wait: bool,

@@ -31,7 +31,7 @@ pub async fn deploy(client: &Client, output: Output, arguments: &Deploy) -> Outc
         id: None,
         deltas: arguments.deltas,
         publish: !arguments.dry_run,
-        supersede: false,
+        supersede: arguments.supersede,
         yes: arguments.yes.clone(),
         dry_run: arguments.dry_run,
         request: arguments.request.clone(),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use tidegate_eligibility::Membership;
 use tidegate_model::{Catalog, ReleaseId, Timestamp};
 
+use crate::adaptive::{Offer, Standing, Timing};
 use crate::event::Ending;
 use crate::fleet::Known;
 use crate::health::trial::Trial;
@@ -30,7 +31,7 @@ pub struct OutcomeCounts {
     pub installing: u64,
     /// Devices that run it.
     pub succeeded: u64,
-    /// Devices that could not install it.
+    /// Devices that could not install it or, under an adaptive gate, crash repeatedly.
     pub failed: u64,
     /// Devices that rolled back locally.
     pub rolled_back: u64,
@@ -60,12 +61,16 @@ pub fn count_outcomes(
     let product = &catalog.products().get(&view.release().product)?.body;
     let (membership, silent_after) = (Membership::of(catalog, product), silent_after(product));
     let is_silent = |seen: Option<&Seen>| seen.is_some_and(|seen| seen.at.plus(silent_after) <= now);
+    let timing = Timing::of(&view, health);
+    let standing = |trial, seen: Option<&Seen>| {
+        Some(timing?.standing(trial, Offer { at: seen.and_then(|seen| seen.offer_of(release)), has_slot: false }, now))
+    };
     let mut counts: BTreeMap<(Option<u32>, &str, Option<&ReleaseId>), OutcomeCounts> = BTreeMap::new();
     let trials = health.trials(release).map(|trials| &trials.devices);
     for (key, trial) in trials.into_iter().flatten() {
         let known = Known::find(catalog, health, &product.id, key);
         let group = (trial.first_in, value_of(&membership, &known, attribute), trial.before.as_ref());
-        *counter(counts.entry(group).or_default(), Some(trial), is_silent(known.seen)) += 1;
+        *counter(counts.entry(group).or_default(), Some(trial), standing(Some(trial), known.seen), is_silent(known.seen)) += 1;
     }
     for (key, seen) in health.seen(&product.id).into_iter().flatten() {
         let has_reported = || trials.is_some_and(|trials| trials.contains_key(key)) || seen.runs.as_ref() == Some(release);
@@ -74,7 +79,7 @@ pub fn count_outcomes(
         }
         let known = Known::find(catalog, health, &product.id, key);
         let group = (None, value_of(&membership, &known, attribute), seen.runs.as_ref());
-        *counter(counts.entry(group).or_default(), None, is_silent(Some(seen))) += 1;
+        *counter(counts.entry(group).or_default(), None, standing(None, Some(seen)), is_silent(Some(seen))) += 1;
     }
     let stage = |index: u32| Some(view.policy.stages.get(usize::try_from(index).ok()?)?.name.clone());
     let named = counts.into_iter().map(|((index, value, before), counted)| OutcomeCounts {
@@ -86,12 +91,14 @@ pub fn count_outcomes(
     Some(DeviceOutcomes { counts: named.collect(), codes: health.all_codes(release) })
 }
 
-fn counter<'c>(counts: &'c mut OutcomeCounts, trial: Option<&Trial>, is_silent: bool) -> &'c mut u64 {
+/// An adaptive gate's `standing` takes precedence where it sees a failure that no outcome shows.
+fn counter<'c>(counts: &'c mut OutcomeCounts, trial: Option<&Trial>, standing: Option<Standing>, is_silent: bool) -> &'c mut u64 {
     match trial.and_then(|trial| trial.outcomes.last()).map(|outcome| outcome.ending) {
+        Some(Ending::Succeeded) | None if standing == Some(Standing::Failed) => &mut counts.failed,
         Some(Ending::Succeeded) => &mut counts.succeeded,
         Some(Ending::Failed) => &mut counts.failed,
         Some(Ending::RolledBack) => &mut counts.rolled_back,
-        None if is_silent => &mut counts.silent,
+        None if is_silent || matches!(standing, Some(Standing::Silent | Standing::Lost { .. })) => &mut counts.silent,
         None => match trial.filter(|trial| trial.reported_at.is_some()) {
             None => &mut counts.offered,
             Some(trial) if trial.is_downloading => &mut counts.downloading,

@@ -111,7 +111,7 @@ pub(crate) fn progress(state: &State, reports: &DeviceReports<'_>, release: &Rel
         next_at,
         waits: Vec::new(),
         held: held::held(reports, &view, &counted).filter(|_| !round.freezes.stop(view.release(), now)),
-        stages: stages(health, &view),
+        stages: stages(reports, &view),
         crash_stats: health.crash_stats(release).cloned().unwrap_or_default(),
     };
     progress.waits = waits(&round, health, &view, &progress, &counted.stage);
@@ -156,11 +156,17 @@ fn cells(
     domains.values.iter().map(cell).collect()
 }
 
-fn stages(health: &Health, view: &RolloutView<'_>) -> Vec<StageProgress> {
-    let outcomes = health.outcomes(&view.release().id);
+fn stages(reports: &DeviceReports<'_>, view: &RolloutView<'_>) -> Vec<StageProgress> {
+    // An adaptive gate also counts crashes and silence as failures. The stored totals outlast the attempts, which are evicted.
+    let has_attempts = reports.health.trials(&view.release().id).is_none_or(|trials| !trials.devices.is_empty());
+    let ledger = reports.ledgers.get(view.release()).filter(|_| has_attempts && view.stage().is_some_and(Stage::is_adaptive));
+    let outcomes = match ledger {
+        Some(ledger) => ledger.summary().by_stage.iter().map(|(stage, outcomes)| (Some(*stage), *outcomes)).collect(),
+        None => reports.health.outcomes(&view.release().id),
+    };
     let stage = |(index, stage): (u32, &Stage)| {
         let outcomes = outcomes.get(&Some(index)).copied().unwrap_or_default();
-        // A device without an outcome may have failed, and an adaptive gate also counts crashes and silence as failures.
+        // A device without an outcome may have failed.
         let excludes = outcomes.failed + outcomes.running == 0 && outcomes.succeeded > 0 && !view.rollout().gate_failed;
         let excluded_percent = excludes.then(|| excluded_percent(outcomes.succeeded));
         StageProgress { name: stage.name.clone(), outcomes, excluded_percent }

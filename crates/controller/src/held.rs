@@ -70,8 +70,11 @@ fn describe(view: &RolloutView<'_>, target: &GateTarget<'_>, counts: &GateCounts
     };
     let outcomes = format!("tidegate rollout outcomes {release}");
     let (problem, command) = match cause {
-        HeldCause::NoDevices => ("no known device matches it", format!("tidegate device list --product {product}")),
-        HeldCause::NoOffers => ("no device has been offered the release", format!("tidegate device list --product {product}")),
+        HeldCause::NoDevices => ("no known device matches it", format!("tidegate device list --known --product {product}")),
+        HeldCause::NoOffers => (
+            "no admitted device has been offered the release; each must check within one bake",
+            format!("tidegate device list --known --product {product}"),
+        ),
         HeldCause::DownloadErrors => ("devices cannot download the release", outcomes),
         HeldCause::NoReports => ("admitted devices report no outcome", outcomes),
         HeldCause::TooFewSuccesses => ("too few devices have succeeded", outcomes),

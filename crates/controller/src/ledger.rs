@@ -21,7 +21,7 @@ pub(crate) use self::rules::{DeviceRow, Rules};
 use crate::adaptive::Population;
 use crate::ages::Ages;
 use crate::bucket::add;
-use crate::gate_counts::StageCounts;
+use crate::gate_counts::{Counts, StageCounts};
 
 /// Whether a row is added or removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +49,9 @@ pub(crate) struct Summary {
     pub(crate) counts: StageCounts,
     /// The devices by standing, under an adaptive gate.
     pub(crate) population: Population,
-    /// The same for each cell.
+    /// Their outcomes, by the stage in which each began.
+    pub(crate) by_stage: BTreeMap<u32, Counts>,
+    /// The population of each cell.
     pub(crate) cell_populations: BTreeMap<String, Population>,
     /// Devices that may be on the roster, whether or not they are.
     pub(crate) roster_members: u64,

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use tidegate_controller::Event;
 use tidegate_controller::EventKind::{self, Crashed, Deferred, Downloading, Failed, Rebooting, RolledBackLocally, Succeeded};
+use tidegate_controller::{Event, count_outcomes};
 use tidegate_model::{Basis, Exposure, Gate, Policy, Proven, SequentialTest, Span, Verb};
 
-use crate::support::{ADVANCE, HOUR, Runner, START, domains, event, percent, share, stage, staged};
+use crate::support::{ADVANCE, HOUR, Runner, START, domains, event, percent, release_id, share, stage, staged};
 
 const BAKE: Span = Span::from_secs(HOUR);
 const PAUSED: &str = "Paused canary - GATE_FAILED";
@@ -222,4 +222,28 @@ fn each_domain_is_judged_by_its_own_devices() {
     runner.sees(0..3, &[("fd", "a")]).sees(3..6, &[("fd", "b")]).reported(0..3, "r1", Succeeded).at(HOUR);
     assert_eq!(runner.cells("r1"), "a:Passed b:Open");
     runner.reported(3..5, "r1", Succeeded).reported(5..6, "r1", Rebooting).at(2 * HOUR).expect("r1", PAUSED);
+}
+
+#[test]
+fn a_small_fleet_does_not_pass_while_a_sixth_of_it_has_vanished() {
+    let mut runner = with_fleet(policy(Exposure::All, &gate()), 30);
+    take(&mut runner, 0..5, &[]);
+    take(&mut runner, 5..30, &[Succeeded]);
+    let progress = runner.at(24 * HOUR).expect("r1", "Active canary BAKING").explain("r1");
+    assert_eq!((progress.held.is_some(), progress.stages[0].excluded_percent), (true, None));
+}
+
+#[test]
+fn status_and_outcomes_count_silent_and_crashing_devices_as_the_gate_does() {
+    let mut runner = with_fleet(policy(Exposure::All, &gate()), 7);
+    runner.reported(0..3, "r1", Rebooting).reported(3..7, "r1", Succeeded).at(HOUR / 2).reported(3..5, "r1", Crashed).reported(
+        3..5,
+        "r1",
+        Crashed,
+    );
+    let stage = runner.at(HOUR).expect("r1", PAUSED).explain("r1").stages[0].outcomes;
+    assert_eq!((stage.succeeded, stage.failed, stage.running), (2, 5, 0));
+    let outcomes = count_outcomes(runner.state.catalog(), &runner.health, &release_id("r1"), None, runner.now).unwrap();
+    let counts = &outcomes.counts[0];
+    assert_eq!((counts.succeeded, counts.failed, counts.silent), (2, 2, 3));
 }

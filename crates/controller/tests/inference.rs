@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tidegate_controller::EventKind::{Failed, RolledBackLocally, Succeeded};
+use tidegate_controller::EventKind::{Downloading, Failed, Rebooting, RolledBackLocally, Succeeded};
 use tidegate_controller::{Event, IngestResult, Sighting};
 use tidegate_model::{Gate, Span, Timestamp};
 
@@ -96,4 +96,17 @@ fn a_wrong_clock_hides_no_outcome() {
         runner.at(HOUR).reported(1..2, "r1", first).at(HOUR + 60).take_in(&event("late", "d1", "r1", second, at));
         assert_eq!(runner.explain("r1").counts.failed, failed, "{first:?}, then {second:?} dated {at}");
     }
+}
+
+#[test]
+fn a_device_that_falls_back_at_the_restart_and_tries_again_has_rolled_back() {
+    let mut runner = runner();
+    runner.reported(1..2, "r1", Rebooting).at(20);
+    assert_eq!(check(&runner, Some("r0"), Some(20)).1, None, "its restart may be pending");
+    runner.reported(1..2, "r1", Downloading).reported(1..2, "r1", Rebooting);
+    assert_eq!(check(&runner, Some("r0"), Some(5)).1, None, "a delayed sighting");
+    let event = check(&runner, Some("r0"), Some(20)).1.unwrap();
+    runner.take_in(&event);
+    runner.settle();
+    assert_eq!((runner.explain("r1").counts.rolled_back, runner.offered(2, "r1").contains(&1)), (1, false));
 }

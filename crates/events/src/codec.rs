@@ -403,6 +403,7 @@ fn attempt_out(release: &ReleaseId, device: &DeviceKey, trial: Trial) -> storage
         before: release_out(trial.before.as_ref()),
         is_downloading: trial.is_downloading,
         began_at_ms: trial.began_at.map(Timestamp::as_millis),
+        rebooted_at_ms: trial.rebooted_at.map(Timestamp::as_millis),
         is_deferred: trial.is_deferred,
         crashes: trial.crashes.into_iter().filter_map(moment_out).collect(),
     }
@@ -434,6 +435,7 @@ fn trial_in(attempt: storage::Attempt) -> Result<Trial, String> {
         before: release_in(&attempt.before)?,
         is_downloading: attempt.is_downloading,
         began_at: attempt.began_at_ms.map(Timestamp::from_millis),
+        rebooted_at: attempt.rebooted_at_ms.map(Timestamp::from_millis),
         is_deferred: attempt.is_deferred,
         crashes: attempt.crashes.into_iter().map(|crash| moment_in(Some(crash))).collect::<Result<_, String>>()?,
     })

@@ -204,9 +204,11 @@ fn entries_of_the_first_format_are_read() {
 fn without_adaptive_fields(row: HealthRow) -> HealthRow {
     match row {
         HealthRow::Seen(seen) => HealthRow::Seen(SeenRow { offered_at: None, crashed_at: None, ..seen }),
-        HealthRow::Trial(release, device, trial) => {
-            HealthRow::Trial(release, device, Trial { began_at: None, is_deferred: false, crashes: Vec::new(), ..trial })
-        }
+        HealthRow::Trial(release, device, trial) => HealthRow::Trial(
+            release,
+            device,
+            Trial { began_at: None, rebooted_at: None, is_deferred: false, crashes: Vec::new(), ..trial },
+        ),
         other => other, // These are as they were.
     }
 }
@@ -308,6 +310,7 @@ fn snapshots_with_the_evidence_of_adaptive_gates_are_read() {
             is_download_error: true,
         }],
         began_at: Some(at(2)),
+        rebooted_at: Some(at(3)),
         is_deferred: true,
         crashes: vec![moment(3, 2), moment(4, 3)],
         ..Trial::default()

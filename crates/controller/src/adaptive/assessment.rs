@@ -64,7 +64,7 @@ impl Tests {
             && is_conclusive
             && admitted.proven > 0
             && !is_worse
-            && !self.brakes(admitted)
+            && self.stalls.sum(admitted.unfinished(), admitted.healthy()) <= 0.0
             && is_mature(current)
             && models.values().all(|census| is_mature(census) && !self.stalls_often(census, models.len()));
         let others = self.trying(admitted) - admitted.stalled;

@@ -4,8 +4,10 @@ use tidegate_model::{Span, Timestamp};
 
 use crate::bucket::end_of;
 use crate::event::Ending;
+use crate::health::Health;
 use crate::health::trial::{Baseline, Moment, Outcome, Trial};
 use crate::limits::LOST_AFTER_DEADLINES;
+use crate::rollout_view::{RolloutView, soak_of};
 
 /// A device's state in a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,6 +67,24 @@ const fn always(standing: Standing) -> Timeline {
 }
 
 impl Timing {
+    /// `None` unless the current stage has an adaptive gate.
+    pub(crate) fn of(view: &RolloutView<'_>, health: &Health) -> Option<Self> {
+        let (stage, rollout) = (view.stage()?, view.rollout());
+        let gate = stage.gate.as_ref().filter(|gate| gate.adaptive)?;
+        let deadline = gate.deadline?;
+        Some(Self {
+            soak: soak_of(stage).unwrap_or(gate.bake),
+            deadline,
+            retry: rollout.frozen_since.is_none().then(|| deadline.plus(rollout.stage_paused)),
+            acknowledged: rollout.acknowledged_at.map(|at| (at, health.baseline(&view.release().id, at))),
+        })
+    }
+
+    pub(crate) fn standing(&self, trial: Option<&Trial>, offer: Offer, now: Timestamp) -> Standing {
+        let reached = self.timeline(trial, offer).into_iter().flatten().rfind(|(from, _)| from.is_none_or(|from| from <= now));
+        reached.map_or(Standing::Waiting, |(_, standing)| standing)
+    }
+
     pub(crate) fn timeline(&self, trial: Option<&Trial>, offer: Offer) -> Timeline {
         let Some(trial) = trial else {
             return offer.at.map_or(always(Standing::Waiting), |at| self.unfinished(Standing::InProgress, at, false));

@@ -32,7 +32,9 @@ impl Health {
         at: Timestamp,
     ) -> Option<Event> {
         let check = Check { catalog, sighting, checked_at, at };
-        let Some((release, trial, installed_at)) = self.contradicted_success(&check) else { return self.implied_success(&check) };
+        let Some((release, trial, installed_at)) = self.contradicted_success(&check) else {
+            return self.implied_fallback(&check).or_else(|| self.implied_success(&check));
+        };
         if !check.is_after(&release, installed_at) {
             sighting.runs = None;
             return None;
@@ -55,6 +57,17 @@ impl Health {
         })
     }
 
+    /// A device that restarted into the release, is offered it again and has begun another attempt did not boot it. The check alone is
+    /// not enough: some updaters keep checking while their restart is pending.
+    fn implied_fallback(&self, check: &Check<'_>) -> Option<Event> {
+        let release = check.sighting.offered.as_ref().filter(|_| check.checked_at.is_some())?;
+        let trial = self.trials.get(release)?.devices.get(&check.sighting.device)?;
+        let rebooted_at = trial.rebooted_at.filter(|at| check.is_after(release, *at))?;
+        let message = "it restarted into the release, but checked in with its previous version and tried again".to_owned();
+        (trial.reported_at? >= rebooted_at.plus(check.margin(release)))
+            .then(|| check.event(release, Some(trial), ("fell-back", EventKind::RolledBackLocally), message))
+    }
+
     /// A check from a release in rollout implies a success, unless the device has reported one, or has failed since it did.
     fn implied_success(&self, check: &Check<'_>) -> Option<Event> {
         let runs = check.sighting.runs.as_ref()?;
@@ -70,13 +83,21 @@ impl Health {
 }
 
 impl Check<'_> {
-    /// Whether the check was clearly made after `instant`. The margin covers clock skew, and updaters that report success just before
-    /// they restart. It is short enough for a rollback to be found within the bake.
+    /// Whether the check was clearly made after `instant`.
     fn is_after(&self, release: &ReleaseId, instant: Timestamp) -> bool {
-        let Some(checked_at) = self.checked_at else { return instant.plus(SIGHTING_DELAY_MAX) <= self.at };
+        match self.checked_at {
+            Some(checked_at) => instant.plus(self.margin(release)) <= checked_at.min(self.at),
+            None => instant.plus(SIGHTING_DELAY_MAX) <= self.at,
+        }
+    }
+
+    /// Covers clock skew, and updaters that report success just before they restart. It is short enough for a rollback to be found within
+    /// the bake.
+    fn margin(&self, release: &ReleaseId) -> Span {
         let period = self.catalog.releases().get(release).map(|stored| RolloutView::of(self.catalog, stored).period());
-        let margin = period.map(|period| Span::from_millis(period.as_millis() / CHECK_MARGINS_PER_BAKE));
-        instant.plus(margin.map_or(SIGHTING_DELAY_MAX, |margin| margin.min(SIGHTING_DELAY_MAX))) <= checked_at.min(self.at)
+        period.map_or(SIGHTING_DELAY_MAX, |period| {
+            Span::from_millis(period.as_millis() / CHECK_MARGINS_PER_BAKE).min(SIGHTING_DELAY_MAX)
+        })
     }
 
     /// An event that supersedes the trial's last outcome, even if the device's clock is ahead.

@@ -23,6 +23,13 @@ pub(crate) struct Seen {
     pub(crate) crashed_at: Option<Timestamp>,
 }
 
+impl Seen {
+    /// When it was first offered the release, if that was its last offer.
+    pub(crate) fn offer_of(&self, release: &ReleaseId) -> Option<Timestamp> {
+        (self.offered.as_ref() == Some(release)).then(|| self.offered_at.unwrap_or(self.at))
+    }
+}
+
 /// Reported attributes and tags.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SeenFacts {

@@ -66,6 +66,8 @@ pub struct Trial {
     pub is_downloading: bool,
     /// Time of the first report of an offer or an attempt; absent in older stored formats.
     pub began_at: Option<Timestamp>,
+    /// Time of its first `rebooting` since its last outcome.
+    pub rebooted_at: Option<Timestamp>,
     /// Whether it has postponed the installation since its last progress report.
     pub is_deferred: bool,
     /// Its first crash or unexpected restart on the release, and the last two.
@@ -97,7 +99,11 @@ impl Trial {
             self.reported_at = Some(ingested.at);
             self.is_downloading = kind == EventKind::Downloading;
         }
+        if kind == EventKind::Rebooting {
+            self.rebooted_at.get_or_insert(ingested.at);
+        }
         if let Some(ending) = kind.ending() {
+            self.rebooted_at = None;
             self.record_outcome(Outcome { ending, at: plausible(at, ingested.at), ingested, stage, is_download_error });
         }
     }

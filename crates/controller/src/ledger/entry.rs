@@ -27,7 +27,14 @@ pub(super) enum Entry {
     /// It is on the roster and has been healthy for the soak.
     Proven,
     /// Its standing under an adaptive gate, which replaces the four entries above.
-    Standing { group: Group, model: Option<Label>, scope: Scope, standing: Standing, site_hour: Option<(Label, u64)> },
+    Standing {
+        group: Group,
+        model: Option<Label>,
+        scope: Scope,
+        began_in: u32,
+        standing: Standing,
+        site_hour: Option<(Label, u64)>,
+    },
     /// It takes part in the comparison of silent devices.
     Contact { group: [Option<Label>; COMPARISON_ATTRIBUTES.len()], was_offered: bool, is_silent: bool },
 }

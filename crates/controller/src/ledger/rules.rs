@@ -66,12 +66,7 @@ impl Rules {
         let product = &catalog.products().get(&release.product)?.body;
         let deadline = stage.gate.as_ref().and_then(|gate| gate.deadline);
         let acknowledged = rollout.acknowledged_at.map(|at| (at, health.baseline(&release.id, at)));
-        let timing = stage.gate.as_ref().filter(|gate| gate.adaptive).zip(deadline).map(|(gate, deadline)| Timing {
-            soak: soak_of(stage).unwrap_or(gate.bake),
-            deadline,
-            retry: rollout.frozen_since.is_none().then(|| deadline.plus(rollout.stage_paused)),
-            acknowledged,
-        });
+        let timing = Timing::of(view, health);
         Some(Self {
             release: release.id.clone(),
             lease_terms: (view.opened_at().filter(|_| timing.is_some()).unwrap_or_default(), view.period()),

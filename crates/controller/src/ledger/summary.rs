@@ -42,7 +42,9 @@ pub(super) fn of(rules: &Rules, labels: &Labels, entries: impl Iterator<Item = (
                 });
             }
             Entry::Attempt(attempt) => sums.attempt(attempt, within_site_limit(attempt.site_hour, devices)),
-            Entry::Standing { group, model, scope, standing, site_hour } => {
+            Entry::Standing { group, model, scope, began_in, standing, site_hour } => {
+                let tried = devices * u64::from(!matches!(standing, Standing::Waiting | Standing::Deferred));
+                add_outcomes(sums.summary.by_stage.entry(began_in).or_default(), standing.ending(), tried);
                 sums.standing(
                     group,
                     model.map_or("", |model| labels.text(model)),

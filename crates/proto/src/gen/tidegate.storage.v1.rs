@@ -356,6 +356,9 @@ pub struct Attempt {
     /// Its first crash or unexpected restart on the release, and the last two.
     #[prost(message, repeated, tag = "12")]
     pub crashes: ::prost::alloc::vec::Vec<Moment>,
+    /// Time of its first REBOOTING since its last outcome.
+    #[prost(int64, optional, tag = "13")]
+    pub rebooted_at_ms: ::core::option::Option<i64>,
 }
 /// The reported outcome of an attempt.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -28,9 +28,10 @@ impl Rules {
         }
         let timeline = timing.timeline(row.trial, self.offer(row));
         let slot = self.slot(row);
+        let began_in = row.trial.and_then(|trial| trial.first_in).unwrap_or(self.index);
         let scope = if !(is_member && (self.admits_at_end(row) || slot == Some(Slot::Returning))) {
             Scope::Outside
-        } else if row.trial.and_then(|trial| trial.first_in).is_some_and(|first| first < self.index) {
+        } else if began_in < self.index {
             Scope::Earlier
         } else {
             Scope::Current
@@ -47,7 +48,7 @@ impl Rules {
                 .and_then(|trial| self.site_hour(&row.known, trial));
             let site_hour = site_hour.map(|(site, hour)| (labels.intern(site), hour));
             let until = steps.peek().and_then(|(from, _)| *from);
-            emit(Entry::Standing { group, model, scope, standing, site_hour }, Period { from, until });
+            emit(Entry::Standing { group, model, scope, began_in, standing, site_hour }, Period { from, until });
         }
     }
 
@@ -74,10 +75,7 @@ impl Rules {
     }
 
     fn offer(&self, row: &DeviceRow<'_>) -> Offer {
-        let seen = row.known.seen.filter(|seen| seen.offered.as_ref() == Some(&self.release));
-        Offer {
-            at: seen.map(|seen| seen.offered_at.unwrap_or(seen.at)),
-            has_slot: row.is_on_roster && self.stage.exposure.needs_roster(),
-        }
+        let at = row.known.seen.and_then(|seen| seen.offer_of(&self.release));
+        Offer { at, has_slot: row.is_on_roster && self.stage.exposure.needs_roster() }
     }
 }

@@ -112,9 +112,9 @@ impl Bench<'_> {
             self.take_offers(roster).await?;
         }
         table::print_line(format!("background only, for {:?}", WARM_UP + quiet));
-        tokio::time::sleep(WARM_UP).await;
+        tokio::time::sleep_until((Instant::now() + WARM_UP).into()).await;
         let (before, began) = (Usage::of(self.leader_pid)?, Instant::now());
-        tokio::time::sleep(quiet).await;
+        tokio::time::sleep_until((began + quiet).into()).await;
         let (between, failures_began) = (Usage::of(self.leader_pid)?, Instant::now());
 
         let (mut latencies, mut verdicts_cpu) = (Latencies::default(), Duration::ZERO);
@@ -125,7 +125,8 @@ impl Bench<'_> {
             table::print_line(format!("{number}/{}: {release} paused after {} ms", failing.len(), ms(Some(us))));
             latencies.add(us);
             verdicts_cpu += cpu;
-            tokio::time::sleep(Duration::from_millis(GAP_MS_MIN + random.u64() % GAP_MS_MIN)).await;
+            let next_at = Instant::now() + Duration::from_millis(GAP_MS_MIN + random.u64() % GAP_MS_MIN);
+            tokio::time::sleep_until(next_at.into()).await;
         }
         Ok(Measurement {
             latencies,

@@ -101,7 +101,7 @@ async fn report_devices(cluster: &Cluster, sites: Sites) -> anyhow::Result<()> {
             let sightings = (first..sites.devices).take(SIGHTINGS_PER_REPORT).map(|device| sites.sighting(device)).collect();
             edge.report(ReportRequest { sightings, ..ReportRequest::default() }).await.context("cannot report devices")?;
         }
-        // The leader may still be applying them, so wait for as long as the count grows.
+        // The leader may still be applying them, so poll until the count stops growing.
         loop {
             tokio::time::sleep(READ_INTERVAL).await;
             let versions = admin.versions(&product, None, None, Consistency::Linearizable).await?;

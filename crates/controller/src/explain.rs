@@ -9,7 +9,8 @@ use tidegate_model::{
 
 use crate::device_reports::DeviceReports;
 use crate::due::Round;
-use crate::gate::{Failure, Verdict};
+use crate::failure::Failure;
+use crate::gate::Verdict;
 use crate::gate_counts::{Counts, GateCounts, StageCounts};
 use crate::health::{CrashStats, Health};
 use crate::judge::{self, MORE_CRASHES, MORE_SILENT, NEW_PROBLEM};

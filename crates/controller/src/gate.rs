@@ -2,6 +2,7 @@
 
 use tidegate_model::{Gate, Lack};
 
+use crate::failure::Failure;
 use crate::gate_counts::{Counts, GateCounts};
 use crate::limits::FALSE_ALARMS;
 use crate::sequential::Weights;
@@ -19,31 +20,6 @@ pub enum Verdict {
     Lacks(Lack),
     /// All conditions are met.
     Pass,
-}
-
-/// Which limit was exceeded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Failure {
-    /// A problem that no other release of the product has shown.
-    NewProblem,
-    /// The failure rate exceeds `max_failure_percent`.
-    Share,
-    /// The failures reached `max_failures`.
-    Number,
-    /// The sequential test rejected the tolerated failure rate.
-    Test,
-    /// Too many devices of one model fail.
-    Model,
-    /// Too many devices fail their first attempt, or crash once.
-    Strikes,
-    /// No more evidence can come, and what there is speaks against the release.
-    SmallSample,
-    /// Too many devices fail some time after their installation.
-    Age,
-    /// More crashes and restarts than similar devices on other releases.
-    Crashes,
-    /// More silent devices than among similar devices on other releases.
-    Silence,
 }
 
 /// The bake state of a stage or cell.

@@ -2,7 +2,8 @@
 
 use tidegate_model::{CellState, Domains, Evidence, Gate, Lack, Stage, StageState, StepAction, Timestamp};
 
-use crate::gate::{self, BakeState, Failure, Verdict};
+use crate::failure::Failure;
+use crate::gate::{self, BakeState, Verdict};
 use crate::gate_counts::{GateCounts, StageCounts};
 use crate::isolation;
 use crate::rollout_view::RolloutView;

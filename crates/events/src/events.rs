@@ -4,9 +4,11 @@ use std::sync::Arc;
 
 use prometheus_client::registry::Registry;
 use tidegate_consensus::Handle;
-use tidegate_controller::Health;
+use tidegate_controller::{Controller, Health};
 use tidegate_gateway::Sightings;
+use tidegate_machine::State;
 use tidegate_machine::settings::{EVENT_LOG, PROTOCOLS};
+use tidegate_model::Timestamp;
 use tidegate_proto::peer::v1::Evidence;
 use tidegate_proto::storage::v1::RegisterWrite;
 use tidegate_replica::limits::PEER_TIMEOUT;
@@ -52,6 +54,26 @@ impl Events {
     #[must_use]
     pub fn evidence(&self) -> Health {
         if self.uses_log() { self.records.replicated() } else { self.records.in_memory() }
+    }
+
+    /// Runs `work` on the blocking pool. Its inputs are read under the lock, so the controller never gets older ones than before.
+    pub(crate) async fn with_controller<T: Send + 'static>(
+        self: &Arc<Self>,
+        name: &'static str,
+        work: impl FnOnce(&mut Controller, &State, &Health, Timestamp) -> T + Send + 'static,
+    ) -> Result<T> {
+        let (service, mut shared) = (Arc::clone(self), self.controller.lock().await);
+        let run = move || {
+            let published = service.replica.published()?;
+            // Taken out, so that a panic leaves a new controller and not a half-updated one.
+            let mut controller = std::mem::take(&mut *shared);
+            let result = work(&mut controller, &published.state, &service.evidence(), service.replica.now());
+            if service.replica.is_leader() {
+                *shared = controller;
+            }
+            Ok(result)
+        };
+        self.replica.blocking(name, run).await?
     }
 
     /// Registers the counters of discarded reports.

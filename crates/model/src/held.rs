@@ -4,7 +4,6 @@ use std::fmt;
 
 use crate::canonical::Canonical;
 use crate::named_enum;
-use crate::rollout::{Rollout, RolloutState};
 
 named_enum! {
     /// Why a rollout is held.
@@ -44,14 +43,6 @@ impl Held {
     pub fn parse(text: &str) -> Option<Self> {
         let (cause, message) = text.split_once(": ")?;
         Some(Self { cause: HeldCause::parse(cause)?, message: message.to_owned() })
-    }
-}
-
-impl Rollout {
-    /// Why it cannot progress, with the numbers of the moment at which it became held. `None` unless it is ACTIVE.
-    #[must_use]
-    pub fn held(&self) -> Option<Held> {
-        Held::parse(self.flag.as_deref().filter(|_| self.state == RolloutState::Active)?)
     }
 }
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::controller_step::Lack;
 use crate::evidence::Evidence;
 use crate::exposure::Exposure;
+use crate::held::Held;
 use crate::ids::{DeviceKey, Principal, ReleaseId};
 use crate::named_enum;
 use crate::position::{Ppm, Salt};
@@ -218,6 +219,12 @@ impl Rollout {
             _ => self.stage_opened_at,
         };
         base.map(|at| at.plus(self.stage_paused))
+    }
+
+    /// Why it cannot progress, with the numbers of the moment at which it became held. `None` unless it is ACTIVE.
+    #[must_use]
+    pub fn held(&self) -> Option<Held> {
+        Held::parse(self.flag.as_deref().filter(|_| self.state == RolloutState::Active)?)
     }
 
     /// True while the trigger of an active rollout has not fired at `now`.

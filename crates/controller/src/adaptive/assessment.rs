@@ -6,7 +6,7 @@
 use tidegate_model::Stage;
 
 use super::{Census, Population};
-use crate::gate::Failure;
+use crate::failure::Failure;
 use crate::limits::{FALSE_ALARMS, STALL_FALSE_ALARMS, STALL_RATES, STRIKE_RATES};
 use crate::sequential::Weights;
 

@@ -1,0 +1,26 @@
+//! The ways in which a gate fails.
+
+/// Which limit was exceeded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Failure {
+    /// A problem that no other release of the product has shown.
+    NewProblem,
+    /// The failure rate exceeds `max_failure_percent`.
+    Share,
+    /// The failures reached `max_failures`.
+    Number,
+    /// The sequential test rejected the tolerated failure rate.
+    Test,
+    /// Too many devices of one model fail.
+    Model,
+    /// Too many devices fail their first attempt, or crash once.
+    Strikes,
+    /// No more evidence can come, and what there is speaks against the release.
+    SmallSample,
+    /// Too many devices fail some time after their installation.
+    Age,
+    /// More crashes and restarts than similar devices on other releases.
+    Crashes,
+    /// More silent devices than among similar devices on other releases.
+    Silence,
+}

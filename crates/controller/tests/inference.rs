@@ -110,3 +110,20 @@ fn a_device_that_falls_back_at_the_restart_and_tries_again_has_rolled_back() {
     runner.settle();
     assert_eq!((runner.explain("r1").counts.rolled_back, runner.offered(2, "r1").contains(&1)), (1, false));
 }
+
+#[test]
+fn a_cleared_device_that_falls_back_again_has_rolled_back_again() {
+    for has_succeeded in [false, true] {
+        let mut runner = runner();
+        if has_succeeded {
+            runner.reported(1..2, "r1", Succeeded);
+        }
+        for start in [100, 200, 300] {
+            runner.at(start).reported(1..2, "r1", Rebooting).at(start + 20).reported(1..2, "r1", Downloading);
+            let event = check(&runner, Some("r0"), Some(start + 20)).1.unwrap();
+            assert_eq!((event.kind, runner.take_in(&event)), (RolledBackLocally, IngestResult::Counted), "{start}");
+            let bundle = runner.release("r1").bundle.clone();
+            runner.health.clear(&os(), &key("d1"), &bundle);
+        }
+    }
+}

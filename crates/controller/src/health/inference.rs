@@ -32,8 +32,11 @@ impl Health {
         at: Timestamp,
     ) -> Option<Event> {
         let check = Check { catalog, sighting, checked_at, at };
+        if let Some(fallback) = self.implied_fallback(&check) {
+            return Some(fallback);
+        }
         let Some((release, trial, installed_at)) = self.contradicted_success(&check) else {
-            return self.implied_fallback(&check).or_else(|| self.implied_success(&check));
+            return self.implied_success(&check);
         };
         if !check.is_after(&release, installed_at) {
             sighting.runs = None;
@@ -64,8 +67,10 @@ impl Health {
         let trial = self.trials.get(release)?.devices.get(&check.sighting.device)?;
         let rebooted_at = trial.rebooted_at.filter(|at| check.is_after(release, *at))?;
         let message = "it restarted into the release, but checked in with its previous version and tried again".to_owned();
+        // Clearing a device's failures removes the last outcome, so only the restart tells one fallback from the next.
+        let prefix = format!("fell-back-at-restart/{}", rebooted_at.as_millis());
         (trial.reported_at? >= rebooted_at.plus(check.margin(release)))
-            .then(|| check.event(release, Some(trial), ("fell-back", EventKind::RolledBackLocally), message))
+            .then(|| check.event(release, Some(trial), (&prefix, EventKind::RolledBackLocally), message))
     }
 
     /// A check from a release in rollout implies a success, unless the device has reported one, or has failed since it did.

@@ -28,17 +28,7 @@ pub struct Run {
 /// # Errors
 /// The policy cannot be applied.
 pub fn play(run: &Run) -> Result<Report, SimulationError> {
-    let cluster = Cluster::new(&run.policy, run.seed, START)?;
-    let mut simulation = Simulation {
-        run,
-        devices: Devices::new(&run.fleet, &cluster, run.seed),
-        cluster,
-        now: START,
-        points: Vec::new(),
-        manual_actions: Vec::new(),
-        holds: Vec::new(),
-        held_by: None,
-    };
+    let mut simulation = Simulation::new(run)?;
     loop {
         if let Some(ending) = simulation.step()? {
             return Ok(simulation.report(ending));
@@ -57,7 +47,21 @@ struct Simulation<'a> {
     held_by: Option<HeldCause>,
 }
 
-impl Simulation<'_> {
+impl<'a> Simulation<'a> {
+    fn new(run: &'a Run) -> Result<Self, SimulationError> {
+        let cluster = Cluster::new(&run.policy, run.seed, START)?;
+        Ok(Self {
+            run,
+            devices: Devices::new(&run.fleet, &cluster, run.seed),
+            cluster,
+            now: START,
+            points: Vec::new(),
+            manual_actions: Vec::new(),
+            holds: Vec::new(),
+            held_by: None,
+        })
+    }
+
     /// Runs the controller, then the operator or the devices. Returns the ending, if any.
     fn step(&mut self) -> Result<Option<Ending>, SimulationError> {
         let (devices, now) = (&mut self.devices, self.now);
@@ -201,4 +205,84 @@ fn timers(stage: &Stage) -> Span {
         Exposure::All | Exposure::Percent { .. } | Exposure::Count(_) | Exposure::Tags(_) => Span::ZERO,
     };
     stage.gate.as_ref().map_or(exposure, |gate| exposure.plus(gate.bake).plus(gate.deadline.unwrap_or(Span::ZERO)))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use tidegate_eligibility::{Request, Snapshot, Stamp, decide};
+    use tidegate_manifest::Source;
+    use tidegate_model::{DeviceKey, Spec};
+
+    use super::*;
+    use crate::targets::Scenario;
+    use crate::{Symptom, offers};
+
+    const ADAPTIVE: &str = "{bake: 1h, adaptive: true, tolerate_percent: 1, stop_percent: 10, deadline: 1h}";
+    const STAGES: [&str; 6] = [
+        "{name: canary, exposure: {proven: {first: 10, factor: 3, soak: 1h}}, gate: ADAPTIVE}, {name: all, gate: ADAPTIVE}",
+        "{name: few, exposure: {percent: 1}, gate: ADAPTIVE}, {name: half, exposure: {percent: 50}, gate: ADAPTIVE}, {name: all}",
+        "{name: testers, exposure: {tags: [canary]}}, {name: eu, selector: {attributes: {region: [eu]}}, exposure: {count: 5}}, {name: all}",
+        "{name: ramp, exposure: {ramp: {linear: {from: 5, duration: 2d}}}}, {name: all}",
+        "{name: regions, domains: {key: region, values: [eu, us]}}, {name: all}",
+        "{name: all, gate: {bake: 1h, tolerate_percent: 1, stop_percent: 5, deadline: 2h, isolate: [model]}}",
+    ];
+
+    fn policy(stages: &str) -> Policy {
+        let text =
+            format!("{{kind: policy, release: r1, auto_complete: true, stages: [{}]}}", stages.replace("ADAPTIVE", ADAPTIVE));
+        let documents = tidegate_manifest::parse(&[Source { name: "policy".to_owned(), text }]).unwrap();
+        let Spec::Policy(policy) = documents.into_iter().next().unwrap().value.spec else { panic!("it is a policy") };
+        policy
+    }
+
+    /// Compares the simulator's offers with the decisions of a node. Returns how many devices were refused and offered the release.
+    fn compare_offers(Simulation { run, cluster, now, .. }: &Simulation<'_>) -> [u64; 2] {
+        let snapshot = Snapshot::of(cluster.state.catalog(), Stamp { config_version: 1, epoch: 1, applied_index: 1 });
+        let (rollout, mut counts) = (cluster.rollout().rollout(), [0; 2]);
+        let simulated = (0..20).map(|index| DeviceKey::new(&format!("{index}-0")).unwrap());
+        let keys: Vec<DeviceKey> = simulated.chain(rollout.admitted.iter().take(5).cloned()).collect();
+        for (group, offer) in run.fleet.groups.iter().zip(offers::by_group(cluster, &run.fleet.groups, *now)) {
+            let attributes: Vec<_> = group.attributes.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+            let tags: Vec<_> = group.tags.iter().map(String::as_str).collect();
+            for key in &keys {
+                let request = Request {
+                    product: cluster.product.as_str(),
+                    device: Some(key.as_str()),
+                    release: Some(cluster.previous.as_str()),
+                    attributes: &attributes,
+                    tags: &tags,
+                    ..Request::default()
+                };
+                let is_offered = offer.admits(rollout, key, rollout.salt.unwrap().position(key.as_str()))
+                    && !offers::is_backed_off(cluster, key, *now);
+                let decision = decide(&snapshot, &request, *now);
+                assert_eq!(is_offered, decision.is_offer(), "{key} of {group:?} at {now}: {decision:?}");
+                counts[usize::from(is_offered)] += 1;
+            }
+        }
+        counts
+    }
+
+    #[test]
+    fn simulated_offers_equal_the_decisions_of_a_node() {
+        for stages in STAGES {
+            let mut counts = [0; 2];
+            for scenario in [Scenario::Good, Scenario::Share(20, Symptom::Failure)] {
+                let mut run = scenario.run(&policy(stages), 100, 1);
+                eprintln!("{scenario}, seed {}: {stages}", run.seed);
+                for (index, group) in run.fleet.groups.iter_mut().enumerate() {
+                    group.attributes.insert("region".to_owned(), ["eu", "us", "asia"][index % 3].to_owned());
+                    group.tags.extend((index % 4 == 1).then(|| "canary".to_owned()));
+                }
+                let (mut simulation, mut has_ended) = (Simulation::new(&run).unwrap(), false);
+                while !has_ended {
+                    has_ended = simulation.step().unwrap().is_some();
+                    let [refused, offered] = compare_offers(&simulation);
+                    counts = [counts[0] + refused, counts[1] + offered];
+                }
+            }
+            assert!(counts.iter().all(|count| *count > 0), "{stages}: {counts:?}");
+        }
+    }
 }

@@ -86,3 +86,32 @@ async fn devices_behind_an_edge_enter_rosters_and_count_once_though_it_was_cut_o
     .await;
     assert_eq!(report(&mut device, json!([event(2, "failed")])).await, (202, json!({"accepted": 0, "duplicates": 1})));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn sightings_outlast_an_absent_upstream_and_a_graceful_stop() {
+    let mut cluster = Cluster::start(1).await;
+    cluster.apply(MANIFEST.split_once("---\n{kind: release, id: r1").expect("it has r1").0).await;
+    let mut edge = Edge::start(cluster.folder.path(), "edge", &cluster.endpoints(), &[]);
+    let request = |device: &str| json!({"product": "app", "device": device, "release": "r0"});
+    let check = async |address: &str, device: &str| {
+        Device::new(address).check(&request(device), Duration::from_secs(5)).await.expect("it answers");
+    };
+    let wait_for = async |cluster: &Cluster, device: &str| {
+        let is_known = || async { cluster.run(&["device", "list", "--known"]).await.contains(device).then_some(()) };
+        wait::until(&format!("{device} is known"), TIMEOUT, is_known).await;
+    };
+    edge.wait_for_reason(&request("first-device"), "UP_TO_DATE", TIMEOUT).await;
+    wait_for(&cluster, "first-device").await;
+
+    check(&cluster.nodes[0].addresses.device, "before-node-stop").await;
+    cluster.nodes[0].stop();
+    check(&edge.device, "during-outage").await;
+    cluster.start_node(0);
+    cluster.wait_ready().await;
+    wait_for(&cluster, "before-node-stop").await;
+    wait_for(&cluster, "during-outage").await;
+
+    check(&edge.device, "before-edge-stop").await;
+    edge.stop();
+    wait_for(&cluster, "before-edge-stop").await;
+}

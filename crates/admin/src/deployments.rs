@@ -150,7 +150,7 @@ impl Admin {
         node.events.record_events(vec![event], |_| Sender::Operator).await?;
         let checked_at_ms = Some(node.replica.decision_time().as_millis());
         let seen = Sighting { product: service, device: machine, version, checked_at_ms, ..Sighting::default() };
-        node.events.record_operator_sighting(seen).await;
+        node.events.record_operator_sighting(seen).await?;
         Ok(admin::ReportRunningVersionResponse {})
     }
 }

@@ -92,7 +92,7 @@ impl Origin for EdgeOrigin {
 
     async fn report(&self, report: ReportRequest) -> Result<ReportResponse, Status> {
         let ReportRequest { events, sightings, authorizations } = report;
-        self.events.record_device_sightings(sightings).await;
+        self.events.record_device_sightings(sightings).await.map_err(to_status)?;
         if events.is_empty() {
             return Ok(ReportResponse::default());
         }

@@ -8,6 +8,7 @@ use tidegate_distribution::{Following, Replica, Scope, Upstreams};
 use tidegate_eligibility::Snapshot;
 use tidegate_gateway::gateway::GatewayOptions;
 use tidegate_gateway::{CupKeys, Gateway};
+use tidegate_model::Timestamp;
 use tidegate_platform::{Network, Platform, VfsFile};
 use tidegate_process::{
     ListenerFailure, Listeners, Networks, Process, Supervisor, lock_dir, read_cup_keys, register_certificates,
@@ -102,6 +103,7 @@ impl Edge {
     fn serve(&self, listeners: Listeners, mut registry: Registry, cup_keys: CupKeys) {
         let shared = &self.shared;
         let gateway_metrics = tidegate_gateway::Metrics::register(&mut registry);
+        shared.reports.sightings.register_metrics(&mut registry);
         register_certificates(&mut registry, &self.networks);
         let bounds = GatewayOptions {
             serves_all_protocols: shared.config.serves_all_protocols,
@@ -141,7 +143,7 @@ impl Edge {
         let copies = write_disk_copies(Arc::clone(shared), copy, (versions, written), self.shell.stopping());
         spawner.spawn("disk copy", Box::pin(copies));
         spawner.spawn("event delivery", Box::pin(Arc::clone(reports).deliver(self.shell.stopping())));
-        spawner.spawn("sightings", Box::pin(Arc::clone(reports).forward_sightings(self.shell.stopping())));
+        spawner.spawn("sightings", Box::pin(forward_sightings(Arc::clone(shared), self.shell.stopping())));
     }
 
     /// Where devices are served.
@@ -173,13 +175,14 @@ impl Edge {
         self.shell.failed().await
     }
 
-    /// Shuts down gracefully: becomes unready, drains running calls, and writes the disk copy.
+    /// Shuts down gracefully: becomes unready, drains running calls, writes the disk copy, and forwards the last sightings.
     pub async fn shutdown(self) {
         let drain = self.shared.config.drain;
         self.shared.close();
         if !self.shell.stop(Instant::now() + drain).await {
             tracing::warn!(?drain, "some calls outlived the drain");
         }
+        self.shared.reports.flush_sightings().await;
         tracing::info!("edge stopped");
     }
 }
@@ -194,6 +197,12 @@ impl Process for Edge {
     async fn shutdown(self) {
         Self::shutdown(self).await;
     }
+}
+
+async fn forward_sightings(shared: Arc<Shared>, stop: watch::Receiver<bool>) {
+    let current =
+        || Some((shared.snapshots.load()?.snapshot.clone(), Timestamp::from_millis(shared.freshness.decision_wall_ms())));
+    shared.reports.forward_sightings(current, stop).await;
 }
 
 /// Writes the disk copy after changes, at most once per [`COPY_INTERVAL`], and at shutdown.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tidegate_distribution::{Batch, FollowError, Origin, Scope, StampedCatalog, Stop};
 use tidegate_gateway::EventLogError;
+use tidegate_model::Timestamp;
 use tidegate_pieces::Unavailable;
 use tidegate_platform::Spawner;
 use tidegate_proto::edge::v1::{
@@ -69,7 +70,10 @@ impl Origin for EdgeOrigin {
     }
 
     async fn report(&self, mut report: ReportRequest) -> Result<ReportResponse, Status> {
-        self.shared.reports.sightings.enqueue(std::mem::take(&mut report.sightings));
+        let now = Timestamp::from_millis(self.decision_time_ms());
+        if !self.shared.reports.sightings.try_enqueue(std::mem::take(&mut report.sightings), now) {
+            return Err(Status::resource_exhausted("too many sightings are queued"));
+        }
         if report.events.is_empty() {
             return Ok(ReportResponse::default());
         }

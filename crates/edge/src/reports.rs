@@ -1,6 +1,6 @@
 //! Forwards install events upstream, or queues them on disk while no upstream is reachable.
 //!
-//! Events are delivered at least once, and the cluster deduplicates them. Sightings are best-effort.
+//! Events are delivered at least once, and the cluster deduplicates them. Sightings are retried too, but wait in memory.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -8,12 +8,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use prost::Message as _;
 use tidegate_distribution::{ReportError, Reporter, Upstreams};
-use tidegate_gateway::limits::{EVENTS_MAX, SIGHTINGS_INTERVAL};
-use tidegate_gateway::{EventLogError, IngestCounts, Sightings};
+use tidegate_eligibility::Snapshot;
+use tidegate_gateway::limits::EVENTS_MAX;
+use tidegate_gateway::{Delivery, EventLogError, IngestCounts, Sightings};
+use tidegate_model::Timestamp;
 use tidegate_platform::Platform;
-use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportRequest};
+use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportRequest, Sighting};
 use tokio::sync::{OnceCell, watch};
-use tokio::time::MissedTickBehavior;
 
 use crate::event_queue::{EventQueue, QueueError};
 use crate::limits::DELIVERY_INTERVAL;
@@ -160,23 +161,36 @@ impl Reports {
         Ok(count)
     }
 
-    /// Forwards sightings until `stop` turns true.
-    pub(crate) async fn forward_sightings(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
-        let mut ticks = tokio::time::interval(SIGHTINGS_INTERVAL);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
-            tokio::select! {
-                biased;
-                _ = stop.wait_for(|is_stopping| *is_stopping) => return,
-                _ = ticks.tick() => {}
-            }
-            let sightings = self.sightings.next_batch();
-            if !sightings.is_empty() && !self.is_offline.load(Ordering::Relaxed) {
-                let result = self.reporter.report(&ReportRequest { sightings, ..ReportRequest::default() }).await;
-                if let Err(error) = result {
-                    tracing::debug!(%error, "cannot forward sightings");
-                }
-            }
+    /// Forwards sightings until `stop` turns true. `current` returns the newest snapshot and the decision time.
+    pub(crate) async fn forward_sightings(
+        &self,
+        current: impl Fn() -> Option<(Snapshot, Timestamp)>,
+        mut stop: watch::Receiver<bool>,
+    ) {
+        // Queued events go first: a check that arrives before its device's report of a success would add an inferred one.
+        let send = |batch| async move {
+            if self.is_offline.load(Ordering::Relaxed) { Delivery::Failed } else { self.send_sightings(batch).await }
+        };
+        tokio::select! {
+            biased;
+            _ = stop.wait_for(|is_stopping| *is_stopping) => {}
+            () = self.sightings.run(current, send) => {}
+        }
+    }
+
+    /// Forwards the queued sightings at shutdown.
+    pub(crate) async fn flush_sightings(&self) {
+        self.sightings.flush(|batch| self.send_sightings(batch)).await;
+    }
+
+    async fn send_sightings(&self, sightings: Vec<Sighting>) -> Delivery {
+        let Err(error) = self.reporter.report(&ReportRequest { sightings, ..ReportRequest::default() }).await else {
+            return Delivery::Confirmed;
+        };
+        tracing::debug!(%error, "cannot forward sightings");
+        match error {
+            ReportError::Invalid { .. } => Delivery::Rejected,
+            ReportError::Busy | ReportError::NotFound | ReportError::Unreachable { .. } => Delivery::Failed,
         }
     }
 }

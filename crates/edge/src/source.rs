@@ -10,7 +10,7 @@ use tidegate_eligibility::{Request, Snapshot};
 use tidegate_gateway::{
     DeviceToken, EventLogError, IngestCounts, Payload, PayloadUnavailable, PinnedSnapshot, SnapshotSource, Status,
 };
-use tidegate_model::Timestamp;
+use tidegate_model::{Catalog, Timestamp};
 use tidegate_platform::freshness::Proof;
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportRequest};
@@ -74,8 +74,15 @@ impl SnapshotSource for Source {
         })
     }
 
-    fn record_sighting(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken, at: Timestamp) {
-        self.0.reports.sightings.record(request, offered, token, at);
+    fn record_sighting(
+        &self,
+        catalog: &Catalog,
+        request: &Request<'_>,
+        offered: Option<&str>,
+        token: &DeviceToken,
+        at: Timestamp,
+    ) {
+        self.0.reports.sightings.record(catalog, request, offered, token, at);
     }
 
     fn record(&self, events: Vec<InstallEvent>, token: DeviceToken) -> BoxFuture<'_, Result<IngestCounts, EventLogError>> {

@@ -1,9 +1,13 @@
 //! The only entry to the evidence. Events and sightings from every route pass [`admit`] here, and their device tokens are
 //! dropped.
 
+use std::sync::Arc;
+
+use prost::Message as _;
 use tidegate_controller::health::Attribution;
 use tidegate_gateway::admission::{Discard, Sender, admit};
-use tidegate_gateway::{DeviceToken, IngestCounts, event_rules};
+use tidegate_gateway::{Delivery, DeviceToken, DropReason, IngestCounts, event_rules};
+use tidegate_model::{Catalog, DeviceKey};
 use tidegate_proto::admin::v1::RecordInstallEventResponse;
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::Sighting;
@@ -12,6 +16,7 @@ use tidegate_replica::{RequestError, Result};
 
 use crate::convert;
 use crate::events::Events;
+use crate::limits::SIGHTING_BYTES_MAX;
 
 impl Events {
     /// Records events from the device port of this node or an edge. `token_of` returns the token of the event at an index.
@@ -61,28 +66,74 @@ impl Events {
     }
 
     /// Records the admitted sightings of checks. Successes, rollbacks and silence are inferred from them, so they are evidence too.
-    pub async fn record_device_sightings(&self, mut sightings: Vec<Sighting>) {
-        sightings.retain(|sighting| self.admits_sighting(sighting, Sender::Device(&DeviceToken::new(&sighting.authorization))));
-        self.replicate_sightings(sightings.into_iter().map(without_token).collect()).await;
+    /// After an error the sender repeats them.
+    pub async fn record_device_sightings(&self, sightings: Vec<Sighting>) -> Result<()> {
+        if sightings.is_empty() {
+            return Ok(());
+        }
+        let freshness = self.replica.consensus.freshness();
+        freshness.ensure_fresh(self.replica.config.max_staleness).await.map_err(|_| RequestError::NoLeader)?;
+        let mut verdicts = admit_sightings(self.replica.published()?.state.catalog(), &sightings);
+        if verdicts.iter().any(|verdict| verdict.is_err()) {
+            // An edge can learn of a new device or token before this node does, and would not repeat the sighting soon.
+            let published = self.replica.read_linearizable().await?;
+            verdicts = admit_sightings(published.state.catalog(), &sightings);
+        }
+        let (mut admitted, mut discarded, mut invalid) = (Vec::new(), Vec::new(), 0);
+        for (sighting, verdict) in sightings.into_iter().zip(verdicts) {
+            match verdict {
+                Ok(()) if sighting.encoded_len() > SIGHTING_BYTES_MAX || DeviceKey::new(&sighting.device).is_err() => {
+                    invalid += 1
+                }
+                Ok(()) => admitted.push(without_token(sighting)),
+                Err(reason) => discarded.push((sighting, reason)),
+            }
+        }
+        self.replicate_sightings(admitted).await?;
+        // Counted only now, so that a retry does not count them again.
+        self.sightings.count_dropped(DropReason::Invalid, invalid);
+        for (sighting, reason) in discarded {
+            match reason {
+                Discard::Unauthenticated => self.discards.count_check(&sighting, self.replica.now()),
+                Discard::UnknownDevice => self.sightings.count_dropped(DropReason::UnknownDevice, 1),
+                Discard::Decommissioned => {}
+            }
+        }
+        Ok(())
     }
 
     /// Records a sighting that an operator reports for a device.
-    pub async fn record_operator_sighting(&self, sighting: Sighting) {
-        if self.admits_sighting(&sighting, Sender::Operator) {
-            self.replicate_sightings(vec![without_token(sighting)]).await;
-        }
+    pub async fn record_operator_sighting(&self, sighting: Sighting) -> Result<()> {
+        let verdict = admit(self.replica.published()?.state.catalog(), &sighting.product, &sighting.device, Sender::Operator);
+        if verdict.is_err() { Ok(()) } else { self.replicate_sightings(vec![without_token(sighting)]).await }
     }
 
-    fn admits_sighting(&self, sighting: &Sighting, sender: Sender<'_>) -> bool {
-        if !self.replica.is_fresh() {
-            return false;
-        }
-        let admission = admit(self.replica.snapshots.peek().state.catalog(), &sighting.product, &sighting.device, sender);
-        if admission == Err(Discard::Unauthenticated) {
-            self.discards.count_check(sighting, self.replica.now());
-        }
-        admission.is_ok()
+    /// Records this node's queued sightings at shutdown. Call it after the last check, while the event log still runs.
+    pub async fn flush_sightings(&self) {
+        self.sightings.flush(|batch| self.deliver(batch)).await;
     }
+
+    async fn deliver(&self, batch: Vec<Sighting>) -> Delivery {
+        match self.record_device_sightings(batch).await {
+            Ok(()) => Delivery::Confirmed,
+            Err(RequestError::Invalid(_)) => Delivery::Rejected,
+            Err(error) => {
+                tracing::debug!(%error, "cannot record sightings");
+                Delivery::Failed
+            }
+        }
+    }
+}
+
+/// Records the sightings of this node's checks.
+pub(crate) async fn deliver_sightings(service: Arc<Events>) {
+    let current = || Some((service.replica.published().ok()?.snapshot.clone(), service.replica.decision_time()));
+    service.sightings.run(current, |batch| service.deliver(batch)).await;
+}
+
+fn admit_sightings(catalog: &Catalog, sightings: &[Sighting]) -> Vec<Result<(), Discard>> {
+    let verdict = |it: &Sighting| admit(catalog, &it.product, &it.device, Sender::Device(&DeviceToken::new(&it.authorization)));
+    sightings.iter().map(verdict).collect()
 }
 
 fn without_token(sighting: Sighting) -> wire::Sighting {

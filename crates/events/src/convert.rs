@@ -85,17 +85,33 @@ fn kind_in(kind: i32) -> Option<EventKind> {
 
 /// Converts sightings ingested at `at`, dropping those with invalid ids.
 pub(crate) fn sightings_in(sightings: Vec<wire::Sighting>, catalog: &Catalog, at: Timestamp) -> Vec<TimedSighting> {
-    // Cached, because most devices report the same few versions and a lookup scans all releases.
-    let mut found: BTreeMap<_, Option<ReleaseId>> = BTreeMap::new();
-    let sighting = |sighting: wire::Sighting| {
+    let mut reader = SightingReader::new(catalog, at);
+    sightings.into_iter().filter_map(|sighting| reader.read(sighting)).collect()
+}
+
+/// Converts the sightings of one batch.
+pub(crate) struct SightingReader<'a> {
+    catalog: &'a Catalog,
+    at: Timestamp,
+    /// Cached, because most devices report the same few versions and a lookup scans all releases.
+    found: BTreeMap<(ProductId, String, String, String), Option<ReleaseId>>,
+}
+
+impl<'a> SightingReader<'a> {
+    pub(crate) fn new(catalog: &'a Catalog, at: Timestamp) -> Self {
+        Self { catalog, at, found: BTreeMap::new() }
+    }
+
+    /// `None` if an id is invalid.
+    pub(crate) fn read(&mut self, sighting: wire::Sighting) -> Option<TimedSighting> {
         let product = ProductId::new(&sighting.product).ok()?;
         let wire::Sighting { release, bundle, version, .. } = &sighting;
-        let runs = match found.entry((product.clone(), release.clone(), bundle.clone(), version.clone())) {
+        let runs = match self.found.entry((product.clone(), release.clone(), bundle.clone(), version.clone())) {
             Entry::Occupied(known) => known.get().clone(),
-            Entry::Vacant(new) => new.insert(ReportedRelease { release, bundle, version }.find(catalog, &product)).clone(),
+            Entry::Vacant(new) => new.insert(ReportedRelease { release, bundle, version }.find(self.catalog, &product)).clone(),
         };
         let names_software = [release, bundle, version].iter().any(|name| !name.is_empty());
-        let checked_at = check_time(sighting.checked_at_ms, at).filter(|_| names_software);
+        let checked_at = check_time(sighting.checked_at_ms, self.at).filter(|_| names_software);
         let sighting = Sighting {
             product,
             device: DeviceKey::new(&sighting.device).ok()?,
@@ -105,8 +121,7 @@ pub(crate) fn sightings_in(sightings: Vec<wire::Sighting>, catalog: &Catalog, at
             offered: ReleaseId::new(&sighting.offered).ok(),
         };
         Some(TimedSighting { sighting, checked_at })
-    };
-    sightings.into_iter().filter_map(sighting).collect()
+    }
 }
 
 /// Until its first probe, a sender decides by its own clock. A time from a fast clock would make an old check look like a rollback.

@@ -17,6 +17,7 @@ pub(crate) const KEY_PREFIX: &str = "discarded/";
 type Labels = [(&'static str, &'static str); 2];
 const UNAUTHENTICATED_EVENT: Labels = [("kind", "event"), ("reason", "unauthenticated")];
 const DECOMMISSIONED_EVENT: Labels = [("kind", "event"), ("reason", "decommissioned")];
+const UNKNOWN_EVENT: Labels = [("kind", "event"), ("reason", "unknown_device")];
 const UNAUTHENTICATED_CHECK: Labels = [("kind", "check"), ("reason", "unauthenticated")];
 
 /// The reports that this node discarded.
@@ -30,7 +31,7 @@ pub(crate) struct Discards {
 impl Discards {
     /// Registers the metric. Its series start at zero, so that `increase` sees the first discard.
     pub(crate) fn register(&self, registry: &mut Registry) {
-        for labels in [UNAUTHENTICATED_EVENT, DECOMMISSIONED_EVENT, UNAUTHENTICATED_CHECK] {
+        for labels in [UNAUTHENTICATED_EVENT, DECOMMISSIONED_EVENT, UNKNOWN_EVENT, UNAUTHENTICATED_CHECK] {
             self.metric.get_or_create(&labels).inc_by(0);
         }
         registry.register("tidegate_reports_discarded", "Device reports not admitted as evidence", self.metric.clone());
@@ -41,6 +42,11 @@ impl Discards {
         let (count, labels) = match reason {
             Discard::Unauthenticated => (&mut counts.unauthenticated, UNAUTHENTICATED_EVENT),
             Discard::Decommissioned => (&mut counts.decommissioned, DECOMMISSIONED_EVENT),
+            // Its device or product was deleted during the request, so there may be no register for it.
+            Discard::UnknownDevice => {
+                self.metric.get_or_create(&UNKNOWN_EVENT).inc();
+                return;
+            }
         };
         *count = 1;
         self.metric.get_or_create(&labels).inc();

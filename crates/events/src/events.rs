@@ -76,9 +76,10 @@ impl Events {
         self.replica.blocking(name, run).await?
     }
 
-    /// Registers the counters of discarded reports.
+    /// Registers the metrics of discarded reports and of sightings.
     pub fn register_metrics(&self, registry: &mut Registry) {
         self.discards.register(registry);
+        self.sightings.register_metrics(registry);
     }
 
     /// Waits until the registers have every write that was acknowledged [`REGISTER_STALENESS_MAX`] ago. Usually they do, at no cost.

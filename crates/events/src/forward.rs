@@ -92,13 +92,12 @@ impl Events {
         Ok(total)
     }
 
-    /// Ingests sightings. After an error the rest is dropped.
-    pub(crate) async fn ingest_sightings(&self, sightings: Vec<Sighting>) {
+    /// Ingests sightings, one chunk after the other, so that those of a device stay in order.
+    pub(crate) async fn ingest_sightings(&self, sightings: Vec<Sighting>) -> Result<()> {
         for sightings in chunks(sightings) {
-            if self.ingest(Evidence { sightings, ..Evidence::default() }).await.is_err() {
-                return;
-            }
+            self.ingest(Evidence { sightings, ..Evidence::default() }).await?;
         }
+        Ok(())
     }
 }
 

@@ -24,6 +24,7 @@ mod forward;
 mod json;
 pub mod limits;
 mod members;
+mod news;
 mod peer_requests;
 mod progress;
 mod propose;

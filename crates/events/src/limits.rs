@@ -74,8 +74,10 @@ pub const PAGE_SIZE_DEFAULT: usize = 500;
 pub const BACKFILL_RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Backfill retries. After them, it waits until the next gap is detected.
 pub const BACKFILL_RETRIES_MAX: usize = 20;
-/// Age at which an unchanged sighting is recorded again, or a quarter of the product's `active_window` if that is less.
-pub const SIGHTING_REFRESH_MS_MAX: u64 = 6 * 60 * 60 * 1_000;
+/// Largest sighting: more than a check and its token can have. A larger one is dropped, because it may not fit into an entry.
+pub const SIGHTING_BYTES_MAX: usize = 160 * 1024;
+/// How long a node waits for its evidence to be current before it compares sightings with it. Then it forwards them all.
+pub const NEWS_SYNC_TIMEOUT: Duration = Duration::from_millis(500);
 /// How far the time of a check may be ahead of the leader's. A later one is treated as unknown.
 pub const CHECK_TIME_AHEAD_MAX: Span = Span::from_secs(2);
 /// How long the leader waits for a device's own report before it infers a success from a check.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use prost::Message as _;
 use tidegate_consensus::{Priority, ProposeError, RpcRejection};
-use tidegate_controller::{Attribution, Event, EventKind, Health, Sighting};
+use tidegate_controller::{Attribution, Event, EventKind, Health};
 use tidegate_model::{Catalog, Timestamp};
 use tidegate_proto::storage::v1 as storage;
 use tidegate_replica::Result;
@@ -16,9 +16,8 @@ use crate::batch::{Incoming, Waiters, drain_batch};
 use crate::codec;
 use crate::convert::{TimedSighting, read_event, sightings_in, write_event};
 use crate::events::Events;
-use crate::limits::{
-    ENTRIES_IN_FLIGHT_MAX, ENTRY_BYTES, IDS_MAX, INFERRED_PER_ENTRY_MAX, SIGHTING_REFRESH_MS_MAX, SUCCESS_INFERENCE_DELAY,
-};
+use crate::limits::{ENTRIES_IN_FLIGHT_MAX, ENTRY_BYTES, IDS_MAX, INFERRED_PER_ENTRY_MAX, SUCCESS_INFERENCE_DELAY};
+use crate::news::{News, NewsFilter};
 
 pub(crate) async fn run(service: Arc<Events>, mut queue: mpsc::Receiver<Incoming>) {
     let in_flight = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT_MAX));
@@ -42,6 +41,7 @@ struct Draft<'a> {
     at: Timestamp,
     catalog: &'a Catalog,
     health: &'a Health,
+    news: NewsFilter<'a>,
     attributions: Vec<Attribution>,
     bytes: usize,
     waiters: Waiters<RpcRejection>,
@@ -55,7 +55,18 @@ impl<'a> Draft<'a> {
         if health.is_full() {
             entry.finished = health.finished(catalog).iter().map(codec::finished_out).collect();
         }
-        Self { entry, at, catalog, health, attributions: Vec::new(), bytes: 0, waiters: Waiters::new(), inferred: Vec::new() }
+        let news = NewsFilter::new(catalog, health, at);
+        Self {
+            entry,
+            at,
+            catalog,
+            health,
+            news,
+            attributions: Vec::new(),
+            bytes: 0,
+            waiters: Waiters::new(),
+            inferred: Vec::new(),
+        }
     }
 
     /// Adds one request. The forwarding node has validated its events. Checks that imply a success also go to `unreported`.
@@ -68,18 +79,16 @@ impl<'a> Draft<'a> {
             let about = about.map_or(0, |about| self.intern(about));
             self.entry.events.push(storage::TakenInEvent { event: Some(event), about });
         }
-        for TimedSighting { mut sighting, checked_at } in sightings_in(evidence.sightings, self.catalog, self.at) {
-            let inferred = self.health.reconcile(self.catalog, &mut sighting, checked_at, self.at);
-            let is_logged = inferred.is_some() || self.is_informative(&sighting);
+        for mut timed in sightings_in(evidence.sightings, self.catalog, self.at) {
+            let Some(News { inferred }) = self.news.assess(&mut timed) else { continue };
+            let TimedSighting { sighting, checked_at } = timed;
             match inferred {
                 Some(event) if event.kind == EventKind::Succeeded => {
                     unreported.push(TimedSighting { sighting: sighting.clone(), checked_at })
                 }
                 other => self.inferred.extend(other),
             }
-            if is_logged {
-                self.entry.sightings.push(codec::sighting_out(sighting));
-            }
+            self.entry.sightings.push(codec::sighting_out(sighting));
         }
         self.entry.clearances.extend(evidence.clearances);
         self.entry.registers.extend(evidence.registers);
@@ -105,13 +114,6 @@ impl<'a> Draft<'a> {
             self.attributions.len() - 1
         });
         u32::try_from(index + 1).expect("entries are bounded")
-    }
-
-    /// Checks are frequent, so a sighting is informative only if the device is new, has changed, or would soon count as inactive.
-    fn is_informative(&self, sighting: &Sighting) -> bool {
-        let window = self.catalog.products().get(&sighting.product).map(|product| product.body.active_window);
-        let quarter = window.map_or(0, |window| window.as_millis() / 4);
-        self.health.is_informative(sighting, self.at, quarter.min(SIGHTING_REFRESH_MS_MAX))
     }
 }
 

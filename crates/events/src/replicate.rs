@@ -1,4 +1,4 @@
-//! Replicates admitted reports: install events at once, sightings periodically.
+//! Replicates admitted reports: install events, and the sightings that are news.
 //!
 //! Until the cluster has an event log, reports are broadcast, so that any node can take over, and only the leader's response
 //! counts. A node that misses some has less evidence: under its leadership a rollout waits longer, or sees fewer failures.
@@ -7,17 +7,18 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use tidegate_consensus::{RpcError, RpcRejection, Target};
-use tidegate_gateway::limits::SIGHTINGS_INTERVAL;
 use tidegate_model::Timestamp;
 use tidegate_proto::device::v1 as device;
 use tidegate_proto::peer::v1 as wire;
 use tidegate_replica::codec::{decode_response, encode_request};
 use tidegate_replica::limits::PEER_TIMEOUT;
 use tidegate_replica::{RequestError, Result};
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::Instant;
 
 use crate::convert;
 use crate::events::Events;
+use crate::limits::NEWS_SYNC_TIMEOUT;
+use crate::news::NewsFilter;
 
 impl Events {
     /// Replicates admitted install events. Fails if no leader takes them.
@@ -35,16 +36,28 @@ impl Events {
         responses.into_iter().find(|(node, _)| *node == leader).ok_or(RequestError::NoLeader)?.1
     }
 
-    /// Replicates admitted sightings. Lossy by design: a device is noted again in the next window.
-    pub(crate) async fn replicate_sightings(&self, sightings: Vec<wire::Sighting>) {
+    /// Replicates those of the admitted sightings that are news. After an error the caller may send them again.
+    pub(crate) async fn replicate_sightings(&self, sightings: Vec<wire::Sighting>) -> Result<()> {
         if sightings.is_empty() {
-            return;
+            return Ok(());
         }
-        if self.uses_log() {
-            return self.ingest_sightings(sightings).await;
+        if !self.uses_log() {
+            let evidence = wire::Evidence { sightings, at_ms: self.replica.now().as_millis(), ..wire::Evidence::default() };
+            self.broadcast(&evidence).await;
+            return Ok(());
         }
-        let evidence = wire::Evidence { sightings, at_ms: self.replica.now().as_millis(), ..wire::Evidence::default() };
-        self.broadcast(&evidence).await;
+        let news = self.select_news(sightings).await?;
+        if news.is_empty() { Ok(()) } else { self.ingest_sightings(news).await }
+    }
+
+    /// Drops what this node's evidence already has. Outdated evidence could hide a change, so a lagging node keeps everything.
+    async fn select_news(&self, sightings: Vec<wire::Sighting>) -> Result<Vec<wire::Sighting>> {
+        if self.log.read_index(Instant::now() + NEWS_SYNC_TIMEOUT).await.is_err() {
+            return Ok(sightings);
+        }
+        let (published, records, at) = (self.replica.published()?, Arc::clone(&self.records), self.replica.decision_time());
+        let select = move || NewsFilter::new(published.state.catalog(), &records.replicated(), at).select(sightings);
+        self.replica.blocking("select sightings", select).await
     }
 
     /// Adds reports to the in-memory evidence.
@@ -86,15 +99,5 @@ fn refusal(error: &RpcError) -> RequestError {
     match error {
         RpcError::Refused { refused: RpcRejection::Busy, .. } => RequestError::Busy,
         RpcError::Refused { .. } | RpcError::NotDelivered { .. } | RpcError::Unknown { .. } => RequestError::NoLeader,
-    }
-}
-
-/// Periodically replicates the sightings of this node.
-pub(crate) async fn flush_sightings(service: Arc<Events>) {
-    let mut ticks = tokio::time::interval(SIGHTINGS_INTERVAL);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
-        ticks.tick().await;
-        service.record_device_sightings(service.sightings.next_batch()).await;
     }
 }

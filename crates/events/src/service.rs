@@ -16,7 +16,7 @@ use crate::events::Events;
 use crate::limits::{LOG_ENTRIES_RETAINED, LOG_SEGMENT_BYTES, RAFT_GROUP, REQUESTS_MAX, SNAPSHOT_ENTRIES};
 use crate::records::Records;
 use crate::state::{EventState, Growth};
-use crate::{archive, backfill, control_loop, discards, forward, members, peer_requests, propose, replicate, retention};
+use crate::{admission, archive, backfill, control_loop, discards, forward, members, peer_requests, propose, retention};
 
 /// Settings of the events service.
 #[derive(Clone, Copy, Debug)]
@@ -73,7 +73,7 @@ impl EventsBuilder {
         tasks.spawn("event log members", members::run(handle(), growth));
         tasks.spawn("event backfill", backfill::run(handle()));
         tasks.spawn("event retention", retention::run(handle()));
-        tasks.spawn("sightings", replicate::flush_sightings(handle()));
+        tasks.spawn("sightings", admission::deliver_sightings(handle()));
         tasks.spawn("discarded reports", discards::replicate_discards(handle()));
         tasks.spawn("controller", control_loop::run(handle()));
         events

@@ -1,13 +1,13 @@
 //! Decides whether a report or check in the name of a device counts as evidence. [`admit`] is the only place with this rule.
 //!
-//! Routes only extract the [`DeviceToken`], and edges only forward it. The node that writes to the event log verifies it.
+//! Routes only extract the [`DeviceToken`], and edges forward it. The verdict of the node that writes to the event log counts.
 
 use std::fmt;
 
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 use sha2::{Digest as _, Sha256};
-use tidegate_model::{Catalog, DeviceKey, DeviceState, Digest};
+use tidegate_model::{Catalog, Device, DeviceKey, DeviceState, Digest, Product};
 
 use crate::limits::DEVICE_TOKEN_BYTES_MAX;
 
@@ -16,7 +16,7 @@ use crate::limits::DEVICE_TOKEN_BYTES_MAX;
 pub enum Sender<'a> {
     /// A client of the device port.
     Device(&'a DeviceToken),
-    /// A caller of the admin API with the role `operate`. It may change device tokens, so it needs none.
+    /// A caller of the admin API with the role `operate`. It may change device tokens, so it needs none, and may name any device.
     Operator,
 }
 
@@ -27,6 +27,8 @@ pub enum Discard {
     Unauthenticated,
     /// The device is decommissioned.
     Decommissioned,
+    /// The product does not exist, or it serves only registered devices and this one has no record.
+    UnknownDevice,
 }
 
 /// Admits what `sender` reports in the name of a device.
@@ -34,21 +36,36 @@ pub enum Discard {
 /// # Errors
 /// Why it must not count as evidence.
 pub fn admit(catalog: &Catalog, product: &str, device: &str, sender: Sender<'_>) -> Result<(), Discard> {
-    // An unknown product has no tokens, and no rollout that a report could affect.
-    let Some(product) = catalog.products().get(product).map(|stored| &stored.body) else { return Ok(()) };
-    let record = DeviceKey::new(device).ok().and_then(|key| catalog.devices().get(&(product.id.clone(), key)));
-    let own = record.and_then(|stored| stored.body.token_sha256.as_deref());
-    let shared = product.gateway_token_sha256.as_deref();
-    if let Sender::Device(token) = sender
-        && (own.is_some() || shared.is_some())
-        && !token.matches(own, shared)
-    {
-        return Err(Discard::Unauthenticated);
+    let Some(product) = catalog.products().get(product).map(|stored| &stored.body) else {
+        return match sender {
+            Sender::Device(_) => Err(Discard::UnknownDevice),
+            Sender::Operator => Ok(()),
+        };
+    };
+    let record = record(catalog, product, device);
+    if let Sender::Device(token) = sender {
+        let (own, shared) = (record.and_then(|record| record.token_sha256.as_deref()), product.gateway_token_sha256.as_deref());
+        if (own.is_some() || shared.is_some()) && !token.matches(own, shared) {
+            return Err(Discard::Unauthenticated);
+        }
+        if !is_known(product, record) {
+            return Err(Discard::UnknownDevice);
+        }
     }
-    if record.is_some_and(|stored| stored.body.state == DeviceState::Decommissioned) {
+    if record.is_some_and(|record| record.state == DeviceState::Decommissioned) {
         return Err(Discard::Decommissioned);
     }
     Ok(())
+}
+
+/// The record of a registered device.
+pub(crate) fn record<'c>(catalog: &'c Catalog, product: &Product, device: &str) -> Option<&'c Device> {
+    catalog.devices().get(&(product.id.clone(), DeviceKey::new(device).ok()?)).map(|stored| &stored.body)
+}
+
+/// Whether the product accepts a device with this record.
+pub(crate) fn is_known(product: &Product, record: Option<&Device>) -> bool {
+    product.allow_unregistered || record.is_some()
 }
 
 /// The unverified `Authorization` value of a device request. The default is a request without one.

@@ -8,7 +8,7 @@ use futures_util::future::{BoxFuture, Either};
 use tidegate_check::limits::RETRY_SOON_MS;
 use tidegate_check::{BorrowedRequest, CheckRequest, CheckResponse, Decided, NoDecision};
 use tidegate_eligibility::{Request, Stamp};
-use tidegate_model::{Digest, Span};
+use tidegate_model::{Catalog, Digest, Span};
 use tidegate_platform::{BootTime, Clock, Platform};
 
 use crate::admission::DeviceToken;
@@ -60,11 +60,12 @@ impl CheckService {
         token: DeviceToken,
         write: impl Fn(&CheckResponse<'_>) -> T + Send + 'a,
     ) -> CheckFuture<'a, T> {
-        let first_try =
-            self.with_decision(&request, |decided, borrowed| match decided.max_staleness.filter(|_| decided.is_stale()) {
+        let first_try = self.with_decision(&request, |catalog, decided, borrowed| {
+            match decided.max_staleness.filter(|_| decided.is_stale()) {
                 Some(bound) => Ok(Err(bound)),
-                None => self.encode(decided, &request, borrowed, &token, &write).map(Ok),
-            });
+                None => self.encode(catalog, decided, &request, borrowed, &token, &write).map(Ok),
+            }
+        });
         let bound = match first_try {
             Ok(Ok(response)) => return Either::Left(ready(Ok(response))),
             Ok(Err(bound)) => bound,
@@ -73,7 +74,9 @@ impl CheckService {
         Either::Right(Box::pin(async move {
             self.metrics.probes_waited.inc();
             self.source.ensure_fresh(bound).await;
-            self.with_decision(&request, |decided, borrowed| self.encode(decided, &request, borrowed, &token, &write))
+            self.with_decision(&request, |catalog, decided, borrowed| {
+                self.encode(catalog, decided, &request, borrowed, &token, &write)
+            })
         }))
     }
 
@@ -81,17 +84,18 @@ impl CheckService {
     fn with_decision<T>(
         &self,
         request: &CheckRequest,
-        then: impl FnOnce(&Decided<'_>, &Request<'_>) -> Result<T, Refusal>,
+        then: impl FnOnce(&Catalog, &Decided<'_>, &Request<'_>) -> Result<T, Refusal>,
     ) -> Result<T, Refusal> {
         let borrowed = BorrowedRequest::from(request);
         let borrowed = borrowed.as_request();
         let guard = self.source.current().ok_or_else(|| self.not_ready())?;
         let now = self.source.decision_now();
-        then(&tidegate_check::decide(&*guard, &borrowed, now, request.explain), &borrowed)
+        then(guard.snapshot().catalog(), &tidegate_check::decide(&*guard, &borrowed, now, request.explain), &borrowed)
     }
 
     fn encode<T>(
         &self,
+        catalog: &Catalog,
         decided: &Decided<'_>,
         request: &CheckRequest,
         borrowed: &Request<'_>,
@@ -107,7 +111,8 @@ impl CheckService {
             NoDecision::NotReady => self.not_ready(),
         })?;
         let written = write(&response);
-        self.source.record_sighting(borrowed, response.target_release.filter(|_| response.eligible), token, decided.now);
+        let offered = response.target_release.filter(|_| response.eligible);
+        self.source.record_sighting(catalog, borrowed, offered, token, decided.now);
         Ok(written)
     }
 

@@ -5,6 +5,7 @@ use tidegate_model::limits::{INSTANT_MS_MAX, INSTANT_MS_MIN};
 use tidegate_model::{BundleId, Catalog, DeviceKey, Invalid, ProductId, ReleaseId};
 use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
 
+use crate::admission;
 use crate::limits::{EVENT_TEXT_BYTES_MAX, EVENTS_MAX};
 
 /// Marks the place at which a text was truncated.
@@ -95,7 +96,7 @@ fn check_sender(catalog: &Catalog, event: &InstallEvent) -> Result<(), Invalid> 
     let (product, device) = (ProductId::new(&event.product)?, DeviceKey::new(&event.device)?);
     match catalog.products().get(&product) {
         None => Err(invalid("product", &event.product, "must be the id of a product")),
-        Some(known) if !known.body.allow_unregistered && !catalog.devices().contains_key(&(product, device)) => {
+        Some(known) if !admission::is_known(&known.body, admission::record(catalog, &known.body, device.as_str())) => {
             Err(invalid("device", &event.device, "must be registered: the product serves no others"))
         }
         Some(_) => Ok(()),

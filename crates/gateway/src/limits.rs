@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use tidegate_model::Span;
+
 /// Maximum body of a check, before and after decompression. A larger one gets 413 without being parsed.
 pub const BODY_BYTES_MAX: usize = tidegate_check::limits::CHECK_BYTES_MAX;
 /// Maximum body of install events in bytes, before and after decompression; a longer one is refused with 413.
@@ -53,20 +55,35 @@ pub const OVERVIEW_AGE_MAX: Duration = Duration::from_secs(1);
 pub const EVENTS_MAX: usize = 500;
 /// Maximum size of a string in an install event; a longer event ID fails the request, and other text is truncated.
 pub const EVENT_TEXT_BYTES_MAX: usize = 512;
-/// Queued sightings: two batches, so a second of delay. More are dropped, and recorded at the device's next check.
-pub const SIGHTINGS_QUEUE_MAX: usize = 2 * SIGHTINGS_PER_BATCH_MAX;
-/// The part of the queue that only new sightings can use. A repeated one is dropped if no more than this is free.
-pub const SIGHTINGS_QUEUE_RESERVE: usize = SIGHTINGS_PER_BATCH_MAX;
-/// Sightings in one message, enough for 16,000 per second; the rest follows with the next.
-pub const SIGHTINGS_PER_BATCH_MAX: usize = 8_192;
-/// Bytes of sightings at which such a message is full. Its last one may exceed this.
-pub const SIGHTINGS_BATCH_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// Interval between sighting batches. The controller expects a sighting in the evidence within 2 s.
+/// Memory of queued sightings: about 120,000 with eight attributes. More are dropped, and recorded at the device's next check. Unchanged
+/// ones are dropped, and those of downstream edges refused, at half of it.
+pub const SIGHTINGS_QUEUE_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// Size of the first batch of sightings, and of a batch after a failure. A larger sighting is sent alone.
+pub const SIGHTINGS_BATCH_BYTES_MIN: usize = 32 * 1024;
+/// Largest batch of sightings. The rest follows as soon as it is confirmed.
+pub const SIGHTINGS_BATCH_BYTES_MAX: usize = 512 * 1024;
+/// Interval between deliveries of sightings, and between retries. The controller expects a sighting in the evidence within 2 s.
 pub const SIGHTINGS_INTERVAL: Duration = Duration::from_millis(500);
-/// Length of the deduplication window, in batch intervals: five minutes.
-pub const SIGHTING_WINDOW_TICKS: u64 = 600;
-/// Size of the deduplication table. Evicted devices are recorded more than once per window.
-pub const SIGHTING_SLOTS: usize = 1 << 17;
+/// How long shutdown waits for the delivery of queued sightings. Then they are dropped, with a warning.
+pub const SIGHTINGS_FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
+/// Failed batches after which shutdown gives up earlier.
+pub const SIGHTINGS_FLUSH_ATTEMPTS: usize = 3;
+/// Delay after each of them.
+pub const SIGHTINGS_FLUSH_RETRY_DELAY: Duration = Duration::from_millis(200);
+/// Age at which the event log records an unchanged sighting again, or a quarter of the product's `active_window` if that is less.
+pub const SIGHTING_REFRESH_MAX: Span = Span::from_secs(6 * 60 * 60);
+/// How often an unchanged check is recorded within that time, because this process does not know when the refresh is due.
+pub const SIGHTING_REPEATS_PER_REFRESH: u64 = 6;
+/// The longest that an unchanged check is suppressed while an outcome may be inferred from it.
+pub const SIGHTING_REPEAT_SHORT: Span = Span::from_secs(5 * 60);
+/// Repeats at that interval after a change, at most 3. They outlast the ten minutes in which a check cannot overrule an outcome.
+pub const SIGHTING_CONFIRMATIONS: u8 = 3;
+/// Delivery intervals between two scans of a changing catalog, and so how late a rollout may shorten the suppression.
+pub const SIGHTING_INDEX_TICKS: usize = 10;
+/// Largest suppression table: 32 MiB, for about 3,500,000 devices. Further devices are recorded at every check.
+pub const SIGHTING_SLOTS_MAX: usize = 1 << 22;
+/// Assumed age of a sighting from an edge that sends no time. It equals `SIGHTING_DELAY_MAX` of `tidegate-controller`.
+pub const UNDATED_SIGHTING_AGE_MAX: Span = Span::from_secs(10 * 60);
 /// Concurrent downloads; more get 503 and `Retry-After`.
 pub const DOWNLOADS_MAX: usize = 2_048;
 /// Bytes of a file that are read at a time, and so the memory of one download.

@@ -1,86 +1,203 @@
-//! A lossy, lock-free table of each device's last recorded check. An evicted device is recorded again.
+//! A lock-free table of each device's last recorded check, in eight bytes per slot. A device that finds no slot is recorded again.
+//!
+//! Buckets form a grid. A device's hash selects two columns, and the part of it that the slot stores selects the row. So the table can
+//! double its rows without forgetting a device.
 
-use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
-use crate::limits::{SIGHTING_SLOTS, SIGHTING_WINDOW_TICKS};
+use tidegate_model::{Span, Timestamp};
 
-/// Slots that a device can use. With one, a seventh of 10,000 devices would evict each other at every check.
-const WAYS: usize = 4;
-/// A slot has a hash of the device, a hash of its software and offer, and the tick at which it was recorded.
-const DEVICE_BITS: u64 = 0xffff_ff00_0000_0000;
-const SOFTWARE_BITS: u64 = 0x0000_00ff_ffff_0000;
+use crate::limits::{SIGHTING_SLOTS_MAX, SIGHTINGS_INTERVAL};
+
+const WAYS: usize = 8;
+const COLUMNS: usize = 1 << 12;
+const TICK_MS: u64 = SIGHTINGS_INTERVAL.as_millis() as u64;
+
+/// The fields of a slot. Ticks wrap after nine hours, so [`RecentChecks::expire`] must free a slot before that.
+const DEVICE_BITS: u64 = 0xffff_fc00_0000_0000;
+const CONTENT_BITS: u64 = 0x0000_03ff_fffc_0000;
+const CONFIRMATION_BITS: u64 = 0x0000_0000_0003_0000;
 const TICK_BITS: u64 = 0x0000_0000_0000_ffff;
+const FREE: u64 = 0;
 
 pub(crate) struct RecentChecks {
+    /// Row by row. The number of rows is a power of two.
     buckets: Box<[Bucket]>,
-    /// Batch intervals since the start.
-    tick: AtomicU64,
+    slots_used: AtomicUsize,
 }
 
-/// Aligned, so that a lookup reads one cache line.
+/// One cache line.
 #[derive(Default)]
-#[repr(align(32))]
+#[repr(align(64))]
 struct Bucket([AtomicU64; WAYS]);
 
 /// How a check relates to the device's last recorded one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Novelty {
-    /// It differs, or is the first in this window.
-    New,
-    /// It equals one from an earlier batch interval.
-    Repeat,
-    /// It equals one from this batch interval.
-    Duplicate,
+    /// The table does not know the device.
+    First,
+    /// It differs.
+    Changed,
+    /// It is the same.
+    Repeat {
+        /// Time since it was recorded, in whole batch intervals.
+        age: Span,
+        /// What was passed to [`Lookup::store`].
+        confirmations: u8,
+    },
 }
 
 /// The result of a lookup.
 pub(crate) struct Lookup<'a> {
     pub(crate) novelty: Novelty,
-    slot: &'a AtomicU64,
-    value: u64,
+    table: &'a RecentChecks,
+    /// `None` if both buckets are full.
+    slot: Option<&'a AtomicU64>,
+    before: u64,
+    after: u64,
 }
 
 impl Default for RecentChecks {
     fn default() -> Self {
-        Self { buckets: (0..SIGHTING_SLOTS / WAYS).map(|_| Bucket::default()).collect(), tick: AtomicU64::new(1) }
+        Self::with_rows(1)
     }
 }
 
 impl RecentChecks {
-    /// Compares `software` with the device's last one only, so that a return to an earlier version is new.
-    pub(crate) fn lookup(&self, device: impl Hash, software: impl Hash) -> Lookup<'_> {
-        let tick = self.tick.load(Ordering::Relaxed);
-        let mut hasher = DefaultHasher::new();
-        // With the window, so that the next one invalidates all slots.
-        (tick / SIGHTING_WINDOW_TICKS, device).hash(&mut hasher);
-        let device = hasher.finish();
-        software.hash(&mut hasher);
-        let value = (device & DEVICE_BITS) | (hasher.finish() & SOFTWARE_BITS) | (tick & TICK_BITS);
-        let Bucket(slots) = &self.buckets[usize::try_from(device % (SIGHTING_SLOTS / WAYS) as u64).expect("a bucket number")];
-        for slot in slots {
-            let difference = slot.load(Ordering::Relaxed) ^ value;
-            let novelty = match difference {
-                0 => Novelty::Duplicate,
-                _ if difference & !TICK_BITS == 0 => Novelty::Repeat,
-                _ if difference & DEVICE_BITS == 0 => Novelty::New,
-                _ => continue,
-            };
-            return Lookup { novelty, slot, value };
+    /// Compares `content` with the device's last one only, so that a return to an earlier state is a change. Both are hashes.
+    pub(crate) fn lookup(&self, device: u64, content: u64, now: Timestamp) -> Lookup<'_> {
+        let after = (device & DEVICE_BITS) | (content & CONTENT_BITS) | tick(now);
+        let column = device as usize % COLUMNS;
+        let other_column = column ^ ((device >> (u64::BITS - COLUMNS.ilog2())) as usize | 1);
+        let buckets = [self.bucket(device, column), self.bucket(device, other_column)];
+        for slot in buckets.iter().flat_map(|bucket| &bucket.0) {
+            let before = slot.load(Ordering::Relaxed);
+            if before == FREE || (before ^ after) & DEVICE_BITS != 0 {
+                continue;
+            }
+            let confirmations = ((before & CONFIRMATION_BITS) >> CONFIRMATION_BITS.trailing_zeros()) as u8;
+            let is_same = (before ^ after) & CONTENT_BITS == 0;
+            let novelty = if is_same { Novelty::Repeat { age: age(before, now), confirmations } } else { Novelty::Changed };
+            return Lookup { novelty, table: self, slot: Some(slot), before, after };
         }
-        let age = |slot: &&AtomicU64| tick.wrapping_sub(slot.load(Ordering::Relaxed)) & TICK_BITS;
-        Lookup { novelty: Novelty::New, slot: slots.iter().max_by_key(age).expect("a bucket has slots"), value }
+        // Choosing the emptier of two buckets lets the table fill to three quarters with hardly a full pair.
+        let emptier = buckets.into_iter().max_by_key(|bucket| bucket.free_slots().count());
+        Lookup {
+            novelty: Novelty::First,
+            table: self,
+            slot: emptier.and_then(|bucket| bucket.free_slots().next()),
+            before: FREE,
+            after,
+        }
     }
 
-    /// Starts the next batch interval.
-    pub(crate) fn advance(&self) {
-        self.tick.fetch_add(1, Ordering::Relaxed);
+    /// Frees the slots older than `age_max` in one column. Consecutive values of `round` cover the table.
+    pub(crate) fn expire(&self, round: usize, age_max: Span, now: Timestamp) {
+        for slot in self.buckets.iter().skip(round % COLUMNS).step_by(COLUMNS).flat_map(|bucket| &bucket.0) {
+            let value = slot.load(Ordering::Relaxed);
+            if value != FREE && age(value, now) > age_max && replace(slot, value, FREE) {
+                self.slots_used.fetch_sub(1, Ordering::Relaxed);
+            }
+        }
+    }
+
+    /// A copy of twice the size, if this table is three quarters full and may grow. It can miss concurrent stores.
+    pub(crate) fn grown(&self) -> Option<Self> {
+        let slots = self.buckets.len() * WAYS;
+        if slots >= SIGHTING_SLOTS_MAX || self.slots_used.load(Ordering::Relaxed) < slots / 4 * 3 {
+            return None;
+        }
+        let mut grown = Self::with_rows(2 * self.rows());
+        for (index, bucket) in self.buckets.iter().enumerate() {
+            for value in bucket.0.iter().map(|slot| slot.load(Ordering::Relaxed)).filter(|value| *value != FREE) {
+                let slot = grown.bucket(value, index % COLUMNS).free_slots().next();
+                slot.expect("each new bucket is filled from one old bucket").store(value, Ordering::Relaxed);
+                *grown.slots_used.get_mut() += 1;
+            }
+        }
+        Some(grown)
+    }
+
+    fn with_rows(rows: usize) -> Self {
+        Self { buckets: (0..rows * COLUMNS).map(|_| Bucket::default()).collect(), slots_used: AtomicUsize::new(0) }
+    }
+
+    fn rows(&self) -> usize {
+        self.buckets.len() / COLUMNS
+    }
+
+    /// Uses only the [`DEVICE_BITS`] of `device`.
+    fn bucket(&self, device: u64, column: usize) -> &Bucket {
+        let row = (device >> DEVICE_BITS.trailing_zeros()) as usize & (self.rows() - 1);
+        &self.buckets[row * COLUMNS + column]
+    }
+}
+
+impl Bucket {
+    fn free_slots(&self) -> impl Iterator<Item = &AtomicU64> {
+        self.0.iter().filter(|slot| slot.load(Ordering::Relaxed) == FREE)
     }
 }
 
 impl Lookup<'_> {
-    /// Makes it the device's last recorded check.
-    pub(crate) fn store(self) {
-        self.slot.store(self.value, Ordering::Relaxed);
+    /// Makes it the device's last recorded check, with a counter of up to 3. Does nothing if another thread has changed the slot.
+    pub(crate) fn store(self, confirmations: u8) {
+        let after = self.after | ((u64::from(confirmations) << CONFIRMATION_BITS.trailing_zeros()) & CONFIRMATION_BITS);
+        if self.slot.is_some_and(|slot| replace(slot, self.before, after)) && self.before == FREE {
+            self.table.slots_used.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+}
+
+fn replace(slot: &AtomicU64, before: u64, after: u64) -> bool {
+    slot.compare_exchange(before, after, Ordering::Relaxed, Ordering::Relaxed).is_ok()
+}
+
+fn tick(now: Timestamp) -> u64 {
+    (now.as_millis().unsigned_abs() / TICK_MS) & TICK_BITS
+}
+
+/// A clock that went back makes a slot very old.
+fn age(slot: u64, now: Timestamp) -> Span {
+    Span::from_millis((tick(now).wrapping_sub(slot) & TICK_BITS) * TICK_MS)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+
+    use super::*;
+
+    const NOW: Timestamp = Timestamp::from_secs(7);
+
+    fn lookup(table: &RecentChecks, number: u32, now: Timestamp) -> Lookup<'_> {
+        table.lookup(BuildHasherDefault::<DefaultHasher>::default().hash_one(number), 0, now)
+    }
+
+    #[test]
+    fn a_million_devices_fit_into_16_mib_and_survive_its_growth() {
+        let mut table = RecentChecks::default();
+        assert_eq!(size_of_val(&*table.buckets), 256 << 10);
+        for number in 0..1_000_000 {
+            lookup(&table, number, NOW).store(0);
+            if number % 1_024 == 0 {
+                table = table.grown().unwrap_or(table);
+            }
+        }
+        assert_eq!(size_of_val(&*table.buckets), 16 << 20);
+        let missed = (0..1_000_000).filter(|number| lookup(&table, *number, NOW).novelty == Novelty::First).count();
+        assert!(missed < 1_000, "{missed}");
+    }
+
+    #[test]
+    fn old_slots_are_freed_before_their_time_wraps() {
+        let (table, hour) = (RecentChecks::default(), Span::from_secs(3_600));
+        let later = NOW.plus(hour.times(2));
+        lookup(&table, 1, NOW).store(0);
+        lookup(&table, 2, NOW.plus(hour)).store(3);
+        (0..COLUMNS).for_each(|round| table.expire(round, hour, later));
+        assert_eq!(lookup(&table, 1, later).novelty, Novelty::First);
+        assert_eq!(lookup(&table, 2, later).novelty, Novelty::Repeat { age: hour, confirmations: 3 });
+        assert_eq!(table.slots_used.into_inner(), 1);
     }
 }

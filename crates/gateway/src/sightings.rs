@@ -1,198 +1,232 @@
-//! Records which devices check, without delaying checks.
+//! Records which devices check, without delaying checks, and delivers the records to the next hop.
 //!
-//! An unchanged check is recorded once per window. If it gets an offer, it is recorded once per batch interval, because the device
-//! may have installed that release and rolled back in between. A suppressed check costs a hash and a few atomic loads, and no check
-//! takes a lock. If the queue is full, the sighting is dropped and a later check records it.
+//! A new or changed check is always recorded, and an unchanged one after the interval of `sighting_intervals`. If it gets an offer, it is
+//! recorded once per batch interval, because the device may have installed that release and rolled back in between. A suppressed check
+//! allocates nothing, and no check takes a lock. If the queue is full, the sighting is dropped and the device's next check records it.
 
-use std::sync::Mutex;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::sync::Arc;
 
-use prost::Message as _;
-use tidegate_eligibility::Request;
-use tidegate_model::Timestamp;
+use arc_swap::ArcSwap;
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::registry::Registry;
+use tidegate_eligibility::{Request, Snapshot};
+use tidegate_model::{Catalog, Span, Timestamp};
 use tidegate_proto::edge::v1::Sighting;
-use tokio::sync::mpsc;
+use tokio::time::MissedTickBehavior;
 
-use crate::admission::DeviceToken;
-use crate::limits::{SIGHTINGS_BATCH_BYTES_MAX, SIGHTINGS_PER_BATCH_MAX, SIGHTINGS_QUEUE_MAX, SIGHTINGS_QUEUE_RESERVE};
-use crate::recent_checks::{Lookup, Novelty, RecentChecks};
+use crate::admission::{DeviceToken, Discard, Sender, admit};
+use crate::limits::{
+    SIGHTING_CONFIRMATIONS, SIGHTING_INDEX_TICKS, SIGHTING_REFRESH_MAX, SIGHTING_REPEAT_SHORT, SIGHTING_REPEATS_PER_REFRESH,
+    SIGHTINGS_FLUSH_ATTEMPTS, SIGHTINGS_FLUSH_RETRY_DELAY, SIGHTINGS_FLUSH_TIMEOUT, SIGHTINGS_INTERVAL, UNDATED_SIGHTING_AGE_MAX,
+};
+use crate::recent_checks::{Novelty, RecentChecks};
+use crate::sighting_intervals::SightingIntervals;
+use crate::sighting_queue::{Delivery, Priority, SightingQueue};
 
-/// Sightings of this process that are not sent yet.
+/// The sightings of this process, from the check to the next hop.
 pub struct Sightings {
-    recent: RecentChecks,
-    /// One queue for new and repeated sightings, so that those of a device stay in order.
-    sender: mpsc::Sender<Sighting>,
-    receiver: Mutex<mpsc::Receiver<Sighting>>,
+    recent: ArcSwap<RecentChecks>,
+    intervals: ArcSwap<SightingIntervals>,
+    queue: SightingQueue,
+    /// In the order of [`DropReason::ALL`].
+    dropped: [Counter; DropReason::ALL.len()],
+    dropped_by_label: Family<[(&'static str, &'static str); 1], Counter>,
+}
+
+/// Why a check was not recorded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DropReason {
+    /// The product does not exist, or serves only registered devices.
+    UnknownDevice,
+    /// The check was new or changed, and the queue was full.
+    QueueFull,
+    /// The check was unchanged or will be discarded, and the queue was half full.
+    Backlog,
+    /// The sighting was malformed.
+    Invalid,
+}
+
+impl DropReason {
+    const ALL: [Self; 4] = [Self::UnknownDevice, Self::QueueFull, Self::Backlog, Self::Invalid];
+
+    const fn label(self) -> &'static str {
+        match self {
+            Self::UnknownDevice => "unknown_device",
+            Self::QueueFull => "queue_full",
+            Self::Backlog => "backlog",
+            Self::Invalid => "invalid",
+        }
+    }
 }
 
 impl Default for Sightings {
     fn default() -> Self {
-        let (sender, receiver) = mpsc::channel(SIGHTINGS_QUEUE_MAX);
-        Self { recent: RecentChecks::default(), sender, receiver: Mutex::new(receiver) }
+        let dropped_by_label = Family::<_, Counter>::default();
+        let dropped = DropReason::ALL.map(|reason| dropped_by_label.get_or_create(&[("reason", reason.label())]).clone());
+        Self {
+            recent: ArcSwap::default(),
+            intervals: ArcSwap::default(),
+            queue: SightingQueue::default(),
+            dropped,
+            dropped_by_label,
+        }
     }
 }
 
 impl Sightings {
-    /// Records a check that was decided at `at`, and the offered release, unless it is suppressed or the queue is full.
-    pub fn record(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken, at: Timestamp) {
+    /// Registers the metrics.
+    pub fn register_metrics(&self, registry: &mut Registry) {
+        registry.register(
+            "tidegate_sightings_dropped",
+            "Checks that were not recorded, by reason",
+            self.dropped_by_label.clone(),
+        );
+        registry.register(
+            "tidegate_sightings_queued_bytes",
+            "Memory of sightings that wait for delivery",
+            self.queue.bytes.clone(),
+        );
+    }
+
+    /// Records a check that was decided on `catalog` at `at`, and the offered release, unless it is suppressed or dropped.
+    pub fn record(&self, catalog: &Catalog, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken, at: Timestamp) {
         let Some(device) = request.device.filter(|device| !device.is_empty()) else { return };
+        let suppression = self.intervals.load().suppression(request);
+        let mut hasher = DefaultHasher::new();
         // With the token, so that an unauthenticated check cannot suppress the device's own.
-        let sender = (request.product, device, request.attributes, request.tags, token);
-        let lookup = self.recent.lookup(sender, (request.release, request.bundle, request.version, offered));
-        if lookup.novelty == Novelty::Duplicate || (lookup.novelty == Novelty::Repeat && offered.is_none()) {
-            return;
+        (request.product, device, token).hash(&mut hasher);
+        let sender = hasher.finish();
+        (request.attributes, request.tags, request.release, request.bundle, request.version, offered, suppression.context)
+            .hash(&mut hasher);
+        let recent = self.recent.load();
+        let lookup = recent.lookup(sender, hasher.finish(), at);
+        let (priority, confirmations) = match lookup.novelty {
+            Novelty::First => (Priority::High, 0),
+            Novelty::Changed => (Priority::High, SIGHTING_CONFIRMATIONS),
+            Novelty::Repeat { age, confirmations } => {
+                let interval =
+                    if confirmations > 0 { suppression.interval.min(SIGHTING_REPEAT_SHORT) } else { suppression.interval };
+                if age == Span::ZERO || (offered.is_none() && age < interval) {
+                    return;
+                }
+                (Priority::Low, confirmations.saturating_sub(1))
+            }
+        };
+        let (priority, confirmations) = match admit(catalog, request.product, device, Sender::Device(token)) {
+            Ok(()) => (priority, confirmations),
+            // It takes no slot, so its first check after a registration is recorded.
+            Err(Discard::UnknownDevice) => return self.count_dropped(DropReason::UnknownDevice, 1),
+            // A node decides and counts these. They are repeated soon, because an operator may admit the device.
+            Err(Discard::Unauthenticated | Discard::Decommissioned) => (Priority::Low, 1),
+        };
+        match (self.queue.has_room(priority), priority) {
+            (true, _) => {
+                self.queue.push(&sighting(request, offered, token, at));
+                lookup.store(confirmations);
+            }
+            (false, Priority::High) => self.count_dropped(DropReason::QueueFull, 1),
+            (false, Priority::Low) => self.count_dropped(DropReason::Backlog, 1),
         }
-        self.push(lookup, || Sighting {
-            product: request.product.to_owned(),
-            device: device.to_owned(),
-            attributes: request.attributes.iter().rev().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
-            tags: request.tags.iter().map(|tag| (*tag).to_owned()).collect(),
-            release: request.release.unwrap_or_default().to_owned(),
-            bundle: request.bundle.unwrap_or_default().to_owned(),
-            version: request.version.unwrap_or_default().to_owned(),
-            offered: offered.unwrap_or_default().to_owned(),
-            authorization: token.expose().to_owned(),
-            checked_at_ms: Some(at.as_millis()),
-        });
     }
 
-    /// Queues sightings from downstream, and drops those that do not fit.
-    pub fn enqueue(&self, sightings: impl IntoIterator<Item = Sighting>) {
-        for sighting in sightings {
-            let Sighting { product, device, attributes, tags, authorization, release, bundle, version, offered, .. } = &sighting;
-            let lookup =
-                self.recent.lookup((product, device, attributes, tags, authorization), (release, bundle, version, offered));
-            self.push(lookup, || sighting);
-        }
-    }
-
-    /// Dequeues a batch, and starts the next batch interval. Call it every [`SIGHTINGS_INTERVAL`](crate::limits::SIGHTINGS_INTERVAL).
+    /// Queues all sightings of a downstream edge, or none if there is a backlog. Then that edge keeps them.
     #[must_use]
-    pub fn next_batch(&self) -> Vec<Sighting> {
-        let mut receiver = self.receiver.lock().expect("no panic happens under this lock");
-        let (mut batch, mut bytes) = (Vec::new(), 0);
-        while batch.len() < SIGHTINGS_PER_BATCH_MAX
-            && bytes < SIGHTINGS_BATCH_BYTES_MAX
-            && let Ok(sighting) = receiver.try_recv()
-        {
-            bytes += sighting.encoded_len();
-            batch.push(sighting);
+    pub fn try_enqueue(&self, sightings: Vec<Sighting>, now: Timestamp) -> bool {
+        if !sightings.is_empty() && !self.queue.has_room(Priority::Low) {
+            return false;
         }
-        self.recent.advance();
-        batch
+        let earliest_ms = now.as_millis().saturating_sub_unsigned(UNDATED_SIGHTING_AGE_MAX.as_millis());
+        for sighting in sightings {
+            // Older edges send no time. After a long wait in the queue, such a check could be taken for a rollback.
+            self.queue.push(&Sighting { checked_at_ms: sighting.checked_at_ms.or(Some(earliest_ms)), ..sighting });
+        }
+        true
     }
 
-    fn push(&self, lookup: Lookup<'_>, sighting: impl FnOnce() -> Sighting) {
-        let reserve = if lookup.novelty == Novelty::New { 0 } else { SIGHTINGS_QUEUE_RESERVE };
-        if self.sender.capacity() > reserve && self.sender.try_send(sighting()).is_ok() {
-            lookup.store();
+    /// Counts checks that were not recorded.
+    pub fn count_dropped(&self, reason: DropReason, count: usize) {
+        self.dropped[reason as usize].inc_by(count as u64);
+    }
+
+    /// Delivers the queue with `send`, as fast as it confirms batches. `current` returns the newest snapshot and the decision time.
+    /// Never returns, and can be canceled without a loss.
+    pub async fn run<F: Future<Output = Delivery>>(
+        &self,
+        current: impl Fn() -> Option<(Snapshot, Timestamp)>,
+        send: impl Fn(Vec<Sighting>) -> F,
+    ) {
+        let deliver = async {
+            let mut ticks = ticks();
+            loop {
+                ticks.tick().await;
+                self.drain(&send).await;
+            }
+        };
+        tokio::join!(self.maintain(current), deliver);
+    }
+
+    /// Delivers what is left at shutdown, within [`SIGHTINGS_FLUSH_TIMEOUT`]. Call it after the last check.
+    pub async fn flush<F: Future<Output = Delivery>>(&self, send: impl Fn(Vec<Sighting>) -> F) {
+        let attempts = async {
+            for _ in 0..SIGHTINGS_FLUSH_ATTEMPTS {
+                if self.drain(&send).await {
+                    return true;
+                }
+                tokio::time::sleep(SIGHTINGS_FLUSH_RETRY_DELAY).await;
+            }
+            false
+        };
+        if tokio::time::timeout(SIGHTINGS_FLUSH_TIMEOUT, attempts).await != Ok(true) {
+            tracing::warn!(bytes = self.queue.bytes.get(), "dropped undelivered sightings at shutdown");
+        }
+    }
+
+    /// Returns false if a batch failed.
+    async fn drain<F: Future<Output = Delivery>>(&self, send: &impl Fn(Vec<Sighting>) -> F) -> bool {
+        let drained = self.queue.drain(send).await;
+        self.count_dropped(DropReason::Invalid, drained.rejected);
+        drained.is_complete
+    }
+
+    /// Follows the catalog, and keeps room in the table.
+    async fn maintain(&self, current: impl Fn() -> Option<(Snapshot, Timestamp)>) {
+        let slot_age_max = Span::from_millis(SIGHTING_REFRESH_MAX.as_millis() / SIGHTING_REPEATS_PER_REFRESH);
+        let (mut ticks, mut next_index_round) = (ticks(), 0);
+        for round in 0..usize::MAX {
+            ticks.tick().await;
+            let Some((snapshot, now)) = current() else { continue };
+            if round >= next_index_round && !self.intervals.load().is_of(&snapshot) {
+                self.intervals.store(Arc::new(SightingIntervals::of(&snapshot)));
+                next_index_round = round + SIGHTING_INDEX_TICKS;
+            }
+            let recent = self.recent.load_full();
+            recent.expire(round, slot_age_max, now);
+            if let Some(grown) = recent.grown() {
+                self.recent.store(Arc::new(grown));
+            }
         }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::limits::SIGHTING_WINDOW_TICKS;
+fn ticks() -> tokio::time::Interval {
+    let mut ticks = tokio::time::interval(SIGHTINGS_INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticks
+}
 
-    const NOW: Timestamp = Timestamp::from_secs(7);
-
-    fn check(sightings: &Sightings, device: &str, release: &str, offered: Option<&str>) {
-        let request = Request { product: "os", device: Some(device), release: Some(release), ..Request::default() };
-        sightings.record(&request, offered, &DeviceToken::default(), NOW);
-    }
-
-    fn check_all(sightings: &Sightings, prefix: &str, count: usize, offered: Option<&str>) {
-        (0..count).for_each(|number| check(sightings, &format!("{prefix}{number}"), "r0", offered));
-    }
-
-    fn batch(sightings: &Sightings) -> Vec<String> {
-        sightings.next_batch().into_iter().map(|sighting| format!("{} {}", sighting.device, sighting.release)).collect()
-    }
-
-    fn drain(sightings: &Sightings) -> Vec<String> {
-        std::iter::repeat_with(|| batch(sightings)).take_while(|batch| !batch.is_empty()).flatten().collect()
-    }
-
-    #[test]
-    fn an_unchanged_check_is_recorded_once_per_window() {
-        let sightings = Sightings::default();
-        let mut recorded = Vec::new();
-        for _ in 0..SIGHTING_WINDOW_TICKS {
-            ["d1", "d1", ""].into_iter().for_each(|device| check(&sightings, device, "r0", None));
-            recorded.push(sightings.next_batch().len());
-        }
-        assert_eq!((recorded.first(), recorded.last(), recorded.iter().sum::<usize>()), (Some(&1), Some(&1), 2));
-    }
-
-    #[test]
-    fn other_attributes_or_another_token_are_recorded() {
-        let sightings = Sightings::default();
-        for (region, token) in [("eu", ""), ("us", ""), ("us", "Bearer secret"), ("us", "")] {
-            let request = Request { product: "os", device: Some("d1"), attributes: &[("region", region)], ..Request::default() };
-            sightings.record(&request, None, &DeviceToken::new(token), NOW);
-        }
-        assert_eq!(sightings.next_batch().len(), 3);
-    }
-
-    #[test]
-    fn a_check_with_an_offer_is_recorded_once_per_interval() {
-        let sightings = Sightings::default();
-        for _ in 0..3 {
-            (0..2).for_each(|_| check(&sightings, "d1", "r0", Some("r1")));
-            let times: Vec<_> = sightings.next_batch().iter().map(|sighting| sighting.checked_at_ms).collect();
-            assert_eq!(times, [Some(7_000)]);
-        }
-    }
-
-    #[test]
-    fn a_return_to_an_earlier_release_is_recorded_without_an_offer() {
-        let sightings = Sightings::default();
-        ["r0", "r1", "r1", "r0"].into_iter().for_each(|release| check(&sightings, "d1", release, None));
-        assert_eq!(batch(&sightings), ["d1 r0", "d1 r1", "d1 r0"]);
-    }
-
-    #[test]
-    fn ten_thousand_devices_are_sent_in_two_batches_and_then_suppressed() {
-        let sightings = Sightings::default();
-        check_all(&sightings, "d", 10_000, None);
-        assert_eq!(batch(&sightings).len() + batch(&sightings).len(), 10_000);
-        check_all(&sightings, "d", 10_000, None);
-        let evicted = batch(&sightings).len();
-        assert!(evicted < 100, "{evicted}");
-    }
-
-    #[test]
-    fn concurrent_checks_are_not_dropped() {
-        let sightings = &Sightings::default();
-        std::thread::scope(|scope| {
-            for prefix in ["a", "b", "c", "d"] {
-                scope.spawn(move || check_all(sightings, prefix, 1_000, None));
-            }
-        });
-        assert_eq!(batch(sightings).len(), 4_000);
-    }
-
-    #[test]
-    fn repeats_leave_room_for_new_sightings() {
-        let repeated = Sighting { device: "d".to_owned(), offered: "r1".to_owned(), ..Sighting::default() };
-        let sightings = Sightings::default();
-        check(&sightings, "own", "r0", Some("r1"));
-        assert_eq!(batch(&sightings), ["own r0"]);
-        sightings.enqueue(vec![repeated; SIGHTINGS_QUEUE_MAX]);
-        check(&sightings, "own", "r0", Some("r1"));
-        check_all(&sightings, "new", SIGHTINGS_QUEUE_RESERVE, None);
-        let sent = drain(&sightings);
-        let count = |prefix: &str| sent.iter().filter(|name| name.starts_with(prefix)).count();
-        assert_eq!((count("own"), count("new")), (0, SIGHTINGS_QUEUE_RESERVE));
-    }
-
-    #[test]
-    fn a_full_queue_drops_sightings_until_a_later_check() {
-        let sightings = Sightings::default();
-        check_all(&sightings, "d", SIGHTINGS_QUEUE_MAX, None);
-        check(&sightings, "late", "r0", None);
-        assert_eq!(drain(&sightings).len(), SIGHTINGS_QUEUE_MAX);
-        check(&sightings, "late", "r0", None);
-        assert_eq!(batch(&sightings), ["late r0"]);
+fn sighting(request: &Request<'_>, offered: Option<&str>, token: &DeviceToken, at: Timestamp) -> Sighting {
+    Sighting {
+        product: request.product.to_owned(),
+        device: request.device.unwrap_or_default().to_owned(),
+        attributes: request.attributes.iter().rev().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
+        tags: request.tags.iter().map(|tag| (*tag).to_owned()).collect(),
+        release: request.release.unwrap_or_default().to_owned(),
+        bundle: request.bundle.unwrap_or_default().to_owned(),
+        version: request.version.unwrap_or_default().to_owned(),
+        offered: offered.unwrap_or_default().to_owned(),
+        authorization: token.expose().to_owned(),
+        checked_at_ms: Some(at.as_millis()),
     }
 }

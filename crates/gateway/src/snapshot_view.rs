@@ -51,7 +51,7 @@ impl<'a> SnapshotView<'a> {
     pub(crate) fn record(&self, request: &CheckRequest, verdict: &Verdict<'_>) {
         let offered = verdict.offer.as_ref().and_then(Offer::release);
         let (request, token) = (BorrowedRequest::from(request), self.origin.device_token());
-        self.checks.source().record_sighting(&request.as_request(), offered, &token, self.now);
+        self.checks.source().record_sighting(self.catalog(), &request.as_request(), offered, &token, self.now);
         self.checks.metrics().check_decided(Transport::Http, verdict.reason, self.checks.elapsed_since(self.started));
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tidegate_check::SnapshotGuard;
 use tidegate_eligibility::Request;
-use tidegate_model::{Invalid, Outcomes, ReleaseId, Timestamp};
+use tidegate_model::{Catalog, Invalid, Outcomes, ReleaseId, Timestamp};
 use tidegate_proto::device::v1::InstallEvent;
 use tidegate_proto::edge::v1::{RelayRequest, RelayResponse, ReportResponse};
 
@@ -66,8 +66,16 @@ pub trait SnapshotSource: Send + Sync + 'static {
     /// or not the probe succeeds, and immediately if it is known to fail.
     fn ensure_fresh(&self, bound: Duration) -> BoxFuture<'_, ()>;
 
-    /// Records a sighting, once per check and after the decision, whose time is `at`. Must not block; may drop it.
-    fn record_sighting(&self, _request: &Request<'_>, _offered: Option<&str>, _token: &DeviceToken, _at: Timestamp) {}
+    /// Records a sighting, once per check and after the decision, which was made on `catalog` at `at`. Must not block.
+    fn record_sighting(
+        &self,
+        _catalog: &Catalog,
+        _request: &Request<'_>,
+        _offered: Option<&str>,
+        _: &DeviceToken,
+        _at: Timestamp,
+    ) {
+    }
 
     /// Install outcomes of a release, by the stage in which each attempt began. Empty on edges.
     fn outcomes(&self, _release: &ReleaseId) -> BTreeMap<Option<u32>, Outcomes> {

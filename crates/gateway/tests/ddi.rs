@@ -8,7 +8,7 @@ use tidegate_model::RolloutState;
 use tidegate_proto::device::v1::InstallEventKind::{Deferred, Failed, Installing, Succeeded};
 use tidegate_proto::edge::v1::RelayRequest;
 
-use crate::support::{Fake, TestResponse, plain, send, send_with, snapshot_of, with_all_protocols};
+use crate::support::{Fake, TestResponse, plain, send, send_with, snapshot, snapshot_of, with_all_protocols, with_edited_os};
 
 const DEVICE: &str = "/os/controller/v1/d1";
 
@@ -81,6 +81,16 @@ async fn an_update_goes_from_the_poll_to_its_end() {
     assert_eq!(reported, [(Installing, Some("os-r1"), "x"), (Succeeded, Some("os-r1"), "x")]);
     let ids: std::collections::BTreeSet<&str> = script.recorded.iter().map(|event| event.event_id.as_str()).collect();
     assert_eq!(ids.len(), 2);
+}
+
+#[tokio::test]
+async fn an_unknown_device_takes_no_register() {
+    let fake = Fake::new();
+    fake.set(|script| script.snapshot = Some(with_edited_os(&snapshot(9), |product| product.allow_unregistered = false)));
+    let gateway = with_all_protocols(&fake);
+    assert_eq!(link(&gateway).await, None);
+    report_version(&gateway, "1.0.0").await;
+    assert!(fake.script.lock().unwrap().registers.as_ref().unwrap().is_empty());
 }
 
 #[tokio::test]

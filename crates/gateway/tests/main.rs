@@ -9,4 +9,5 @@ mod http;
 mod pages;
 mod protocols;
 mod serve;
+mod sightings;
 mod support;

@@ -203,6 +203,7 @@ impl Node {
         if !self.shell.stop(deadline).await {
             tracing::warn!(?drain, "drain timed out with requests in flight");
         }
+        self.services.events.flush_sightings().await;
         self.services.shutdown().await;
         drop(self.raft_threads);
         // The threads of the logs and the journal close their files once the last handle is dropped.

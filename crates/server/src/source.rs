@@ -14,7 +14,7 @@ use tidegate_gateway::{
     DeviceStateView, DeviceToken, EventLogError, IngestCounts, Member, MemberState, Payload, PayloadUnavailable, PinnedSnapshot,
     ReadConsistency, RegisterWrite, SnapshotSource, Status,
 };
-use tidegate_model::{BundleId, DeviceKey, Outcomes, ProductId, ReleaseId, Timestamp};
+use tidegate_model::{BundleId, Catalog, DeviceKey, Outcomes, ProductId, ReleaseId, Timestamp};
 use tidegate_pieces::PieceCache;
 use tidegate_platform::freshness::Proof;
 use tidegate_proto::device::v1::InstallEvent;
@@ -93,8 +93,15 @@ impl SnapshotSource for Source {
         })
     }
 
-    fn record_sighting(&self, request: &Request<'_>, offered: Option<&str>, token: &DeviceToken, at: Timestamp) {
-        self.events.sightings.record(request, offered, token, at);
+    fn record_sighting(
+        &self,
+        catalog: &Catalog,
+        request: &Request<'_>,
+        offered: Option<&str>,
+        token: &DeviceToken,
+        at: Timestamp,
+    ) {
+        self.events.sightings.record(catalog, request, offered, token, at);
     }
 
     fn outcomes(&self, release: &ReleaseId) -> BTreeMap<Option<u32>, Outcomes> {

@@ -18,7 +18,7 @@ pub(crate) const ATTEMPTS_MAX: u8 = 12;
 pub(crate) const CRASHES_MAX: u8 = 12;
 /// Checks after a change of a device. Further ones are skipped until they can matter again.
 pub(crate) const QUIET_CHECKS_MAX: u8 = 2;
-/// How often the cluster logs an unchanged sighting. It equals `SIGHTING_REFRESH_MS_MAX` of `tidegate-events`.
+/// How often the cluster logs an unchanged sighting. It equals `SIGHTING_REFRESH_MAX` of `tidegate-gateway`.
 pub(crate) const SIGHTING_REFRESH: Span = Span::from_secs(6 * 60 * 60);
 /// Known devices beyond those with a roster slot: twice the roster, within these bounds. The upper one exceeds what one command admits.
 pub(crate) const SPARE_DEVICES: (u64, u64) = (128, 30_000);

@@ -54,7 +54,8 @@ pub(super) async fn handle(handler: &ProtocolHandler<'_>, http: &ProtocolRequest
         return Ok(respond(StatusCode::UNAUTHORIZED, JSON, ""));
     }
     let register = format!("ddi/{product}/{key}");
-    let device = Device { handler, http, product, key, register, base: base(handler, http, &address), sleep_s };
+    let is_unknown = admission == Err(Discard::UnknownDevice);
+    let device = Device { handler, http, product, key, register, is_unknown, base: base(handler, http, &address), sleep_s };
     let response = device.handle(address.resource).await?;
     Ok(if http.method == Method::HEAD { head_only(response) } else { response })
 }
@@ -75,6 +76,8 @@ struct Device<'r, 's> {
     product: ProductId,
     key: DeviceKey,
     register: String,
+    /// The product does not serve it.
+    is_unknown: bool,
     base: String,
     sleep_s: u64,
 }
@@ -333,6 +336,10 @@ impl Device<'_, '_> {
     }
 
     async fn write(&self, expected_revision: u64, device: &DdiDevice) -> Result<bool, Refusal> {
+        // An unknown device gets no register. Its first poll after a registration asks for `configData` again.
+        if self.is_unknown && expected_revision == 0 {
+            return Ok(true);
+        }
         let write = RegisterWrite { key: self.register.clone(), expected_revision, value: device.encode_to_vec().into() };
         self.handler.checks.source().write_register(write).await.map_err(|_| BUSY)
     }

@@ -169,6 +169,16 @@ pub fn snapshot_with(specs: &[ProductSpec], config_version: u64, edit: impl Fn(&
     compile(&Snapshot::empty(), &catalog, &changes, stamp)
 }
 
+/// The next snapshot, with the product `os` edited.
+pub fn with_edited_os(snapshot: &Snapshot, edit: impl FnOnce(&mut Product)) -> Snapshot {
+    let mut catalog = snapshot.catalog().clone();
+    let mut product = Arc::clone(catalog.products().get("os").unwrap());
+    edit(&mut Arc::make_mut(&mut product).body);
+    let change = CatalogChange::Put(Object::Product(product));
+    catalog.apply(&change);
+    compile(snapshot, &catalog, &[change], Stamp { config_version: snapshot.stamp().config_version + 1, ..snapshot.stamp() })
+}
+
 /// The state of the source, which a test may change while requests run.
 pub struct Script {
     /// The newest snapshot.

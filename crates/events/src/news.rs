@@ -1,0 +1,92 @@
+//! Decides which sightings the evidence needs. Nodes forward only these, and the leader logs only these.
+
+use std::collections::BTreeSet;
+
+use tidegate_controller::{Event, Health};
+use tidegate_gateway::refresh_interval;
+use tidegate_model::{Catalog, DeviceKey, ProductId, Timestamp};
+use tidegate_proto::peer::v1 as wire;
+
+use crate::convert::{SightingReader, TimedSighting};
+
+/// Compares the sightings of one batch, in order, with the evidence before it.
+pub(crate) struct NewsFilter<'a> {
+    catalog: &'a Catalog,
+    health: &'a Health,
+    at: Timestamp,
+    /// Devices with news earlier in the batch. A return to their stored state is news too.
+    changed: BTreeSet<(ProductId, DeviceKey)>,
+}
+
+/// A sighting that the evidence needs.
+pub(crate) struct News {
+    /// The outcome that it implies.
+    pub(crate) inferred: Option<Event>,
+}
+
+impl<'a> NewsFilter<'a> {
+    pub(crate) fn new(catalog: &'a Catalog, health: &'a Health, at: Timestamp) -> Self {
+        Self { catalog, health, at, changed: BTreeSet::new() }
+    }
+
+    /// A sighting is news if it implies an outcome, or the device is new, has changed, or would soon count as inactive.
+    pub(crate) fn assess(&mut self, TimedSighting { sighting, checked_at }: &mut TimedSighting) -> Option<News> {
+        let inferred = self.health.reconcile(self.catalog, sighting, *checked_at, self.at);
+        let product = self.catalog.products().get(&sighting.product);
+        let refresh_ms = product.map_or(0, |product| refresh_interval(&product.body).as_millis());
+        let device = (sighting.product.clone(), sighting.device.clone());
+        if inferred.is_none() && !self.changed.contains(&device) && !self.health.is_informative(sighting, self.at, refresh_ms) {
+            return None;
+        }
+        self.changed.insert(device);
+        Some(News { inferred })
+    }
+
+    /// The news among these sightings, unchanged.
+    pub(crate) fn select(mut self, mut sightings: Vec<wire::Sighting>) -> Vec<wire::Sighting> {
+        let mut reader = SightingReader::new(self.catalog, self.at);
+        sightings.retain(|sighting| reader.read(sighting.clone()).is_some_and(|mut timed| self.assess(&mut timed).is_some()));
+        sightings
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "tests")]
+mod tests {
+    use std::sync::Arc;
+
+    use tidegate_model::{CatalogChange, Created, Object, Product, Span, Stored};
+
+    use super::*;
+    use crate::convert::sightings_in;
+
+    const SEEN_AT: Timestamp = Timestamp::from_secs(1_000);
+
+    fn sighting(text: &str) -> wire::Sighting {
+        let (device, region) = text.split_once(' ').unwrap();
+        let attributes = [("region".to_owned(), region.to_owned())].into();
+        wire::Sighting { product: "os".to_owned(), device: device.to_owned(), attributes, ..wire::Sighting::default() }
+    }
+
+    /// The evidence has `d1` in `eu`.
+    fn check(minutes_later: u64, batch: &[&str], expected: &[&str]) {
+        let (mut catalog, mut health) = (Catalog::default(), Health::new());
+        let (created, body) = (Created { config_version: 1, seq: 0 }, Product::new(ProductId::new("os").unwrap()));
+        catalog.apply(&CatalogChange::Put(Object::Product(Arc::new(Stored { version: 1, created, body }))));
+        health.record_sighting(&sightings_in(vec![sighting("d1 eu")], &catalog, SEEN_AT)[0].sighting, SEEN_AT);
+        let all = |texts: &[&str]| texts.iter().copied().map(sighting).collect::<Vec<_>>();
+        let filter = NewsFilter::new(&catalog, &health, SEEN_AT.plus(Span::from_secs(minutes_later * 60)));
+        assert_eq!(filter.select(all(batch)), all(expected));
+    }
+
+    #[test]
+    fn a_known_device_is_news_only_when_its_refresh_is_due() {
+        check(359, &["d1 eu", "d2 eu"], &["d2 eu"]);
+        check(360, &["d1 eu"], &["d1 eu"]);
+    }
+
+    #[test]
+    fn a_return_to_the_stored_state_within_a_batch_is_news() {
+        check(0, &["d1 eu", "d1 us", "d1 eu"], &["d1 us", "d1 eu"]);
+    }
+}

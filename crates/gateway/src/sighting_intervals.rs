@@ -1,0 +1,107 @@
+//! Derives from the catalog how long an unchanged check can be suppressed.
+//!
+//! Such a check matters for two reasons. It refreshes the time at which the device was last seen. And during a rollout it can imply a
+//! success or a rollback, because of events and checks that went to other nodes and edges.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
+
+use tidegate_eligibility::{Request, Snapshot};
+use tidegate_model::{Product, ProductId, Release, RolloutState, Span};
+
+use crate::limits::{SIGHTING_REFRESH_MAX, SIGHTING_REPEAT_SHORT, SIGHTING_REPEATS_PER_REFRESH};
+
+/// The age at which the event log records an unchanged sighting again.
+#[must_use]
+pub fn refresh_interval(product: &Product) -> Span {
+    Span::from_millis(product.active_window.as_millis() / 4).min(SIGHTING_REFRESH_MAX)
+}
+
+/// An index of one catalog, so that a check needs no scan of its releases.
+#[derive(Default)]
+pub(crate) struct SightingIntervals {
+    /// Epoch and config version of the catalog.
+    source: (u64, u64),
+    products: BTreeMap<ProductId, ProductIntervals>,
+}
+
+struct ProductIntervals {
+    /// For software that no release has.
+    default: Suppression,
+    /// By the hash of a [`Name`].
+    software: BTreeMap<u64, Suppression>,
+}
+
+/// How unchanged checks with some software are suppressed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Suppression {
+    /// For how long.
+    pub(crate) interval: Span,
+    /// Changes when the same check may be recorded differently: in a new epoch or product, or with another release of that name.
+    pub(crate) context: u64,
+}
+
+/// The ways in which a check names its software.
+#[derive(Hash)]
+enum Name<'a> {
+    Release(&'a str),
+    Bundle(&'a str),
+    Version(&'a str),
+}
+
+impl SightingIntervals {
+    pub(crate) fn of(snapshot: &Snapshot) -> Self {
+        let (catalog, source) = (snapshot.catalog(), source(snapshot));
+        let mut products = BTreeMap::new();
+        for stored in catalog.products().values() {
+            let interval = Span::from_millis(refresh_interval(&stored.body).as_millis() / SIGHTING_REPEATS_PER_REFRESH);
+            let default = Suppression { interval, context: hash((source.0, stored.created)) };
+            products.insert(stored.body.id.clone(), ProductIntervals { default, software: BTreeMap::new() });
+        }
+        let releases = || catalog.releases().values().map(|stored| &stored.body);
+        let in_rollout: BTreeSet<_> = releases().filter(|it| is_in_rollout(it)).map(|it| (&it.product, &it.cohort)).collect();
+        for release in releases() {
+            let Some(product) = products.get_mut(&release.product) else { continue };
+            let of_bundle = || catalog.bundles().get(&release.bundle)?.body.version.as_ref();
+            let version = release.version.as_ref().or_else(of_bundle).map(|version| Name::Version(version.as_str()));
+            let is_watched = in_rollout.contains(&(&release.product, &release.cohort));
+            for name in [Name::Release(release.id.as_str()), Name::Bundle(release.bundle.as_str())].into_iter().chain(version) {
+                let suppression = product.software.entry(hash(name)).or_insert(product.default);
+                suppression.context = hash((suppression.context, release.id.as_str(), release.linked));
+                if is_watched {
+                    suppression.interval = suppression.interval.min(SIGHTING_REPEAT_SHORT);
+                }
+            }
+        }
+        Self { source, products }
+    }
+
+    pub(crate) fn is_of(&self, snapshot: &Snapshot) -> bool {
+        self.source == source(snapshot)
+    }
+
+    /// Names take precedence as in the evidence: a known release, then a bundle, then a version.
+    pub(crate) fn suppression(&self, request: &Request<'_>) -> Suppression {
+        let Some(product) = self.products.get(request.product) else {
+            return Suppression { interval: SIGHTING_REPEAT_SHORT, context: 0 };
+        };
+        let find = |name: Option<Name<'_>>| product.software.get(&hash(name?)).copied();
+        let other = request.bundle.filter(|bundle| !bundle.is_empty()).map(Name::Bundle).or(request.version.map(Name::Version));
+        find(request.release.map(Name::Release)).or_else(|| find(other)).unwrap_or(product.default)
+    }
+}
+
+fn source(snapshot: &Snapshot) -> (u64, u64) {
+    (snapshot.stamp().epoch, snapshot.stamp().config_version)
+}
+
+fn is_in_rollout(release: &Release) -> bool {
+    match release.rollout.state {
+        RolloutState::Active | RolloutState::Paused => true,
+        RolloutState::Draft | RolloutState::RolledBack | RolloutState::Completed => false,
+    }
+}
+
+fn hash(value: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
+}

@@ -142,3 +142,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: node-2}
             exp_annotations: {summary: node-2 cannot read the bucket, action: tidegate explain files-missing}
+  - name: only dropped news raises an alert
+    interval: 1m
+    input_series:
+      - {series: 'tidegate_sightings_dropped_total{instance="edge-1", reason="queue_full"}', values: 0 0 40x20}
+      - {series: 'tidegate_sightings_dropped_total{instance="edge-1", reason="unknown_device"}', values: 0+100x22}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: TidegateSightingsDropped
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: edge-1, reason: queue_full}
+            exp_annotations:
+              summary: "edge-1 cannot deliver its sightings and drops new ones: rollouts see fewer devices"
+              action: tidegate doctor; on an edge, check the link to its upstreams
+      - {eval_time: 20m, alertname: TidegateSightingsDropped}

@@ -113,6 +113,13 @@ groups:
         annotations:
           summary: "The rollout of {{ $labels.release }} has been waiting for an operator for a day"
           action: "tidegate rollout status {{ $labels.release }}"
+      # The other reasons count repeated checks, and checks that are not valid evidence.
+      - alert: TidegateSightingsDropped
+        expr: increase(tidegate_sightings_dropped_total{reason="queue_full"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot deliver its sightings and drops new ones: rollouts see fewer devices"
+          action: "tidegate doctor; on an edge, check the link to its upstreams"
       - alert: TidegateEdgeStale
         expr: tidegate_edge_ready == 0
         for: 2m

@@ -10,7 +10,7 @@ use serde_json::json;
 use tidegate_harness::cluster::Cluster;
 use tidegate_harness::edge::Edge;
 use tidegate_harness::http::{Answer, Device};
-use tidegate_harness::{fleet, report, wait};
+use tidegate_harness::{binary, fleet, report, wait};
 use tokio::sync::Mutex;
 
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -116,4 +116,40 @@ async fn machines_that_ask_at_once_reboot_one_after_the_other() {
     };
     join_all((0..MACHINES).map(machine)).await;
     report::line(format!("{MACHINES} machines have rebooted, after {} requests", requests.into_inner()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_keeps_what_a_hawkbit_device_installed_and_who_holds_a_reboot_slot() {
+    let mut cluster = Cluster::start(1).await;
+    cluster.apply(MANIFEST).await;
+    fleet::catch_up(&cluster).await;
+    let device = Mutex::new(cluster.device(0));
+    let offered = wait_for_link(&device, "deploymentBase").await;
+    assert_eq!(send_feedback(&mut *device.lock().await, &offered, "closed", "success").await, 200);
+    assert_eq!(fleet_lock(&mut *device.lock().await, "/v1/pre-reboot", "m1").await.status, 200);
+    let (folder, endpoints) = (cluster.folder.path().to_owned(), cluster.endpoints());
+    let run = async |line: &str| {
+        let mut command = tokio::process::Command::new(binary::path());
+        command.args(line.split(' ')).current_dir(&folder).env("TIDEGATE_ENDPOINT", &endpoints);
+        let output = command.output().await.expect("the binary starts");
+        assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+    };
+    run("cluster backup today.backup").await;
+
+    cluster.nodes[0].kill();
+    std::fs::remove_dir_all(cluster.nodes[0].data()).expect("the folder is ours");
+    let config = folder.join("node-1/node.toml");
+    let text = std::fs::read_to_string(&config).expect("the harness wrote it");
+    std::fs::write(config, text + "cluster.epoch = 2\n").expect("the folder is ours");
+    run("cluster restore --backup today.backup --config node-1/node.toml").await;
+    cluster.start_node(0);
+    cluster.wait_ready().await;
+
+    let device = Mutex::new(cluster.device(0));
+    wait_for_link(&device, "installedBase").await;
+    let mut device = device.into_inner();
+    assert_eq!(link(&mut device, "deploymentBase").await, None, "the release is not sent again");
+    assert_ne!(fleet_lock(&mut device, "/v1/pre-reboot", "m2").await.status, 200);
+    assert_eq!(fleet_lock(&mut device, "/v1/steady-state", "m1").await.status, 200);
+    assert_eq!(fleet_lock(&mut device, "/v1/pre-reboot", "m2").await.status, 200);
 }

@@ -15,14 +15,16 @@ use crate::stream::{ResponseStream, spawn_stream};
 
 impl Admin {
     /// Streams a backup file with everything that was acknowledged before the call.
-    pub async fn backup(&self, caller: &Caller, _: admin::BackupRequest) -> Result<ResponseStream<admin::BackupResponse>> {
-        let Backends { replica, backups, .. } = self.authorize(caller, Action::Backup)?;
+    pub async fn backup(&self, caller: &Caller, request: admin::BackupRequest) -> Result<ResponseStream<admin::BackupResponse>> {
+        let Backends { replica, events, backups, .. } = self.authorize(caller, Action::Backup)?;
         let slot = Arc::clone(&backups.slots).try_acquire_owned().map_err(|_| RequestError::Busy)?;
+        // The fleet state is frozen first, so that it refers to no release that the catalog does not have yet.
+        let fleet_state = if request.include_fleet_state { events.freeze_for_backup().await? } else { None };
         replica.read_linearizable().await?;
         let state = replica.published_with_requests().await?.state;
         let action = format!("backup config version {} from node {}", state.config_version(), replica.config.node);
         replica.audit(&caller.principal, &action, OperationStatus::Started).await;
-        let mut chunks = tidegate_replica::backup::encode_chunks(replica, state);
+        let mut chunks = tidegate_replica::backup::encode_chunks(replica, state, fleet_state);
         let (backups, clock) = (Arc::clone(backups), Arc::clone(&replica.platform.clock));
         Ok(spawn_stream(&*replica.platform.spawner, "backup stream", BACKUP_CHUNKS_AHEAD, move |responses| async move {
             let _slot = slot;

@@ -92,9 +92,18 @@ impl Client {
         self.call(Kind::Read, &message, rpc!(ClusterServiceClient::verify)).await
     }
 
-    /// Streams a backup that contains every write acknowledged before this call.
+    /// Streams a backup that contains every write and every device report acknowledged before this call. Older nodes leave the
+    /// reports out.
     pub async fn cluster_backup(&self) -> Result<Backup, Error> {
-        let message = admin::BackupRequest {};
+        self.open_backup(admin::BackupRequest { include_fleet_state: true }).await
+    }
+
+    /// Streams a backup without device reports. Older builds can restore it, and it does not need the event log.
+    pub async fn cluster_backup_without_fleet_state(&self) -> Result<Backup, Error> {
+        self.open_backup(admin::BackupRequest { include_fleet_state: false }).await
+    }
+
+    async fn open_backup(&self, message: admin::BackupRequest) -> Result<Backup, Error> {
         let stream = self.open(&message, rpc!(ClusterServiceClient::backup)).await?;
         Ok(Backup { client: self.clone(), stream })
     }

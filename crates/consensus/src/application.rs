@@ -32,6 +32,9 @@ pub trait Application: Send + 'static {
     fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError>;
 }
 
+/// Receives the records of a state, in order.
+pub type RecordSink<'s> = dyn FnMut(&[u8]) -> io::Result<()> + 's;
+
 /// A state frozen at one log index.
 pub trait Frozen: Send + 'static {
     /// Writes the state as records, each at most [`SNAPSHOT_RECORD_BYTES_MAX`](crate::limits::SNAPSHOT_RECORD_BYTES_MAX)

@@ -21,7 +21,7 @@ pub mod service;
 pub mod settings;
 pub mod status;
 
-pub use application::{Application, Frozen, InstallError};
+pub use application::{Application, Frozen, InstallError, RecordSink};
 pub use fault::Fault;
 pub use handle::{ChangeError, DiscoverError, Handle, Priority, ProposeError, Proposed, ReadError};
 pub use recovery::Recovering;

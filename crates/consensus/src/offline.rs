@@ -12,7 +12,7 @@ use tidegate_platform::{Platform, Vfs};
 use tidegate_store as store;
 use tidegate_store::{Log, LogStore as _, LogWriter, Op};
 
-use crate::application::{Application, Frozen, InstallError};
+use crate::application::{Application, InstallError, RecordSink};
 use crate::codec::{CodecError, payload_from_disk, stored_membership_from_disk, stored_membership_to_disk, vote_to_disk};
 use crate::limits::{APPLY_BATCH_ENTRIES_MAX, REPLICATION_BYTES_MAX};
 use crate::node::snapshot;
@@ -119,10 +119,16 @@ impl OfflineStore {
     }
 
     /// Installs the newest snapshot into `application`, then verifies and applies every log entry, committed or not.
+    /// `progress` receives the bytes of the snapshot that were read so far, and their total.
     ///
     /// # Errors
     /// The first corrupt, missing or undecodable item. Discard the application then.
-    pub fn replay(&self, group: u32, application: &mut dyn Application) -> Result<OfflineState, OfflineError> {
+    pub fn replay(
+        &self,
+        group: u32,
+        application: &mut dyn Application,
+        progress: &mut dyn FnMut(u64, u64),
+    ) -> Result<OfflineState, OfflineError> {
         let group = u64::from(group);
         // The writer stays: without it the log would close.
         let (log, _writer) = self.data_dir.open_log(group, &store::LogOptions::production())?;
@@ -133,7 +139,8 @@ impl OfflineStore {
         if let Some(meta) = &snapshot {
             let stored = stored_membership_from_disk(&meta.membership);
             members = stored.map_err(undecodable(&meta.path().display()))?.membership().clone();
-            let mut records = snapshots.read(meta)?.map(|record| record.map_err(std::io::Error::other));
+            let mut reader = snapshots.read(meta)?;
+            let mut records = reader.with_progress(progress).map(|record| record.map_err(std::io::Error::other));
             application.install(&mut records)?;
             next = meta.last.map_or(0, |last| last.index + 1);
         }
@@ -187,12 +194,17 @@ fn undecodable(what: &impl std::fmt::Display) -> impl FnOnce(CodecError) -> Offl
     move |error| OfflineError::Undecodable { what, reason: error.to_string() }
 }
 
-/// Initializes the empty data directory of `settings` as the only voter of its epoch, with `state` at `index`. After a crash the
-/// directory is complete or has no identity.
+/// Initializes the empty data directory of `settings` as the only voter of its epoch, with the records that `state` writes as
+/// its snapshot at `index`. After a crash the directory is complete or has no identity.
 ///
 /// # Errors
 /// The directory is already initialized, or a write failed.
-pub fn bootstrap(settings: &Settings, platform: &Platform, index: u64, state: &dyn Frozen) -> Result<Member, OfflineError> {
+pub fn bootstrap(
+    settings: &Settings,
+    platform: &Platform,
+    index: u64,
+    state: impl FnOnce(&mut RecordSink<'_>) -> std::io::Result<()>,
+) -> Result<Member, OfflineError> {
     settings.validate()?;
     let mut uuid = [0; 16];
     platform.random.fill(&mut uuid);

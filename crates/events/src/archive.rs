@@ -25,7 +25,7 @@ use crate::blocks::block_of;
 use crate::limits::{ARCHIVE_QUEUE_MAX, ARCHIVE_SNAPSHOT_REFUSALS_MAX, EPOCH_MAX, EVENTS_PER_EPOCH_BITS, READ_BYTES};
 
 /// The base position of an epoch. It exceeds all positions of earlier epochs, even if an abandoned cluster kept ingesting events.
-fn epoch_base(epoch: u64) -> u64 {
+pub(crate) fn epoch_base(epoch: u64) -> u64 {
     epoch.saturating_sub(1).min(EPOCH_MAX) << EVENTS_PER_EPOCH_BITS
 }
 

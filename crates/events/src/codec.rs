@@ -159,12 +159,9 @@ impl FrozenEvents {
     fn row_out(&self, row: HealthRow) -> Kind {
         match row {
             HealthRow::Arrivals(arrivals) => Kind::Meta(storage::EventStateMeta {
-                format: FORMAT,
-                min_reader: FORMAT,
-                cluster_id: Bytes::copy_from_slice(&self.cluster_id.to_be_bytes()),
-                epoch: self.epoch,
                 log_time_ms: self.log_time.as_millis(),
                 arrivals,
+                ..new_meta(self.cluster_id, self.epoch)
             }),
             HealthRow::Id(id) => Kind::Ids(storage::EventIds { ids: Bytes::copy_from_slice(&id) }),
             HealthRow::Seen(seen) => Kind::Seen(seen_out(seen)),
@@ -238,6 +235,25 @@ pub(crate) fn decode_snapshot(
     }
     let (log_time, epoch) = header.ok_or_else(|| InstallError::State { reason: "there is no meta record".to_owned() })?;
     Ok(FrozenEvents { health, webhooks, registers, log_time, cluster_id, epoch })
+}
+
+/// Decodes the first record of a state. Rejects other clusters and newer formats.
+pub(crate) fn decode_meta(record: &[u8], cluster_id: u128) -> Result<storage::EventStateMeta, InstallError> {
+    let invalid = |reason: String| InstallError::Record { number: 0, reason };
+    let record = storage::EventStateRecord::decode(record).map_err(|error| invalid(error.to_string()))?;
+    let Some(Kind::Meta(meta)) = record.kind else { return Err(invalid("it is not a meta record".to_owned())) };
+    meta_in(&meta, cluster_id).map_err(invalid)?;
+    Ok(meta)
+}
+
+pub(crate) fn encode_meta(meta: storage::EventStateMeta) -> Vec<u8> {
+    storage::EventStateRecord { kind: Some(Kind::Meta(meta)) }.encode_to_vec()
+}
+
+/// The meta record of an empty state.
+pub(crate) fn new_meta(cluster_id: u128, epoch: u64) -> storage::EventStateMeta {
+    let cluster_id = Bytes::copy_from_slice(&cluster_id.to_be_bytes());
+    storage::EventStateMeta { format: FORMAT, min_reader: FORMAT, cluster_id, epoch, ..storage::EventStateMeta::default() }
 }
 
 fn meta_in(meta: &storage::EventStateMeta, cluster_id: u128) -> Result<Timestamp, String> {

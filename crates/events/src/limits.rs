@@ -50,6 +50,8 @@ pub const ABSENT_MEMBER_CHECKS: u32 = 10;
 pub const STALE_LEADER_CHECKS: u32 = 6;
 /// How long a node must have led a cluster without an event log before it initializes one.
 pub const INITIALIZE_DELAY: Duration = Duration::from_secs(4);
+/// How long a backup waits for a quorum of the event log. Then it is refused, before the client's attempt times out.
+pub const BACKUP_BARRIER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Entries queued for the archive. The events of further ones are dropped, and later fetched from a peer.
 pub const ARCHIVE_QUEUE_MAX: usize = 256;
 /// Epochs with their own range of event positions. Later ones share the last range.

@@ -23,6 +23,8 @@ pub struct Records {
     replicated: Mutex<Health>,
     registers: Mutex<Registers>,
     webhooks: Mutex<WebhookStates>,
+    /// The greatest time at which an applied entry was proposed.
+    log_time_ms: Mutex<i64>,
     changed: Notify,
 }
 
@@ -35,6 +37,11 @@ impl Records {
 
     pub(crate) fn webhooks(&self) -> MutexGuard<'_, WebhookStates> {
         lock(&self.webhooks)
+    }
+
+    /// Hold this lock while changing or copying the event log's state, so that a copy never has half of an entry.
+    pub(crate) fn log_time_ms(&self) -> MutexGuard<'_, i64> {
+        lock(&self.log_time_ms)
     }
 
     /// A cheap clone of the in-memory evidence.

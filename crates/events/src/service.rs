@@ -18,6 +18,9 @@ use crate::records::Records;
 use crate::state::{EventState, Growth};
 use crate::{admission, archive, backfill, control_loop, discards, forward, members, peer_requests, propose, retention};
 
+/// The directory of the event log, within a node's data directory.
+pub const DATA_DIR: &str = "events";
+
 /// Settings of the events service.
 #[derive(Clone, Copy, Debug)]
 pub struct EventsConfig {
@@ -81,12 +84,12 @@ impl EventsBuilder {
 }
 
 /// Derives the event log's Raft settings from the configuration's. Elections may be slower, because senders retry.
-fn settings(settings: &Settings) -> Settings {
+pub(crate) fn settings(settings: &Settings) -> Settings {
     let Timing { heartbeat, election_min, election_max, quorum_loss_probe, probe } = settings.timing;
     let max_staleness = election_max * 16;
     Settings {
         group: RAFT_GROUP,
-        data_dir: settings.data_dir.join("events"),
+        data_dir: settings.data_dir.join(DATA_DIR),
         max_staleness,
         timing: Timing {
             heartbeat: heartbeat * 2,

@@ -28,7 +28,6 @@ impl Growth {
 
 /// The Raft application of the event log.
 pub struct EventState {
-    log_time: Timestamp,
     cluster_id: u128,
     epoch: u64,
     records: Arc<Records>,
@@ -50,7 +49,6 @@ impl EventState {
         archive: ArchiveWriter,
     ) -> Self {
         Self {
-            log_time: Timestamp::from_millis(0),
             cluster_id: settings.cluster_id,
             epoch: settings.epoch,
             records,
@@ -68,20 +66,75 @@ impl EventState {
     pub fn evidence(&self) -> tidegate_controller::Health {
         self.records.replicated()
     }
+}
 
-    /// Returns the status bytes, and the total number of events before and after the entry.
-    fn execute(&mut self, index: u64, entry: Entry) -> (Bytes, u64, u64) {
+impl Application for EventState {
+    fn apply(&mut self, index: u64, payload: &[u8]) -> Bytes {
+        self.growth.0.fetch_add(payload.len() as u64, Ordering::Relaxed);
+        match codec::decode_entry(payload) {
+            Ok(entry) => {
+                #[cfg(feature = "testing")]
+                let entry = if self.counts_duplicates { with_unique_ids(entry, index) } else { entry };
+                let Executed { statuses, at, before, after } = self.records.execute(index, entry);
+                if after > before {
+                    self.archive.write(before, at, payload, &statuses);
+                }
+                statuses
+            }
+            // Skipping it would make this node differ from the others.
+            Err(error) => {
+                self.snapshots.poison(format!("event log entry {index} cannot be applied by this build: {error}"));
+                Bytes::new()
+            }
+        }
+    }
+
+    fn publish(&mut self, _applied_index: u64) {
+        self.records.notify_changed();
+    }
+
+    fn freeze(&self) -> Box<dyn Frozen> {
+        self.growth.0.store(0, Ordering::Relaxed);
+        let frozen = self.records.freeze(self.cluster_id, self.epoch);
+        let arrivals = frozen.health.arrivals();
+        Box::new(self.archive.archived(frozen, arrivals))
+    }
+
+    fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {
+        let frozen = codec::decode_snapshot(records, self.cluster_id)?;
+        self.archive.reached(frozen.health.arrivals());
+        self.records.install(frozen);
+        Ok(())
+    }
+}
+
+/// The result of applying an entry.
+pub(crate) struct Executed {
+    /// One byte for each event, then one for each register write.
+    pub(crate) statuses: Bytes,
+    /// The log time.
+    at: Timestamp,
+    /// The total number of events before the entry.
+    before: u64,
+    /// The total number of events after it.
+    after: u64,
+}
+
+impl Records {
+    /// Applies an entry.
+    pub(crate) fn execute(&self, index: u64, entry: Entry) -> Executed {
+        let mut log_time_ms = self.log_time_ms();
         // Log time is monotonic across leaders.
-        self.log_time = self.log_time.max(entry.at);
-        let at = self.log_time;
+        *log_time_ms = entry.at.as_millis().max(*log_time_ms);
+        let at = Timestamp::from_millis(*log_time_ms);
         for state in entry.webhooks {
-            let mut webhooks = self.records.webhooks();
+            let mut webhooks = self.webhooks();
             if webhooks.len() < WEBHOOK_STATES_MAX || webhooks.contains_key(&state.id) {
                 webhooks.insert(state.id.clone(), state);
             }
         }
         let Entry { events, sightings, clearances, finished, registers, .. } = entry;
-        let (mut statuses, before, after) = self.records.change_replicated(|health| {
+        let (mut statuses, before, after) = self.change_replicated(|health| {
             let before = health.arrivals();
             for (product, device, bundle) in &clearances {
                 health.clear(product, device, bundle);
@@ -101,55 +154,28 @@ impl EventState {
             (statuses.collect::<Vec<u8>>(), before, health.arrivals())
         });
         if !registers.is_empty() {
-            self.records.change_registers(|all| statuses.extend(registers.into_iter().map(|write| all.write(index, write))));
+            self.change_registers(|all| statuses.extend(registers.into_iter().map(|write| all.write(index, write))));
         }
-        (statuses.into(), before, after)
-    }
-}
-
-impl Application for EventState {
-    fn apply(&mut self, index: u64, payload: &[u8]) -> Bytes {
-        self.growth.0.fetch_add(payload.len() as u64, Ordering::Relaxed);
-        match codec::decode_entry(payload) {
-            Ok(entry) => {
-                #[cfg(feature = "testing")]
-                let entry = if self.counts_duplicates { with_unique_ids(entry, index) } else { entry };
-                let (statuses, before, after) = self.execute(index, entry);
-                if after > before {
-                    self.archive.write(before, self.log_time, payload, &statuses);
-                }
-                statuses
-            }
-            // Skipping it would make this node differ from the others.
-            Err(error) => {
-                self.snapshots.poison(format!("event log entry {index} cannot be applied by this build: {error}"));
-                Bytes::new()
-            }
-        }
+        Executed { statuses: statuses.into(), at, before, after }
     }
 
-    fn publish(&mut self, _applied_index: u64) {
-        self.records.notify_changed();
+    /// A cheap copy of the state between two entries.
+    pub(crate) fn freeze(&self, cluster_id: u128, epoch: u64) -> FrozenEvents {
+        let log_time_ms = self.log_time_ms();
+        let (health, webhooks, registers) = (self.replicated(), self.webhooks().clone(), self.registers());
+        FrozenEvents { health, webhooks, registers, log_time: Timestamp::from_millis(*log_time_ms), cluster_id, epoch }
     }
 
-    fn freeze(&self) -> Box<dyn Frozen> {
-        self.growth.0.store(0, Ordering::Relaxed);
-        let Self { log_time, cluster_id, epoch, .. } = *self;
-        let (health, webhooks, registers) =
-            (self.records.replicated(), self.records.webhooks().clone(), self.records.registers());
-        let arrivals = health.arrivals();
-        Box::new(self.archive.archived(FrozenEvents { health, webhooks, registers, log_time, cluster_id, epoch }, arrivals))
-    }
-
-    fn install(&mut self, records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> Result<(), InstallError> {
-        let FrozenEvents { health, webhooks, registers, log_time, .. } = codec::decode_snapshot(records, self.cluster_id)?;
-        (*self.records.webhooks(), self.log_time) = (webhooks, log_time);
-        self.archive.reached(health.arrivals());
-        self.records.change_registers(|all| *all = registers);
-        let before = self.records.change_replicated(|replicated| std::mem::replace(replicated, health));
-        // Freed without the lock.
+    /// Replaces the state.
+    pub(crate) fn install(&self, frozen: FrozenEvents) {
+        let FrozenEvents { health, webhooks, registers, log_time, .. } = frozen;
+        let mut log_time_ms = self.log_time_ms();
+        (*self.webhooks(), *log_time_ms) = (webhooks, log_time.as_millis());
+        self.change_registers(|all| *all = registers);
+        let before = self.change_replicated(|replicated| std::mem::replace(replicated, health));
+        drop(log_time_ms);
+        // Freed without the locks.
         drop(before);
-        Ok(())
     }
 }
 

@@ -1,14 +1,14 @@
 //! Encodes and reads backup files.
 //!
-//! A backup is one immutable published state, so concurrent writes do not affect it. It is encoded while it is sent, with
-//! backpressure from the client.
+//! A backup is an immutable state of the configuration, optionally followed by one of the event log, so concurrent writes do not
+//! affect it. It is encoded while it is sent, with backpressure from the client. The fleet state is opaque here.
 
 mod files;
 
 use std::io;
 use std::path::Path;
 
-use tidegate_consensus::{Frozen as _, InstallError};
+use tidegate_consensus::{Frozen, InstallError};
 use tidegate_machine::State;
 use tidegate_platform::Vfs;
 use tidegate_store::{BackupEncoder, ClusterId, Fault};
@@ -22,8 +22,8 @@ use crate::replica::Replica;
 pub use self::files::{FILES_DIR, RequiredFile, files_of};
 pub use tidegate_store::{BackupFile, BackupHeader, BackupReader, ContentId, PieceList, PieceStore};
 
-/// Encodes `state` as a backup file on a thread of its own, which ends when the receiver is dropped.
-pub fn encode_chunks(replica: &Replica, state: State) -> mpsc::Receiver<Result<Vec<u8>>> {
+/// Encodes a backup file on a thread of its own, which ends when the receiver is dropped.
+pub fn encode_chunks(replica: &Replica, state: State, fleet_state: Option<Box<dyn Frozen>>) -> mpsc::Receiver<Result<Vec<u8>>> {
     let cluster_id = replica.config.cluster_id;
     let header = BackupHeader {
         group: u64::from(GROUP),
@@ -33,24 +33,32 @@ pub fn encode_chunks(replica: &Replica, state: State) -> mpsc::Receiver<Result<V
         applied_index: state.applied_index(),
         taken_at_ms: u64::try_from(replica.platform.clock.wall_ms()).unwrap_or(0),
         build: env!("CARGO_PKG_VERSION").to_owned(),
+        has_fleet_state: fleet_state.is_some(),
     };
     let (sender, chunks) = mpsc::channel(BACKUP_CHUNKS_AHEAD);
-    let work = move || encode(&header, &FrozenState::new(state, cluster_id), &sender);
+    let work = move || encode(&header, &FrozenState::new(state, cluster_id), fleet_state.as_deref(), &sender);
     replica.platform.spawner.spawn_blocking("backup", Box::new(work));
     chunks
 }
 
-fn encode(header: &BackupHeader, state: &FrozenState, sender: &mpsc::Sender<Result<Vec<u8>>>) {
+fn encode(header: &BackupHeader, state: &FrozenState, fleet_state: Option<&dyn Frozen>, sender: &mpsc::Sender<Result<Vec<u8>>>) {
     let disconnected = |_| io::Error::other("the client disconnected");
-    let work = || -> io::Result<()> {
-        let mut encoder = BackupEncoder::begin(header).map_err(io::Error::other)?;
-        state.write(&mut |record| {
+    let append = |encoder: &mut BackupEncoder, frozen: &dyn Frozen| {
+        frozen.write(&mut |record| {
             encoder.record(record).map_err(io::Error::other)?;
             if encoder.ready_bytes() >= BACKUP_CHUNK_BYTES {
                 sender.blocking_send(Ok(encoder.take())).map_err(disconnected)?;
             }
             Ok(())
-        })?;
+        })
+    };
+    let work = || -> io::Result<()> {
+        let mut encoder = BackupEncoder::begin(header).map_err(io::Error::other)?;
+        append(&mut encoder, state)?;
+        if let Some(fleet_state) = fleet_state {
+            encoder.begin_fleet_state().map_err(io::Error::other)?;
+            append(&mut encoder, fleet_state)?;
+        }
         sender.blocking_send(Ok(encoder.finish())).map_err(disconnected)
     };
     if let Err(error) = work() {
@@ -88,12 +96,13 @@ pub enum BackupError {
     },
 }
 
-/// Reads a backup, verifying every checksum and the catalog digest.
-pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<(BackupHeader, State), BackupError> {
+/// Reads the configuration of a backup, verifying its checksums and the catalog digest. The returned reader yields the records of
+/// the fleet state, if there is one; the hash of the file is verified after them.
+pub fn read_configuration(vfs: &dyn Vfs, path: &Path) -> Result<(BackupReader, State), BackupError> {
     let mut reader = BackupReader::open(vfs, path)?;
     let header = reader.header().clone();
     let mut fault = None;
-    let mut records = reader.by_ref().map(|record| {
+    let mut records = reader.configuration().map(|record| {
         record.map_err(|error| {
             let io_error = io::Error::other(error.to_string());
             fault = Some(error);
@@ -101,6 +110,7 @@ pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<(BackupHeader, State), BackupE
         })
     });
     let state = read_state(&mut records, u128::from_be_bytes(header.cluster.0));
+    drop(records);
     let name = path.display().to_string();
     if let Some(fault) = fault {
         return Err(fault.into());
@@ -115,5 +125,5 @@ pub fn read(vfs: &dyn Vfs, path: &Path) -> Result<(BackupHeader, State), BackupE
             return Err(BackupError::Contradiction { path: name, field, header: declared, found });
         }
     }
-    Ok((header, state))
+    Ok((reader, state))
 }

@@ -11,6 +11,9 @@ pub enum StartFailure {
     /// The data directory or a listener cannot be set up.
     #[error(transparent)]
     Setup(#[from] SetupError),
+    /// A restore or recovery into the data directory is running, or was interrupted.
+    #[error("the restore or recovery into {} has not finished: repeat that command", .0.display())]
+    Unfinished(std::path::PathBuf),
     /// The file with the receivers of webhooks cannot be used.
     #[error("cannot use webhooks.file")]
     Webhooks(#[from] FileError),

@@ -2,6 +2,7 @@
 //!
 //! Start with [`config`] for the settings, [`Services`] for how the services connect, and [`Node`] for the listeners around them.
 
+pub mod backup;
 mod bootstrap;
 pub mod config;
 mod failure;
@@ -9,6 +10,7 @@ mod launcher;
 pub mod limits;
 mod metrics;
 mod networks;
+mod new_data_dir;
 pub mod new_epoch;
 mod node;
 mod rollout_metrics;
@@ -24,4 +26,3 @@ pub use node::{Node, NodeStarting};
 pub use services::{Launcher, RaftGroup, Services, Wiring};
 pub use source::Source;
 pub use tidegate_consensus::StartError;
-pub use tidegate_replica::backup;

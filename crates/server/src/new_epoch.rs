@@ -4,23 +4,27 @@
 //! never modified, so it can be retried and inspected. The operator must first raise `cluster.epoch`: it fences off nodes of
 //! earlier epochs, and distinguishes two restores of one backup.
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tidegate_consensus::offline::{self, OfflineError, OfflineState, OfflineStore};
+use tidegate_consensus::{Frozen as _, RecordSink};
+use tidegate_events::offline as event_log;
 use tidegate_machine::{EpochError, NewEpoch, Origin, Precautions, State, begin_epoch};
 use tidegate_model::{HoldId, Principal, RequestId, Timestamp};
-use tidegate_platform::{OpenMode, Platform, Vfs};
+use tidegate_platform::{OpenMode, Platform, Vfs, causes};
 use tidegate_replica::ReplicatedState;
-use tidegate_replica::backup::{self, BackupError, RequiredFile};
 use tidegate_replica::codec::FrozenState;
 use tidegate_replica::journal::{self, JournalReader, Rows};
 use tidegate_replica::limits::GROUP;
 use tidegate_store::journal::JournalBounds;
 use tidegate_store::{Fault, Journal, JournalError, PieceStore};
 
+use crate::backup::{self, BackupError, BackupReader, RequiredFile};
 use crate::config::Config;
 use crate::limits::{COPY_BUFFER_BYTES, COPY_DEPTH_MAX};
+use crate::new_data_dir::{self, NewDataDir};
 
 /// The principal of the audit record. No token can be checked offline.
 const PRINCIPAL: &str = "offline";
@@ -35,19 +39,55 @@ pub struct Options<'p> {
     pub precautions: Precautions,
     /// Leave the uploaded files out.
     pub skip_files: bool,
-    /// Receives the bytes of files copied so far, and their total.
-    pub progress: Option<&'p mut dyn FnMut(u64, u64)>,
+    /// Begin with an empty fleet state.
+    pub skip_fleet_state: bool,
+    /// Receives the progress of each long step.
+    pub progress: Option<&'p mut dyn FnMut(Progress)>,
 }
 
-/// Why a restore or recovery failed. The source is unchanged, and the new directory may be removed.
+impl Options<'_> {
+    fn report(&mut self, activity: &'static str, bytes: u64, bytes_total: Option<u64>) {
+        if let Some(report) = &mut self.progress {
+            report(Progress { activity, bytes, bytes_total });
+        }
+    }
+}
+
+/// How far a step has come.
+#[derive(Clone, Copy, Debug)]
+pub struct Progress {
+    /// The step, such as "copying files".
+    pub activity: &'static str,
+    /// Bytes processed so far.
+    pub bytes: u64,
+    /// Bytes to process, if known.
+    pub bytes_total: Option<u64>,
+}
+
+/// Why a restore or recovery failed. The source is unchanged, and the command can be repeated.
 #[derive(Debug, thiserror::Error)]
 pub enum NewEpochError {
     /// The backup cannot be used.
     #[error(transparent)]
     Backup(#[from] BackupError),
-    /// The old data directory cannot be read, or the new one cannot be created.
+    /// The old data directory cannot be read.
     #[error(transparent)]
     DataDir(#[from] OfflineError),
+    /// The event log in the old data directory cannot be read.
+    #[error("cannot read the event log (--no-fleet-state continues without it)")]
+    EventLog(#[source] OfflineError),
+    /// A log or snapshot of the new epoch cannot be written.
+    #[error("cannot write the new data directory")]
+    Write(#[source] OfflineError),
+    /// The new data directory cannot be created or cleared.
+    #[error("cannot prepare {}", dir.display())]
+    Prepare {
+        /// The directory.
+        dir: PathBuf,
+        /// The cause.
+        #[source]
+        source: io::Error,
+    },
     /// The new data directory is not empty.
     #[error("the data directory {} must be empty or missing, but contains {found}", dir.display())]
     NotEmpty {
@@ -96,7 +136,7 @@ pub enum NewEpochError {
         path: PathBuf,
         /// The cause.
         #[source]
-        source: std::io::Error,
+        source: io::Error,
     },
 }
 
@@ -123,6 +163,8 @@ pub struct NewCluster {
     pub files_copied: usize,
     /// Uploaded files that the catalog needs and the new directory lacks.
     pub files_missing: Vec<RequiredFile>,
+    /// Whether the fleet state was carried over.
+    pub has_fleet_state: bool,
 }
 
 /// A summary of a stopped node's data directory.
@@ -138,11 +180,37 @@ pub struct StoppedNode {
     pub config_version: u64,
     /// Objects in its catalog.
     pub objects: usize,
+    /// Its event log.
+    pub event_log: StoppedEventLog,
+}
+
+/// The condition of a stopped node's event log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StoppedEventLog {
+    /// The node has none.
+    Missing,
+    /// It was replayed.
+    Readable {
+        /// Its last entry.
+        last_index: u64,
+    },
+    /// It is corrupt, or a newer build wrote it.
+    Unreadable {
+        /// What is wrong, naming file and offset.
+        reason: String,
+    },
+}
+
+/// What a new directory has besides the configuration.
+struct Carried {
+    files_missing: Vec<RequiredFile>,
+    has_fleet_state: bool,
 }
 
 /// Creates the data directory of `config` from the backup at `path` and the files beside it.
-pub fn restore(config: &Config, platform: &Platform, path: &Path, options: Options<'_>) -> Result<NewCluster, NewEpochError> {
-    let (header, state) = backup::read(&*platform.vfs, path)?;
+pub fn restore(config: &Config, platform: &Platform, path: &Path, mut options: Options<'_>) -> Result<NewCluster, NewEpochError> {
+    let (header, state) =
+        backup::read(&*platform.vfs, path, &mut |bytes, total| options.report("verifying the backup", bytes, Some(total)))?;
     check_cluster(config, u128::from_be_bytes(header.cluster.0))?;
     check_addresses(config)?;
     let (from, version) = (header.epoch, header.config_version);
@@ -151,63 +219,119 @@ pub fn restore(config: &Config, platform: &Platform, path: &Path, options: Optio
     let new = NewEpoch { as_of, ..new_epoch(config, platform, Origin::Restored, reason, &options) };
     // Validate before writing anything.
     begin_epoch(&state, &new)?;
-    create_data_dir(&*platform.vfs, &config.data_dir)?;
-    let missing = copy_files(config, platform, &state, &backup::files_of(path), options)?;
+    // Opened now, because retention may remove the backup while the files are copied.
+    let has_fleet_state = header.has_fleet_state && !options.skip_fleet_state;
+    let reader = has_fleet_state.then(|| BackupReader::open(&*platform.vfs, path)).transpose().map_err(BackupError::from)?;
+    let dir = create_data_dir(config, platform)?;
+    let files_missing = copy_files(config, platform, &state, &backup::files_of(path), &mut options)?;
+    write_event_log(config, platform, &mut options, |sink| reader.map_or(Ok(()), |reader| copy_fleet_state(reader, sink)))?;
     let journal = Journal::open(&journal_dir(&config.data_dir), JournalBounds::initial())?;
     let (mut writer, journal) = journal::open_inline(journal);
     writer.snapshot_installed(state.applied_index());
-    write_epoch(config, platform, &state, &new, &mut writer, &journal, missing)
+    let cluster = write_epoch(config, platform, &state, &new, &mut writer, &journal, Carried { files_missing, has_fleet_state })?;
+    dir.finish().map_err(|source| NewEpochError::Prepare { dir: config.data_dir.clone(), source })?;
+    Ok(cluster)
 }
 
-/// Creates the data directory of `config` from the one at `from`: its snapshot, its entire log (including entries not known to be
-/// committed), its journal and its files.
-pub fn recover(config: &Config, platform: &Platform, from: &Path, options: Options<'_>) -> Result<NewCluster, NewEpochError> {
-    let dir = OfflineStore::open(Arc::clone(&platform.vfs), from)?;
-    check_cluster(config, dir.cluster_id())?;
+/// Creates the data directory of `config` from the one at `from`: the snapshots and entire logs of both groups (including entries not
+/// known to be committed), its journal and its files.
+pub fn recover(config: &Config, platform: &Platform, from: &Path, mut options: Options<'_>) -> Result<NewCluster, NewEpochError> {
+    let source = OfflineStore::open(Arc::clone(&platform.vfs), from)?;
+    check_cluster(config, source.cluster_id())?;
     check_addresses(config)?;
-    // Replay in memory first, to find all errors before writing anything.
-    let (summary, application) = replay_in_memory(&dir)?;
-    let last = summary.log.last_index;
-    let reason = format!("what node {} had left in epoch {}: entry {last}", summary.node, summary.epoch);
+    // Replay first, to find all errors before writing anything.
+    let (log, application) = replay_in_memory(&source)?;
+    let reason = format!("what node {} had left in epoch {}: entry {}", source.node(), source.epoch(), log.last_index);
     let new = new_epoch(config, platform, Origin::Recovered, reason, &options);
     begin_epoch(application.state(), &new)?;
-    create_data_dir(&*platform.vfs, &config.data_dir)?;
-    let missing = copy_files(config, platform, application.state(), &from.join(PAYLOADS_DIR), options)?;
+    let events = match options.skip_fleet_state {
+        true => None,
+        false => replay_event_log(platform, from, &source, &mut options).map_err(NewEpochError::EventLog)?,
+    };
+    let dir = create_data_dir(config, platform)?;
+    let files_missing = copy_files(config, platform, application.state(), &from.join(PAYLOADS_DIR), &mut options)?;
     drop(application);
+    let carried = Carried { files_missing, has_fleet_state: events.is_some() };
+    write_event_log(config, platform, &mut options, |sink| events.map_or(Ok(()), |events| events.state.write(sink)))?;
     copy_dir(&*platform.vfs, &journal_dir(from), &journal_dir(&config.data_dir), COPY_DEPTH_MAX)?;
     let (writer, journal) = journal::open_inline(Journal::open(&journal_dir(&config.data_dir), JournalBounds::initial())?);
-    let mut application = application_of(&dir, writer);
-    dir.replay(GROUP, &mut application)?;
+    let mut application = application_of(&source, writer);
+    source.replay(GROUP, &mut application, &mut |_, _| {})?;
     let state = application.state().clone();
-    write_epoch(config, platform, &state, &new, application.journal(), &journal, missing)
+    let cluster = write_epoch(config, platform, &state, &new, application.journal(), &journal, carried)?;
+    dir.finish().map_err(|source| NewEpochError::Prepare { dir: config.data_dir.clone(), source })?;
+    Ok(cluster)
 }
 
-/// Reads and verifies a stopped node's data directory. The only change is that its log records being opened, as at any start.
-pub fn inspect(platform: &Platform, from: &Path) -> Result<(StoppedNode, State), NewEpochError> {
-    let dir = OfflineStore::open(Arc::clone(&platform.vfs), from)?;
-    replay_in_memory(&dir).map(|(summary, application)| (summary, application.state().clone()))
+/// Reads and verifies a stopped node's data directory. The only change is that its logs record being opened, as at any start.
+pub fn inspect(
+    platform: &Platform,
+    from: &Path,
+    progress: &mut dyn FnMut(Progress),
+) -> Result<(StoppedNode, State), NewEpochError> {
+    let source = OfflineStore::open(Arc::clone(&platform.vfs), from)?;
+    let (log, application) = replay_in_memory(&source)?;
+    let mut options = Options { progress: Some(progress), ..Options::default() };
+    let event_log = match replay_event_log(platform, from, &source, &mut options) {
+        Ok(None) => StoppedEventLog::Missing,
+        Ok(Some(events)) => StoppedEventLog::Readable { last_index: events.last_index },
+        Err(error) => StoppedEventLog::Unreadable { reason: causes(&error) },
+    };
+    let state = application.state().clone();
+    let (config_version, objects) = (state.config_version(), state.catalog().len());
+    Ok((StoppedNode { node: source.node(), epoch: source.epoch(), log, config_version, objects, event_log }, state))
 }
 
 fn application_of(dir: &OfflineStore, writer: journal::JournalWriter) -> ReplicatedState {
     ReplicatedState::new(dir.cluster_id(), dir.epoch(), writer, None)
 }
 
-fn replay_in_memory(dir: &OfflineStore) -> Result<(StoppedNode, ReplicatedState), NewEpochError> {
+fn replay_in_memory(dir: &OfflineStore) -> Result<(OfflineState, ReplicatedState), NewEpochError> {
     let (writer, _reader) = journal::open_inline(Journal::in_memory(JournalBounds::initial()));
     let mut application = application_of(dir, writer);
-    let left = dir.replay(GROUP, &mut application)?;
+    let log = dir.replay(GROUP, &mut application, &mut |_, _| {})?;
     if let Some(reason) = application.snapshots().poison_reason() {
         return Err(NewEpochError::UnsupportedEntry { reason: reason.to_owned() });
     }
-    let state = application.state();
-    let summary = StoppedNode {
-        node: dir.node(),
-        epoch: dir.epoch(),
-        log: left,
-        config_version: state.config_version(),
-        objects: state.catalog().len(),
-    };
-    Ok((summary, application))
+    Ok((log, application))
+}
+
+fn replay_event_log(
+    platform: &Platform,
+    from: &Path,
+    source: &OfflineStore,
+    options: &mut Options<'_>,
+) -> Result<Option<event_log::Replayed>, OfflineError> {
+    let mut progress = |bytes, total| options.report("reading the fleet state", bytes, Some(total));
+    event_log::replay(Arc::clone(&platform.vfs), from, source.cluster_id(), &mut progress)
+}
+
+fn copy_fleet_state(mut reader: BackupReader, sink: &mut RecordSink<'_>) -> io::Result<()> {
+    reader.configuration().try_for_each(|record| record.map(drop)).map_err(io::Error::other)?;
+    reader.try_for_each(|record| sink(&record.map_err(io::Error::other)?))
+}
+
+/// Begins the event log with the records that `fleet_state` writes.
+fn write_event_log(
+    config: &Config,
+    platform: &Platform,
+    options: &mut Options<'_>,
+    fleet_state: impl FnOnce(&mut RecordSink<'_>) -> io::Result<()>,
+) -> Result<(), NewEpochError> {
+    let mut bytes = 0;
+    let written = event_log::bootstrap(&consensus_settings(config), platform, |sink| {
+        fleet_state(&mut |record| {
+            bytes += record.len() as u64;
+            options.report("writing the fleet state", bytes, None);
+            sink(record)
+        })
+    });
+    written.map_err(NewEpochError::Write)
+}
+
+fn consensus_settings(config: &Config) -> tidegate_consensus::Settings {
+    let [(_, admin), (_, device), _] = addresses(config);
+    config.consensus_settings(admin, device)
 }
 
 fn new_epoch(config: &Config, platform: &Platform, origin: Origin, reason: String, options: &Options<'_>) -> NewEpoch {
@@ -258,18 +382,18 @@ fn write_epoch(
     new: &NewEpoch,
     writer: &mut journal::JournalWriter,
     journal: &JournalReader,
-    files_missing: Vec<RequiredFile>,
+    carried: Carried,
 ) -> Result<NewCluster, NewEpochError> {
+    let Carried { files_missing, has_fleet_state } = carried;
     let (next, applied) = begin_epoch(state, new)?;
     // There is no peer to backfill from.
     writer.skip_gap();
     writer.write(Rows::of(applied, next.config_version(), *next.settings()));
     writer.skip_gap();
     journal.flush()?;
-    let [(_, admin), (_, device), _] = addresses(config);
-    let settings = config.consensus_settings(admin, device);
     let frozen = FrozenState::new(next.clone(), config.cluster_id);
-    let member = offline::bootstrap(&settings, platform, next.applied_index(), &frozen)?;
+    let member = offline::bootstrap(&consensus_settings(config), platform, next.applied_index(), |sink| frozen.write(sink))
+        .map_err(NewEpochError::Write)?;
     Ok(NewCluster {
         node: member.id,
         epoch_before: state.epoch(),
@@ -281,6 +405,7 @@ fn write_epoch(
         freezes: next.catalog().holds().keys().filter(|hold| !state.catalog().holds().contains_key(*hold)).cloned().collect(),
         files_copied: RequiredFile::of_catalog(state.catalog()).len() - files_missing.len(),
         files_missing,
+        has_fleet_state,
     })
 }
 
@@ -290,7 +415,7 @@ fn copy_files(
     platform: &Platform,
     state: &State,
     from: &Path,
-    mut options: Options<'_>,
+    options: &mut Options<'_>,
 ) -> Result<Vec<RequiredFile>, Fault> {
     let required = RequiredFile::of_catalog(state.catalog());
     if options.skip_files || required.is_empty() {
@@ -301,9 +426,7 @@ fn copy_files(
     let (total, mut done) = (RequiredFile::total_size(&required), 0);
     let mut progress = |bytes| {
         done += bytes;
-        if let Some(report) = &mut options.progress {
-            report(done, total);
-        }
+        options.report("copying files", done, Some(total));
     };
     let mut missing = Vec::new();
     for file in required {
@@ -319,17 +442,12 @@ fn journal_dir(dir: &Path) -> PathBuf {
     dir.join("journal")
 }
 
-/// Creates an empty data directory. Uploaded files from an interrupted attempt may remain: they are content-addressed.
-fn create_data_dir(vfs: &dyn Vfs, dir: &Path) -> Result<(), NewEpochError> {
-    let failed = |source| NewEpochError::Copy { path: dir.to_owned(), source };
-    vfs.create_dir_all(dir).map_err(failed)?;
-    match vfs.read_dir(dir).map_err(failed)?.into_iter().find(|name| name != PAYLOADS_DIR && name != "lost+found") {
-        None => {
-            vfs.make_private(dir, &|name| name == PAYLOADS_DIR);
-            Ok(())
-        }
-        Some(found) => Err(NewEpochError::NotEmpty { dir: dir.to_owned(), found }),
-    }
+fn create_data_dir(config: &Config, platform: &Platform) -> Result<NewDataDir, NewEpochError> {
+    let dir = config.data_dir.clone();
+    NewDataDir::create(Arc::clone(&platform.vfs), &config.data_dir).map_err(|error| match error {
+        new_data_dir::Error::NotEmpty(found) => NewEpochError::NotEmpty { dir, found },
+        new_data_dir::Error::Io(source) => NewEpochError::Prepare { dir, source },
+    })
 }
 
 /// Copies a directory if it exists. Nothing is synced, because the journal is derived data.
@@ -351,7 +469,7 @@ fn copy_dir(vfs: &dyn Vfs, from: &Path, to: &Path, depth: usize) -> Result<(), N
     Ok(())
 }
 
-fn copy_file(vfs: &dyn Vfs, from: &Path, to: &Path) -> std::io::Result<()> {
+fn copy_file(vfs: &dyn Vfs, from: &Path, to: &Path) -> io::Result<()> {
     let (from, to) = (vfs.open(from, OpenMode::Read)?, vfs.open(to, OpenMode::CreateNew)?);
     let (len, mut at) = (from.len()?, 0);
     let mut buffer = vec![0; COPY_BUFFER_BYTES];

@@ -26,7 +26,7 @@ use crate::limits::{LEADER_TRANSFER_TIMEOUT, THREAD_EXIT_TIMEOUT, WRITE_DRAIN_TI
 use crate::metrics::Metrics;
 use crate::services::{Services, Wiring};
 use crate::threads::TrackingSpawner;
-use crate::{bootstrap, networks};
+use crate::{bootstrap, networks, new_data_dir};
 
 /// A starting node. Boxed, like [`tidegate_consensus::Starting`], so that it is compiled in this crate and not in each caller.
 pub type NodeStarting = Pin<Box<dyn Future<Output = Result<Node, StartFailure>> + Send>>;
@@ -58,6 +58,9 @@ impl Node {
     }
 
     async fn start_with(config: Config, platform: Platform, overrides: TestOverrides) -> Result<Self, StartFailure> {
+        if new_data_dir::is_unfinished(&*platform.vfs, &config.data_dir) {
+            return Err(StartFailure::Unfinished(config.data_dir));
+        }
         let lock = lock_dir(&*platform.vfs, &config.data_dir, "server.lock")?;
         let journal = Journal::open(&config.data_dir.join("journal"), JournalBounds::initial())?;
         let threads = Arc::new(TrackingSpawner::new(Arc::clone(&platform.spawner)));

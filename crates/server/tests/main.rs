@@ -8,6 +8,7 @@ mod encrypted;
 mod event_archive;
 mod event_positions;
 mod events;
+mod fleet_backup;
 mod new_epoch;
 mod nodes;
 mod single_node;

@@ -16,22 +16,22 @@ use tokio::sync::watch;
 use crate::nodes::{Clients, config, free_port, product, ready, start, until};
 
 /// The directories and ports of a cluster.
-struct Layout {
+pub struct Layout {
     dir: tempfile::TempDir,
-    ports: Vec<u16>,
+    pub ports: Vec<u16>,
 }
 
 impl Layout {
-    fn new(count: usize) -> Self {
+    pub fn new(count: usize) -> Self {
         Self { dir: tempfile::tempdir().unwrap(), ports: (0..count).map(|_| free_port()).collect() }
     }
 
-    fn data(&self, name: &str) -> PathBuf {
+    pub fn data(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
 
     /// Settings of node `id` in the directory `name`. Nothing connects to the advertised addresses.
-    fn config(&self, id: u64, name: &str, epoch: u64) -> Config {
+    pub fn config(&self, id: u64, name: &str, epoch: u64) -> Config {
         let advertise = [("advertise.device", "127.0.0.1:7400"), ("advertise.admin", "127.0.0.1:7500")];
         self.config_with(id, name, epoch, &advertise)
     }
@@ -45,7 +45,7 @@ impl Layout {
     }
 
     /// Starts all nodes, in directories `n1`, `n2` and so on.
-    async fn start(&self) -> (Vec<Node>, Clients) {
+    pub async fn start(&self) -> (Vec<Node>, Clients) {
         let mut running = Vec::new();
         for id in 1..=self.ports.len() {
             running.push(start(self.config(id as u64, &format!("n{id}"), 1)).await);
@@ -58,15 +58,19 @@ impl Layout {
     }
 }
 
-async fn stop(running: Vec<Node>) {
+pub async fn stop(running: Vec<Node>) {
     for node in running {
         node.shutdown().await;
     }
 }
 
 /// Fetches a backup as the command line does.
-async fn fetch(clients: &Clients, path: &Path) {
-    let mut stream = clients.cluster().backup(admin::BackupRequest {}).await.unwrap().into_inner();
+pub async fn fetch(clients: &Clients, path: &Path) {
+    fetch_with(clients, path, admin::BackupRequest { include_fleet_state: true }).await;
+}
+
+pub async fn fetch_with(clients: &Clients, path: &Path, request: admin::BackupRequest) {
+    let mut stream = clients.cluster().backup(request).await.unwrap().into_inner();
     let mut file = BackupFile::begin(Arc::new(StdVfs), path).unwrap();
     while let Some(message) = stream.message().await.unwrap() {
         file.write(&message.chunk).unwrap();
@@ -109,7 +113,7 @@ async fn a_backup_from_any_node_holds_every_write_acknowledged_before_it() {
         let before = acknowledged.load(Ordering::SeqCst);
         let path = layout.data(&format!("backup-{round}"));
         fetch(&Clients::to(node).await, &path).await;
-        let (header, state) = backup::read(&StdVfs, &path).unwrap();
+        let (header, state) = backup::read(&StdVfs, &path, &mut |_, _| {}).unwrap();
         for number in 1..=before {
             let name = (tidegate_model::ProductId::new("os").unwrap(), CohortId::new(&format!("c{number}")).unwrap());
             assert!(state.catalog().cohorts().contains_key(&name), "write {number} of {before} is missing in round {round}");
@@ -194,18 +198,18 @@ async fn a_cluster_recovers_from_one_node_and_rejects_old_nodes() {
     until("replication", || node_3.snapshots.load().state.config_version() == last.config_version).await;
     let history = audit(&running[2]).await;
     let platform = Platform::system();
-    let in_use = new_epoch::inspect(&platform, &layout.data("n3")).unwrap_err();
+    let in_use = new_epoch::inspect(&platform, &layout.data("n3"), &mut drop).unwrap_err();
     assert!(in_use.to_string().contains("is locked by another process"), "{in_use}");
     drop(clients);
     stop(running).await;
 
-    let remains = new_epoch::inspect(&platform, &layout.data("n3")).unwrap().0;
+    let remains = new_epoch::inspect(&platform, &layout.data("n3"), &mut drop).unwrap().0;
     assert_eq!((remains.node, remains.epoch, remains.config_version), (3, 1, last.config_version));
     assert_eq!(remains.log.members.len(), 3);
     let created =
         new_epoch::recover(&layout.config(3, "recovered", 2), &platform, &layout.data("n3"), Options::default()).unwrap();
     assert_eq!((created.config_version_before, created.epoch), (last.config_version, 2));
-    assert_eq!(new_epoch::inspect(&platform, &layout.data("n3")).unwrap().0, remains, "the source is unchanged");
+    assert_eq!(new_epoch::inspect(&platform, &layout.data("n3"), &mut drop).unwrap().0, remains, "the source is unchanged");
 
     let node = start(layout.config(3, "recovered", 2)).await;
     ready(&node).await;

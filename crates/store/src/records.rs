@@ -94,9 +94,22 @@ impl<H> RecordReader<H> {
     }
 
     /// Verifies the remaining records and the trailer.
-    pub fn verify(mut self) -> Result<H, Fault> {
-        self.try_for_each(|record| record.map(drop))?;
+    pub fn verify(self) -> Result<H, Fault> {
+        self.verify_with(&mut |_, _| {})
+    }
+
+    /// As [`RecordReader::verify`], with progress as in [`RecordReader::with_progress`].
+    pub fn verify_with(mut self, progress: &mut dyn FnMut(u64, u64)) -> Result<H, Fault> {
+        self.with_progress(progress).try_for_each(|record| record.map(drop))?;
         Ok(self.header)
+    }
+
+    /// The remaining records. `progress` receives the bytes read so far, and the length of the file.
+    pub fn with_progress(&mut self, progress: &mut dyn FnMut(u64, u64)) -> impl Iterator<Item = Result<Vec<u8>, Fault>> {
+        std::iter::from_fn(move || {
+            progress(self.source.offset, self.source.len);
+            self.next()
+        })
     }
 
     fn read(&mut self) -> Result<Option<Vec<u8>>, Fault> {

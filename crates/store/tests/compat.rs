@@ -110,8 +110,8 @@ fn identity_of_format_1() {
     assert_eq!((home.identity(), home.epoch()), (Some(&IDENTITY), Some(1)));
 }
 
-#[test]
-fn backup_of_format_1() {
+/// Compares what this build writes with the sample `name`, and reads the sample.
+fn check_backup(name: &str, configuration: &[&[u8]], fleet_state: &[&[u8]]) {
     let header = BackupHeader {
         group: 0,
         cluster: IDENTITY.cluster,
@@ -120,23 +120,35 @@ fn backup_of_format_1() {
         applied_index: 77,
         taken_at_ms: 1_700_000_000_123,
         build: "0.1.0".to_owned(),
+        has_fleet_state: !fleet_state.is_empty(),
     };
-    let records: [&[u8]; 3] = [b"one", b"", b"three"];
     let mut encoder = BackupEncoder::begin(&header).unwrap();
-    let mut written = Vec::new();
-    for record in records {
-        encoder.record(record).unwrap();
-        written.extend(encoder.take());
+    configuration.iter().for_each(|record| encoder.record(record).unwrap());
+    let mut written = encoder.take();
+    if header.has_fleet_state {
+        encoder.begin_fleet_state().unwrap();
     }
+    fleet_state.iter().for_each(|record| encoder.record(record).unwrap());
     written.extend(encoder.finish());
-    let frozen = sample("backup-v1.bin", &written);
+    let frozen = sample(name, &written);
     assert_eq!(written, frozen, "this build writes backups as they always were");
 
     let vfs = FaultVfs::new();
     write(&vfs, "/elsewhere/backup", &frozen);
-    let reader = BackupReader::open(&vfs, Path::new("/elsewhere/backup")).unwrap();
+    let mut reader = BackupReader::open(&vfs, Path::new("/elsewhere/backup")).unwrap();
     assert_eq!(*reader.header(), header);
-    assert!(reader.map(|record| record.unwrap()).eq(records));
+    assert_eq!(reader.configuration().map(Result::unwrap).collect::<Vec<_>>(), configuration);
+    assert_eq!(reader.map(Result::unwrap).collect::<Vec<_>>(), fleet_state);
+}
+
+#[test]
+fn backup_of_format_1() {
+    check_backup("backup-v1.bin", &[b"one", b"", b"three"], &[]);
+}
+
+#[test]
+fn backup_of_format_2() {
+    check_backup("backup-v2.bin", &[b"one", b"two"], &[b"fleet", b"", b"state"]);
 }
 
 #[test]

@@ -401,7 +401,7 @@ pub enum Cluster {
     Webhooks,
     /// Check that all nodes have the same catalog digest; waits up to --timeout for starting nodes
     Verify,
-    /// Take an online backup of the cluster state, and with --files of the uploaded files
+    /// Take an online backup of the configuration and the fleet state, and with --files of the uploaded files
     Backup(Backup),
     /// Restore a backup into a stopped node, which becomes the only voter of a new epoch
     Restore(Restore),

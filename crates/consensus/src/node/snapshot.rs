@@ -10,7 +10,7 @@ use tidegate_store::{SnapshotHeader, Snapshots};
 
 use super::blocking;
 use super::types::{CommittedLeaderId, Record, SnapshotMeta, log_id, term_of};
-use crate::application::Frozen;
+use crate::application::{Frozen, RecordSink};
 use crate::codec::{retired_from_disk, stored_membership_from_disk, stored_membership_to_disk};
 use crate::limits::{SNAPSHOT_BACKOFF_MAX, SNAPSHOT_BACKOFF_MIN, SNAPSHOT_CHUNK_BYTES, SNAPSHOT_RECORD_BYTES_MAX};
 
@@ -104,7 +104,7 @@ impl SnapshotFiles {
             let delay = backoff.next_delay();
             let (snapshots, header) = (self.snapshots.clone(), Arc::clone(&header));
             let work = move || {
-                let written = write(&snapshots, &header, &*frozen);
+                let written = write(&snapshots, &header, |sink| frozen.write(sink));
                 (frozen, written)
             };
             let (back, written) = self.blocking("build-snapshot", work).await?;
@@ -141,9 +141,13 @@ impl SnapshotFiles {
     }
 }
 
-pub(crate) fn write(snapshots: &Snapshots, header: &SnapshotHeader, frozen: &dyn Frozen) -> io::Result<store::SnapshotMeta> {
+pub(crate) fn write(
+    snapshots: &Snapshots,
+    header: &SnapshotHeader,
+    state: impl FnOnce(&mut RecordSink<'_>) -> io::Result<()>,
+) -> io::Result<store::SnapshotMeta> {
     let mut writer = snapshots.begin(header).map_err(io::Error::other)?;
-    frozen.write(&mut |record| {
+    state(&mut |record| {
         if record.len() > SNAPSHOT_RECORD_BYTES_MAX {
             let len = record.len();
             return Err(io::Error::other(format!("snapshot record of {len} bytes must be <= {SNAPSHOT_RECORD_BYTES_MAX}")));

@@ -2469,7 +2469,12 @@ pub struct NodeDigest {
     pub error: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BackupRequest {}
+pub struct BackupRequest {
+    /// Also back up the state of the event log: known devices, attempts, event ids, hawkBit actions and reboot slots. The file then
+    /// has format 2, which older builds cannot read. Older nodes, and clusters without an event log, send format 1 regardless.
+    #[prost(bool, tag = "1")]
+    pub include_fleet_state: bool,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct BackupResponse {
     /// The next bytes of the file, which contains its own length and hash for verification.

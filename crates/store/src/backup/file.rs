@@ -48,9 +48,14 @@ impl BackupFile {
     }
 
     /// Syncs and verifies the file, then renames it durably.
-    pub fn finish(mut self) -> Result<BackupHeader, Fault> {
+    pub fn finish(self) -> Result<BackupHeader, Fault> {
+        self.finish_with(&mut |_, _| {})
+    }
+
+    /// As [`BackupFile::finish`]. `progress` receives the bytes verified so far, and their total.
+    pub fn finish_with(mut self, progress: &mut dyn FnMut(u64, u64)) -> Result<BackupHeader, Fault> {
         self.temporary.file.sync()?;
-        let header = BackupReader::open(&*self.temporary.files.vfs, &self.temporary.file.path)?.verify()?;
+        let header = BackupReader::open(&*self.temporary.files.vfs, &self.temporary.file.path)?.verify_with(progress)?;
         refuse_existing(&self.temporary.files, &self.path)?;
         self.temporary.files.rename(&self.temporary.file.path, &self.path)?;
         self.temporary.is_kept = true;

@@ -7,7 +7,8 @@
 //! CRC32C u32 of all that
 //! ```
 //!
-//! Numbers are little endian.
+//! Numbers are little endian. Format 1 holds the records of the configuration. In format 2 an empty record and the records of the
+//! fleet state follow them.
 
 use std::path::Path;
 
@@ -18,8 +19,10 @@ use crate::log::frame::BodyReader;
 use crate::prelude::{self, PRELUDE_BYTES};
 
 const MAGIC: [u8; 8] = *b"TGBACKUP";
-/// The format that this build writes, and the highest that it reads.
-const FORMAT: u32 = 1;
+/// A backup without fleet state, which every build reads.
+const FORMAT_CONFIGURATION: u32 = 1;
+/// A backup with fleet state, and the highest format that this build reads.
+const FORMAT_FLEET_STATE: u32 = 2;
 /// Bytes before the fields.
 pub(super) const FIXED: usize = PRELUDE_BYTES + 4;
 /// Bytes of the fields without the name of the build.
@@ -42,12 +45,14 @@ pub struct BackupHeader {
     pub taken_at_ms: u64,
     /// Version of the binary that wrote it, at most `limits::BACKUP_BUILD_BYTES_MAX` bytes.
     pub build: String,
+    /// Whether the state of the event log follows that of the configuration.
+    pub has_fleet_state: bool,
 }
 
 pub(super) fn encode(header: &BackupHeader) -> Result<Vec<u8>, Fault> {
     Fault::check_size("name of the build", header.build.len() as u64, BACKUP_BUILD_BYTES_MAX as u64)?;
     let mut bytes = Vec::with_capacity(FIXED + FIELDS + header.build.len() + 4);
-    prelude::put(&mut bytes, &MAGIC, FORMAT);
+    prelude::put(&mut bytes, &MAGIC, if header.has_fleet_state { FORMAT_FLEET_STATE } else { FORMAT_CONFIGURATION });
     bytes.extend_from_slice(&u32::try_from(FIELDS + header.build.len()).expect("bounded above").to_le_bytes());
     bytes.extend_from_slice(&header.group.to_le_bytes());
     bytes.extend_from_slice(&header.cluster.0);
@@ -63,7 +68,7 @@ pub(super) fn encode(header: &BackupHeader) -> Result<Vec<u8>, Fault> {
 pub(super) fn rest(path: &Path, fixed: &[u8]) -> Result<usize, Fault> {
     let damaged = || Fault::damaged(path, 0, Damage::Header);
     let mut reader = BodyReader(fixed);
-    prelude::take(path, &mut reader, &MAGIC, FORMAT..=FORMAT)?;
+    take_format(path, &mut reader)?;
     let len = reader.u32().and_then(|len| usize::try_from(len).ok()).ok_or_else(damaged)?;
     if !(FIELDS..=FIELDS + BACKUP_BUILD_BYTES_MAX).contains(&len) {
         return Err(damaged());
@@ -75,6 +80,7 @@ pub(super) fn rest(path: &Path, fixed: &[u8]) -> Result<usize, Fault> {
 pub(super) fn decode(path: &Path, bytes: &[u8]) -> Result<BackupHeader, Fault> {
     let damaged = || Fault::damaged(path, 0, Damage::Header);
     let body = prelude::verified(bytes).ok_or_else(damaged)?;
+    let has_fleet_state = take_format(path, &mut BodyReader(body))? == FORMAT_FLEET_STATE;
     let mut reader = BodyReader(body.get(FIXED..).ok_or_else(damaged)?);
     let fields = || {
         let group = reader.u64()?;
@@ -83,7 +89,11 @@ pub(super) fn decode(path: &Path, bytes: &[u8]) -> Result<BackupHeader, Fault> {
         let taken_at_ms = reader.u64()?;
         let len = u16::from_le_bytes(reader.array()?);
         let build = String::from_utf8(reader.bytes(usize::from(len))?.to_vec()).ok()?;
-        reader.end(BackupHeader { group, cluster, epoch, config_version, applied_index, taken_at_ms, build })
+        reader.end(BackupHeader { group, cluster, epoch, config_version, applied_index, taken_at_ms, build, has_fleet_state })
     };
     fields().ok_or_else(damaged)
+}
+
+fn take_format(path: &Path, reader: &mut BodyReader<'_>) -> Result<u32, Fault> {
+    prelude::take(path, reader, &MAGIC, FORMAT_CONFIGURATION..=FORMAT_FLEET_STATE)
 }

@@ -1,7 +1,7 @@
-//! Backups: the state at one log index in a self-describing file.
+//! Backups: the state of the configuration, and optionally that of the fleet, in a self-describing file.
 //!
 //! [`BackupEncoder`] produces the byte stream, [`BackupFile`] stores it atomically, and [`BackupReader`] reads it. The records
-//! are those of a snapshot, and opaque here.
+//! are those of snapshots, and opaque here.
 
 mod file;
 mod format;
@@ -40,6 +40,11 @@ impl BackupEncoder {
         Ok(())
     }
 
+    /// Ends the records of the configuration, none of which may be empty. Call it once if the header announces fleet state.
+    pub fn begin_fleet_state(&mut self) -> Result<(), Fault> {
+        self.record(&[])
+    }
+
     /// Number of buffered bytes.
     #[must_use]
     pub fn ready_bytes(&self) -> usize {
@@ -69,5 +74,11 @@ impl BackupReader {
     /// Opens a backup. Fails with `Io`, with `Damaged` for a bad header, or with `Format` if a newer build wrote it.
     pub fn open(vfs: &dyn Vfs, path: &Path) -> Result<Self, Fault> {
         Self::after_header(OpenFile::open(vfs, path, OpenMode::Read)?, format::FIXED, format::rest, format::decode)
+    }
+
+    /// The records of the configuration. After them, the reader itself yields those of the fleet state.
+    pub fn configuration(&mut self) -> impl Iterator<Item = Result<Vec<u8>, Fault>> {
+        let has_fleet_state = self.header().has_fleet_state;
+        self.take_while(move |record| !(has_fleet_state && record.as_ref().is_ok_and(Vec::is_empty)))
     }
 }

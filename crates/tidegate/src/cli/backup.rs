@@ -17,6 +17,9 @@ pub struct Backup {
     /// Keep the newest N timestamped backups in DIR, and the files that remaining backups need
     #[arg(long, value_name = "N", conflicts_with = "verify", value_parser = clap::value_parser!(u16).range(1..))]
     pub keep: Option<u16>,
+    /// Leave out known devices, install outcomes, hawkBit actions and reboot slots; older builds can restore such a backup
+    #[arg(long, conflicts_with = "verify")]
+    pub no_fleet_state: bool,
     /// Verify an existing backup (the newest in DIR) and its files, offline
     #[arg(long)]
     pub verify: bool,
@@ -68,4 +71,7 @@ pub struct EpochOptions {
     /// Do not copy uploaded files into the data directory, e.g. because the bucket still has them
     #[arg(long)]
     pub no_files: bool,
+    /// Start without known devices, install outcomes, hawkBit actions and reboot slots
+    #[arg(long)]
+    pub no_fleet_state: bool,
 }

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use tidegate_client::Client;
 use tidegate_machine::State;
+use tidegate_manifest::print::Value;
 use tidegate_platform::{Platform, causes};
 use tidegate_server::backup::{self, BackupFile, BackupHeader, PieceStore, RequiredFile};
 
@@ -32,14 +33,18 @@ pub async fn backup(client: &Client, output: Output, arguments: &Backup) -> Outc
     let needs_store = arguments.files || arguments.keep.is_some() && store_path.exists();
     // A missing parent is reported by `fetch_state`, never created: it may be a volume that is not mounted.
     let locked = (needs_store && path.with_file_name(".").is_dir()).then(|| LockedStore::open(&store_path)).transpose()?;
-    let file = fetch_state(client, &path).await?;
-    let (header, state) = read(file.partial_path())?;
+    let file = fetch_state(client, &path, arguments).await?;
+    let (_, state) =
+        backup::read_configuration(&*Platform::system().vfs, file.partial_path()).map_err(|error| unreadable(&error))?;
     let required = RequiredFile::of_catalog(state.catalog());
     let missing = match locked.as_ref().filter(|_| arguments.files) {
         Some(locked) => Some(transfer::download(client, &locked.store, &required).await?),
         None => None,
     };
-    file.finish().map_err(|fault| unreadable(&fault.into()))?;
+    let header = file.finish_with(&mut progress::reporter("verifying the backup")).map_err(|fault| unreadable(&fault.into()))?;
+    if !header.has_fleet_state && !arguments.no_fleet_state {
+        note("warning: the node sent no fleet state: it runs an older build, or the cluster has no event log yet");
+    }
     // An incomplete backup ends here: older ones may hold the last copy of a file.
     report(output, &path, &header, &state, missing.as_deref())?;
     arguments.keep.map_or(Ok(()), |keep| directory::prune(target, &path, keep.into(), locked.as_ref()))
@@ -50,6 +55,9 @@ pub fn verify(output: Output, arguments: &Backup) -> Outcome {
     let path = directory::resolve(&arguments.file)?;
     let (header, state) = read(&path)?;
     let store_path = backup::files_of(&path);
+    if !header.has_fleet_state {
+        note("warning: this backup has no fleet state");
+    }
     let store = PieceStore::for_reading(Platform::system().vfs, &store_path);
     let has_files = arguments.files || store_path.exists();
     let missing = has_files.then(|| transfer::absent(&store, &RequiredFile::of_catalog(state.catalog()))).transpose()?;
@@ -58,7 +66,8 @@ pub fn verify(output: Output, arguments: &Backup) -> Outcome {
 
 /// Reads and verifies the state in a backup file.
 pub fn read(path: &Path) -> Outcome<(BackupHeader, State)> {
-    backup::read(&*Platform::system().vfs, path).map_err(|error| unreadable(&error))
+    backup::read(&*Platform::system().vfs, path, &mut progress::reporter("verifying the backup"))
+        .map_err(|error| unreadable(&error))
 }
 
 /// The first items, and how many follow.
@@ -67,9 +76,13 @@ pub fn abridged(items: &[impl Display]) -> String {
     if items.len() > NAMED_MAX { format!("{named} and {} more", items.len() - NAMED_MAX) } else { named }
 }
 
-async fn fetch_state(client: &Client, path: &Path) -> Outcome<BackupFile> {
+async fn fetch_state(client: &Client, path: &Path, arguments: &Backup) -> Outcome<BackupFile> {
     let mut file = BackupFile::begin(Platform::system().vfs, path).map_err(local)?;
-    let mut stream = client.cluster_backup().await?;
+    let mut stream = if arguments.no_fleet_state {
+        client.cluster_backup_without_fleet_state().await?
+    } else {
+        client.cluster_backup().await?
+    };
     let mut throttle = progress::Throttle::new();
     while let Some(chunk) = stream.next().await? {
         file.write(&chunk).map_err(local)?;
@@ -95,6 +108,7 @@ fn report(output: Output, path: &Path, header: &BackupHeader, state: &State, mis
         ("objects", number(state.catalog().len() as u64)),
         ("digest", text(state.catalog().digest().to_string())),
         ("build", text(&header.build)),
+        ("fleet_state", Value::Bool(header.has_fleet_state)),
         ("files", number((required - missing_count) as u64)),
         ("files_missing", number(missing_count as u64)),
     ]);

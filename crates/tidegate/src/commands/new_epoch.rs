@@ -11,7 +11,7 @@ use tidegate_model::Principal;
 use tidegate_planning::Inventory;
 use tidegate_platform::{Platform, causes};
 use tidegate_server::Config;
-use tidegate_server::new_epoch::{self, NewCluster, NewEpochError, Options, StoppedNode};
+use tidegate_server::new_epoch::{self, NewCluster, NewEpochError, Options, Progress, StoppedEventLog, StoppedNode};
 
 use super::backup::{self, abridged, directory};
 use super::token;
@@ -38,7 +38,8 @@ pub fn restore(output: Output, arguments: &Restore) -> Outcome {
 pub fn recover(output: Output, arguments: &Recover) -> Outcome {
     let platform = Platform::system();
     if !arguments.i_accept_that_acknowledged_writes_may_be_lost {
-        let (stopped, state) = new_epoch::inspect(&platform, &arguments.from).map_err(|error| failure(&error))?;
+        let (stopped, state) =
+            new_epoch::inspect(&platform, &arguments.from, &mut reporter()).map_err(|error| failure(&error))?;
         show(output, &stopped, &Inventory::of(&state));
         return Err(Failure::Refused(
             "LOSS_NOT_ACCEPTED: nothing was changed; inspect every surviving data directory, choose the one with the highest \
@@ -66,14 +67,38 @@ fn begin(
     let write_secret = |path| token::write_secret("--new-admin-token", path);
     let admin_token = flags.new_admin_token.as_deref().map(write_secret).transpose()?.map(|hash| (admin_name(config), hash));
     let precautions = Precautions { pause_rollouts: flags.pause_rollouts, freeze: flags.freeze, admin_token, revoked_tokens };
-    let mut progress = progress::reporter("copying files");
-    create(Options { precautions, skip_files: flags.no_files, progress: Some(&mut progress) }).map_err(|error| {
+    let mut progress = reporter();
+    create(Options {
+        precautions,
+        skip_files: flags.no_files,
+        skip_fleet_state: flags.no_fleet_state,
+        progress: Some(&mut progress),
+    })
+    .map_err(|error| {
         if let Some(path) = &flags.new_admin_token {
             // The secret is unused, and its file would block the next attempt.
             let _is_removed = std::fs::remove_file(path).is_ok();
         }
         failure(&error)
     })
+}
+
+fn reporter() -> impl FnMut(Progress) {
+    let mut throttle = progress::Throttle::new();
+    move |Progress { activity, bytes, bytes_total }| {
+        if throttle.is_due() {
+            let total = bytes_total.map(|total| format!(" of {}", total >> 20)).unwrap_or_default();
+            note(format!("{activity}: {}{total} MiB", bytes >> 20));
+        }
+    }
+}
+
+fn note_fleet_state(has_fleet_state: bool) {
+    note(if has_fleet_state {
+        "fleet state: included"
+    } else {
+        "warning: no fleet state: known devices, install outcomes, hawkBit actions and reboot slots start empty"
+    });
 }
 
 fn admin_name(config: &Config) -> Principal {
@@ -88,15 +113,22 @@ fn preview(output: Output, path: &Path) -> Outcome {
         ("epoch_before", number(header.epoch)),
         ("taken_at", time::instant(i64::try_from(header.taken_at_ms).unwrap_or(0))),
         ("contents", inventory::value(&inventory)),
+        ("fleet_state", Value::Bool(header.has_fleet_state)),
     ]);
     print(output, &value, &[("backup", "file"), ("epoch", "epoch_before"), ("taken", "taken_at")]);
     inventory::lines(&inventory).iter().for_each(note);
+    note_fleet_state(header.has_fleet_state);
     note("dry run: nothing was written");
     Ok(())
 }
 
 fn show(output: Output, stopped: &StoppedNode, inventory: &Inventory) {
     let log = &stopped.log;
+    let (event_log_last_index, fleet_state) = match &stopped.event_log {
+        StoppedEventLog::Readable { last_index } => (Some(*last_index), format!("up to entry {last_index} of the event log")),
+        StoppedEventLog::Missing => (None, "none".to_owned()),
+        StoppedEventLog::Unreadable { reason } => (None, format!("unreadable: {reason}")),
+    };
     let value = map([
         ("node", number(stopped.node)),
         ("epoch", number(stopped.epoch)),
@@ -107,6 +139,7 @@ fn show(output: Output, stopped: &StoppedNode, inventory: &Inventory) {
         ("objects", number(stopped.objects as u64)),
         ("members", number(log.members.len() as u64)),
         ("contents", inventory::value(inventory)),
+        ("event_log_last_index", number(event_log_last_index)),
     ]);
     let columns = [
         ("node", "node"),
@@ -119,6 +152,7 @@ fn show(output: Output, stopped: &StoppedNode, inventory: &Inventory) {
     ];
     print(output, &value, &columns);
     inventory::lines(inventory).iter().for_each(note);
+    note(format!("fleet state: {fleet_state}"));
 }
 
 fn report(output: Output, config: &Config, flags: &EpochOptions, cluster: &NewCluster) {
@@ -133,6 +167,7 @@ fn report(output: Output, config: &Config, flags: &EpochOptions, cluster: &NewCl
         ("files", number(cluster.files_copied as u64)),
         ("files_missing", number(cluster.files_missing.len() as u64)),
         ("contents", inventory::value(&inventory)),
+        ("fleet_state", Value::Bool(cluster.has_fleet_state)),
         ("paused", Value::List(inventory.active_rollouts.iter().filter(|_| flags.pause_rollouts).map(text).collect())),
         ("freeze_holds", Value::List(cluster.freezes.iter().map(|hold| text(hold.as_str())).collect())),
     ]);
@@ -145,6 +180,7 @@ fn report(output: Output, config: &Config, flags: &EpochOptions, cluster: &NewCl
     ];
     print(output, &value, &columns);
     inventory::lines(&inventory).iter().for_each(note);
+    note_fleet_state(cluster.has_fleet_state);
     report_precautions(config, flags, cluster, &inventory);
     if !cluster.files_missing.is_empty() {
         note(format!("warning: files not restored: {}", abridged(&cluster.files_missing)));
@@ -183,13 +219,17 @@ fn report_precautions(config: &Config, flags: &EpochOptions, cluster: &NewCluste
 fn failure(error: &NewEpochError) -> Failure {
     let code = match error {
         NewEpochError::Backup(_) => "BACKUP_UNREADABLE",
-        NewEpochError::DataDir(_) | NewEpochError::UnsupportedEntry { .. } => "FOLDER_UNREADABLE",
+        NewEpochError::DataDir(_) | NewEpochError::EventLog(_) | NewEpochError::UnsupportedEntry { .. } => "FOLDER_UNREADABLE",
         NewEpochError::NotEmpty { .. } => "FOLDER_NOT_EMPTY",
         NewEpochError::OtherCluster { .. } => "OTHER_CLUSTER",
         NewEpochError::NoPort { .. } => "ADDRESS_WITHOUT_PORT",
         NewEpochError::Epoch(refused @ EpochError::Refused { .. }) => return Failure::usage(refused),
         NewEpochError::Epoch(_) => "EPOCH_NOT_RAISED",
-        NewEpochError::Journal(_) | NewEpochError::Files(_) | NewEpochError::Copy { .. } => "FOLDER_NOT_MADE",
+        NewEpochError::Prepare { .. }
+        | NewEpochError::Write(_)
+        | NewEpochError::Journal(_)
+        | NewEpochError::Files(_)
+        | NewEpochError::Copy { .. } => "FOLDER_NOT_MADE",
     };
     Failure::Refused(format!("{code}: {}", causes(error)))
 }

@@ -71,6 +71,7 @@ fn startup_failure(error: StartFailure) -> Failure {
     let code = match &error {
         StartFailure::Consensus(StartError::Damaged { .. }) => Some("STORE_DAMAGED"),
         StartFailure::Consensus(StartError::Epoch { .. }) => Some("WRONG_EPOCH"),
+        StartFailure::Unfinished(_) => Some("FOLDER_NOT_MADE"),
         _ => None, // The other failures have no page.
     };
     let error = anyhow::Error::new(error);

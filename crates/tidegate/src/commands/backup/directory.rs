@@ -91,7 +91,7 @@ fn referenced_files(entries: &[PathBuf]) -> Result<BTreeSet<ContentId>, backup::
     for path in entries.iter().filter(|path| path.is_file()) {
         let name = path.to_string_lossy();
         if name.ends_with(SUFFIX) || !name.ends_with(".part") && BackupReader::open(&*vfs, path).is_ok() {
-            let (_, state) = backup::read(&*vfs, path)?;
+            let (_, state) = backup::read_configuration(&*vfs, path)?;
             files.extend(RequiredFile::of_catalog(state.catalog()).iter().map(|file| file.id));
         }
     }

@@ -1,0 +1,155 @@
+//! A new epoch keeps the fleet state: evidence, event ids and registers.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use bytes::Bytes;
+use tidegate_controller::health::rows::HealthRow;
+use tidegate_platform::Platform;
+use tidegate_proto::admin::v1 as admin;
+use tidegate_proto::device::v1::{InstallEvent, InstallEventKind};
+use tidegate_proto::storage::v1::RegisterWrite;
+use tidegate_server::new_epoch::{self, NewEpochError, Options, Progress, StoppedEventLog};
+use tidegate_server::{Node, StartFailure};
+
+use crate::new_epoch::{Layout, fetch, fetch_with, stop};
+use crate::nodes::{Clients, product, ready, start, until};
+
+const REGISTER: &str = "ddi/os/d1";
+
+fn events(numbers: std::ops::Range<u32>) -> Vec<InstallEvent> {
+    let event = |number| InstallEvent {
+        event_id: format!("e{number}"),
+        product: "os".to_owned(),
+        device: format!("d{number}"),
+        release: Some("r1".to_owned()),
+        kind: InstallEventKind::Succeeded.into(),
+        ..InstallEvent::default()
+    };
+    numbers.map(event).collect()
+}
+
+/// The attempts of devices, and the register with its revision.
+fn fleet_state(node: &Node) -> (Vec<HealthRow>, (u64, Bytes)) {
+    let records = &node.services().events.records;
+    let attempts = records.replicated().rows().filter(|row| matches!(row, HealthRow::Trial(..))).collect();
+    (attempts, records.registers().get(REGISTER))
+}
+
+/// Replaces the register, and returns its new revision.
+async fn write_register(node: &Node, value: &'static str) -> u64 {
+    let events = &node.services().events;
+    let revision = || events.records.registers().get(REGISTER).0;
+    let write = RegisterWrite { key: REGISTER.to_owned(), expected_revision: revision(), value: value.into() };
+    assert!(events.write_register(write).await.unwrap());
+    events.sync_registers().await.unwrap();
+    revision()
+}
+
+/// The positions of all readable events.
+async fn positions(node: &Node) -> Vec<u64> {
+    let events = &node.services().events;
+    events.read_barrier(admin::Consistency::Linearizable.into()).await.unwrap();
+    let page = events.events_after(None, &admin::EventFilter::default(), 100).await.unwrap();
+    page.events.iter().map(|event| event.position).collect()
+}
+
+/// Starts a cluster with a rollout, ten reports and a register.
+async fn start_with_fleet(layout: &Layout) -> (Vec<Node>, Clients) {
+    let (running, clients) = layout.start().await;
+    clients.apply(product(2), "").await.unwrap();
+    clients.publish("r1").await;
+    clients.record(events(0..10)).await.unwrap();
+    write_register(&running[0], "installed").await;
+    (running, clients)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_keeps_the_fleet_state_and_reuses_no_revision_or_position() {
+    let layout = Layout::new(2);
+    let (running, clients) = start_with_fleet(&layout).await;
+    let (path, kept) = (layout.data("backup"), fleet_state(&running[0]));
+    assert_eq!(kept.0.len(), 10);
+    fetch(&Clients::to(&running[1]).await, &path).await;
+    clients.record(events(10..12)).await.unwrap();
+    let lost_revision = write_register(&running[0], "lost").await;
+    drop(clients);
+    stop(running).await;
+
+    let created = new_epoch::restore(&layout.config(1, "new-1", 2), &Platform::system(), &path, Options::default()).unwrap();
+    assert!(created.has_fleet_state);
+    let first = start(layout.config(1, "new-1", 2)).await;
+    ready(&first).await;
+    assert_eq!(fleet_state(&first), kept);
+    let clients = Clients::to(&first).await;
+    let retried = clients.record(events(0..12)).await.unwrap();
+    assert_eq!((retried.accepted, retried.duplicates), (2, 10));
+    assert!(write_register(&first, "new").await > lost_revision);
+    let expected = [(1 << 40) + 11, (1 << 40) + 12];
+    assert_eq!(positions(&first).await, expected);
+
+    let second = start(layout.config(2, "new-2", 2)).await;
+    clients.cluster().join(admin::JoinRequest { peer_addr: format!("127.0.0.1:{}", layout.ports[1]) }).await.unwrap();
+    until("the same fleet state", || fleet_state(&second) == fleet_state(&first)).await;
+    ready(&second).await;
+    assert_eq!(positions(&second).await, expected);
+    drop(clients);
+    stop(vec![second, first]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recovery_keeps_the_snapshot_and_the_later_entries_of_the_event_log() {
+    let (layout, platform) = (Layout::new(1), Platform::system());
+    let (running, clients) = start_with_fleet(&layout).await;
+    let log = running[0].services().events.log.clone();
+    log.build_snapshot().await;
+    until("a snapshot", || log.counters().snapshots_built > 0).await;
+    clients.record(events(10..12)).await.unwrap();
+    write_register(&running[0], "after the snapshot").await;
+    let kept = fleet_state(&running[0]);
+    drop((clients, log));
+    stop(running).await;
+
+    let recover = |name, options| new_epoch::recover(&layout.config(1, name, 2), &platform, &layout.data("n1"), options);
+    assert!(recover("new", Options::default()).unwrap().has_fleet_state);
+    let node = start(layout.config(1, "new", 2)).await;
+    assert_eq!(fleet_state(&node), kept);
+    node.shutdown().await;
+
+    // A damaged event log is reported, and is left behind only on request.
+    let snapshot = std::fs::read_dir(layout.data("n1/events/group-1/snapshots")).unwrap().next().unwrap().unwrap().path();
+    std::fs::write(snapshot, "damaged").unwrap();
+    let inspected = new_epoch::inspect(&platform, &layout.data("n1"), &mut drop).unwrap().0.event_log;
+    assert!(matches!(inspected, StoppedEventLog::Unreadable { .. }), "{inspected:?}");
+    let refused = recover("bare", Options::default()).unwrap_err();
+    assert!(matches!(refused, NewEpochError::EventLog(_)) && !layout.data("bare").exists(), "{refused}");
+    assert!(!recover("bare", Options { skip_fleet_state: true, ..Options::default() }).unwrap().has_fleet_state);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_interrupted_restore_starts_no_node_and_can_be_repeated_with_a_backup_of_an_older_client() {
+    let (layout, platform) = (Layout::new(1), Platform::system());
+    let (running, clients) = start_with_fleet(&layout).await;
+    let (current, older) = (layout.data("current"), layout.data("older"));
+    fetch(&clients, &current).await;
+    fetch_with(&clients, &older, admin::BackupRequest::default()).await;
+    assert_eq!(std::fs::read(&older).unwrap()[..12], *b"TGBACKUP\x01\0\0\0", "an older client gets the format that it reads");
+    drop(clients);
+    stop(running).await;
+
+    let config = layout.config(1, "new", 2);
+    let mut interrupt = |progress: Progress| assert_ne!(progress.activity, "writing the fleet state", "interrupted on purpose");
+    let options = Options { progress: Some(&mut interrupt), ..Options::default() };
+    assert!(catch_unwind(AssertUnwindSafe(|| new_epoch::restore(&config, &platform, &current, options))).is_err());
+    let failure = Node::start(config.clone(), Platform::system()).await.err().unwrap();
+    assert!(matches!(failure, StartFailure::Unfinished(_)), "{failure}");
+
+    assert!(!new_epoch::restore(&config, &platform, &older, Options::default()).unwrap().has_fleet_state);
+    // A crash just before the marker is removed must not let the next attempt clear a finished directory.
+    std::fs::write(layout.data("new/new-epoch.unfinished"), "").unwrap();
+    let again = new_epoch::restore(&config, &platform, &current, Options::default()).unwrap_err();
+    assert!(matches!(again, NewEpochError::NotEmpty { .. }), "{again}");
+    let node = start(config).await;
+    ready(&node).await;
+    assert_eq!(Clients::to(&node).await.record(events(0..10)).await.unwrap().accepted, 10);
+    node.shutdown().await;
+}

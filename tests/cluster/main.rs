@@ -12,6 +12,7 @@ mod drain;
 mod edges;
 mod edges_tls;
 mod events;
+mod export;
 mod faults;
 mod freshness;
 mod guide;

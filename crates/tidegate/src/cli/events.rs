@@ -20,7 +20,7 @@ pub enum Events {
         #[command(flatten)]
         filter: EventFilter,
     },
-    /// Export events to Parquet files or NATS JetStream, resuming after the previous export
+    /// Export events to Parquet files or NATS JetStream, resuming after the previous export with the same filter
     Export(ExportEvents),
 }
 
@@ -39,7 +39,7 @@ pub struct ExportEvents {
     /// NATS credentials file
     #[arg(long, value_name = "FILE", requires = "nats")]
     pub nats_credentials: Option<PathBuf>,
-    /// Keep exporting new events as they arrive
+    /// Keep exporting new events as they arrive, and retry during outages
     #[arg(short, long)]
     pub follow: bool,
     #[command(flatten)]

@@ -1,17 +1,32 @@
-//! Parquet sink: `day=2026-12-24/events-FIRST-LAST.parquet`. An interrupted export resumes after the last complete file.
+//! The Parquet file format of an export: one row per event, and the destination's checkpoints in the footer.
 
-use std::fs::{self, File};
-use std::io;
-use std::path::{Path, PathBuf};
+use std::fs::File;
 use std::sync::Arc;
 
+use anyhow::{Context as _, bail};
 use parquet::basic::Compression;
+use parquet::column::reader::ColumnReader;
 use parquet::data_type::{ByteArray, ByteArrayType, Int64Type};
+use parquet::file::metadata::KeyValue;
 use parquet::file::properties::WriterProperties;
+use parquet::file::reader::{FileReader as _, SerializedFileReader};
 use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::parser::parse_message_type;
 use tidegate_client::admin::v1::RecordedEvent;
-use tidegate_model::Timestamp;
+
+use super::checkpoints::Checkpoints;
+
+/// The key of the checkpoints in the footer's metadata.
+const CHECKPOINTS_KEY: &str = "tidegate.export";
+const POSITION_COLUMN: &str = "position";
+
+/// What a file says about the destination.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Summary {
+    Checkpoints(Checkpoints),
+    /// The positions in a file without checkpoints.
+    Legacy(Vec<u64>),
+}
 
 /// The values of one column.
 enum Column {
@@ -39,7 +54,7 @@ impl Column {
 }
 
 /// Name, whether REQUIRED, and values of each column. The day is not a column: readers take it from the directory name.
-fn columns(events: &[RecordedEvent]) -> [(&'static str, bool, Column); 13] {
+fn columns(events: &[&RecordedEvent]) -> [(&'static str, bool, Column); 13] {
     let of = |recorded: &RecordedEvent| recorded.event.clone().unwrap_or_default();
     let text = |get: fn(tidegate_client::device::v1::InstallEvent) -> Option<String>| {
         Column::Text(events.iter().map(|recorded| get(of(recorded)).filter(|text| !text.is_empty())).collect())
@@ -49,7 +64,7 @@ fn columns(events: &[RecordedEvent]) -> [(&'static str, bool, Column); 13] {
     };
     let position = |recorded: &RecordedEvent| i64::try_from(recorded.position).ok();
     [
-        ("position", true, Column::Number(events.iter().map(|recorded| position(recorded).or(Some(i64::MAX))).collect())),
+        (POSITION_COLUMN, true, Column::Number(events.iter().map(|recorded| position(recorded).or(Some(i64::MAX))).collect())),
         ("taken_in_at", true, Column::Instant(events.iter().map(|recorded| Some(recorded.taken_in_at_ms)).collect())),
         ("event_id", true, always(|event| event.event_id)),
         ("product", true, always(|event| event.product)),
@@ -65,18 +80,8 @@ fn columns(events: &[RecordedEvent]) -> [(&'static str, bool, Column); 13] {
     ]
 }
 
-/// The UTC day on which an event was ingested.
-pub fn day(recorded: &RecordedEvent) -> String {
-    Timestamp::from_millis(recorded.taken_in_at_ms).to_string().chars().take(10).collect()
-}
-
-/// Atomically writes a file of events from one day, covering the positions up to `last`.
-pub fn write(directory: &Path, events: &[RecordedEvent], last: u64) -> anyhow::Result<PathBuf> {
-    let (Some(first), Some(day)) = (events.first(), events.first().map(day)) else { return Ok(directory.to_owned()) };
-    let partition = directory.join(format!("day={day}"));
-    fs::create_dir_all(&partition)?;
-    let name = format!("events-{:020}-{last:020}.parquet", first.position);
-    let unfinished = partition.join(format!(".{name}.unfinished"));
+/// The bytes of a file.
+pub fn encode(events: &[&RecordedEvent], checkpoints: &Checkpoints) -> anyhow::Result<Vec<u8>> {
     let columns = &columns(events);
     let fields = columns.iter().map(|(name, is_required, column)| {
         debug_assert!(!is_required || column.has_no_nulls(), "{name}");
@@ -84,9 +89,9 @@ pub fn write(directory: &Path, events: &[RecordedEvent], last: u64) -> anyhow::R
         format!("{} {kind} {name}{logical_type};", if *is_required { "REQUIRED" } else { "OPTIONAL" })
     });
     let schema = format!("message event {{ {} }}", fields.collect::<Vec<_>>().join(" "));
-    let properties = WriterProperties::builder().set_compression(Compression::SNAPPY).build();
-    let file = File::create(&unfinished)?;
-    let mut writer = SerializedFileWriter::new(file.try_clone()?, Arc::new(parse_message_type(&schema)?), Arc::new(properties))?;
+    let metadata = vec![KeyValue::new(CHECKPOINTS_KEY.to_owned(), checkpoints.to_json().to_string())];
+    let properties = WriterProperties::builder().set_compression(Compression::SNAPPY).set_key_value_metadata(Some(metadata));
+    let mut writer = SerializedFileWriter::new(Vec::new(), Arc::new(parse_message_type(&schema)?), Arc::new(properties.build()))?;
     let mut rows = writer.next_row_group()?;
     for (_, is_required, column) in columns {
         let Some(mut written) = rows.next_column()? else { break };
@@ -106,41 +111,37 @@ pub fn write(directory: &Path, events: &[RecordedEvent], last: u64) -> anyhow::R
         written.close()?;
     }
     rows.close()?;
-    writer.close()?;
-    file.sync_all()?;
-    let path = partition.join(name);
-    fs::rename(&unfinished, &path)?;
-    File::open(&partition)?.sync_all()?;
-    Ok(path)
+    Ok(writer.into_inner()?)
 }
 
-/// The last position covered by a complete file, if any.
-pub fn last_position(directory: &Path) -> io::Result<Option<u64>> {
-    let mut last = None;
-    let days = match fs::read_dir(directory) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        days => days?,
-    };
-    for day in days {
-        let day = day?.path();
-        if !day.is_dir() {
-            continue;
-        }
-        for file in fs::read_dir(day)? {
-            let name = file?.file_name().to_string_lossy().into_owned();
-            let covers = name.strip_prefix("events-").and_then(|rest| rest.strip_suffix(".parquet"));
-            let until = covers.and_then(|covers| covers.split_once('-')).and_then(|(_, until)| until.parse().ok());
-            last = last.max(until);
-        }
+/// Reads the checkpoints of a file, or its positions if it has none.
+pub fn summarize(file: File) -> anyhow::Result<Summary> {
+    let reader = SerializedFileReader::new(file)?;
+    let footer = reader.metadata().file_metadata();
+    if let Some(entry) = footer.key_value_metadata().into_iter().flatten().find(|entry| entry.key == CHECKPOINTS_KEY) {
+        let value = serde_json::from_str(entry.value.as_deref().unwrap_or_default())?;
+        return Checkpoints::from_json(&value).map(Summary::Checkpoints);
     }
-    Ok(last)
+    let column = footer.schema_descr().columns().iter().position(|column| column.name() == POSITION_COLUMN);
+    let column = column.context("the file has no column `position`")?;
+    let mut positions = Vec::new();
+    for index in 0..reader.num_row_groups() {
+        let ColumnReader::Int64ColumnReader(mut values) = reader.get_row_group(index)?.get_column_reader(column)? else {
+            bail!("the column `position` is not INT64");
+        };
+        let rows = usize::try_from(reader.metadata().row_group(index).num_rows())?;
+        values.read_records(rows, Some(&mut Vec::new()), Some(&mut Vec::new()), &mut positions)?;
+    }
+    Ok(Summary::Legacy(positions.into_iter().map(u64::try_from).collect::<Result<_, _>>()?))
 }
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "tests")]
 mod tests {
-    use parquet::file::reader::{FileReader as _, SerializedFileReader};
+    use std::io::Write as _;
+
     use parquet::record::RowAccessor as _;
+    use tidegate_client::admin::v1::EventFilter;
     use tidegate_client::device::v1::{InstallEvent, InstallEventKind};
 
     use super::*;
@@ -158,13 +159,13 @@ mod tests {
     }
 
     #[test]
-    fn files_round_trip_and_record_the_resume_position() {
-        let directory = tempfile::tempdir().unwrap();
-        assert_eq!(last_position(&directory.path().join("none")).unwrap(), None);
-        let path = write(directory.path(), &[recorded(4, Some("r1")), recorded(7, None)], 9).unwrap();
-        assert!(path.parent().unwrap().ends_with("day=2025-12-24"), "{}", path.display());
-        assert_eq!(last_position(directory.path()).unwrap(), Some(9));
-        let reader = SerializedFileReader::new(File::open(path).unwrap()).unwrap();
+    fn events_and_checkpoints_round_trip() {
+        let mut checkpoints = Checkpoints::default();
+        checkpoints.advance(&EventFilter::default(), 9);
+        let mut file = tempfile::tempfile().unwrap();
+        file.write_all(&encode(&[&recorded(4, Some("r1")), &recorded(7, None)], &checkpoints).unwrap()).unwrap();
+        assert_eq!(summarize(file.try_clone().unwrap()).unwrap(), Summary::Checkpoints(checkpoints));
+        let reader = SerializedFileReader::new(file).unwrap();
         let rows: Vec<_> = reader.get_row_iter(None).unwrap().map(Result::unwrap).collect();
         assert_eq!(rows.iter().map(|row| row.get_long(0).unwrap()).collect::<Vec<_>>(), [4, 7]);
         assert_eq!((rows[0].get_string(4).unwrap().as_str(), rows[0].get_string(5).unwrap().as_str()), ("Käpt'n", "failed"));
